@@ -5,18 +5,21 @@ import { TestOrder } from "./packages/test-kit/src/test-order.ts";
 import { TestTimes } from "./packages/test-kit/src/test-times.ts";
 import { vitePlugin as countedModules } from "./scripts/counted.mjs";
 
-/** Code without I/O. */
+/** The test files for code that does no I/O. */
 const PURE = [
   "packages/{core,engine,evm,lua,machine,sim}/{src,test}/**/*.test.ts",
   "services/*/{src,test}/module/**/*.test.ts",
 ];
-/** Of these, the files that compute for long at the larger sizes. */
+/**
+ * The test files for code without I/O that keep a CPU busy for a long time at the scales `all` and `long`. They run as a separate
+ * Vitest project. The list is empty in `npm test`.
+ */
 const COMPUTED = atScale("all")
   ? ["packages/sim/test/*.test.ts", ...PURE.map((pattern) => pattern.replace(".test.ts", ".all.test.ts"))]
   : [];
 /**
- * Seconds that the files of a package may take in `npm test`, on an idle machine with two cores. Other packages have 15 s.
- * Four files run at a time, so the run takes a quarter of the sum.
+ * The time budget in seconds for each package's test files in `npm test`, on an idle machine with two cores. Packages that are
+ * not listed have 15 s. Four files run at a time, so the whole run takes about a quarter of the sum of these times.
  */
 const BUDGETS = {
   "packages/client": 45,
@@ -28,8 +31,16 @@ const BUDGETS = {
   "services/http": 25,
   "services/redis": 105,
 };
+/**
+ * The additional Vitest reporters, which list the skipped tests and the durations of the tests. Their output is for maintainers,
+ * so they run only in the CI, or if `TEST_SKIPS` is set.
+ */
+const details =
+  process.env["CI"] || process.env["TEST_SKIPS"]
+    ? [new SkippedTests(process.env["TEST_SKIPS"]), new TestTimes(atScale("all") ? undefined : BUDGETS)]
+    : [];
 const KIT = "packages/test-kit/src";
-/** Files that `npm test` leaves out say so in their names. */
+/** The files that this run skips. `npm test` skips the files named `*.all.test.ts`. */
 const exclude = [...configDefaults.exclude, ...(atScale("all") ? [] : ["**/*.all.test.ts"])];
 
 const pure = {
@@ -49,18 +60,15 @@ export default defineConfig({
     // The default of one second is too short for a busy machine.
     expect: { poll: { timeout: 30_000 } },
     pool: "forks",
-    // More than cores: a test that waits for replicas leaves its core to another.
+    // There are more workers than cores, because a test that waits for replicas leaves its core to another test.
     maxWorkers: 4,
     sequence: { sequencer: TestOrder },
     // Files of a worker share its process and modules: loading the replica for each file took a tenth of the time.
     isolate: false,
     globalSetup: [`${KIT}/global-setup.mjs`],
     setupFiles: [`${KIT}/setup.ts`],
-    reporters: [
-      "default",
-      new SkippedTests(process.env["TEST_SKIPS"]),
-      new TestTimes(atScale("all") ? undefined : BUDGETS),
-    ],
+    // The default reporter comes last, so that a run ends with its result.
+    reporters: [...details, "default"],
     // Simulated runs allocate gigabytes and keep megabytes: a large nursery saves a fifth of their time.
     execArgv: ["--max-semi-space-size=64"],
     projects: [
@@ -80,9 +88,10 @@ export default defineConfig({
           name: "computed",
           include: COMPUTED,
           exclude,
-          // V8 optimises shared code for the file that ran first; a file that then runs for minutes takes up to twice its time.
+          // Each file gets a new process. Otherwise V8 optimises shared code for the file that ran first, and a later file that
+          // runs for minutes takes up to twice as long.
           isolate: true,
-          // These files get the processor time that the tests of replicas leave.
+          // The timeouts are long, because these files get only the CPU time that the tests of replicas leave.
           testTimeout: 1_800_000,
           hookTimeout: 600_000,
         },

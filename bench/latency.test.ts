@@ -52,11 +52,14 @@ describe.runIf(atScale("all"))("with one member of four that attacks", () => {
   });
 });
 
-/** What member 3 does to the others. */
+/** The messages that the Byzantine member 3 withholds from the other members. */
 interface Withholding {
-  /** By round, repeated: the member that gets no block of member 3. Larger numbers than 2 are no member. */
+  /**
+   * For each round, the member from which the Byzantine member 3 withholds its block. The list is used cyclically. A number above
+   * 2 means that all members get the block in that round.
+   */
   readonly victims: readonly number[];
-  /** The members that get no signatures. */
+  /** The members that get no signatures for their proposals from the Byzantine member 3. */
   readonly unsigned: readonly number[];
   readonly passesOn?: LatencyOptions["passesOn"];
 }

@@ -4,7 +4,7 @@ import { encodeCommand, encodeUtf8, type FaultBounds } from "@quorate/core";
 import { encodeMessage, FETCH } from "@quorate/engine/internals";
 import { type Adversaries, committeeOf, equalStakes, World } from "@quorate/sim";
 
-/** Of all simulated benchmarks. */
+/** The random seed of all simulated benchmarks. */
 export const SEED = 1;
 
 export interface LatencyOptions {
@@ -12,32 +12,41 @@ export interface LatencyOptions {
   readonly fault: FaultBounds;
   /** Duration of a sync, in message delays. */
   readonly sync?: number;
-  /** State of the last member, which then gets no commands. */
+  /**
+   * The condition of the last honest member during the measurement. If this option is set, that member gets no commands from
+   * clients, even if it is up.
+   */
   readonly last?: "up" | "down" | "slow disk";
   readonly adversaries?: Adversaries;
-  /** The frames that the first of the adversaries keeps from a member. */
+  /** Returns whether the first Byzantine member withholds this frame from the member `to`. */
   readonly withholds?: (frame: Uint8Array, to: number) => boolean;
-  /** It sends each certified block of these authors to these members, unasked. */
+  /**
+   * Pairs of an author and a receiver. The first Byzantine member forwards each block of the author that has a certificate to the
+   * receiver, although the receiver has not asked for it.
+   */
   readonly passesOn?: readonly { readonly author: number; readonly to: number }[];
   readonly seed?: number;
-  /** Commands of a measurement under load. Default: 2,000. */
+  /** The number of commands in a measurement under load. Default: 2,000. */
   readonly loadedCommands?: number;
 }
 
 interface LatencyRow {
   readonly cluster: string;
   readonly members: "all up" | "one down";
-  /** A command in an idle cluster. */
+  /** The lowest latency of a command in an idle cluster, in message delays. */
   readonly "idle: least": number;
   readonly mean: number;
   readonly most: number;
-  /** With many commands per delay at all members. */
+  /**
+   * The mean latency of a command in a busy cluster, in message delays. Several commands are submitted within each message delay,
+   * to all members in turn.
+   */
   readonly "under load: mean": number;
   readonly read: number;
 }
 
 const DELAY_MS = 10;
-/** In message delays. */
+/** The duration of a disk sync, in message delays, at the member that is simulated with a slow disk. */
 const SLOW_SYNC = 100;
 const SETTLE_MS = 1_000;
 const IDLE_COMMANDS = 40;
@@ -70,12 +79,15 @@ export function benchLatency(): readonly LatencyRow[] {
   );
 }
 
-/** Commands one after the other, through all members in turn, with pauses between them. */
+/**
+ * Returns the latencies of commands in an idle cluster, in message delays. The commands go through all members in turn, with
+ * pauses between them.
+ */
 export function idleLatencies(options: LatencyOptions): readonly number[] {
   return new Measurement(options).run({ count: IDLE_COMMANDS, pauseMs: 20 * DELAY_MS });
 }
 
-/** Commands all the time. */
+/** Returns the latencies of commands under continuous load, in message delays. */
 export function loadedLatencies(options: LatencyOptions): readonly number[] {
   return new Measurement(options).run({ count: options.loadedCommands ?? LOADED_COMMANDS, pauseMs: 0.17 * DELAY_MS });
 }
@@ -89,7 +101,7 @@ export const mean = (values: readonly number[]): number =>
 
 class Measurement {
   readonly #world: World;
-  /** Members that get commands. */
+  /** The indexes of the members to which the measurement submits commands. */
   readonly #live: readonly number[];
   readonly #latencies: number[] = [];
 
@@ -115,7 +127,7 @@ class Measurement {
     const weak = honest.at(-1)!;
     if (last === "slow disk") weak.disk.model = { syncMs: SLOW_SYNC * DELAY_MS, syncTailMs: 0, flushEveryMs: 50 };
     if (last === "down") weak.crash();
-    // While it still owns slots, commands take longer.
+    // Commands take longer while the crashed member still owns slots, so run some commands before the measurement.
     if (last === "down") this.run({ count: 100, pauseMs: 2 * DELAY_MS });
     this.#latencies.length = 0;
   }

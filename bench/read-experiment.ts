@@ -1,7 +1,10 @@
 import { readFileSync } from "node:fs";
 import type { Experiment } from "../packages/sim/src/cli/experiment.ts";
 
-/** Throws an error that names the file if `--out` did not write it. */
+/**
+ * Reads the saved results of a benchmark or a simulation from a JSON file that the flag `--out` has written. For any other file,
+ * throws an error that names the file.
+ */
 export function readExperiment(file: string): Experiment {
   const text = readFileSync(file, "utf8");
   try {

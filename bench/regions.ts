@@ -1,5 +1,5 @@
-// Writes of five members on four continents, beside the least time that a protocol with a leader needs there. Simulated, with
-// exact delays and disks that take no time. docs/comparison.md contains the table.
+// Measures writes of five members on four continents, compared with the least time that a protocol with a leader needs there.
+// Simulated, with exact delays and disks that take no time. docs/comparison.md contains the table.
 import { encodeCommand, encodeUtf8, oneWayDelayMs, type RegionName } from "@quorate/core";
 import { committeeOf, equalStakes, World } from "@quorate/sim";
 import { mean, SEED } from "./latency.ts";
@@ -8,7 +8,7 @@ const REGIONS: readonly RegionName[] = ["virginia", "washington", "dublin", "tok
 const MEMBERS = [...REGIONS.keys()];
 const SETTLE_MS = 3_000;
 const WRITES = 250;
-/** Between two writes of a member. */
+/** The time between two writes of one member. */
 const PAUSE_MS = 40;
 const COMMAND = encodeCommand({
   words: ["INCR", "counter"].map(encodeUtf8),
@@ -18,7 +18,7 @@ const COMMAND = encodeCommand({
   clientSignature: undefined,
 });
 
-/** Milliseconds for a client in each region. */
+/** Returns table rows with the write latency of a client in each region, in milliseconds. */
 export function benchRegions(): readonly object[] {
   const row = (system: string, times: readonly number[]) => ({
     system,
@@ -35,13 +35,16 @@ export function benchRegions(): readonly object[] {
   ];
 }
 
-/** A round trip to the leader, and one from the leader to the nearest majority. */
+/**
+ * Returns the lowest write latency that a protocol with a leader can have: a round trip from the client to the leader, plus a
+ * round trip from the leader to the nearest majority.
+ */
 function withLeader(leader: RegionName, client: RegionName): number {
   const trip = (region: RegionName): number => (region === leader ? 0 : 2 * oneWayDelayMs(leader, region));
   return trip(client) + REGIONS.map(trip).sort((a, b) => a - b)[REGIONS.length >> 1]!;
 }
 
-/** The mean latency of each writer. */
+/** Simulates the cluster while the given members write, and returns the mean latency of each writer. */
 function simulate(writers: readonly number[]): readonly number[] {
   const matrix = REGIONS.map((from) => REGIONS.map((to) => oneWayDelayMs(from, to)));
   const { events, replicas } = new World({

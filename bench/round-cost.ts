@@ -6,22 +6,25 @@ import { mean, SEED } from "./latency.ts";
 
 export interface RoundCostOptions {
   readonly members: number;
-  /** `one site`: a message takes 2 to 2.4 ms. `five regions`: the members are spread over continents. */
+  /**
+   * The location of the members. With `one site`, a message takes 2 to 2.4 ms. With `five regions`, the members are spread over
+   * continents.
+   */
   readonly place: "one site" | "five regions";
   readonly rounds: number;
-  /** Members that have commands of 100 bytes in each round. Default: all. */
+  /** The number of members that submit commands in every round. Each command has about 100 bytes. Default: all members. */
   readonly writers?: number;
 }
 
-/** The means of all members, for one round. */
+/** The cost of one round for one member, as the mean over all members. */
 export interface RoundCost {
   readonly checks: number;
   readonly logBytes: number;
   readonly sentBytes: number;
   readonly syncs: number;
-  /** From the submission of a command to its reply. The simulated members take no CPU time. */
+  /** The mean time from the submission of a command to its reply. The simulated members take no CPU time. */
   readonly latencyMs: number;
-  /** The least number of rounds that a member has decided. */
+  /** The number of rounds in which all slots are decided, at the member that is furthest behind at the end of the run. */
   readonly decidedRounds: number;
 }
 
@@ -72,7 +75,7 @@ export function roundCost({ members, place, rounds, writers = members }: RoundCo
       write(member);
     });
   };
-  // A single client has a command in each round only if it is alone in the cluster.
+  // Each writer gets two clients, because a single client has a command in each round only if it is alone in the cluster.
   for (let member = 0; member < writers; member++) for (let at = writers > 1 ? 2 : 1; at > 0; at--) write(member);
 
   const decided = (): number[] => replicas.map(({ runtime }) => runtime!.status().undecidedRound - 1);

@@ -1,44 +1,50 @@
 // Prints the figures of docs/performance.md as Markdown tables. `--out FILE` also writes them as JSON.
 //
 //   npm run bench                      latency in message delays
-//   npm run bench -- regions           latency of five simulated members on four continents, beside a leader
-//   npm run bench -- counts            calls, bytes, frames, syncs, signatures and hashes of a command; rewrites counts/counts.json
-//   npm run bench -- plain keys        selected ones
+//   npm run bench -- regions           latency of five simulated members on four continents, compared with a leader
+//   npm run bench -- counts            calls, bytes, frames, syncs, signatures and hashes of a command; rewrites
+//                                      counts/counts.json
+//   npm run bench -- plain keys        several benchmarks in one run
 //   npm run bench -- plain             SET, GET, INCR, HSET and LPUSH, in memory and on LMDB
 //   npm run bench -- machine           commands in memory, up to a million keys (`machine 10000`: up to 10,000)
 //   npm run bench -- counters          CPU time of the state machine with and without the counters of its modules
 //   npm run bench -- longest           the commits that take longest, in memory
 //   npm run bench -- keys              commands on LMDB, up to ten million keys
-//   npm run bench -- search            queries of 100,000 texts beside MiniSearch, vectors, and writes outside of an index
+//   npm run bench -- search            queries of 100,000 texts compared with MiniSearch, vectors, and writes outside of an index
 //   npm run bench -- feeds             writes with and without a feed, and the rate of a connector between two clusters
 //   npm run bench -- storage           the block log
-//   npm run bench -- evm               transactions beside EthereumJS, and the time of a step in the slowest contracts
-//   npm run bench -- compare           writes and reads beside etcd, three runs (`compare 1`: one run)
-//   npm run bench -- etcd              the etcd API beside etcd: rates, and the pause after a kill, five runs; needs Go
-//   npm run bench -- etcd-large        the longest write beside a long list, a revocation, a deletion and a compaction, five runs
-//   npm run bench -- jobs              jobs of BullMQ beside a Redis server, three runs
-//   npm run bench -- files             small synced files in JuiceFS beside a Redis server, three runs
-//   npm run bench -- large             writes of 100 KiB; commands on 1,600 MiB in values of 8 MiB, beside Redis (`large 32`: 32 MiB)
+//   npm run bench -- evm               transactions compared with EthereumJS, and the time of a step in the slowest contracts
+//   npm run bench -- compare           writes and reads compared with etcd, three runs (`compare 1`: one run)
+//   npm run bench -- etcd              the etcd API compared with etcd: rates, and the pause after a kill, five runs; needs Go
+//   npm run bench -- etcd-large        the longest write during a long list, a revocation, a deletion and a compaction, five runs
+//   npm run bench -- jobs              jobs of BullMQ compared with a Redis server, three runs
+//   npm run bench -- files             small synced files in JuiceFS compared with a Redis server, three runs
+//   npm run bench -- large             writes of 100 KiB; commands on 1,600 MiB in values of 8 MiB, compared with Redis
+//                                      (`large 32`: 32 MiB)
 //   npm run bench -- medium            only the writes of 100 KiB
-//   npm run bench -- version PATH      small and large commands beside another version; PATH is its bundled command
-//   npm run bench -- permissions       writes of a user with key patterns, and of a tenant, beside a cluster without users
+//   npm run bench -- version PATH      small and large commands compared with another version; PATH is its bundled command
+//   npm run bench -- permissions       writes of a user with key patterns, and of a tenant, compared with a cluster without users
 //   npm run bench -- byzantine         writes with and without Byzantine tolerance, three runs
 //   npm run bench -- validators        writes of 4 to 30 Byzantine-tolerant replicas (`validators 10`: up to 10)
-//   npm run bench -- round-cost        signature checks and bytes of a round, for 4 to 100 simulated members (`round-cost 30`: up to 30)
-//   npm run bench -- flood             writes of three members of a guarded cluster while the fourth one floods, three runs
+//   npm run bench -- round-cost        signature checks and bytes of a round, for 4 to 100 simulated members
+//                                      (`round-cost 30`: up to 30)
+//   npm run bench -- flood             writes of three members in signed-command mode while the fourth one floods, three runs
 //   npm run bench -- encryption        writes with and without encryption at rest, five pairs of runs (`encryption 1`: one pair)
-//   npm run bench -- ledger            ERC-20 transfers and swaps beside SET, geth and CometBFT, also with a killed replica; a bridge
-//   npm run bench -- five              writes of five replicas beside three, three runs
+//   npm run bench -- ledger            ERC-20 transfers and swaps compared with SET, geth and CometBFT, also with a killed
+//                                      replica; a bridge
+//   npm run bench -- five              writes of five replicas compared with three, three runs
 //   npm run bench -- killed            writes of three replicas before and after one is killed, three runs
-//   npm run bench -- votes             CPU time of a ballot beside that of a SET, three runs
+//   npm run bench -- votes             CPU time of a ballot compared with that of a SET, three runs
 //   npm run bench -- failover          pauses of a real cluster during faults, five runs (`failover 1`: one run)
 //   npm run bench -- failover-peer     the same for etcd, if it is installed
 //   npm run bench -- pauses            the same for three replicas instead of five
-//   npm run bench -- background        the longest write during expiry, eviction, a backup and more, five runs (`background 1 PATH`: another version)
+//   npm run bench -- background        the longest write during expiry, eviction, a backup and more, five runs
+//                                      (`background 1 PATH`: another version)
 //   npm run bench -- members           pauses of changes of the members while 64 connections write, three runs
 //   npm run bench -- start             starts of a replica with 20 MiB and with 2 GiB of state (`start 200`: 200 MiB)
 //   npm run bench -- lost-disk         a member copies 2 GiB of state after it lost its disk (`lost-disk 200`: 200 MiB)
-//   npm run bench -- size              writes, restarts, a backup, a replacement and a restore with 5 GB (`size 100000 500`: keys, bytes)
+//   npm run bench -- size              writes, restarts, a backup, a replacement and a restore with 5 GB
+//                                      (`size 100000 500`: keys, bytes)
 //   npm run bench -- endurance         CPU, memory and disk during an hour of load (`endurance 10`: ten minutes)
 import { existsSync } from "node:fs";
 import { dirname, resolve } from "node:path";

@@ -1,10 +1,16 @@
 // Prints tables of figures as Markdown, and compares the tables of two experiments.
 import type { Experiment } from "../packages/sim/src/cli/experiment.ts";
 
-/** Timings of one build differ by this much between runs. */
+/**
+ * The relative difference up to which two benchmark results count as equal when two runs are compared. Timings differ by this
+ * much even between runs of the same build.
+ */
 const NOISE = 0.1;
 
-/** Many benchmarks round their figures to text. */
+/**
+ * Returns the number in a table cell, or undefined if the cell is not numeric. It also parses strings, because many benchmarks
+ * format their figures as text.
+ */
 export function numberOf(cell: unknown): number | undefined {
   const isNumber = typeof cell === "number" || (typeof cell === "string" && /^-?\d+(\.\d+)?$/.test(cell));
   return isNumber ? Number(cell) : undefined;
@@ -39,7 +45,10 @@ export interface Difference {
   readonly ratio: string;
 }
 
-/** Texts that differ, numbers that differ by more than the noise, and rows that only one experiment has. */
+/**
+ * Compares the saved result tables of two benchmark runs. Returns the text cells that differ, the numeric cells that differ by
+ * more than the fraction `NOISE`, and the rows that only one run has.
+ */
 export function differences(before: Experiment, after: Experiment): readonly Difference[] {
   return keysOfBoth(before.tables, after.tables).flatMap((table) => {
     const [rowsBefore, rowsAfter] = [byName(before.tables[table]), byName(after.tables[table])];
@@ -60,7 +69,10 @@ export function differences(before: Experiment, after: Experiment): readonly Dif
 const keysOfBoth = (one: object, other: object): string[] => Object.keys({ ...one, ...other });
 const presence = (row: object | undefined): string => (row === undefined ? "missing" : "present");
 
-/** Rows with the same first cell get numbers. */
+/**
+ * Indexes the rows of a table by their first cell. If several rows have the same first cell, the later ones get a number as a
+ * suffix.
+ */
 function byName(rows: readonly object[] = []): Record<string, Record<string, unknown>> {
   const counts = new Map<string, number>();
   return Object.fromEntries(

@@ -39,7 +39,7 @@ tests:
         exp_alerts:
           - exp_labels: { severity: critical, job: quorate }
             exp_annotations:
-              summary: No replica of quorate can serve reads or writes
+              summary: No replica of quorate is ready for reads or writes
               description: Start the replicas that are down, and run `quorate explain` on the others. It names the members that are missing.
               repair: docs/repair.md#repair
   - interval: 1m

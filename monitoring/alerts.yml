@@ -9,7 +9,7 @@ groups:
         for: 30s
         labels: { severity: critical }
         annotations:
-          summary: No replica of {{ $labels.job }} can serve reads or writes
+          summary: No replica of {{ $labels.job }} is ready for reads or writes
           description: Start the replicas that are down, and run `quorate explain` on the others. It names the members that are missing.
           repair: docs/repair.md#repair
       - alert: QuorateStalled
@@ -32,7 +32,7 @@ groups:
         for: 2m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.instance }} runs, but cannot serve clients"
+          summary: "{{ $labels.instance }} is running, but is not ready"
           description: Run `quorate explain` on it.
           repair: docs/repair.md#find-out-what-is-wrong
       - alert: QuorateNoFurtherFailureTolerated
@@ -79,7 +79,7 @@ groups:
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: One of 100 syncs of {{ $labels.instance }} takes {{ $value | humanizeDuration }}
+          summary: The 99th percentile of the sync time of {{ $labels.instance }} is {{ $value | humanizeDuration }}
           description: Each write waits for a sync on a quorum of replicas. Look for other programs that write to this disk.
           repair: docs/repair.md#find-out-what-is-wrong
       - alert: QuorateSlowWrites
@@ -87,7 +87,7 @@ groups:
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: One of 100 writes at {{ $labels.instance }} takes {{ $value | humanizeDuration }}
+          summary: The 99th percentile of the write latency at {{ $labels.instance }} is {{ $value | humanizeDuration }}
           description: Run `quorate explain` on it.
           repair: docs/repair.md#find-out-what-is-wrong
       - alert: QuorateEventLoopBusy
@@ -239,15 +239,15 @@ groups:
         expr: quorate_certificate_expiry_time_seconds - time() < 30 * 86400
         labels: { severity: warning }
         annotations:
-          summary: The certificate of the {{ $labels.server }} server of {{ $labels.instance }} ends in {{ $value | humanizeDuration }}
+          summary: The certificate of the {{ $labels.server }} server of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}
           description: Replace its files. The replica needs no restart.
           repair: docs/tls.md#renew-a-certificate
       - alert: QuorateCertificateExpires
         expr: quorate_certificate_expiry_time_seconds - time() < 7 * 86400
         labels: { severity: critical }
         annotations:
-          summary: The certificate of the {{ $labels.server }} server of {{ $labels.instance }} ends within a week, or has ended
-          description: Clients cannot connect after its end. Replace its files.
+          summary: The certificate of the {{ $labels.server }} server of {{ $labels.instance }} expires within a week, or has expired
+          description: Clients cannot connect after it has expired. Replace its files.
           repair: docs/tls.md#renew-a-certificate
       - alert: QuorateMemoryLimitNear
         # A cache that evicts keys stays near its limit.

@@ -1,4 +1,4 @@
-/** The anchor that GitHub gives a heading. */
+/** Returns the URL fragment, without `#`, that GitHub generates for a Markdown heading. */
 export function anchorOf(heading) {
   return heading
     .toLowerCase()

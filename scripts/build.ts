@@ -12,9 +12,10 @@ import { workspacesOf } from "./workspaces.mjs";
 
 const ROOT = join(dirname(fileURLToPath(import.meta.url)), "..");
 const SOURCE_CONDITION = "@quorate/source";
-const PUBLISHED = workspacesOf(ROOT).filter(({ manifest }) => manifest.files !== undefined);
+/** The workspaces that are published as packages. */
+export const PUBLISHED = workspacesOf(ROOT).filter(({ manifest }) => manifest.files !== undefined);
 
-/** Of the folder of the contracts, only their sources. */
+/** Whether a file is copied into the published package. From the folder `contracts`, only the Solidity sources are published. */
 const isPublished = (path: string): boolean => basename(dirname(path)) !== "contracts" || path.endsWith(".sol");
 
 export interface BuiltPackage {
@@ -35,9 +36,13 @@ export function buildPackages(destination: string): readonly BuiltPackage[] {
     rmSync(folder, { recursive: true, force: true });
     mkdirSync(folder, { recursive: true });
     const tsc = join(ROOT, "scripts/node_modules/typescript/bin/tsc");
-    run(process.execPath, [tsc, "-p", join(source, "tsconfig.json"), "--outDir", join(folder, "dist")]);
+    // `npm run check` checks the types. Here each package would check all the packages that it imports once more.
+    run(process.execPath, [tsc, "-p", join(source, "tsconfig.json"), "--noCheck", "--outDir", join(folder, "dist")]);
     writeCountedFiles(join(source, "src"), join(folder, "dist"));
-    const manifest = publishedManifest(JSON.parse(readFileSync(join(source, "package.json"), "utf8")));
+    const manifest = {
+      ...publishedManifest(JSON.parse(readFileSync(join(source, "package.json"), "utf8"))),
+      ...repositoryOf(workspace.folder),
+    };
     writeFileSync(join(folder, "package.json"), `${JSON.stringify(manifest, undefined, 2)}\n`);
     // Files that the compiler does not make.
     for (const extra of manifest.files.filter((path) => path !== "dist"))
@@ -49,8 +54,10 @@ export function buildPackages(destination: string): readonly BuiltPackage[] {
 }
 
 /**
- * Replaces the compiler's output for the files of modules by their counted code, and adds the counted copies of shared helpers. A copy
- * is a file of its own here, because not all bundlers of users know the suffix of an import.
+ * Writes the counted code of a package into its build output. For each source file that must be counted code, it overwrites the
+ * compiler's output with the instrumented version. A helper that both counted and uncounted code import gets an additional
+ * instrumented copy, `NAME.counted.js`. In the workspace, that copy is imported with the suffix `?counted`; here it is a separate
+ * file, because some bundlers do not support such a suffix.
  */
 function writeCountedFiles(sources: string, destination: string): void {
   const published = (path: string): string => path.replace(`.ts${COPY}`, ".counted.js").replace(/\.ts$/, ".js");
@@ -62,7 +69,7 @@ function writeCountedFiles(sources: string, destination: string): void {
     }
 }
 
-/** One tarball that installs by itself, in the folder `standalone` of the destination. */
+/** Builds a single tarball that installs without the other packages, in the folder `standalone` of the destination. */
 export function buildStandalone(packages: readonly BuiltPackage[], destination: string): BuiltPackage {
   const folder = join(destination, "standalone", "package");
   writeStandalone(ROOT, new Map(packages.map(({ name, folder }) => [name, folder])), folder);
@@ -82,6 +89,15 @@ type Exports = string | { readonly [condition: string]: Exports };
 function publishedManifest({ private: _private, devDependencies: _devDependencies, ...manifest }: Manifest): Manifest {
   // By default, npm publishes packages of a scope as private ones.
   return { ...manifest, exports: withoutSource(manifest.exports), publishConfig: { access: "public" } } as Manifest;
+}
+
+/**
+ * Returns the field `repository` for a published package.json if the build runs in GitHub Actions, and an empty object otherwise.
+ * npm accepts a package's provenance statement only if this field names the repository in which the package was built.
+ */
+function repositoryOf(directory: string): object {
+  const { GITHUB_REPOSITORY: name, GITHUB_SERVER_URL: server } = process.env;
+  return name && server ? { repository: { type: "git", url: `git+${server}/${name}.git`, directory } } : {};
 }
 
 function withoutSource(exports: Exports): Exports {

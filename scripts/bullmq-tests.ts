@@ -11,13 +11,17 @@ import { startProcessCluster } from "@quorate/test-kit/process-cluster";
 import { RollingKills } from "@quorate/test-kit/rolling-kills";
 
 const USAGE = "use: npm run test:bullmq -- CLONE [--replicas N] [--kills] [FILE ...]";
-/** Most of the tests cannot use another port. */
+/** The port for BullMQ's tests. It is the default port of Redis, because most of the tests cannot use another port. */
 const PORT = 6379;
-/** The tests of child processes use no server. Vitest's cache would change the order of the files between runs. */
+/**
+ * The Vitest flags for every run of BullMQ's test suite. Its tests of child processes are excluded because they use no Redis
+ * server. Vitest's cache is off because it would change the order of the test files between runs.
+ */
 const FLAGS = ["--no-file-parallelism", "--no-cache", "--exclude", "tests/child*"];
 /**
- * A kill also fails tests on Redis, so each test gets three attempts. Some tests replace the timers that the client needs to
- * connect again, and are left out.
+ * The additional Vitest flags for a run of BullMQ's test suite during which replicas are killed. Each test gets three attempts,
+ * because a killed server makes some of these tests fail with real Redis too. Tests that use fake timers are excluded, because
+ * the Redis client needs real timers to reconnect.
  */
 const FLAGS_WITH_KILLS = [
   ...["--retry", "2", "--exclude", "tests/job_scheduler.*"],
@@ -68,7 +72,7 @@ try {
   const [code] = await once(tests, "exit");
   await kills.stop();
   console.log(`replicas: ${replicas}, kills: ${kills.count}`);
-  // The declared steps must cover ordinary commands, because only they apply during an upgrade.
+  // The declared steps must cover ordinary commands, because they are the only limit during an upgrade.
   const decisions = await cluster.counterDecisions();
   if (decisions > 0) console.error(`test:bullmq: the counters have changed the cost of ${decisions} commands`);
   process.exitCode = decisions > 0 ? 1 : (code ?? 1);

@@ -7,7 +7,10 @@ import { buildConsole } from "./console.mjs";
 import { esbuildPlugin as countedModules } from "./counted.mjs";
 import { newestSource, replaceFolder } from "./sources.mjs";
 
-/** Path of the bundle of `packages/<name>/src/bin.ts`; `root` is the workspace. */
+/**
+ * Bundles `packages/<name>/src/bin.ts` unless the bundle is up to date, and returns the path of the bundle. `root` is the folder
+ * of the workspace.
+ */
 export async function bundleCommand(root, name = "node") {
   if (name === "node") await buildConsole(root);
   const home = join(root, "packages", name, ".run");
@@ -20,7 +23,10 @@ export async function bundleCommand(root, name = "node") {
   return entry;
 }
 
-/** A private bundle, which no other build replaces while replicas load from it. */
+/**
+ * Bundles the `quorate` program into a new folder for the caller alone. The shared bundle is not used, because another build
+ * could replace it while replicas still load files from it. Returns the entry file, and a function that removes the folder.
+ */
 export async function copyCommand(root) {
   await buildConsole(root);
   const home = join(root, "packages/node/.run");
@@ -30,7 +36,10 @@ export async function copyCommand(root) {
   return { entry: join(copy, "bin.mjs"), remove: () => rmSync(copy, { recursive: true, force: true }) };
 }
 
-/** With the installed packages: to load their hundreds of files takes a quarter of the start. LMDB has native code. */
+/**
+ * Bundles the command-line program of the package `name` into `outdir`. The bundle includes the npm dependencies, because loading
+ * their hundreds of files takes a quarter of the start-up time. LMDB stays external because it has native code.
+ */
 const buildCommand = (root, name, outdir) =>
   inOnePiece(root, `packages/${name}/src/bin.ts`, {
     outdir,
@@ -44,13 +53,16 @@ const buildCommand = (root, name, outdir) =>
     },
   });
 
-/** Bundles `entry`, a path in the workspace. */
+/**
+ * Bundles the file `entry` and the project's code that it imports, with esbuild. `entry` is relative to the repository's folder
+ * `root`. `output` has further esbuild options, such as the output file.
+ */
 export async function inOnePiece(root, entry, output) {
   const { build } = await import("esbuild");
   await build({ ...bundleOptions(), entryPoints: [join(root, entry)], ...output });
 }
 
-/** Options of esbuild that join all code of the workspace; installed packages stay where they are. */
+/** Returns the esbuild options that bundle all code of the workspace. Installed packages stay external. */
 export function bundleOptions() {
   return {
     bundle: true,
@@ -64,7 +76,10 @@ export function bundleOptions() {
   };
 }
 
-/** The bundle imports installed packages from where they are, at the top or below the package that needs them. */
+/**
+ * An esbuild plugin that marks installed packages as external. The bundle imports them from `node_modules`, either at the root or
+ * in the package that needs them.
+ */
 const installedPackagesStay = {
   name: "installed-packages-stay",
   setup(build) {

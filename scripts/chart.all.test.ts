@@ -42,7 +42,11 @@ interface Variable {
   readonly valueFrom?: { readonly secretKeyRef?: { readonly name: string; readonly key: string } };
 }
 
-/** The configuration of the third pod. A variable from a Secret has the value `SECRET/KEY`. */
+/**
+ * Renders the Helm chart with these values, and loads the configuration that the replica in its third pod would get. An
+ * environment variable that comes from a Kubernetes Secret gets a placeholder value, made of the Secret's name and the key:
+ * `SECRET/KEY`.
+ */
 async function loadPod(values: string) {
   const object = render(values);
   const { data } = object("ConfigMap");
@@ -56,7 +60,7 @@ async function loadPod(values: string) {
   const config = await load(data["quorate.yaml"], {
     ...env,
     QUORATE_MEMBER: MEMBER,
-    QUORATE_JOIN_FOUNDERS: data.founders,
+    QUORATE_JOIN_MEMBERS: data.members,
   });
   return { config, env };
 }
@@ -81,7 +85,7 @@ describe.skipIf(helm("version").status !== 0)("the chart", () => {
     "gives a replica a valid configuration (%#)",
     async (values) => {
       const { config } = await loadPod(values);
-      expect(config.join?.founders.get(MEMBER)).toEqual(config.join?.address);
+      expect(config.join?.members.get(MEMBER)).toEqual(config.join?.address);
       expect([config.access, config.insecure]).toEqual(["users", values === "tls.enabled=false"]);
     },
   );
@@ -132,7 +136,7 @@ describe.skipIf(helm("version").status !== 0)("the chart", () => {
   it("keeps the pod template when it scales, and makes no Secret if both exist", () => {
     const [three, five] = [render(`${OWN_SECRETS},replicas=3`), render(`${OWN_SECRETS},replicas=5`)];
     expect(five("StatefulSet").spec.template).toEqual(three("StatefulSet").spec.template);
-    expect(five("ConfigMap").data.founders.split(",")).toHaveLength(5);
+    expect(five("ConfigMap").data.members.split(",")).toHaveLength(5);
     expect(five("Secret")).toBeUndefined();
   });
 });

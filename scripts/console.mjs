@@ -4,7 +4,7 @@ import { basename, dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { newestSource, replaceFolder } from "./sources.mjs";
 
-/** Returns the folder with `index.html` and the files that it loads. */
+/** Builds the web console unless it is up to date. Returns the folder with `index.html` and the files that it loads. */
 export async function buildConsole(root) {
   const home = join(root, "packages/console");
   const folder = join(root, "packages/node/console");

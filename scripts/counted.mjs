@@ -1,5 +1,6 @@
-// Says which files of the workspace are counted, and compiles them. The bundles, the published packages and the tests all get their
-// counted code from here, so that they have the same counts. Plain JavaScript, because `npm start` runs it without a loader.
+// Defines which files of the workspace are counted (instrumented to count their work), and compiles them. The bundles, the
+// published packages and the tests all get their counted code from here, so that they have the same counts. This file is plain
+// JavaScript, because `npm start` runs it without a loader.
 import { createHash } from "node:crypto";
 import { mkdirSync, readdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { createRequire } from "node:module";
@@ -11,17 +12,31 @@ const ROOT = join(dirname(fileURLToPath(import.meta.url)), "..");
 const TOOL = join(ROOT, "packages/instrument");
 const require = createRequire(import.meta.url);
 
-/** The guests: the modules of the services, their interpreters, and the built-in features. Tests import the module of one example, and name their own ones `*.counted.ts`. */
+/**
+ * Matches the source files that the build turns into counted code: the modules of the services, the Lua and EVM interpreters, and
+ * the built-in features of the state machine. It also matches the module of one example, which tests import, and the modules that
+ * tests define, which are named `*.counted.ts`.
+ */
 const COUNTED =
   /^(services\/\w+\/src\/module\/|packages\/(lua|evm)\/src\/|packages\/machine\/src\/(features\/|authoring\/|counted\.ts))|^examples\/presence\/module\.ts$|\.counted\.ts$/;
-/** `code.ts` fills its tables on first use, and `determinism.ts` runs on some replicas only. */
+/**
+ * Matches the source files that do not become counted code although they match `COUNTED`: tests, and two further files. All
+ * replicas must count the same work, but the work of these two files differs between replicas: `code.ts` fills its tables on
+ * first use, and `determinism.ts` runs on some replicas only.
+ */
 const NOT_COUNTED = /\.test\.ts$|^packages\/evm\/src\/code\.ts$|\/authoring\/determinism\.ts$/;
-/** These files count each operation of their programs themselves. */
+/**
+ * Matches the core files of the Lua and EVM interpreters. The tool that inserts the work counters treats these files specially,
+ * because they already count each operation of the interpreted program themselves.
+ */
 const INTERPRETERS =
   /^packages\/(lua\/src\/(runtime|table|value|slots)|evm\/src\/(frame|instructions|interpreter|meter|precompiles\/modexp))\.ts$/;
 /**
- * Helpers without state, which both the kernel and the guests use. The kernel must not change a count, because its work depends on
- * its caches. So each of these files is loaded twice: the guests import a counted copy, which has the suffix `?counted`.
+ * Matches the stateless helper files that both the kernel and counted code import. Each of these files is loaded twice: the
+ * kernel imports the plain file, and counted code imports a counted copy, which has the suffix `?counted`.
+ *
+ * All replicas must count the same work. So the kernel must not use the counted copy, because the number of its calls depends on
+ * its caches, which differ between replicas.
  */
 const SHARED =
   /^packages\/machine\/src\/(index|base\/(arguments|byte-map|byte-string|command|database-names|glob|layout|pack-reply|packing|print-reply|random|reply|sha1))\.ts$/;
@@ -37,7 +52,7 @@ export function isCounted(path, suffix = "") {
 
 const hashOf = (...texts) => createHash("sha256").update(texts.join("\0")).digest("hex");
 
-/** Another process may read or write the same file meanwhile. */
+/** Replaces a file atomically, because another process may read or write the same file at the same time. */
 function replaceFile(path, text) {
   const temporary = `${path}.${process.pid}-${threadId}`;
   mkdirSync(dirname(path), { recursive: true });
@@ -45,7 +60,10 @@ function replaceFile(path, text) {
   renameSync(temporary, path);
 }
 
-/** Returns the text that `make` returned for this version, and keeps it for other processes. */
+/**
+ * Returns the cached text for this name and version. On a cache miss, calls `make` and stores the result in a file, which other
+ * processes can use too.
+ */
 function kept(name, version, make) {
   const [path, head] = [join(TOOL, ".run", name), `//${version}\n`];
   try {
@@ -68,7 +86,10 @@ function versionOfTool() {
   return hashOf(ROOT, ...paths.map((path) => readFileSync(path, "utf8")));
 }
 
-/** The instrumenter is TypeScript, so it is bundled first. Its packages stay where they are. */
+/**
+ * Loads the tool that inserts the work counters into source code. The tool is written in TypeScript, which this script cannot
+ * load directly, so it is bundled first. The npm packages that it imports stay outside the bundle.
+ */
 function loadTool() {
   const options = { bundle: true, format: "cjs", platform: "node", packages: "external", write: false };
   const entryPoints = [join(TOOL, "src/instrument.ts")];
@@ -117,7 +138,10 @@ export const vitePlugin = {
   },
 };
 
-/** The hook of Node.js for loading a module. See loader.mjs. */
+/**
+ * The `load` hook for the module loader of Node.js, which loader.mjs registers. For a file that must be counted code, it returns
+ * the instrumented source. It leaves all other files to the next hook.
+ */
 export function load(url, context, nextLoad) {
   const path = url.startsWith("file:") ? fileURLToPath(url) : undefined;
   if (path === undefined || !isCounted(path, new URL(url).search)) return nextLoad(url, context);

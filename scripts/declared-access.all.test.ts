@@ -1,4 +1,4 @@
-// Walks through the tables of routes, etcd methods and server commands in a guarded cluster. The user `shop` has a password and
+// Walks through the tables of routes, etcd methods and server commands in signed-command mode. The user `shop` has a password and
 // `~shop:* +@all`. No reply to it may contain a mark: the value of a foreign key, a hash of a secret, or the URL of another member.
 import { connect } from "@quorate/client";
 import { generateUserKey, keyUser } from "@quorate/client/keys";
@@ -22,7 +22,7 @@ const MARKS = [VALUE, btoa(VALUE), HASH, HOST];
 
 const marksIn = (text: string): readonly string[] => MARKS.filter((mark) => text.includes(mark));
 
-async function openGuarded() {
+async function openWithSignedCommands() {
   const key = await generateUserKey();
   const others = new Map([["r2", { host: HOST, port: 1 }]]);
   const listen = { host: "127.0.0.1", port: 0 };
@@ -60,7 +60,7 @@ async function openGuarded() {
   return { addressOf, admin };
 }
 
-/** A watch never ends, so the test reads it for this long. */
+/** How long the test reads a streaming response, because a watch never ends by itself. */
 const STREAM_MS = 500;
 
 async function textOf(response: Response): Promise<string> {
@@ -72,7 +72,7 @@ async function textOf(response: Response): Promise<string> {
   return text;
 }
 
-/** All responses of an etcd method as text, and the message of its status. */
+/** Calls an etcd method, and returns all its responses and its status message as text. */
 async function callEtcd(client: EtcdClient, name: string): Promise<string> {
   const range = { key: Buffer.from("payroll"), rangeEnd: Buffer.of(0), prevKv: true };
   const request = {
@@ -99,8 +99,8 @@ const post = (body: unknown, headers: Record<string, string>): RequestInit => ({
   body: JSON.stringify(body),
 });
 
-it("no route shows a password user of a guarded cluster the data of others, and each one enforces its need", async () => {
-  const { addressOf, admin } = await openGuarded();
+it("no route shows a password user the data of others in signed-command mode, and each one enforces its need", async () => {
+  const { addressOf, admin } = await openWithSignedCommands();
   const base = `http://${addressOf("http")}`;
   const bodies: Readonly<Record<string, unknown>> = {
     "/v1/commands": { words: ["GET", "payroll"] },
@@ -122,8 +122,8 @@ it("no route shows a password user of a guarded cluster the data of others, and 
   expect([...shownToAdmin]).toEqual(expect.arrayContaining([VALUE, HASH, HOST]));
 });
 
-it("no etcd method shows a password user of a guarded cluster the data of others, and each one enforces its need", async () => {
-  const { addressOf } = await openGuarded();
+it("no etcd method shows a password user the data of others in signed-command mode, and each one enforces its need", async () => {
+  const { addressOf } = await openWithSignedCommands();
   const url = `http://${addressOf("etcd")}`;
   const anonymous = await EtcdClient.connect({ url });
   const shop = await EtcdClient.connect({ url, user: { name: "shop", password: SHOP_TOKEN } });
@@ -137,8 +137,8 @@ it("no etcd method shows a password user of a guarded cluster the data of others
   expect(await callEtcd(shop, "MemberList")).toContain(url);
 });
 
-it("no server command shows a password user of a guarded cluster the data of others, and each one enforces its need", async () => {
-  const { addressOf } = await openGuarded();
+it("no server command shows a password user the data of others in signed-command mode, and each one enforces its need", async () => {
+  const { addressOf } = await openWithSignedCommands();
   const run = async (...commands: readonly (readonly string[])[]): Promise<string> => {
     const client = await RespClient.connect(Number(addressOf("redis").split(":")[1]));
     client.send(...commands, ["QUIT"]);

@@ -1,4 +1,4 @@
-// Runs the commands of docs/founding.md. Those for Compose and Kubernetes need an orchestrator, so `deploy/test` must have them.
+// Runs the commands of docs/bootstrap.md. Those for Compose and Kubernetes need an orchestrator, so `deploy/test` must have them.
 import { execFileSync, spawnSync } from "node:child_process";
 import { cpSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
@@ -11,7 +11,11 @@ const read = (path: string): string => readFileSync(new URL(`../${path}`, import
 const blocksOf = (page: string): string[] =>
   [...read(`docs/${page}.md`).matchAll(/```sh\n([^`]*)\n```/g)].map(([, block]) => block!);
 
-/** The pages name these exceptions below "What was tested". `deploy/test/run.sh` builds the image with another program. */
+/**
+ * For the documentation pages on Compose and on Kubernetes, a pattern of the commands that the deployment tests do not run. Each
+ * page names these exceptions below "What was tested". The commands that build the image are among them, because
+ * `deploy/test/run.sh` builds it with another program.
+ */
 const NOT_RUN = {
   compose: /^(npm run build|docker build|cd) ?|redis-cli|--wait|--profile full|compose cp/,
   kubernetes: /port-forward|redis-cli/,
@@ -33,9 +37,9 @@ it("the repair in docs/kubernetes.md deletes no volume if the backup fails", () 
 });
 
 it.skipIf(spawnSync("openssl", ["version"]).status !== 0)(
-  "the commands of docs/founding.md form a cluster",
+  "the commands of docs/bootstrap.md form a cluster",
   async () => {
-    const [secrets = "", line = "", ...others] = blocksOf("founding");
+    const [secrets = "", line = "", ...others] = blocksOf("bootstrap");
     expect(others).toEqual([]);
     const [made, ports] = [temporaryDirectory("secrets"), await freePorts(6)];
     execFileSync("sh", ["-ec", secrets], { cwd: made });

@@ -35,13 +35,13 @@ const pages = markdownIn(".").map((path) => ({
   text: readFileSync(join(root, path), "utf8"),
 }));
 
-/** The headings of a page, as GitHub names their anchors. */
+/** Returns the URL fragments that GitHub generates for the headings of a Markdown page. */
 function anchorsOf(text: string): ReadonlySet<string> {
   const headings = [...text.replace(/```[\s\S]*?```/g, "").matchAll(/^#+ (.*)$/gm)];
   return new Set(headings.map(([, heading = ""]) => anchorOf(heading)));
 }
 
-/** The commands of the code blocks that a shell runs, without prompts, output and comments. */
+/** Returns the command lines in the `sh` and `console` code blocks of a Markdown page, without prompts, output and comments. */
 function shellLines(text: string): string[] {
   return [
     ...blocksOf(text).flatMap((block) => block.split("\n")),
@@ -49,11 +49,12 @@ function shellLines(text: string): string[] {
   ].map((line) => line.replace(/\s+#.*$/, ""));
 }
 
-/** For each page with shell commands, the files that read the page and run its commands. */
+/** For each documentation page with shell commands, the test files that read the page and run its commands. */
 const RUN_BY: Readonly<Record<string, readonly string[]>> = {
   "README.md": ["scripts/first-hour.all.test.ts"],
   "docs/audit.md": ["packages/node/test/cli/audit.all.test.ts"],
   "docs/backup.md": [GUIDES, ONE_CLUSTER],
+  "docs/bootstrap.md": ["scripts/deploy-pages.all.test.ts"],
   "docs/bridge.md": [GUIDES],
   "docs/byzantine-access.md": ["packages/node/test/cluster/byzantine-access.all.test.ts"],
   "docs/client.md": ["scripts/first-hour.all.test.ts"],
@@ -65,21 +66,17 @@ const RUN_BY: Readonly<Record<string, readonly string[]>> = {
   "docs/etcd.md": [ETCD_PAGES],
   "docs/feeds.md": ["packages/node/test/feeds/feeds.all.test.ts", "services/redis/test/programs/forward.all.test.ts"],
   "docs/files.md": ["services/redis/test/programs/juicefs.all.test.ts"],
-  "docs/founding.md": ["scripts/deploy-pages.all.test.ts"],
   "docs/getting-started.md": ["scripts/first-hour.all.test.ts"],
-  "docs/grants.md": [VOTE_PAGES],
   "docs/http.md": ["services/http/test/docs.test.ts"],
   "docs/kubernetes.md": ["deploy/test/kubernetes.ts"],
   "docs/ledger.md": ["services/ledger/test/programs/tools.all.test.ts", GUIDES],
-  "docs/locks.md": [REDIS_PAGES, ONE_CLUSTER],
   "docs/members.md": ["packages/node/test/members/verbs.all.test.ts", GUIDES, ONE_CLUSTER],
   "docs/moving-in.md": ["services/ledger/test/moving-in.ts"],
   "docs/observers.md": ["packages/node/test/members/observers.all.test.ts"],
-  "docs/operations.md": [GUIDES],
   "docs/performance.md": [GUIDES],
   "docs/receipts.md": ["packages/node/test/client/receipts.all.test.ts"],
   "docs/recover.md": ["packages/node/test/cli/recover.all.test.ts"],
-  "docs/redis.md": [REDIS_PAGES, GUIDES],
+  "docs/redis.md": [REDIS_PAGES, GUIDES, ONE_CLUSTER],
   "docs/reference/dag-files.md": ["packages/sim/src/cli/main.all.test.ts"],
   "docs/reference/histories.md": ["packages/sim/src/cli/main.all.test.ts"],
   "docs/reference/redis.md": [REDIS_PAGES, GUIDES],
@@ -146,13 +143,14 @@ describe("documentation", () => {
 
   it("mentions feature levels only for upgrades, for contributors, and in generated pages", () => {
     const isReference =
-      /^(CHANGELOG|CONTRIBUTING|docs\/(commands\.md|decisions\/|reference\/(errors|modules|specification)))/;
+      /^(CHANGELOG|CONTRIBUTING|docs\/(commands(\/internal)?\.md|decisions\/|reference\/(design-terms|errors|modules|specification)))/;
     const mentions = pages.filter(({ path, text }) => !isReference.test(path) && /feature\s+level/i.test(text));
     expect(mentions.map(({ path }) => path)).toEqual(["docs/upgrades.md"]);
   });
 
   it("names learners only for contributors, and in generated pages", () => {
-    const isExempt = /^docs\/(architecture|commands|decisions|protocol|simulator|reference\/(errors|specification))/;
+    const isExempt =
+      /^docs\/(architecture|commands|decisions|protocol|simulator|reference\/(design-terms|errors|specification))/;
     const forUsers = pages.filter(({ path }) => /^(README|docs\/)/.test(path) && !isExempt.test(path));
     expect(forUsers.filter(({ text }) => /\blearner/i.test(text)).map(({ path }) => path)).toEqual([]);
   });

@@ -19,11 +19,14 @@ const node = (...args) => [process.execPath, "--conditions=@quorate/source", "--
 /** The folder with the compiler and the linters. */
 const TOOLS = "scripts";
 const tool = (name, ...args) => [process.execPath, join(root, TOOLS, "node_modules", name), ...args];
-/** The folder with the contracts of stake and their compiler. */
+/** The folder with the staking contracts and their compiler. */
 const CONTRACTS = "services/ledger/contracts";
 /** The folder with the generator of the website. */
 const SITE = "site";
-/** Each further checker would compute the shared types again. */
+/**
+ * Returns the command line that type-checks a TypeScript project. It limits the compiler to one checker thread, because each
+ * further thread would compute again the types that the files share.
+ */
 const tsc = (project) => tool("typescript/bin/tsc", "-p", project, "--noEmit", "--checkers", "1");
 
 const tasks = {
@@ -84,7 +87,10 @@ const tasks = {
   fix: () => [tool("@biomejs/biome/bin/biome", "check", "--write")],
 };
 
-/** These examples share their packages. */
+/**
+ * For each example that uses the ledger, the folders whose npm dependencies must be installed before it runs. These examples
+ * share their dependencies, instead of each having its own lock file.
+ */
 const LEDGER_EXAMPLES = new Map([
   ["staking", ["examples", CONTRACTS]],
   ...["bridge", "exchange", "lending"].map((name) => [name, ["examples", "examples/shared/long", CONTRACTS]]),
@@ -114,7 +120,11 @@ const needs = {
   ],
 };
 
-/** The compiler also checks all that a project imports. So tsconfig.sources.json checks the packages with its options at once. */
+/**
+ * Whether the tsconfig file `project` has other compiler options than the default ones, so that its package needs a separate type
+ * check. All packages with the default options are checked together, by `tsconfig.sources.json`. Separate runs would repeat work,
+ * because the compiler also checks every file that a package imports.
+ */
 function hasOwnOptions(project) {
   const {
     rootDir: _rootDir,
@@ -124,7 +134,7 @@ function hasOwnOptions(project) {
   return !isDeepStrictEqual(options, { types: ["node"] });
 }
 
-/** Prints the title of each example's page. */
+/** Prints the name of each example, with the title of its README. */
 function listExamples(names) {
   const width = Math.max(...names.map((name) => name.length));
   console.log("Run an example with: npm run example -- NAME\n");
@@ -135,19 +145,25 @@ function listExamples(names) {
   return [];
 }
 
-/** Whether the command creates a ledger with stake, or calls its contract. */
+/**
+ * Whether the arguments of the `quorate` command create a ledger with proof of stake, or call its staking contract. If so, that
+ * contract must be compiled first.
+ */
 function usesStake() {
   const files = rest.flatMap((word, at) =>
     rest[at - 1] === "--ledger" ? word : (/^--ledger=(.+)/.exec(word)?.[1] ?? []),
   );
   const paths = files.map((file) => resolve(process.env.INIT_CWD ?? ".", file)).filter(existsSync);
   const isNamed =
-    ["stake", "bridge", "relay", "reconcile"].includes(rest[0]) ||
+    ["stake", "bridge"].includes(rest[0]) ||
     (rest[0] === "local" && rest.some((word) => word.startsWith("--candidates")));
   return isNamed || paths.some((path) => statSync(path).isFile() && readFileSync(path, "utf8").includes('"stake"'));
 }
 
-/** Whether the command may create a ledger with the CREATE2 deployer and Multicall3. */
+/**
+ * Whether the arguments of the `quorate` command may create a ledger with two standard Ethereum contracts, the CREATE2 deployer
+ * and Multicall3. If so, these contracts must be compiled first.
+ */
 function usesStandardContracts() {
   return rest.includes("--standard-contracts") || (rest[0] === "local" && rest.includes("--ledger"));
 }
@@ -160,12 +176,19 @@ function lockedFolders(parent = "") {
     .flatMap((folder) => [...(existsSync(join(root, folder, LOCK)) ? [folder] : []), ...lockedFolders(folder)]);
 }
 
-/** A folder with the name `long` has large programs, which only `test:long` runs and no file imports. Only `test:long` builds the site. */
+/**
+ * Returns the folders whose npm dependencies the usual tests and the type check need. These are all folders with their own lock
+ * file, except the website and the folders named `long`. A `long` folder has large programs, which only `npm run test:long` runs
+ * and no source file imports. The website too is built only by `test:long`, not by the other tests.
+ */
 function usualFolders() {
   return lockedFolders().filter((folder) => basename(folder) !== "long" && folder !== SITE);
 }
 
-/** The command of a package, bundled for a quick start. */
+/**
+ * Bundles the command-line program of the package `name`, so that it starts quickly, and returns the command line that runs the
+ * bundle.
+ */
 async function bundled(name) {
   const { bundleCommand } = await import("./bundle.mjs");
   return [[process.execPath, "--enable-source-maps", await bundleCommand(root, name), ...rest]];
@@ -176,7 +199,10 @@ function fail(message, code = 1) {
   process.exit(code);
 }
 
-/** Installs the versions of the lock file, because only these are tested. */
+/**
+ * Installs the dependencies of a folder if one is missing or has another version than the lock file. It installs the versions of
+ * the lock file, because only these are tested.
+ */
 function installIfMissing(folder) {
   const cwd = join(root, folder);
   const marker = join(cwd, "node_modules", `.${LOCK}`);
@@ -191,15 +217,18 @@ function installIfMissing(folder) {
   if (!missing) return;
   console.error(`quorate: installing the dependencies of ${join(folder, "package.json")} (npm install)`);
   const npm = process.env.npm_execpath;
-  // `npm ci` would reject the lock file, which does not list the native builds for all platforms. Install scripts are not
-  // needed: all native packages contain prebuilt binaries.
+  // `npm ci` would first delete all installed packages, which a running cluster may use. Install scripts are not needed, because
+  // all native packages contain prebuilt binaries.
   const install = ["install", "--no-save", "--ignore-scripts"];
   const [command, args] = npm ? [process.execPath, [npm, ...install]] : ["npm", install];
   const { status } = spawnSync(command, [...args, "--no-audit", "--no-fund"], { cwd, stdio: ["ignore", 2, 2] });
   if (status !== 0) fail("npm install failed; fix the error above and try again");
 }
 
-/** Forwards signals to the child, so that a cluster stops in order, and waits for its end. */
+/**
+ * Runs a child process until it exits, and returns its status and signal. Forwards signals to the child, so that a cluster shuts
+ * down cleanly.
+ */
 function runToEnd(command, args, cwd) {
   const child = spawn(command, args, { cwd, stdio: "inherit" });
   const forward = ["SIGINT", "SIGTERM", "SIGHUP"].map((name) => {
@@ -225,9 +254,9 @@ if (!Object.hasOwn(tasks, task))
 const folders = [".", ...(needs[task]?.() ?? [])].map((folder) => join(folder));
 for (const folder of folders) installIfMissing(folder);
 const compiles = folders.includes(join(CONTRACTS)) && task !== "check";
-// Each contract takes seconds, and most verbs need only one.
+// Each contract takes seconds to compile, and most subcommands need only one contract.
 const few = () => [...(usesStake() ? ["Validators"] : []), "Create2Deployer", "Multicall3"];
-const contracts = task === "quorate" && !["bridge", "relay"].includes(rest[0]) ? few() : [];
+const contracts = task === "quorate" && (rest[0] !== "bridge" || rest[1] === "reconcile") ? few() : [];
 const compile = compiles ? [[process.execPath, join(root, CONTRACTS, "compile.mjs"), ...contracts]] : [];
 const waiting = [...compile, ...(await tasks[task]())];
 // npm changes to the root directory. File names in the arguments are relative to INIT_CWD.

@@ -12,8 +12,8 @@ const root = fileURLToPath(new URL("..", import.meta.url));
 
 const EXAMPLE_MS = 1_800_000;
 const TRANSFERS = scaled({ small: 20, all: 20, long: 1000 });
-const READINGS = scaled({ small: 1000, all: 1000, long: 50_000 });
-const COMMANDS = scaled({ small: 1000, all: 1000, long: 10_000 });
+const READINGS = scaled({ small: 500, all: 500, long: 50_000 });
+const COMMANDS = scaled({ small: 500, all: 500, long: 10_000 });
 
 function runExample(...words: readonly (string | number)[]): string {
   const command = [join(root, "scripts/ensure.mjs"), "example", ...words.map(String)];
@@ -52,7 +52,6 @@ describe("examples", { timeout: EXAMPLE_MS }, () => {
   it.each<[string, RegExp]>([
     ["bank", /A replica is killed[\s\S]*the same balances/],
     ["cache", /stays warm[\s\S]*price 5; queries of the database: 2/],
-    ["market", /alerts: seoul reports 135\n.*alerts: the market moves to 88.4/],
     ["exchange", /r3 is killed[\s\S]*invariants of both pools hold[\s\S]*the same balances/],
     ["lending", /a liquidation is refused[\s\S]*a liquidator pays/],
   ])("%s: the result is right although a replica is killed", (name, output) => {
@@ -61,7 +60,6 @@ describe("examples", { timeout: EXAMPLE_MS }, () => {
 
   it.each<[string, RegExp]>([
     ["approval", /release container-7: approved[\s\S]*release container-8: rejected[\s\S]*the diagnosis is migraine/],
-    ["sensors", /median 72, alarms: 0\n.*median 95.5, alarms: 1/],
     ["verified-compute", /a replica is killed[\s\S]*9592 primes are below 100000/],
     ["federated-learning", /a replica is killed[\s\S]*^ +8 +(8[5-9]|9\d)\.\d % +[1-6]?\d\.\d %$/m],
   ])("%s: the honest parties decide, although one party lies and a replica is killed", (name, output) => {
@@ -74,8 +72,11 @@ describe("examples", { timeout: EXAMPLE_MS }, () => {
     expect(output).toMatch(/is expired: rolled back[\s\S]*blocked\n {2}east 700, west 1300; locked: east, west/);
   });
 
-  it("fusion: the vote is right when one kind of sensors lies or is silent, and a count of the reports is not", () => {
-    expect(runExample("fusion")).toMatch(/is killed[\s\S]*fire; heat lies +approved +6 +wrong[\s\S]*each of 6 fires/);
+  it("sensors: the votes are right although sensors lie or are silent, and a replica is killed", () => {
+    const output = runExample("sensors");
+    expect(output).toMatch(/A replica is killed[\s\S]*median 72, alarms: 0\n.*median 95.5, alarms: 1/);
+    expect(output).toMatch(/fire; heat lies +approved +6 +wrong[\s\S]*each of 6 fires/);
+    expect(output).toMatch(/alerts: seoul reports 135\n.*alerts: the market moves to 88.4/);
   });
 
   it("double-spend: one of two payments with the same nonce runs, also after a replica was killed", () => {

@@ -7,15 +7,18 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { atEnd, isFree, startProcess, temporaryDirectory, WITH_LARGE_PROGRAMS, waitUntil } from "@quorate/test-kit";
-import { expect, it } from "vitest";
+import { beforeAll, expect, it } from "vitest";
 import { consoleExamples, outputPattern } from "../packages/node/test/cli/console-examples.ts";
 
 const ROOT = fileURLToPath(new URL("..", import.meta.url));
 const CTRL_C = "\x03";
 const START_MS = 600_000;
-/** The pages show the process ids 7201 for r1, and 7202 for r2. */
+/** Matches the example process ids that the documentation shows for the replicas: 7201 for r1, and 7202 for r2. */
 const SHOWN_ID = /\b720(\d)\b/;
-/** A reader's shell has none of the variables that npm and Vitest set. */
+/**
+ * The environment of the shell in which the test follows the documentation as a new user would. It omits the variables that npm
+ * and Vitest set, because a real user has none of them.
+ */
 const env = {
   ...Object.fromEntries(
     Object.entries(process.env).filter(
@@ -25,7 +28,11 @@ const env = {
   // The checkout has installed the same versions. Otherwise npm asks the registry again about each package.
   npm_config_prefer_offline: "true",
 };
-/** Compiled from the same sources before the tests. The build checks their hash. */
+/**
+ * The folder with the compiled contracts. The test copies it into its fresh copy of the repository, so that they need not be
+ * compiled again. That is safe because they were compiled from the same sources before the tests, and the build checks this by a
+ * hash.
+ */
 const ARTIFACTS = "services/ledger/artifacts";
 
 const read = (path: string): string => readFileSync(join(ROOT, path), "utf8");
@@ -40,13 +47,22 @@ function copyRepository(): string {
   return clone;
 }
 
+/**
+ * The folder with a fresh copy of the repository, in which the tests follow one page of the documentation after the other, as a
+ * reader does. No dependencies are installed in it when the first test begins.
+ */
+let clone: string;
+beforeAll(() => {
+  clone = copyRepository();
+}, START_MS);
+
 async function shell(script: string, cwd: string): Promise<string> {
   // The output goes into a pipe, but the pages show that of a terminal.
   const text = script.replaceAll("redis-cli ", "redis-cli --no-raw ");
   return (await promisify(execFile)("bash", ["-ec", text], { cwd, env, maxBuffer: 2 ** 26 })).stdout.trim();
 }
 
-/** Starts a command in a terminal, and waits for the text that says that Ctrl-C stops it. */
+/** Starts a long-running command in a pseudo-terminal, and waits until it prints its hint that Ctrl-C stops it. */
 async function serve(command: string, cwd: string) {
   const terminal = ["script", "--quiet", "--return", "--command", command, "/dev/null"];
   const child = startProcess(terminal, { cwd, env: { ...env, NO_COLOR: "1" }, stdio: "pipe" });
@@ -70,7 +86,7 @@ async function serve(command: string, cwd: string) {
   return { output, stop, withIds };
 }
 
-async function startCluster(page: string, clone: string) {
+async function startCluster(page: string) {
   expect(await isFree(7001), "this test needs the ports of npm start").toBe(true);
   const cluster = await serve("npm start", clone);
   const withoutIds = (text: string): string => text.replace(/ +\d+$/gm, "");
@@ -81,11 +97,11 @@ async function startCluster(page: string, clone: string) {
 }
 
 it("the commands of the README work in a new clone", { timeout: 3 * START_MS }, async () => {
-  const [page, clone] = [read("README.md"), copyRepository()];
+  const page = read("README.md");
   const [first, , ...others] = blocksOf(page, "sh");
   // `ci.yml` runs `npm test` in a new clone.
   expect([first!.replace(/ +#.*/g, ""), ...others]).toEqual(["npm start\nnpm test"]);
-  const cluster = await startCluster(page, clone);
+  const cluster = await startCluster(page);
   expect(await (await fetch("http://127.0.0.1:8001/")).text()).toContain("<title>Quorate");
   await cluster.stop();
 
@@ -105,10 +121,10 @@ it.runIf(WITH_LARGE_PROGRAMS)(
 it("the guide for getting started sells each seat once while a replica is killed", {
   timeout: 2 * START_MS,
 }, async () => {
-  const [page, clone] = [read("docs/getting-started.md"), copyRepository()];
+  const page = read("docs/getting-started.md");
   const [start, install, sell, kill, ...others] = blocksOf(page, "sh");
   expect([start, ...others]).toEqual(["npm start"]);
-  const cluster = await startCluster(page, clone);
+  const cluster = await startCluster(page);
   for (const [, line] of page.matchAll(/`((?:curl|npm run quorate) [^`]*greeting)`/g))
     expect(await shell(line!, clone)).toContain("hello");
 
@@ -122,7 +138,7 @@ it("the guide for getting started sells each seat once while a replica is killed
 });
 
 it("the client is installed as its guide says, and writes a key", { timeout: 2 * START_MS }, async () => {
-  const [page, clone] = [read("docs/client.md"), copyRepository()];
+  const page = read("docs/client.md");
   await serve("npm start", clone);
   if (existsSync(join(ROOT, ARTIFACTS))) cpSync(join(ROOT, ARTIFACTS), join(clone, ARTIFACTS), { recursive: true });
   await shell(blocksOf(page, "sh")[0]!, clone);

@@ -32,3 +32,9 @@ it("the nightly workflow has a job for each campaign", () => {
   const { jobs } = parse(readFileSync(join(ROOT, ".github/workflows/nightly.yml"), "utf8"));
   expect(jobs.campaign.strategy.matrix.name.toSorted()).toEqual(Object.keys(campaigns).sort());
 });
+
+it("the workflows name each action of another repository by its commit", () => {
+  const uses = git("grep", "-h", "uses: [^.]", "--", ".github");
+  expect(uses.length).toBeGreaterThan(0);
+  expect(uses.filter((line) => !/@[0-9a-f]{40} # v\d/.test(line))).toEqual([]);
+});

@@ -10,7 +10,10 @@ const root = fileURLToPath(new URL("..", import.meta.url));
 const CRUISER = join(root, "scripts/node_modules/dependency-cruiser/bin/dependency-cruise.mjs");
 const CONFIG = ".dependency-cruiser.cjs";
 
-/** The broken rules if the file `from` imports the package in the folder `to` by its name, or by a path. */
+/**
+ * Runs the project's rules for imports on a temporary source tree in which the file `from` imports the package in the folder
+ * `to`. Returns the names of the violated rules. `path` is the import specifier; by default it is the package's name.
+ */
 function brokenRules(from: string, to: string, path = "other"): readonly string[] {
   const cwd = temporaryDirectory("imports");
   const write = (path: string, text: string): void => {

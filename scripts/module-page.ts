@@ -1,9 +1,12 @@
-// The reference of the interface between the kernel and a service, from the declarations and their doc comments.
+// Generates the reference page for the interface between the kernel and a service, from the declarations and their doc comments.
 import { readFileSync } from "node:fs";
 
 const SOURCES = new URL("../packages/machine/src/", import.meta.url);
 
-/** By chapter: the declarations that the page shows, and their files. */
+/**
+ * The types that the generated reference page for authors of modules describes. For each chapter title, it maps the name of each
+ * type to the source file that declares it.
+ */
 const CHAPTERS: Readonly<Record<string, Readonly<Record<string, string>>>> = {
   "What a module gets": {
     CommandContext: "run/host.ts",
@@ -36,7 +39,7 @@ const CHAPTERS: Readonly<Record<string, Readonly<Record<string, string>>>> = {
   },
 };
 
-/** The files of the declarations that others pick from or extend. */
+/** The source file of each type from which a type on the generated reference page takes members, through `extends` or `Pick`. */
 const BASES: Readonly<Record<string, string>> = {
   CommandFacts: "base/command.ts",
   Databases: "keys/databases.ts",
@@ -58,15 +61,18 @@ export interface Declaration {
 }
 
 const COMMENT = String.raw`(?:/\*\*((?:(?!\*/)[\s\S])*)\*/\n *)?`;
-/** The formatter indents members by two spaces. A signature ends before its body or its initial value. */
+/**
+ * Matches one member of an interface or class, with its doc comment. It relies on the formatter, which indents members by two
+ * spaces. The captured signature ends before the body or the initial value.
+ */
 const MEMBER = new RegExp(
   String.raw`^  ${COMMENT}(?!constructor|static|set )(readonly |get |\*)?(\w+)([?(:<][\s\S]*?)(?: \{|;| = [^\n)]*;)$`,
   "gm",
 );
 
-const textOf = (comment = ""): string => comment.replace(/\s*\n\s*\*?\s*/g, " ").trim();
+const textOf = (comment = ""): string => comment.replace(/ *(\n *\*? *)+/g, " ").trim();
 
-/** The public members of an interface, a class or a `Pick`. */
+/** Reads the doc comment and the public members of an interface, a class or a `Pick` type from its source file. */
 export function declarationOf(name: string, file: string): Declaration {
   const source = readFileSync(new URL(file, SOURCES), "utf8");
   const [, pickComment, base = "", picked] =

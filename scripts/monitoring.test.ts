@@ -9,7 +9,7 @@ import { parse, stringify } from "yaml";
 
 const folder = join(dirname(fileURLToPath(import.meta.url)), "../monitoring");
 const read = (path: string): string => readFileSync(join(folder, path), "utf8");
-/** The reference page lists all metrics; another test compares it with the code. */
+/** The text of the reference page that lists all metrics. Another test compares that page with the code. */
 const reference = read("../docs/reference/metrics.md");
 
 const CASES = ["alerts.test.yml", "slow-alerts.test.yml"];

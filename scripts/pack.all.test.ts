@@ -15,14 +15,17 @@ import { beforeAll, describe, expect, it, type TestContext } from "vitest";
 import { blocksOf } from "../packages/node/test/cli/console-examples.ts";
 import { readPage } from "../packages/node/test/cli/page-shell.ts";
 import { followServerGuide } from "../packages/node/test/cli/server-guide.ts";
-import { type BuiltPackage, buildPackages, buildStandalone } from "./build.ts";
+import { type BuiltPackage, buildPackages, buildStandalone, PUBLISHED } from "./build.ts";
 import { checkAuction, checkJobRunner } from "./check-examples.ts";
 
 const root = fileURLToPath(new URL("..", import.meta.url));
 const run = promisify(execFile);
-const HOOK_MS = 600_000;
+const HOOK_MS = 900_000;
 
-/** The environment without the settings of npm, the tests and the workspace. */
+/**
+ * The environment for the programs that the test runs as a user of the published packages would. It omits the variables that npm,
+ * the test runner and Quorate itself use, except for npm's registry, cache and proxy settings.
+ */
 const env = Object.fromEntries(
   Object.entries(process.env).filter(
     ([name]) =>
@@ -31,11 +34,19 @@ const env = Object.fromEntries(
   ),
 );
 
+const versionIn = (project: string, name: string): string =>
+  JSON.parse(readFileSync(join(project, "node_modules", name, "package.json"), "utf8")).version;
+
 describe("the published packages", () => {
   let packages: readonly BuiltPackage[];
-  /** The project of the user, and the folder of its programs. */
+  /**
+   * The folder of a temporary project in which the test installs the published packages, as a user would. `program` is its
+   * subfolder with the programs that use them.
+   */
   let home: string;
   let program: string;
+  /** The folder in which the tarball for servers is installed, instead of `/usr/local`. */
+  let prefix: string;
   let registryError: string | undefined;
 
   const options = () => ({ cwd: home, env, timeout: 240_000, shell: process.platform === "win32" });
@@ -46,7 +57,7 @@ describe("the published packages", () => {
     program = join(home, "program");
     mkdirSync(program);
     writeFileSync(join(home, "package.json"), '{ "private": true, "type": "module" }\n');
-    const { version } = JSON.parse(readFileSync(join(root, "node_modules/@types/node/package.json"), "utf8"));
+    const version = versionIn(root, "@types/node");
     const flags = ["--no-audit", "--no-fund", "--prefer-offline", "--fetch-retries=1", "--fetch-retry-mintimeout=1000"];
     const tarballs = packages.map(({ tarball }) => tarball);
     await run("npm", ["install", ...flags, ...tarballs, `@types/node@${version}`], options()).catch((error) => {
@@ -55,6 +66,8 @@ describe("the published packages", () => {
       registryError = "the npm registry is unreachable, so the installation is not tested";
       console.warn(registryError);
     });
+    prefix = temporaryDirectory("server");
+    if (registryError === undefined) await installStandalone();
   }, HOOK_MS);
 
   function needsInstallation(context: TestContext): void {
@@ -80,14 +93,16 @@ describe("the published packages", () => {
     }
   });
 
-  it("are accepted by npm publish and are-the-types-wrong", async () => {
-    const attw = join(root, "scripts/node_modules/@arethetypeswrong/cli/dist/index.js");
-    for (const { folder, tarball } of packages) {
+  it.each(PUBLISHED.map(({ manifest }) => manifest.name))(
+    "%s is accepted by npm publish and are-the-types-wrong",
+    async (name) => {
+      const attw = join(root, "scripts/node_modules/@arethetypeswrong/cli/dist/index.js");
+      const { folder, tarball } = packages.find((each) => each.name === name)!;
       const { stderr } = await run("npm", ["publish", "--dry-run", "--ignore-scripts"], { ...options(), cwd: folder });
       expect(stderr).not.toContain("auto-corrected");
       await run(process.execPath, [attw, tarball, "--profile", "esm-only", "--format", "ascii"]).catch(throwOutput);
-    }
-  });
+    },
+  );
 
   it("install the quorate command", async (context) => {
     needsInstallation(context);
@@ -95,9 +110,10 @@ describe("the published packages", () => {
     expect(stdout.trim()).toBe(JSON.parse(readFileSync(join(root, "packages/node/package.json"), "utf8")).version);
   });
 
-  /** Installs the tarball for servers as its guide says, and returns the prefix. */
-  async function installStandalone(): Promise<string> {
-    const prefix = temporaryDirectory("server");
+  /**
+   * Installs the standalone tarball for servers with the commands of docs/server.md, but under `prefix`.
+   */
+  async function installStandalone(): Promise<void> {
     const { tarball } = buildStandalone(packages, prefix);
     const [install, , copyUnit] = blocksOf(readPage("docs/server.md"))[1]!.split("\n");
     const script = `${install}\n${copyUnit}`.replace(/\/usr\/local|\/etc\/systemd\/system/g, prefix);
@@ -106,21 +122,24 @@ describe("the published packages", () => {
       cwd: dirname(tarball),
       env: { ...env, npm_config_prefer_offline: "true" },
     });
-    return prefix;
   }
 
   it("run a job queue and a lock on the cluster of the guide for servers, also after a kill and a restore", async (context) => {
     needsInstallation(context);
-    await followServerGuide(join(await installStandalone(), "bin/quorate"));
+    await followServerGuide(join(prefix, "bin/quorate"));
   });
 
   it("form one tarball that installs globally by itself, and runs a closed cluster with stake", async (context) => {
     needsInstallation(context);
-    const prefix = await installStandalone();
     expect(existsSync(join(prefix, "quorate.service"))).toBe(true);
     expect(readdirSync(join(prefix, "lib/node_modules/quorate/monitoring"))).toEqual(
       expect.arrayContaining(["alerts.yml", "grafana-dashboard.json"]),
     );
+    const installed = join(prefix, "lib/node_modules/quorate");
+    const { dependencies } = JSON.parse(readFileSync(join(installed, "package.json"), "utf8"));
+    // LMDB needs this package, and no package of the workspace names it.
+    expect(dependencies["ordered-binary"]).toBe(versionIn(root, "ordered-binary"));
+    for (const name of Object.keys(dependencies)) expect(versionIn(installed, name), name).toBe(dependencies[name]);
     const [program, dir, ledger] = [join(prefix, "bin/quorate"), join(prefix, "cluster"), join(prefix, "ledger.json")];
     const [peers, http] = await freePorts(2);
     const owner = `0x${"1".repeat(40)}`;
@@ -230,7 +249,7 @@ describe("the published packages", () => {
   }
 });
 
-/** Compilers and linters write their errors to standard output. */
+/** Throws an error with the standard output of a failed program, because compilers and linters write their errors there. */
 function throwOutput({ stdout }: { readonly stdout: string }): never {
   throw new Error(stdout);
 }

@@ -1,12 +1,12 @@
-import type { FiguresReport, Finding } from "@quorate/client/api";
+import type { Diagnostic, FiguresReport } from "@quorate/client/api";
 import { expect, it } from "vitest";
 import { flawsOf } from "./picture-health.ts";
 
 const HEALTHY = { writes: [0, 400, 410, 390], writeMs: [90, 8, 9, 8], failed: [9, 0, 0, 0] };
-const WARNING: Finding = { kind: "event-loop-lag", severity: "warning", what: "The event loop is late.", todo: "" };
+const WARNING: Diagnostic = { kind: "event-loop-lag", severity: "warning", what: "The event loop is late.", todo: "" };
 
-const flaws = (samples: object, findings: readonly Finding[] = []): readonly string[] =>
-  flawsOf({ findings }, { member: "r1", samples: { ...HEALTHY, ...samples } } as unknown as FiguresReport);
+const flaws = (samples: object, diagnostics: readonly Diagnostic[] = []): readonly string[] =>
+  flawsOf({ diagnostics }, { member: "r1", samples: { ...HEALTHY, ...samples } } as unknown as FiguresReport);
 
 it("a picture shows no replica with a warning, few or slow writes, or failed commands", () => {
   expect(flaws({})).toEqual([]);

@@ -9,7 +9,7 @@ import { expect, it } from "vitest";
 import { stringify } from "yaml";
 
 const RULES = fileURLToPath(new URL("../monitoring/alerts.yml", import.meta.url));
-/** The nightly workflow runs the size `long`. */
+/** How long the cluster runs under load. Only the nightly workflow runs the scale `long`. */
 const LOAD_SECONDS = scaled({ small: 35, all: 35, long: 600 });
 const WRITES = 200;
 const POLL = { timeout: 120_000, interval: 500 };
@@ -20,7 +20,7 @@ interface Sample {
   readonly value: readonly [time: number, value: string];
 }
 
-/** Returns a function that runs a query. */
+/** Starts a Prometheus server that scrapes these targets, and returns a function that runs a query on it. */
 async function startPrometheus(targets: readonly string[]): Promise<(query: string) => Promise<readonly Sample[]>> {
   const [directory, [port]] = [temporaryDirectory("prometheus"), await freePorts(1)];
   const config = {

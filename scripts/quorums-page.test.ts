@@ -7,7 +7,11 @@ const PAGE = readFileSync(new URL("../docs/quorums.md", import.meta.url), "utf8"
 const ROWS = [...PAGE.matchAll(/^\| (.*\d.*) \|$/gm)].map(([, row]) => row!.split(" | "));
 const sizeOf = (set: number): number => set.toString(2).replaceAll("0", "").length;
 
-/** The conditions that quorums of this size do not meet. */
+/**
+ * Returns the conditions that quorums of `quorum` members violate, in a cluster whose members have equal stakes. "overlap"
+ * requires that any two quorums share an honest member. "availability" requires that a quorum remains without the crashed and the
+ * Byzantine members.
+ */
 function breaks(members: number, crash: number, byzantine: number, quorum: number): readonly string[] {
   const quorums = Array.from({ length: 2 ** members }, (_, set) => set).filter((set) => sizeOf(set) === quorum);
   const overlaps = quorums.every((left) => quorums.every((right) => sizeOf(left & right) > byzantine));

@@ -15,7 +15,7 @@ import { moduleChapters } from "./module-page.ts";
 
 const GENERATED = "Generated from the code by `npm run docs`.";
 
-/** The texts by their path in docs/. */
+/** Returns the text of each generated reference page, keyed by its path in docs/. */
 export function referencePages(): ReadonlyMap<string, string> {
   const pages = { errors: errors(), limits: limits(), modules: modules(), settings: settings() };
   return new Map(Object.entries(pages).map(([name, parts]) => [`reference/${name}.md`, `${parts.join("\n\n")}\n`]));

@@ -18,11 +18,11 @@ import { Wallet } from "../services/ledger/test/wallet.ts";
 import { flawsOf } from "./picture-health.ts";
 
 const PICTURES = fileURLToPath(new URL("../docs/pictures", import.meta.url));
-/** Time in which clients fill the charts. */
+/** How long the clients run before the screenshots are taken, so that the charts have data. */
 const LOAD_MS = 60_000;
 const REPLICAS = 5;
 const CLIENTS_PER_REPLICA = 4;
-/** Each client sends so many writes and reads at once. */
+/** The number of writes, and then of reads, that each client sends in one pipeline. */
 const BATCH = 5;
 
 const LANGUAGES = [
@@ -30,7 +30,7 @@ const LANGUAGES = [
   { locale: "zh-CN", folder: "zh" },
 ] as const;
 const TOUR_STEPS = 12;
-/** The name of each view, and its URL. */
+/** The route of each page of the web console, that is, the part of its URL after `#/`, keyed by the name of its screenshot. */
 const PAGES: Readonly<Record<string, string>> = {
   overview: "",
   data: "data?key=user:1001",
@@ -48,9 +48,9 @@ const PAGES: Readonly<Record<string, string>> = {
   ...Object.fromEntries(Array.from({ length: TOUR_STEPS }, (_, at) => [`tour${at + 1}`, `tour?step=${at + 1}`])),
   joined: "tour?step=7",
 };
-/** What happens on a page before its picture. */
+/** The actions to perform on a page before its screenshot, keyed by the name of the page. */
 const PREPARE: Readonly<Record<string, (page: ConsolePage["page"]) => Promise<void>>> = {
-  overview: (page) => page.locator(".findings").waitFor({ state: "detached" }),
+  overview: (page) => page.locator(".diagnostics").waitFor({ state: "detached" }),
   feeds: (page) => page.getByRole("button", { name: /New feed|新建变更流/ }).click(),
   votes: (page) => page.getByRole("button", { name: /New vote|新建表决/ }).click(),
   async commands(page) {
@@ -66,7 +66,7 @@ const PREPARE: Readonly<Record<string, (page: ConsolePage["page"]) => Promise<vo
     await page.getByText(/Epoch 1|纪元 1/).waitFor();
   },
 };
-/** Time in which a page loads its data. */
+/** How long to wait before a screenshot, so that the page can load its data. */
 const SETTLE_MS = 700;
 
 type Browser = Awaited<ReturnType<typeof openBrowser>>;
@@ -167,7 +167,7 @@ async function shootAll(cluster: LocalCluster, browser: Browser, folder: string)
       }
       if (Number(await page.evaluate("document.documentElement.scrollWidth")) > width)
         problems.push(`${name}: it scrolls sideways`);
-      if ((await page.locator("main :is(.findings, .problem, .banner)").count()) > 0)
+      if ((await page.locator("main :is(.diagnostics, .problem, .banner)").count()) > 0)
         problems.push(`${name}: it shows a problem`);
       problems.push(...console.problems.splice(0).map((problem) => `${name}: ${problem}`));
     }
@@ -231,7 +231,7 @@ async function fillOtherPages(cluster: LocalCluster): Promise<void> {
     await rpc(cluster.url(1).slice(0, -1), "eth_sendRawTransaction", wallet.sign({ to: wallet.address }).raw);
 }
 
-/** Clients at all replicas that write and read. */
+/** Runs clients that write and read on all replicas, until `stop` is aborted. */
 async function load(cluster: LocalCluster, stop: AbortSignal): Promise<void> {
   const client = async (replica: number): Promise<void> => {
     const connection = await cluster.connect(replica);

@@ -7,7 +7,10 @@ import { fileURLToPath } from "node:url";
 
 const CONTRACTS = fileURLToPath(new URL("../services/ledger/contracts", import.meta.url));
 
-/** Slither expects the native compiler. This program gives it the one of the build. */
+/**
+ * The source of a script that imitates the native Solidity compiler `solc`, which the static analyzer Slither expects. The script
+ * calls the JavaScript version of the compiler, which the project's build uses.
+ */
 const SOLC = `#!${process.execPath}
 const { readFileSync } = require("node:fs");
 const solc = require(${JSON.stringify(join(CONTRACTS, "node_modules/solc"))});
@@ -54,7 +57,10 @@ function analyze(folder: string): readonly Finding[] {
   return results.detectors ?? [];
 }
 
-/** `Contract.function`, without lines, so that an edit elsewhere changes no entry. */
+/**
+ * Returns the location of a finding of the static analyzer Slither, as `Contract.function`. The accepted findings are listed by
+ * this location in `slither.txt`. It has no line numbers, so that an edit elsewhere in a contract does not invalidate that list.
+ */
 function placeOf({ name, type, type_specific_fields: fields }: Element): string {
   const own = type === "node" ? [] : [name];
   return [...(fields?.parent === undefined ? [] : [placeOf(fields.parent)]), ...own].join(".");

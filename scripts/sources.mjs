@@ -3,7 +3,7 @@ import { existsSync, readdirSync, renameSync, rmSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { workspacesOf } from "./workspaces.mjs";
 
-/** The time of the newest change to a source or to an installed package. */
+/** Returns the latest modification time, in ms, of the sources, the build scripts and the lock file of the installed packages. */
 export function newestSource(root) {
   let newest = Math.max(
     ...["package-lock.json", "scripts/bundle.mjs", "scripts/console.mjs", "scripts/counted.mjs"].map(
@@ -18,16 +18,23 @@ export function newestSource(root) {
   return newest;
 }
 
-/** Includes folders: deleting a file changes the time of its folder. */
+/**
+ * Returns the paths of a folder and of everything below it, so that the caller can find the latest change among them. Folders are
+ * included, because the deletion of a file shows only in the modification time of its folder.
+ */
 function sourcesIn(folder) {
   if (!existsSync(folder)) return [];
   const entries = readdirSync(folder, { recursive: true, withFileTypes: true });
   return [folder, ...entries.map((entry) => join(entry.parentPath ?? entry.path, entry.name))];
 }
 
-/** Moves `built` to `folder`. If another process does that at the same time, either result stays: both have the same sources. */
+/**
+ * Replaces `folder` by the folder `built`. If another process does the same concurrently, either result may remain, which is safe
+ * because both were built from the same sources.
+ */
 export function replaceFolder(folder, built) {
-  // Removing the folder in its place would also remove files that the other process has just moved there.
+  // The old folder is renamed first, because deleting it in place could also delete files that the other process has just moved
+  // there.
   const old = `${built}-old`;
   const move = (from, to) => {
     try {

@@ -4,7 +4,10 @@ import { join } from "node:path";
 
 const readManifest = (folder) => JSON.parse(readFileSync(join(folder, "package.json"), "utf8"));
 
-/** Each package with its folder, relative to `root`. A package follows the packages that it depends on. */
+/**
+ * Returns the manifest and the folder (relative to `root`) of each workspace package. Each package is listed after its
+ * dependencies.
+ */
 export function workspacesOf(root) {
   const found = readManifest(root)
     .workspaces.map((pattern) => pattern.replace("/*", ""))

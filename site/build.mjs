@@ -19,7 +19,10 @@ import { buildConsole } from "../scripts/console.mjs";
 
 const site = dirname(fileURLToPath(import.meta.url));
 const root = dirname(site);
-/** Copies of the pages. They are below this folder, because they must find its packages. */
+/**
+ * The staging folder, into which the pages of the documentation are copied before VitePress builds the website from them. It is
+ * inside the site's folder, because VitePress compiles each page to a module whose imports must find the site's `node_modules`.
+ */
 const stage = join(site, "dist");
 const LINK = /(!?)(\[[^\]]*\])\(([^)#\s:]+)(#[^)]*)?\)/g;
 
@@ -44,10 +47,13 @@ write(
 await build(stage);
 if (values.serve) await serve({ root: stage });
 
-/** Copies a page, and all pages and pictures that it leads to. Source files and folders become pages too. */
+/**
+ * Copies a page to the staging folder, and recursively all pages and pictures that it links to. Linked source files and folders
+ * become pages too.
+ */
 function stagePage(path) {
   if (existsSync(join(stage, pageOf(path)))) return;
-  // The empty file ends cycles of links.
+  // The empty file marks the page as visited, so that a cycle of links does not recurse forever.
   write(pageOf(path), "");
   const follow = (_, isPicture, label, target, anchor = "") => {
     const linked = join(dirname(pageOf(path)), target);

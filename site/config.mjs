@@ -27,13 +27,16 @@ export function configure({ base, outDir }) {
   };
 }
 
-/** Chinese has no spaces between words. The browser gets this function as text, so it uses no other function. */
+/**
+ * Splits text into words for the search index. It uses `Intl.Segmenter`, because Chinese has no spaces between words. The browser
+ * receives this function as source text, so it must not call other functions of this file.
+ */
 function tokenize(text) {
   const segments = [...new Intl.Segmenter("zh", { granularity: "word" }).segment(text)];
   return segments.filter(({ isWordLike }) => isWordLike).map(({ segment }) => segment);
 }
 
-/** Vue would evaluate `{{ }}` in code. */
+/** Renders inline code with `v-pre`, because Vue would otherwise evaluate `{{ }}` in it. */
 function keepBraces(markdown) {
   markdown.renderer.rules.code_inline = (tokens, at) =>
     `<code v-pre>${markdown.utils.escapeHtml(tokens[at].content)}</code>`;

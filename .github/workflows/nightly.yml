@@ -28,8 +28,8 @@ jobs:
     env:
       COMMAND: npm run test:long -- ${{ matrix.name }} --from ${{ needs.seed.outputs.day }}00000
     steps:
-      - uses: actions/checkout@v7
-      - uses: actions/setup-node@v7
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
+      - uses: actions/setup-node@820762786026740c76f36085b0efc47a31fe5020 # v7.0.0
         with:
           node-version: "24"
       - run: bash -c "$COMMAND"
@@ -46,21 +46,21 @@ jobs:
       # An empty list allows no skipped test.
       COMMAND: >-
         TEST_SEED=${{ needs.seed.outputs.day }} TEST_SKIPS=/dev/null
-        PJDFSTEST=.campaign/pjdfstest QUORATE_IOREDIS_CLONE=.campaign/ioredis
+        PJDFSTEST=.campaign/pjdfstest TEST_IOREDIS_CLONE=.campaign/ioredis
         npm run test:long -- .test.ts
     steps:
-      - uses: actions/checkout@v7
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
       - uses: ./.github/actions/prepare
-      - uses: actions/setup-go@v6
+      - uses: actions/setup-go@924ae3a1cded613372ab5595356fb5720e22ba16 # v6.5.0
         with:
           go-version-file: services/redis/test/programs/clients/go.mod
           cache: false
-      - uses: actions/checkout@v7
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
           repository: redis/ioredis
           ref: v6.0.0
           path: .campaign/ioredis
-      - uses: actions/checkout@v7
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
           repository: pjd/pjdfstest
           path: .campaign/pjdfstest
@@ -83,16 +83,16 @@ jobs:
     env:
       COMMAND: npm run test:long -- soak --mode ${{ matrix.mode }} --minutes 60 --seed ${{ needs.seed.outputs.day }}
     steps:
-      - uses: actions/checkout@v7
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
       # Every second replica runs on the oldest supported version, and must count the same.
-      - uses: actions/setup-node@v7
+      - uses: actions/setup-node@820762786026740c76f36085b0efc47a31fe5020 # v7.0.0
         with:
           node-version: "20.19"
-      - run: echo "QUORATE_OTHER_NODE=$(which node)" >> "$GITHUB_ENV"
-      - uses: actions/setup-node@v7
+      - run: echo "TEST_OTHER_NODE=$(which node)" >> "$GITHUB_ENV"
+      - uses: actions/setup-node@820762786026740c76f36085b0efc47a31fe5020 # v7.0.0
         with:
           node-version: "24"
-      - uses: actions/setup-go@v6
+      - uses: actions/setup-go@924ae3a1cded613372ab5595356fb5720e22ba16 # v6.5.0
         with:
           go-version: stable
           cache: false
@@ -100,7 +100,7 @@ jobs:
       - if: failure()
         run: echo "::error::To repeat this job, run $COMMAND"
       - if: always()
-        uses: actions/upload-artifact@v6
+        uses: actions/upload-artifact@b7c566a772e6b6bfb58ed0dc250532a479d7789f # v6.0.0
         with:
           name: soak-${{ matrix.mode }}
           path: .campaign/soak
@@ -111,8 +111,8 @@ jobs:
     env:
       COMMAND: npm run test:mutations
     steps:
-      - uses: actions/checkout@v7
-      - uses: actions/setup-node@v7
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
+      - uses: actions/setup-node@820762786026740c76f36085b0efc47a31fe5020 # v7.0.0
         with:
           node-version: "24"
       - run: bash -c "$COMMAND"
@@ -124,8 +124,8 @@ jobs:
     env:
       COMMAND: npm run test:slither
     steps:
-      - uses: actions/checkout@v7
-      - uses: actions/setup-node@v7
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
+      - uses: actions/setup-node@820762786026740c76f36085b0efc47a31fe5020 # v7.0.0
         with:
           node-version: "24"
       - run: pipx install slither-analyzer==0.11.6
@@ -153,17 +153,17 @@ jobs:
     env:
       COMMAND: ${{ matrix.command }}
     steps:
-      - uses: actions/checkout@v7
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
       - uses: ./.github/actions/prepare
       - run: .ci/install ${{ matrix.containers && 'containers' || 'large' }}
         if: matrix.name != 'bullmq'
       - if: startsWith(matrix.name, 'etcd')
-        uses: actions/setup-go@v6
+        uses: actions/setup-go@924ae3a1cded613372ab5595356fb5720e22ba16 # v6.5.0
         with:
           go-version: stable
           cache: false
       - if: matrix.name == 'bullmq'
-        uses: actions/checkout@v7
+        uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
           repository: taskforcesh/bullmq
           ref: v6.2.0

@@ -30,20 +30,29 @@ jobs:
   publish:
     needs: [test, nightly]
     runs-on: ubuntu-latest
-    timeout-minutes: 30
+    timeout-minutes: 45
     permissions:
       contents: write
+      # npm signs the provenance of the packages with this token.
+      id-token: write
     env:
       NPM_REGISTRY: ${{ vars.NPM_REGISTRY }}
       IMAGE_REPOSITORY: ${{ vars.IMAGE_REPOSITORY }}
       CHART_REPOSITORY: ${{ vars.CHART_REPOSITORY }}
     steps:
-      - uses: actions/checkout@v7
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
           persist-credentials: false
-      - uses: actions/setup-node@v7
+      - uses: actions/setup-node@820762786026740c76f36085b0efc47a31fe5020 # v7.0.0
         with:
           node-version: "24"
+      - uses: docker/setup-qemu-action@96fe6ef7f33517b61c61be40b68a1882f3264fb8 # v4.2.0
+        with:
+          platforms: arm64
+      - name: Create a builder for several platforms
+        run: docker buildx create --use
+      - name: Install exactly the packages of the lock files
+        run: for folder in . scripts services/ledger/contracts; do (cd "$folder" && npm ci --ignore-scripts); done
       - name: Dry run
         run: npm run release:publish
       - name: Publish

@@ -8,27 +8,39 @@ import { type ProcessCluster, quorateCommand, startProcessCluster } from "@quora
 import type { Findings } from "../../packages/sim/src/cli/experiment.ts";
 import { now, pause } from "./load/clock.ts";
 import { RedisClient, type Reply } from "./load/redis.ts";
+import { medianOf } from "./median.ts";
 
 const KEYS = 1_000_000;
-/** The client writes for at least this time in each case. */
+/** The minimum time for which the client writes during each kind of background work. */
 const WRITING_MS = 10_000;
 const KEYS_PER_COMMAND = 500;
 const PUTS_PER_COMMAND = 100;
 const FILLERS = 4;
 const LOAD_CONNECTIONS = 16;
 const VALUE = "v".repeat(100);
-/** A cluster has no work left if it makes at most one commit in this time. A compaction begins after a delay of a second. */
+/**
+ * The benchmark considers the background work finished when the cluster makes at most one commit in a period of this length. The
+ * period is longer than a second, because a compaction begins after a delay of a second, which must not be mistaken for the end
+ * of the work.
+ */
 const QUIET_MS = 1500;
 const QUIET_COMMITS_MAX = 1;
 
 interface Figures {
   readonly longestMs: number;
   readonly p99Ms: number;
-  /** From the beginning of the work to its end, including the time after the client has stopped. */
+  /**
+   * The duration of the background work, until the cluster is idle again. The work may last longer than the client whose write
+   * latency is measured keeps writing.
+   */
   readonly seconds: number;
 }
 
-/** `entry` is the bundle of another build. A smaller number of `keys` makes all cases smaller. */
+/**
+ * Measures the write latency of one client during each kind of background work, such as a backup or an eviction. `entry` is the
+ * path of another build of the `quorate` program, to be measured instead of this build. `keys` is the size of the data set; the
+ * other sizes and the writing time are proportional to it.
+ */
 export async function benchBackground(runs: number, entry?: string, keys: number = KEYS): Promise<Findings> {
   const results = new Map<string, Figures[]>();
   for (let run = 0; run < runs; run++) {
@@ -54,7 +66,6 @@ export async function benchBackground(runs: number, entry?: string, keys: number
   return { tables: { "": rows }, notes: [runs === 1 ? "one run" : `medians of ${runs} runs`] };
 }
 
-const medianOf = (values: readonly number[]): number => values.toSorted((a, b) => a - b)[values.length >> 1]!;
 const counted = (count: number): string => count.toLocaleString("en");
 const numbers = (from: number, count: number): number[] => Array.from({ length: count }, (_, at) => from + at);
 const script = (body: string, from: number, count: number): string[] => [
@@ -162,7 +173,7 @@ class Run {
     });
   }
 
-  /** Waits until the cluster has no work left. Resolves with the time since which it has none. */
+  /** Waits until the cluster has no work left. Resolves with the time at which it became idle. */
   async #quiet(): Promise<number> {
     const commits = async (): Promise<number> => {
       const status = (await (await fetch(`${this.#cluster.httpUrl(0)}/v1/status`)).json()) as StatusReport;

@@ -9,7 +9,7 @@ import type { Network } from "./network.ts";
 
 export const COMETBFT_VERSION = "v0.38.21";
 
-/** Values of config.toml. */
+/** The settings that the benchmark overrides in CometBFT's config.toml. */
 const TUNING = {
   log_level: '"main:info,*:error"',
   timeout_commit: '"0s"',
@@ -30,7 +30,7 @@ const TUNING = {
 export const buildCometBft = (): string | undefined =>
   buildWithGo("github.com/cometbft/cometbft/cmd/cometbft", COMETBFT_VERSION);
 
-/** Resolves when all validators serve. Clients use the `http` address for JSON-RPC. */
+/** Starts the validators of CometBFT, and resolves when all of them serve. Clients use the `http` address for JSON-RPC. */
 export async function startCometBft(program: string, network: Network): Promise<Members> {
   const members = new Members(network, {
     name: "cometbft",
@@ -53,7 +53,10 @@ export async function startCometBft(program: string, network: Network): Promise<
   return members;
 }
 
-/** `addresses` are those of the sections `rpc` and `p2p`. */
+/**
+ * Writes the given values and listen addresses into a validator's config.toml. `addresses` are for the sections `rpc` and `p2p`,
+ * in this order.
+ */
 function configure(folder: string, values: Readonly<Record<string, string>>, addresses: Address[]): void {
   const path = join(folder, "config/config.toml");
   let text = readFileSync(path, "utf8");

@@ -2,7 +2,7 @@
 import { readFileSync } from "node:fs";
 import type { ProcessCluster } from "@quorate/test-kit/process-cluster";
 
-/** The unit of CPU time in /proc. */
+/** The number of clock ticks per second. Ticks are the unit of CPU time in /proc. */
 const TICKS_PER_SECOND = 100;
 
 export function cpuSeconds(cluster: ProcessCluster, index: number): number {

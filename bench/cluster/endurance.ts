@@ -16,7 +16,7 @@ const SETTLE_MS = 5_000;
 const IDLE_MS = 60_000;
 const SAMPLE_MS = 5_000;
 const ROWS = 12;
-/** Resident memory of a replica. */
+/** The limit on the resident memory of a replica, above which the benchmark fails. */
 const RESIDENT_MIB_MAX = 400;
 const IDLE_PERCENT_MAX = 1;
 const VALUE = "v".repeat(200);
@@ -77,7 +77,7 @@ async function measureIdle(cluster: ProcessCluster): Promise<readonly number[]> 
   return forEachReplica(cluster, cpuSeconds).map((after, index) => (100 * (after - before[index]!)) / seconds);
 }
 
-/** Commands of many types on a fixed schedule, over connections to all replicas. */
+/** A load generator that sends commands of many types on a fixed schedule, over connections to all replicas. */
 class Load {
   answered = 0;
   readonly errors: Map<string, number> = new Map();

@@ -16,14 +16,20 @@ afterEach(() => {
   server = undefined;
 });
 
-/** The calls that the server received, and the events of the client. */
+/**
+ * What a test has observed: the gRPC calls and the connections that the fake etcd server received, and the events that the client
+ * under test reported.
+ */
 interface Session {
   readonly calls: { readonly stream: ServerHttp2Stream; readonly path: unknown; readonly message: string }[];
   readonly sockets: Socket[];
   readonly events: (string | readonly [number, string | undefined])[];
 }
 
-/** Sends these writes to a server that does not answer by itself. */
+/**
+ * Sends these writes from the benchmark's etcd client to a fake server, which answers only when the test tells it to. Returns an
+ * object that collects the calls which the server receives, and the events which the client reports.
+ */
 async function talk(writes: readonly number[]): Promise<Session> {
   const session: Session = { calls: [], sockets: [], events: [] };
   server = createServer();

@@ -12,7 +12,7 @@ export function etcdVersion(): string | undefined {
   return status === 0 ? /etcd Version: (\S+)/.exec(stdout)?.[1] : undefined;
 }
 
-/** Resolves when all members serve. Clients use the `http` address for gRPC. */
+/** Starts the members of etcd, and resolves when all of them serve. Clients use the `http` address for gRPC. */
 export async function startEtcd(network: Network): Promise<Members> {
   const cluster = network.members.map(({ peer }, index) => `${nameOf(index)}=https://${print(peer)}`).join(",");
   const members = new Members(network, {

@@ -43,7 +43,7 @@ describe("five replicas under load, of which one is killed and one is stopped fo
   );
 });
 
-/** Errors at healthy replicas. A pause is not an error here. */
+/** Returns the errors that clients saw at healthy replicas during a run. A pause in the replies does not count as an error. */
 function errorsOf({ faults }: RunReport): readonly string[] {
   return faults
     .flatMap(({ after, during }) => [during, ...(after === undefined ? [] : [after])])

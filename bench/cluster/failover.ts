@@ -43,7 +43,7 @@ const ETCD_INJECTIONS: readonly Injection[] = [
   { fault: "receiving", target: "leader" },
 ];
 
-/** Per system. No run starts that would probably end later. */
+/** The time limit for all runs of one system. A run does not start if it would probably end after this limit. */
 const TOTAL_MS_MAX = 800_000;
 const NOT_INSTALLED: Findings = { tables: {}, notes: ["etcd is not installed"] };
 
@@ -68,7 +68,10 @@ export async function benchFailover(runs: number): Promise<Findings> {
   };
 }
 
-/** Three replicas, of which the two healthy ones are needed for every write. */
+/**
+ * Measures for how long writes pause in a cluster of three replicas while one replica is faulty. In such a cluster, every write
+ * needs both healthy replicas.
+ */
 export async function benchPauses(runs: number): Promise<Findings> {
   const bundle = await copyBundle();
   process.once("exit", bundle.remove);
@@ -109,14 +112,17 @@ export interface RunReport extends FaultRunReport {
   readonly isRight: boolean;
 }
 
-/** One run with a new cluster of replicas. */
+/**
+ * Starts a new Quorate cluster, puts it under load, and injects the given faults one after another. Then checks that the
+ * operations which the clients have recorded are linearizable.
+ */
 export async function runFailover({ faults, ...options }: FailoverOptions, bundle: Bundle): Promise<RunReport> {
   const history = join(tmpdir(), `quorate-history-${process.pid}-${Math.round(now())}.jsonl`);
   const injections = faults.map((fault) => ({ fault, target: "one replica" }) as const);
   const system = { protocol: "redis", start: (network: Network) => startReplicas(network, bundle) } as const;
   const report = await runWithFaults(system, { ...options, injections, history });
   const verdict = await checkHistory(history);
-  // A history that is not linearizable remains for analysis.
+  // A history that is not linearizable is kept for analysis.
   if (verdict.isRight) rmSync(history);
   return { ...report, ...verdict };
 }
@@ -135,7 +141,10 @@ async function runEtcd(run: number): Promise<FaultRunReport> {
   return report;
 }
 
-/** The rate of acknowledged writes around the kill of a replica and of etcd's leader, in the run with the median pause. */
+/**
+ * Returns table rows that show the write throughput over time, shortly before and after a Quorate replica or etcd's leader is
+ * killed. For each system, the rows come from the run in which the kill paused the writes for the median time.
+ */
 function killCourse(own: readonly FaultRunReport[], etcd: readonly FaultRunReport[]): readonly object[] {
   const [ours = [], theirs] = [own, etcd].map((reports) => {
     const kills = reports.flatMap(({ faults }) =>

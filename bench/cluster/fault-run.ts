@@ -12,13 +12,16 @@ import { type Cut, inNamespaces, type Network, namespacesProblem, onLoopback } f
 
 export interface System {
   readonly protocol: ProtocolName;
-  /** Resolves when all members serve. */
+  /** Starts the members of the system, and resolves when all of them serve. */
   start(network: Network): Promise<Members>;
 }
 
 export type Fault = "none" | "kill" | "kill two" | "freeze" | Cut;
 
-/** In a cluster without a leader, the members take turns. */
+/**
+ * Selects the member into which a fault is injected. `leader` and `follower` are the roles in etcd. `one replica` is for Quorate,
+ * which has no leader: the faults are then spread over the members in turn.
+ */
 export type Target = "one replica" | "follower" | "leader";
 
 export interface Injection {
@@ -27,13 +30,13 @@ export interface Injection {
 }
 
 export interface Durations {
-  /** Measurement of the maximum throughput. */
+  /** The duration of the measurement of the maximum throughput. */
   readonly floodMs: number;
   readonly calmMs: number;
   readonly deadMs: number;
   readonly frozenMs: number;
   readonly cutMs: number;
-  /** After the end of each fault. */
+  /** The minimum time for which the cluster is observed after the end of each fault. */
   readonly returnMs: number;
 }
 
@@ -41,38 +44,54 @@ export interface FaultRunOptions extends Durations {
   /** Number of members. */
   readonly size: number;
   readonly injections: readonly Injection[];
-  /** The scheduled load as a share of the maximum throughput. */
+  /** The rate of writes that the clients send while faults are injected, as a fraction of the measured maximum throughput. */
   readonly share: number;
-  /** The member with the first fault. */
+  /** The index of the member that gets the first fault. */
   readonly first: number;
-  /** The file for the history of the recorded clients. */
+  /**
+   * The path of the file to which the clients' operations are written for the linearizability checker. Undefined if no such file
+   * is needed.
+   */
   readonly history: string | undefined;
 }
 
 export interface FaultReport {
   readonly fault: string;
   readonly during: WindowReport;
-  /** After the end of the fault. Missing for "none". */
+  /**
+   * What the clients measured in the period after the end of the fault. Undefined for the control measurement, in which no fault
+   * is injected.
+   */
   readonly after: WindowReport | undefined;
 }
 
 export interface FaultRunReport {
-  /** Successful writes per second in a closed loop, and the scheduled writes per second. */
+  /**
+   * `most` is the maximum throughput in successful writes per second, measured in a closed loop before the faults. `rate` is the
+   * number of writes per second that the clients are scheduled to send during the faults.
+   */
   readonly most: number;
   readonly rate: number;
   readonly faults: readonly FaultReport[];
-  /** The faults that this machine cannot inject, and why. */
+  /** A message that says which faults could not be injected on this host, and why. Undefined if all faults were injected. */
   readonly skipped: string | undefined;
   readonly load: LoadReport;
-  /** The load average of the machine at the start. */
+  /** The load average of the host at the start of the run. */
   readonly machineLoad: number;
 }
 
 export const CONNECTIONS = 64;
 const SETTLE_MS = 1_000;
-/** Separates the faults, so that a pause does not count for two of them. */
+/**
+ * The wait between the end of one fault and the injection of the next. Without it, a single pause in the cluster's writes could
+ * be reported for both faults.
+ */
 const REST_MS = 1_000;
-/** Afterwards the member counts as healthy, and its pause shows in the report. */
+/**
+ * The longest time for which the benchmark waits for a member to serve its clients again after its fault has ended. The
+ * benchmark's report leaves out the clients of a faulty member. After this time they are included again, so if the member still
+ * does not answer, the report shows a pause in the writes.
+ */
 const RETURN_MS_MAX = 20_000;
 
 export async function runWithFaults(system: System, options: FaultRunOptions): Promise<FaultRunReport> {
@@ -183,7 +202,10 @@ class Injector {
     return this.#inTurn(turn) === leader ? this.#inTurn(turn + 1) : this.#inTurn(turn);
   }
 
-  /** Calls `act`, and records a window of at least `ms`. It lasts until the clients of `returning` are served again. */
+  /**
+   * Calls `act`, which starts or ends a fault, and waits for `ms`. If `returning` is given, it then also waits until that member
+   * serves its clients again. It records the whole period under `name`, so that the report has measurements for it.
+   */
   async #observe(
     name: string,
     unhealthy: readonly number[],

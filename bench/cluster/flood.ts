@@ -1,4 +1,5 @@
-// The writes of three members of a guarded cluster, while the clients of the fourth one send as much work as it accepts.
+// Measures the write rate of three members in signed-command mode, while the clients of the fourth member send as much work as it
+// accepts.
 import { execFileSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { availableParallelism } from "node:os";
@@ -14,13 +15,19 @@ const MEMBERS = 4;
 const HONEST_CONNECTIONS = 48;
 const FLOOD_CONNECTIONS = 8;
 const WINDOW_MS = 5000;
-/** The flood first uses what its member has saved. */
+/**
+ * The time for which the clients of one member flood it with commands before the measurement begins. At first, the member can
+ * exceed its rate limit by spending the allowance that it has saved while idle. The wait lets the flood use up this allowance.
+ */
 const SAVED_MS = 12_000;
 const RATIO_MIN = 0.5;
 
 type Commands = readonly (readonly string[])[];
 
-/** What one connection sends before it reads the replies. */
+/**
+ * The kinds of load with which clients flood one member, by name. Each value is the batch of commands that one connection sends
+ * before it reads the replies.
+ */
 const FLOODS: Readonly<Record<string, Commands>> = {
   "long scripts": [["EVAL", "for i = 1, 1e9 do end", "0"]],
   "short scripts": new Array(16).fill(["EVAL", "for i = 1, 1e4 do end", "0"]),
@@ -30,7 +37,7 @@ const FLOODS: Readonly<Record<string, Commands>> = {
 
 export async function benchFlood(runs: number): Promise<object[]> {
   try {
-    const signIn = await startGuarded();
+    const signIn = await startWithSignedCommands();
     const honest = await Promise.all(Array.from({ length: HONEST_CONNECTIONS }, (_, at) => signIn(at % (MEMBERS - 1))));
     await writeRate(honest);
     const rows: object[] = [];
@@ -55,8 +62,11 @@ export async function benchFlood(runs: number): Promise<object[]> {
   }
 }
 
-/** Each member gets a user. Returns a function that connects as the user of a member. */
-async function startGuarded(): Promise<(member: number) => Promise<RespClient>> {
+/**
+ * Starts a cluster in signed-command mode, and creates one user for each member. Returns a function that connects to a member as that member's
+ * user.
+ */
+async function startWithSignedCommands(): Promise<(member: number) => Promise<RespClient>> {
   const [directory, offset] = [join(temporaryDirectory("flood"), "cluster"), await freeOffset(MEMBERS)];
   const flags = ["--replicas", MEMBERS, "--byzantine", 1, "--admin", "--dir", directory, "--port-offset", offset];
   const local = startProcess([...(await quorateCommand()), "local", "--json", ...flags.map(String)], {
@@ -86,7 +96,11 @@ async function startGuarded(): Promise<(member: number) => Promise<RespClient>> 
   };
 }
 
-/** Members have their own machines. So the last one gets a core, and cannot take the processor time of the others or of their clients. */
+/**
+ * Pins the process of the last member, which the benchmark floods with commands, to its own core, and all other processes to the
+ * remaining cores. In production each member has its own host, so the flooded member must not take CPU time from the other
+ * members or their clients.
+ */
 function separate(pids: readonly number[]): void {
   const last = availableParallelism() - 1;
   if (process.platform !== "linux" || last === 0) throw new Error("this benchmark needs Linux and two cores");
@@ -96,7 +110,7 @@ function separate(pids: readonly number[]): void {
   }
 }
 
-/** Returns a function that ends the load. */
+/** Makes each client send `commands` in a loop. Returns a function that stops the load. */
 function repeat(
   clients: readonly RespClient[],
   commands: Commands,

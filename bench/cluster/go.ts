@@ -1,10 +1,10 @@
-// Peers that are written in Go. The first use builds them.
+// Builds the systems for comparison that are written in Go. Each one is built on its first use.
 import { execFileSync, spawnSync } from "node:child_process";
 import { existsSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
 import { ROOT } from "./bundle.ts";
 
-/** Returns the path of the program; undefined if Go is not installed. */
+/** Builds a Go program unless it is already built, and returns its path. Returns undefined if Go is not installed. */
 export function buildWithGo(source: string, version: string): string | undefined {
   const name = basename(source);
   const program = join(ROOT, ".campaign", `${name}-${version}`, name);

@@ -29,7 +29,7 @@ export class LoadGenerator {
     await this.#request({ kind: "connect", protocol, targets, connections });
   }
 
-  /** The number of successful writes per second in a closed loop. */
+  /** Measures the maximum throughput: the number of successful writes per second in a closed loop. */
   async measureMaximum(ms: number): Promise<number> {
     const response = await this.#request({ kind: "measure-maximum", ms });
     return response.kind === "maximum" ? response.perSecond : 0;

@@ -1,5 +1,6 @@
-// How long a member with a lost disk takes to copy a large state, and what the clients of the others notice.
-// Then: what it fetches after it was killed during the copy, and after an absence in which few keys have changed.
+// Measures how long a member with a lost disk takes to copy a large state, and the latency for the clients of the other members
+// meanwhile. Then measures how much the member fetches after it was killed during the copy, and after an absence in which few
+// keys have changed.
 import { readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import type { StatusReport } from "@quorate/client/api";
@@ -58,7 +59,10 @@ export async function benchLostDisk(mib: number): Promise<readonly object[]> {
   }
 }
 
-/** Of the last copy of the third replica. */
+/**
+ * Returns the percentage of the state that the third replica fetched over the network when it last copied a snapshot. The numbers
+ * come from the replica's log file, after the offset `logBytesBefore`.
+ */
 function fetchedPercent(cluster: ProcessCluster, logBytesBefore: number): number {
   const lines = readLog(cluster).slice(logBytesBefore).split("\n");
   const { doneBytes, fetchedBytes } = JSON.parse(lines.findLast((line) => line.includes('"snapshot-copied"')) ?? "{}");
@@ -88,7 +92,14 @@ async function killDuringCopy(cluster: ProcessCluster, bytes: number): Promise<n
   return fetchedPercent(cluster, length);
 }
 
-/** Writes to one further key until the other replicas have deleted the blocks. They keep them for a while after a copy. */
+/**
+ * Changes a few keys while the third replica is down, restarts that replica, and returns the percentage of the state that it
+ * fetches over the network.
+ *
+ * The replica must catch up from a snapshot, not from blocks. The other replicas keep their blocks for a while after a state
+ * transfer, so this function keeps writing to one further key until they have deleted the blocks that the third replica has
+ * missed.
+ */
 async function changeFewKeys(cluster: ProcessCluster, keys: number, copySeconds: number): Promise<number> {
   const client = new RedisClient({ host: "127.0.0.1", port: cluster.redisPort(0) });
   const writeFor = async (ms: number): Promise<void> => {
@@ -115,7 +126,7 @@ async function fill(cluster: ProcessCluster, count: number): Promise<void> {
     const client = new RedisClient({ host: "127.0.0.1", port: cluster.redisPort(nth % 3) });
     while (next < count) {
       const words = Array.from({ length: KEYS_PER_COMMAND }, () => [`key:${next++}`, VALUE]).flat();
-      // The disk of three replicas may need longer than a client waits.
+      // Retry, because a disk that three replicas share may take longer than a client waits.
       while ((await client.run(["MSET", ...words])) !== "OK") await pause(1000);
     }
     client.close();
@@ -125,7 +136,7 @@ async function fill(cluster: ProcessCluster, count: number): Promise<void> {
 
 /** Writes on a fixed schedule through the first two replicas. */
 class SteadyLoad {
-  /** Clients without an open write. */
+  /** The clients that do not wait for the answer to a write, and so can send the next one. */
   readonly #free: RedisClient[] = [];
   readonly #cluster: ProcessCluster;
   readonly #timer: NodeJS.Timeout;

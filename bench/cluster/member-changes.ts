@@ -1,4 +1,4 @@
-// The pause of each kind of change of the members: the longest time that a replica which stays takes to answer a command.
+// Measures the pause of each kind of membership change: the longest time that a remaining replica takes to answer a command.
 import { endScope, pause } from "@quorate/test-kit";
 import { startProcessCluster } from "@quorate/test-kit/process-cluster";
 import { Writers } from "@quorate/test-kit/writers";
@@ -7,7 +7,10 @@ const CONNECTIONS = 64;
 const PAUSE_MS_MAX = 500;
 const WARM_UP_MS = 5_000;
 const CALM_MS = 2_000;
-/** Commands that waited for the change are answered in this time. */
+/**
+ * The time for which the measurement continues after a change of the members, so that it includes the answers to the commands
+ * that the change has delayed.
+ */
 const AFTER_MS = 500;
 
 export async function benchMemberChanges(runs: number): Promise<readonly object[]> {

@@ -16,10 +16,10 @@ const POLL_MS = 20;
 
 export interface Program {
   readonly name: string;
-  /** The command of a member whose files are in `folder`. */
+  /** Returns the command line that starts a member whose files are in `folder`. */
   command(index: number, folder: string): readonly string[];
   readonly env?: NodeJS.ProcessEnv;
-  /** How the program reports that it is ready: by an IPC message, or in its log. */
+  /** How the program reports that it is ready: `"message"` for an IPC message, or the pattern of a line in its log. */
   readonly ready: "message" | RegExp;
 }
 
@@ -41,7 +41,7 @@ export class Members {
     process.once("exit", this.#onExit);
   }
 
-  /** Resolves when all members serve. */
+  /** Starts all members, and resolves when all of them serve. */
   async startAll(): Promise<void> {
     try {
       await Promise.all(this.#network.members.map((_, index) => this.restart(index)));
@@ -51,7 +51,7 @@ export class Members {
     }
   }
 
-  /** Simulates a crash. Resolves when the process is gone. */
+  /** Simulates a crash by killing a member with SIGKILL. Resolves when the process has exited. */
   async kill(index: number): Promise<void> {
     const child = this.#process(index);
     this.#running.delete(index);
@@ -66,7 +66,7 @@ export class Members {
     this.#process(index).kill("SIGCONT");
   }
 
-  /** Resolves when the member serves. */
+  /** Starts or restarts a member, and resolves when it serves. */
   async restart(index: number): Promise<void> {
     const { command, env, ready } = this.#program;
     const folder = this.folderOf(index);

@@ -10,22 +10,28 @@ export interface MemberAddresses {
   readonly peer: Address;
 }
 
-/** What is cut: both directions, only what the member sends, or only what it receives. */
+/**
+ * The directions in which a member's links are cut: both directions, only the traffic that it sends, or only the traffic that it
+ * receives.
+ */
 export type Cut = "both ways" | "sending" | "receiving";
 
 export interface Network {
   readonly members: readonly MemberAddresses[];
-  /** Flags that a replica needs in this network. */
+  /** The additional flags of `quorate start` that a replica needs in this network. */
   readonly flags: readonly string[];
-  /** The command that runs a program in the network of a member, or of the clients. */
+  /**
+   * Returns a command line that runs `command` in the network namespace of the member `index`, if it has one. `atClients` does
+   * the same for the namespace of the clients.
+   */
   atReplica(index: number, command: readonly string[]): readonly string[];
   atClients(command: readonly string[]): readonly string[];
-  /** Missing if links cannot be cut. */
+  /** The functions that cut and restore a member's links. Undefined if this network cannot cut links. */
   readonly links?: {
     cut(index: number, direction: Cut): void;
     heal(index: number, direction: Cut): void;
   };
-  /** May be called twice. */
+  /** Removes the network. It is safe to call this twice. */
   remove(): void;
 }
 
@@ -47,7 +53,7 @@ const SUBNET = "10.213.77";
 const UNUSED_MAC = "02:00:00:00:00:01";
 const PREFIX = "quorate-";
 
-/** Why network namespaces are unavailable here; undefined if they work. */
+/** Returns the reason why network namespaces are unavailable on this machine, or undefined if they work. */
 export function namespacesProblem(): string | undefined {
   if (process.platform !== "linux") return "network namespaces need Linux";
   if (process.getuid?.() !== 0) return "network namespaces need root";
@@ -69,8 +75,9 @@ export function namespacesProblem(): string | undefined {
 }
 
 /**
- * Creates a namespace for each member, and one for the clients with a bridge that connects all. The network of the machine
- * stays unchanged. Only links between members can be cut: clients still reach a member that is cut off.
+ * Creates a Linux network namespace for each member, and one for the clients with a bridge that connects all namespaces. The
+ * network of the host itself stays unchanged. A cut in one direction affects only the links between members, so clients still
+ * reach the member. A cut in both directions also disconnects its clients.
  */
 export function inNamespaces(replicas: number): Network {
   removeAbandoned();
@@ -106,7 +113,7 @@ export function inNamespaces(replicas: number): Network {
     throw error;
   }
   const at = (index: number, port: number): Address => ({ host: host(index), port });
-  /** Pairs of sender and receiver. */
+  /** Returns the pairs of sender and receiver whose traffic a one-way cut of this member drops. */
   const cutPairs = (index: number, direction: Cut): readonly (readonly [number, number])[] => {
     const others = all.filter((other) => other !== index);
     return direction === "sending" ? others.map((other) => [index, other]) : others.map((other) => [other, index]);
@@ -140,7 +147,7 @@ export function inNamespaces(replicas: number): Network {
   };
 }
 
-/** Removes the namespaces of runs that were killed. */
+/** Removes the network namespaces that were left behind by benchmark processes that were killed. */
 function removeAbandoned(): void {
   for (const line of ip("netns", "list").split("\n")) {
     const [, name, pid] = /^(quorate-(\d+)-\w+)/.exec(line) ?? [];

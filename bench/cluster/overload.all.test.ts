@@ -13,10 +13,13 @@ import { onLoopback } from "./network.ts";
 const CONNECTIONS = 48;
 const FLOOD_MS = 15_000;
 const VALUE = "v".repeat(32 * 1024);
-/** The cache of keys takes 128 MiB of it. */
+/**
+ * The most memory that a replica may use while clients send large writes as fast as they can. It includes 128 MiB for the cache
+ * of keys.
+ */
 const MEMORY_MIB_MAX = 512 + 128;
 
-/** Sends writes for a while, then waits for all replies. Returns their number by text. */
+/** Sends large writes as fast as possible for a while, then waits for all replies. Returns how often each reply text occurred. */
 async function flood({ host, port }: Address, name: string): Promise<ReadonlyMap<string, number>> {
   const replies = new Map<string, number>();
   const socket = connect({ host, port });

@@ -1,4 +1,5 @@
-// Fills three replicas with strings, and measures what an operator does with them. Each stage ends with a check of the data.
+// Fills three replicas with strings, and measures operator tasks on that state, such as restart, backup and restore. Each stage
+// ends with a check of the data.
 //
 // If `BENCH_DIR` names a folder, the data and the finished stages stay there, and a second run continues after them.
 import { createHash, randomBytes, randomInt } from "node:crypto";
@@ -12,14 +13,23 @@ import { now } from "./load/clock.ts";
 import { type RedisClient, type Reply, RespError } from "./load/redis.ts";
 import { HEAP_MIB, type Ports, SizedCluster } from "./sized-cluster.ts";
 
-const FOUNDERS = ["a", "b", "c"];
+const INITIAL_MEMBERS = ["a", "b", "c"];
 const MSET_BYTES = 500_000;
-const FILLERS = 4;
+const FILLERS = 6;
+/** While the benchmark writes its initial data, it sends at most this many commands beyond the oldest one that has no reply yet. */
+const MAX_LEAD = 24;
+const LEAD_POLL_MS = 10;
 const CONNECTIONS = 64;
-/** The loads last this long for each gigabyte of values, so that they include many flushes of a large state. */
+/**
+ * The duration of the benchmark's random writes, for each gigabyte of values in the state. It is long enough for the measurement
+ * to include many flushes of the store, even if the state is large.
+ */
 const WRITE_MS_PER_GB = 24_000;
 const READ_MS_PER_GB = 4000;
-/** While the operator works, one client changes this many random keys, and then pauses. */
+/**
+ * The number of random keys that one command of the background client overwrites. This client writes, with pauses between its
+ * commands, while the benchmark measures an operation such as a restart or a backup.
+ */
 const STEADY_KEYS = 20;
 const STEADY_PAUSE_MS = 200;
 const CHECKED_KEYS = 1000;
@@ -32,11 +42,17 @@ interface Size {
   readonly valueBytes: number;
 }
 
-/** The state that a second run needs to continue. */
+/**
+ * The progress of the benchmark. It is saved to a file, so that a second run can continue after the stages that are already
+ * finished.
+ */
 interface Progress extends Size {
   readonly ports: Readonly<Record<string, Ports>>;
   members: readonly string[];
-  /** The hash of the checked keys after the last write. */
+  /**
+   * The expected hash of the values of a fixed sample of keys, taken when these keys were last written. After each stage of the
+   * benchmark, every running replica must have values with this hash.
+   */
   hash: string;
   readonly stages: Record<string, object>;
   readonly loads: Record<string, object>;
@@ -71,13 +87,13 @@ export async function benchSize(size: Size, kept = process.env["BENCH_DIR"]): Pr
 }
 
 async function newProgress(size: Size): Promise<Progress> {
-  const names = [...FOUNDERS, "d"];
+  const names = [...INITIAL_MEMBERS, "d"];
   const free = [...(await freePorts(3 * names.length))];
   const ports = names.map((name) => [name, { peer: free.pop(), redis: free.pop(), http: free.pop() }]);
   return {
     ...size,
     ports: Object.fromEntries(ports),
-    members: FOUNDERS,
+    members: INITIAL_MEMBERS,
     hash: "",
     stages: {},
     loads: {},
@@ -89,7 +105,10 @@ class Run {
   readonly #cluster: SizedCluster;
   readonly #progress: Progress;
   readonly #file: string;
-  /** The longest write of the other client in the present stage. */
+  /**
+   * The latency of the slowest write that a client made in the background during the current stage of the benchmark, such as a
+   * restart or a backup. Undefined if no client writes in the background in this stage.
+   */
   #longestWriteMs: number | undefined;
 
   constructor(cluster: SizedCluster, progress: Progress, file: string) {
@@ -108,7 +127,7 @@ class Run {
     };
     if (!("fill" in progress.stages)) {
       await deleteCluster();
-      await cluster.create(FOUNDERS, "init");
+      await cluster.create(INITIAL_MEMBERS, "init");
     }
     if (!("replace a dead member" in progress.stages)) await startAll();
     await this.#stage("fill", () => this.#fill());
@@ -125,7 +144,7 @@ class Run {
       progress.backupBytes = statSync(backup).size;
     });
     await this.#stage("replace a dead member", () => this.#whileWriting(() => this.#replace()));
-    // The disk need not hold two clusters.
+    // Delete the old cluster first, so that the disk need not hold two clusters.
     await deleteCluster();
     await this.#stage("restore", async () => {
       await cluster.create(progress.members, "restore", backup);
@@ -161,21 +180,36 @@ class Run {
     console.error(JSON.stringify(row));
   }
 
-  /** Writes all keys in sorted order, because that is the cheapest way to fill the store. */
+  /**
+   * Writes all keys in sorted order, because that is the cheapest way to fill the store. The load waits for the slowest replica.
+   * Otherwise the two others would leave it behind, and the stage would measure a state transfer, which has its own stage.
+   */
   async #fill(): Promise<void> {
     const { keys, valueBytes } = this.#progress;
     const keysPerCommand = Math.floor(MSET_BYTES / (keyOf(0).length + valueBytes)) || 1;
+    /** The `MSET` commands that have no reply yet, each identified by the number of its first key. */
+    const unanswered = new Set<number>();
     let next = 0;
     await this.#withClients(FILLERS, async (client) => {
       while (next < keys) {
+        if (next - Math.min(next, ...unanswered) > MAX_LEAD * keysPerCommand) {
+          await pause(LEAD_POLL_MS);
+          continue;
+        }
+        const first = next;
         const names = Array.from({ length: Math.min(keysPerCommand, keys - next) }, () => keyOf(next++));
+        unanswered.add(first);
         await this.#send(client, ["MSET", ...names.flatMap((key) => [key, this.#newValue()])]);
+        unanswered.delete(first);
       }
     });
     this.#progress.hash = await this.#hashAt("a");
   }
 
-  /** Each connection sends its next command when it has a reply. */
+  /**
+   * Runs a closed-loop load, in which each connection sends its next command when it has a reply, and records its rate and
+   * latencies.
+   */
   async #load(command: string, msPerGb: number, next: () => readonly string[]): Promise<void> {
     const latencies: number[] = [];
     const [began, cpuBefore] = [now(), this.#cluster.cpuSeconds()];
@@ -199,7 +233,10 @@ class Run {
     console.error(JSON.stringify(this.#progress.loads[command]));
   }
 
-  /** Writes through the first replica until the work ends. The checked keys keep their values. */
+  /**
+   * Runs `work` while a client writes random keys through the first replica in the background. The client avoids the fixed sample
+   * of keys whose values the benchmark verifies after each stage.
+   */
   async #whileWriting(work: () => Promise<unknown>): Promise<void> {
     const client = this.#cluster.client("a");
     const pair = (): readonly string[] => {
@@ -223,7 +260,7 @@ class Run {
     return LETTERS.slice(from, from + valueBytes);
   }
 
-  /** The distance between two checked keys. */
+  /** The benchmark verifies the data by reading every n-th key. This is that n. */
   get #checkedStep(): number {
     return Math.floor(this.#progress.keys / CHECKED_KEYS);
   }
@@ -246,7 +283,7 @@ class Run {
     this.#progress.members = cluster.running;
   }
 
-  /** Checks the number of keys at a replica, and hashes the values of some. */
+  /** Checks the number of keys at a replica, and returns a hash of the values of a fixed sample of keys. */
   async #hashAt(name: string): Promise<string> {
     const { keys } = this.#progress;
     const client = this.#cluster.client(name);
@@ -264,7 +301,10 @@ class Run {
     await Promise.all(clients.map((client) => use(client).finally(() => client.close())));
   }
 
-  /** Repeats a command that a busy replica refuses, or leaves without a result. All commands here are idempotent. */
+  /**
+   * Sends a command, and repeats it while a busy replica refuses it or leaves it without a result. Repeating is safe because all
+   * commands here are idempotent.
+   */
   async #send(client: RedisClient, words: readonly string[]): Promise<Reply> {
     for (; ; await pause(RETRY_MS)) {
       const reply = await client.run(words);

@@ -1,5 +1,5 @@
-// Replicas in a folder that can outlive the benchmark. The `quorate` command does everything, as for an operator.
-// The class samples the memory and the disk of its processes. It needs Linux.
+// Runs replicas in a folder that can outlive the benchmark. Every operation goes through the `quorate` command, as it would for
+// an operator. The class samples the memory and the disk usage of its processes. It needs Linux.
 import type { ChildProcess } from "node:child_process";
 import { once } from "node:events";
 import { closeSync, existsSync, openSync, readdirSync, readFileSync, statSync } from "node:fs";
@@ -48,7 +48,7 @@ export class SizedCluster {
     return `http://127.0.0.1:${this.#ports[name]!.http}`;
   }
 
-  /** Resolves with the output of `quorate WORDS`. */
+  /** Runs the `quorate` command with the given arguments, and resolves with its output. */
   async run(...words: readonly string[]): Promise<string> {
     const child = this.#track(startProcess([...this.#command, ...words], { stdio: ["ignore", "pipe", "inherit"] }));
     const [output, [code, signal]] = await Promise.all([text(child.stdout!), once(child, "exit")]);
@@ -56,18 +56,21 @@ export class SizedCluster {
     return output;
   }
 
-  /** `words` start the command that writes the folders: `init`, or `restore` with its file. */
+  /**
+   * Creates the folders of the named replicas. `words` are the first arguments of the `quorate` command that does so: `init`, or
+   * `restore` with its file.
+   */
   async create(names: readonly string[], ...words: readonly string[]): Promise<void> {
     const members = names.map((name) => `${name}=127.0.0.1:${this.#ports[name]!.peer}`);
     await this.run(...words, "--members", members.join(), "--dir", this.folder, "--heap-mib", String(HEAP_MIB));
   }
 
-  /** Resolves when the replica serves. */
+  /** Starts a replica, and resolves when it serves. */
   start(name: string): Promise<void> {
     return this.#serve(name, ["start", "--config", join(this.folder, name, "quorate.yaml")]);
   }
 
-  /** Resolves when the new replica serves. */
+  /** Starts a new replica that joins the cluster with the join token `token`, and resolves when the replica serves. */
   join(name: string, token: string): Promise<void> {
     const address = `127.0.0.1:${this.#ports[name]!.peer}`;
     const addresses = ["--address", address, "--peers-listen", address];
@@ -80,7 +83,7 @@ export class SizedCluster {
     await endProcess(child, signal);
   }
 
-  /** Throws if a replica has ended by itself. */
+  /** Checks that all replicas are still running. If a replica has exited by itself, throws an error with the end of its log. */
   checkRunning(): void {
     for (const [name, { exitCode, signalCode }] of this.#replicas) {
       if ((exitCode ?? signalCode) === null) continue;
@@ -89,7 +92,7 @@ export class SizedCluster {
     }
   }
 
-  /** The CPU time of all processes so far, including those that have ended. */
+  /** Returns the CPU time of all child processes so far, including those that have exited. */
   cpuSeconds(): number {
     const ticks = (pid: number | "self", field: number): number => {
       // The name of the program is in parentheses and may contain spaces.
@@ -99,7 +102,10 @@ export class SizedCluster {
     return [...this.#processes].reduce((sum, { pid }) => sum + ticks(pid!, 11), ticks("self", 13)) / TICKS_PER_SECOND;
   }
 
-  /** The anonymous memory of the largest process. The kernel can reclaim the rest, which is the mapped state file. */
+  /**
+   * Returns the anonymous resident memory (`RssAnon`) of the child process that has the most. The rest of a replica's memory is
+   * the memory-mapped state file, which does not count because the operating system can reclaim those pages.
+   */
   memoryBytes(): number {
     const kibOf = ({ pid }: ChildProcess): number =>
       Number(/RssAnon:\s+(\d+)/.exec(readFileSync(`/proc/${pid}/status`, "utf8"))?.[1] ?? 0);
@@ -134,7 +140,7 @@ export class SizedCluster {
   }
 }
 
-/** A replica may delete files meanwhile. */
+/** Returns the disk usage of a file or a directory tree. Files that a replica deletes during the scan count as 0. */
 function bytesBelow(path: string): number {
   const stats = statSync(path, { throwIfNoEntry: false });
   if (stats?.isDirectory() !== true) return (stats?.blocks ?? 0) * 512;

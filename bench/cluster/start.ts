@@ -7,20 +7,23 @@ import { RedisClient } from "./load/redis.ts";
 const MIB = 2 ** 20;
 const SMALL_MIB = 20;
 const LIVE_MS_MAX = 1000;
-/** How much longer the start with the large state may take. */
+/** The maximum time by which the start with the large state may be slower than the start with the small state. */
 const LONGER_MS_MAX = 1000;
 const RUNS = 3;
 const VALUE_BYTES = 10_000;
 const KEYS_PER_COMMAND = 50;
 const WRITERS = 4;
 const POLL_MS = 5;
-/** Commits after which the block log no longer needs the blocks that brought the data. */
+/**
+ * The number of small commits that the benchmark makes after it has filled the store. After this many commits, the block log no
+ * longer needs the large blocks that carried the data.
+ */
 const SETTLING_COMMITS = 3000;
 
 interface Started {
-  /** Until `/livez` succeeds. */
+  /** The time from the start of the process until `/livez` succeeds. */
   readonly liveMs: number;
-  /** Until the replica serves. */
+  /** The time from the start of the process until the replica serves. */
   readonly readyMs: number;
 }
 
@@ -56,7 +59,7 @@ export async function benchStart(largeMib: number): Promise<readonly object[]> {
   }
 }
 
-/** Other load of the machine can only make a start slower. */
+/** Returns the shortest of the measured times, because other load on the machine can only make a start slower. */
 const least = (runs: readonly Started[], of: keyof Started): number =>
   Math.round(Math.min(...runs.map((run) => run[of])));
 
@@ -78,14 +81,18 @@ async function isLive(cluster: ProcessCluster): Promise<boolean> {
   }
 }
 
-/** The time to read the log depends on the newest writes, not on the size of the state. */
+/**
+ * Makes many small commits, so that the block log drops the large blocks with which the benchmark has filled the store. A
+ * starting replica reads its block log, so these blocks would slow down the start. That delay depends on the newest writes,
+ * whereas the benchmark measures the effect of the size of the state.
+ */
 async function settle(cluster: ProcessCluster): Promise<void> {
   const client = new RedisClient({ host: "127.0.0.1", port: cluster.redisPort(0) });
   for (let commit = 0; commit < SETTLING_COMMITS; commit++) await client.run(["INCR", "commits"]);
   client.close();
 }
 
-/** Writes new keys until there are `count`. */
+/** Writes new keys to a cluster that has `from` keys, until it has at least `count`. Returns the new number of keys. */
 async function fill(cluster: ProcessCluster, from: number, count: number): Promise<number> {
   const value = "v".repeat(VALUE_BYTES);
   let next = from;

@@ -1,11 +1,18 @@
-// Node.js optimizes code that has run often, so a new process needs more CPU time for each command.
+// Warms up a process before a measurement. Node.js optimizes code that has run often, so a new process needs more CPU time for
+// each command.
 
-/** A turn that saves more than this share of the least time so far shows that the process still warms up. */
+/**
+ * A process counts as still warming up if a repetition of the load lowers the CPU time per command by more than this fraction,
+ * compared with the best earlier repetition.
+ */
 const GAIN_MIN = 0.05;
 const STEADY_TURNS = 2;
 const TURNS_MAX = 12;
 
-/** Repeats a turn until its CPU time has stopped falling. `turn` returns the CPU time of a command. */
+/**
+ * Warms up a process by calling `turn` repeatedly until the CPU time per command has stopped falling, at most `TURNS_MAX` times.
+ * `turn` runs a load for a while, and returns the CPU time per command that it measured.
+ */
 export async function warmUntilSteady(turn: () => Promise<number>): Promise<void> {
   let [least, steady] = [Number.POSITIVE_INFINITY, 0];
   for (let count = 0; count < TURNS_MAX && steady < STEADY_TURNS; count++) {

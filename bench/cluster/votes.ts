@@ -1,4 +1,5 @@
-// The CPU time of an unsigned ballot on three replicas, beside that of a SET. Ballots include the decision of their vote.
+// Measures the CPU time of an unsigned ballot on three replicas, compared with that of a SET. Ballots include the decision of
+// their vote.
 import { endScope, RespClient } from "@quorate/test-kit";
 import { type ProcessCluster, startProcessCluster } from "@quorate/test-kit/process-cluster";
 import { cpuSeconds } from "./cpu-seconds.ts";
@@ -6,7 +7,7 @@ import { warmUntilSteady } from "./steady.ts";
 
 const COMMANDS = 30_000;
 const CONNECTIONS = 12;
-/** Commands that each connection sends before it reads their replies. */
+/** The number of commands that each connection sends before it reads their replies. */
 const PIPELINED = 16;
 const PANELS = [3, 1000];
 const RATIO_MAX = 3;
@@ -54,7 +55,7 @@ export async function benchVotes(runs: number): Promise<object[]> {
 const totalCpuSeconds = (cluster: ProcessCluster): number =>
   Array.from({ length: cluster.size }, (_, index) => cpuSeconds(cluster, index)).reduce((sum, each) => sum + each);
 
-/** Returns the ballots that approve all new votes. */
+/** Creates a panel and opens new votes. Returns the `VOTE.CAST` commands that approve all of these votes. */
 async function openVotes(clients: readonly RespClient[], voters: number): Promise<readonly Words[]> {
   const names = Array.from({ length: voters }, (_, at) => `voter${at}`);
   await send(clients, [["PANEL.SET", "panel", "VOTERS", ...names]]);
@@ -63,7 +64,7 @@ async function openVotes(clients: readonly RespClient[], voters: number): Promis
   return ids.flatMap((id) => names.map((name) => ["VOTE.CAST", id, name, "yes"]));
 }
 
-/** Returns the replies, in any order. */
+/** Sends the commands in pipelined batches over all clients, and returns the replies in any order. */
 async function send(clients: readonly RespClient[], commands: readonly Words[]): Promise<readonly string[]> {
   const replies: string[] = [];
   let next = 0;

@@ -6,13 +6,13 @@ import { endProcess, startProcess } from "@quorate/test-kit";
 import { rpcWithRetries as rpc } from "../../services/ledger/test/rpc.ts";
 import { CHAIN_ID, Wallet, word } from "../../services/ledger/test/wallet.ts";
 import type { Bundle } from "../cluster/bundle.ts";
+import { medianOf } from "../cluster/median.ts";
 import { type Members, startReplicas } from "../cluster/members.ts";
 import { onLoopback } from "../cluster/network.ts";
-import { medianOf } from "./compare.ts";
 
 const [MEMBERS, MESSAGES, POLL_MS, WAIT_MS] = [4, 30, 5, 60_000];
 const RECIPIENT = `0x${"c1".repeat(20)}`;
-/** Returns the selector of the call, which accepts a message. */
+/** The EVM bytecode of a recipient contract that accepts every message, by returning the selector of the call. */
 const ACCEPTS = "0x5f3560e01c60e01b5f5260205ff3";
 
 export async function messageRow(bundle: Bundle): Promise<object> {
@@ -25,8 +25,8 @@ export async function messageRow(bundle: Bundle): Promise<object> {
       clusters.push(await startReplicas(network, bundle, 1, undefined, { ledger }));
       urls.push(network.members.map(({ http }) => `http://${http.host}:${http.port}`));
     }
-    const words = (verb: string, ...flags: string[]) => [bundle.entry, verb, ...urls.map(String), ...flags];
-    const { ends } = JSON.parse(execFileSync(process.execPath, words("bridge", "--json"), { env, encoding: "utf8" }));
+    const words = (verb: string, ...flags: string[]) => [bundle.entry, "bridge", verb, ...urls.map(String), ...flags];
+    const { ends } = JSON.parse(execFileSync(process.execPath, words("deploy", "--json"), { env, encoding: "utf8" }));
     const [from, to] = [ends[0].gateway, ends[1].gateway];
     const relay = [process.execPath, ...words("relay", "--gateways", `${from},${to}`)];
     const relayer = startProcess(relay, { env, stdio: ["ignore", "ignore", "inherit"] });
@@ -36,7 +36,7 @@ export async function messageRow(bundle: Bundle): Promise<object> {
     const latencies: number[] = [];
     try {
       for (let sent = 1; sent <= MESSAGES; sent++) {
-        // The relayer polls, so a message must not arrive in step with it.
+        // The relayer polls, so a random pause keeps the messages from arriving in sync with its polls.
         await pause(100 * Math.random());
         const start = performance.now();
         await rpc(urls[0]![0]!, "eth_sendRawTransaction", wallet.sign({ to: from, data }).raw);

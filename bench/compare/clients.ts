@@ -1,19 +1,22 @@
-// The least that a client of either system must do, so that the load generator takes little of the machine from the servers.
-// Requests are prepared bytes; of the answers only their number and success are read.
+// Minimal clients for both systems, so that the load generator takes little CPU time away from the servers. Requests are prepared
+// bytes. Of the answers, only their number and their success are read.
 import { connect, type Socket } from "node:net";
 import type { Address } from "@quorate/server";
 import { bytesField } from "../cluster/load/etcd.ts";
 import { KEYS, type LoadOptions, VALUE_BYTES } from "./messages.ts";
 
 export interface Client {
-  /** Sends so many commands at once, and calls `done` after the last answer. */
+  /** Sends `count` commands together, and calls `done` after the last answer. */
   send(count: number, done: () => void): void;
-  /** Takes received bytes, which are valid only during the call. */
+  /** Processes received bytes. The buffer is valid only during the call. */
   read(bytes: Buffer): void;
   close(): void;
 }
 
-/** All sockets read into this buffer. A stream would allocate one for each answer. */
+/**
+ * The receive buffer that all sockets share. Reading the sockets as Node.js streams would instead allocate a new buffer for each
+ * answer.
+ */
 const INPUT = Buffer.alloc(64 * 1024);
 
 const VALUE = Buffer.alloc(VALUE_BYTES, "v");
@@ -36,7 +39,7 @@ export async function openClient(
 
 let nextKey = 0;
 
-/** Returns the prepared request for the next key. */
+/** Picks the next key of the load, and returns the encoded request for it. `requests` has one request for each key. */
 function nextOf(requests: readonly Buffer[]): Buffer {
   nextKey = (nextKey + 7919) % KEYS;
   return requests[nextKey]!;
@@ -77,7 +80,10 @@ class RedisClient implements Client {
   }
 }
 
-/** Builds all requests of an operation when they are first needed. */
+/**
+ * Returns a function that lists one encoded request for each key of the load. `of` encodes the request for a key. The list is
+ * built at the first call, and cached.
+ */
 function prepared(of: (key: string) => Buffer): () => readonly Buffer[] {
   let requests: readonly Buffer[] | undefined;
   return () => (requests ??= Array.from({ length: KEYS }, (_, number) => of(keyOf(number))));

@@ -1,8 +1,9 @@
 // The rates of writes of different clusters: with Byzantine tolerance, with more members, and with a member that is down.
 import { copyBundle } from "../cluster/bundle.ts";
+import { medianOf } from "../cluster/median.ts";
 import { startReplicas } from "../cluster/members.ts";
 import { onLoopback } from "../cluster/network.ts";
-import { measure, measureInTurns, medianOf, type System, warmUp } from "./compare.ts";
+import { measure, measureInTurns, type System, warmUp } from "./compare.ts";
 
 interface Cluster {
   readonly title: string;
@@ -27,7 +28,10 @@ export const benchByzantine = (runs: number): Promise<object[]> =>
 export const benchFive = (runs: number): Promise<object[]> =>
   compare([{ title: "five replicas", size: 5 }, THREE], runs);
 
-/** Rate and latency of Byzantine-tolerant clusters, one after the other. All members share this machine. */
+/**
+ * Measures the write rate and latency of Byzantine-tolerant clusters of the given sizes, one cluster after the other. All members
+ * share this machine.
+ */
 export async function benchValidators(sizes: readonly number[], runs: number): Promise<object[]> {
   const rows: object[] = [];
   for (const size of sizes)
@@ -46,7 +50,10 @@ export async function benchValidators(sizes: readonly number[], runs: number): P
   return rows;
 }
 
-/** The rate before `kill -9` of one of three replicas, and from about a second after it. All clients then use the other two. */
+/**
+ * Measures the write rate before `kill -9` of one of three replicas, and from about a second after the kill. After the kill, all
+ * clients use the other two replicas.
+ */
 export function benchKilled(runs: number): Promise<object[]> {
   return withClusters([THREE], async (systems) => {
     const system = systems[0]!;

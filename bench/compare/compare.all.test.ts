@@ -3,7 +3,7 @@ import { etcdVersion } from "../cluster/etcd.ts";
 import { measure, withBoth } from "./compare.ts";
 
 it.skipIf(etcdVersion() === undefined)(
-  "three replicas take at most twice the CPU time of etcd for a write, also while other programs run",
+  "three replicas take at most twice the CPU time of etcd for a write, even while other programs run",
   async () => {
     const [own, peer] = await withBoth(async (systems) => {
       const measured: number[] = [];

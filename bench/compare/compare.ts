@@ -1,4 +1,4 @@
-// Three replicas of Quorate beside three members of etcd, under the same load on the same machine. The runs of both
+// Compares three replicas of Quorate with three members of etcd, under the same load on the same machine. The runs of both
 // alternate, because the load of the machine changes.
 
 import { spawn } from "node:child_process";
@@ -8,6 +8,7 @@ import { fileURLToPath, pathToFileURL } from "node:url";
 import type { Findings } from "../../packages/sim/src/cli/experiment.ts";
 import { copyBundle, ROOT } from "../cluster/bundle.ts";
 import { etcdVersion, startEtcd } from "../cluster/etcd.ts";
+import { medianOf } from "../cluster/median.ts";
 import { type Members, startReplicas } from "../cluster/members.ts";
 import { type Network, onLoopback } from "../cluster/network.ts";
 import { warmUntilSteady } from "../cluster/steady.ts";
@@ -25,13 +26,16 @@ const LOADS: readonly Load[] = [
   { connections: 64, pipeline: 1, operation: "read" },
 ];
 const WARM_UP_MS = 500;
-/** Replicas write their state every few seconds. A shorter run could leave that work out. */
+/** The duration of one measured run. Replicas write their state every few seconds, so a shorter run could miss that work. */
 const MEASURED_MS = 6_000;
-/** Reads need all keys. */
+/** The load that writes all keys before the measurements, because the reads need every key to exist. */
 const FILLING: Load = { connections: 64, pipeline: 16, operation: "write" };
 const WARMING: Load = { connections: 64, pipeline: 1, operation: "write" };
 const WARMING_MS = 5_000;
-/** For a load with one connection, after that with many. */
+/**
+ * A measurement with a single connection has its own warm-up, after the warm-up with many connections. It repeats the load until
+ * the CPU time is steady. This is the duration of one repetition.
+ */
 const LONE_WARMING_MS = 2_000;
 const FILLING_MS = 4_000;
 
@@ -46,7 +50,7 @@ interface Measured extends LoadResult {
   readonly cpu: number;
 }
 
-/** Each figure is the median of so many runs. */
+/** Compares Quorate with etcd under each load. Each figure is the median of `runs` runs. */
 export function benchCompare(runs: number): Promise<Findings> {
   const exit = (): never => process.exit(130);
   process.once("SIGINT", exit).once("SIGTERM", exit);
@@ -60,7 +64,7 @@ export function benchCompare(runs: number): Promise<Findings> {
   });
 }
 
-/** Starts Quorate, and etcd if it is installed, with all keys in both, and ends them afterwards. */
+/** Starts Quorate, and etcd if it is installed, writes all keys to both, and calls `use`. Stops both systems afterwards. */
 export async function withBoth<T>(use: (systems: readonly System[]) => Promise<T>): Promise<T> {
   const bundle = await copyBundle();
   process.once("exit", bundle.remove);
@@ -89,12 +93,15 @@ export async function warmUp(system: System): Promise<void> {
 interface Comparison {
   /** For each system, the median of each figure. */
   readonly medians: readonly Measured[];
-  /** The rate of the first system to that of the last one: the median of adjacent runs. */
+  /**
+   * The throughput of the first system divided by that of the last system. The systems are measured alternately; each pair of
+   * runs gives one ratio, and this is their median.
+   */
   readonly ratio: number;
 }
 
 export async function measureInTurns(systems: readonly System[], load: Load, runs: number): Promise<Comparison> {
-  // A single command takes other paths through the code.
+  // A single connection takes other paths through the code, so it needs its own warm-up.
   if (load.connections === 1)
     for (const system of systems) await warmUntilSteady(async () => (await measure(system, load, LONE_WARMING_MS)).cpu);
   const measured = systems.map((): Measured[] => []);
@@ -125,9 +132,10 @@ function rowOf({ connections, operation, pipeline }: Load, { medians: [own, peer
   };
 }
 
-export const medianOf = (values: readonly number[]): number => values.toSorted((a, b) => a - b)[values.length >> 1]!;
-
-/** A single connection uses another member in each run. Members of etcd that do not lead forward their writes. */
+/**
+ * Runs a load against a system for `ms`, and returns its rate, latency and CPU time. `run` rotates the members, so that a single
+ * connection uses another member in each run. This matters because etcd's followers forward their writes to the leader.
+ */
 export async function measure({ members, name, network }: System, load: Load, ms: number, run = 0): Promise<Measured> {
   const addresses = network.members.map(({ http, redis }) => (name === "redis" ? redis : http));
   const targets = addresses.map((_, at) => addresses[(at + run) % addresses.length]!);
@@ -152,7 +160,10 @@ async function runLoad(options: LoadOptions): Promise<LoadResult> {
   return JSON.parse(output) as LoadResult;
 }
 
-/** CPU time of all members, from the kernel's counters with a hundred ticks a second. */
+/**
+ * Returns the total CPU time of the first `count` members in microseconds. It reads Linux's counters in /proc, which have a
+ * resolution of 10 ms.
+ */
 export function cpuMicros(members: Pick<Members, "pidOf">, count: number): number {
   let ticks = 0;
   for (let index = 0; index < count; index++) {

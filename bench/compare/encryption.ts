@@ -1,4 +1,5 @@
-// Writes on three replicas with encryption at rest, beside three without it. The runs of both clusters alternate.
+// Compares writes on three replicas with encryption at rest and on three replicas without it. The runs of both clusters
+// alternate.
 import { randomInt } from "node:crypto";
 import { makeEncryptionKey } from "@quorate/replica";
 import { copyBundle } from "../cluster/bundle.ts";
@@ -12,7 +13,10 @@ const KEYS = 500_000;
 const KEYS_PER_COMMAND = 500;
 const VALUE = "v".repeat(100);
 const CONNECTIONS = 64;
-/** Longer than the time between two flushes of the state. */
+/**
+ * The duration of one measurement of writes to random keys. It is longer than the time between two flushes of the store, so that
+ * each measurement includes a flush.
+ */
 const SCATTERED_MS = 8_000;
 
 export async function benchEncryption(pairs: number): Promise<object[]> {
@@ -50,7 +54,10 @@ async function fill({ network }: System): Promise<void> {
   client.close();
 }
 
-/** Most of these writes change another node of the encrypted state, which is its worst case. */
+/**
+ * Measures writes to random keys of a large key space. Most of these writes each change a different node of the tree in which the
+ * encrypted state is stored, which is the worst case for encryption.
+ */
 const writeScattered: Run = async ({ members, network }) => {
   const count = network.members.length;
   const [startedAt, before] = [now(), cpuMicros(members, count)];

@@ -1,17 +1,21 @@
-// The etcd API of three replicas beside three members of etcd, through etcd's Go client. The runs of both alternate.
+// Compares the etcd API of three replicas with three members of etcd, through etcd's Go client. The runs of both alternate.
 import { execFile } from "node:child_process";
 import { promisify } from "node:util";
 import { beginScope, endScope } from "@quorate/test-kit";
 import type { Findings } from "../../packages/sim/src/cli/experiment.ts";
 import { type Members, startEtcd, startQuorate } from "../../services/etcd/test/programs/clusters.ts";
 import { ETCD_VERSION, load } from "../../services/etcd/test/programs/tools.ts";
+import { medianOf } from "../cluster/median.ts";
 import { warmUntilSteady } from "../cluster/steady.ts";
-import { cpuMicros, medianOf } from "./compare.ts";
+import { cpuMicros } from "./compare.ts";
 
 type Figures = Readonly<Record<string, number>>;
 type Run = (urls: readonly string[], ...words: readonly (number | string)[]) => Promise<Figures>;
 
-/** With shorter turns, the warm-up can end while Node.js still optimizes. */
+/**
+ * The duration of one run of a load, both in the warm-up and in the measurement of its rate. The warm-up repeats the run until
+ * the CPU time stops falling, so with shorter runs it could end while Node.js is still optimizing the code.
+ */
 const SECONDS = 5;
 const STARTS = [startQuorate, startEtcd];
 const [LIST_KEYS, LIST_BYTES] = [100_000, 1024];
@@ -30,7 +34,7 @@ function loadRunner(): Run {
     JSON.parse((await promisify(execFile)(program, [urls.join(","), ...words.map(String)])).stdout);
 }
 
-/** Quorate is the first system. */
+/** Starts Quorate and etcd, calls `use` with both in this order, and stops them afterwards. */
 async function withSystems<Result>(use: (systems: readonly Members[]) => Promise<Result>): Promise<Result> {
   beginScope();
   try {
@@ -40,7 +44,7 @@ async function withSystems<Result>(use: (systems: readonly Members[]) => Promise
   }
 }
 
-/** The results by system, and then by run. */
+/** Measures the systems alternately, `runs` times each. Returns the results by system, and then by run. */
 async function alternate<System>(
   systems: readonly System[],
   runs: number,
@@ -78,7 +82,10 @@ async function rates(run: Run, runs: number, systems: readonly Members[]): Promi
   return rows;
 }
 
-/** Each run has new members. The last one dies, which is the leader of etcd. */
+/**
+ * Kills one member of Quorate or of etcd, and measures for how long requests pause, how many watch events are lost, and how many
+ * leases end. Each run starts new members and kills the last one, which in etcd is the leader.
+ */
 async function kills(run: Run, runs: number): Promise<object[]> {
   const results = await alternate(STARTS, runs, async (start) => {
     beginScope();

@@ -1,4 +1,4 @@
-// Writes with a feed beside writes without one, and the rate at which a connector copies them to a second cluster.
+// Compares writes with a feed and writes without one, and measures the rate at which a connector copies them to a second cluster.
 import { execFile } from "node:child_process";
 import { promisify } from "node:util";
 import { printAddress } from "@quorate/server";

@@ -11,11 +11,11 @@ import {
   prepareJuicefs,
   writeSynced,
 } from "../../services/redis/test/programs/juicefs.ts";
-import { medianOf } from "./compare.ts";
+import { medianOf } from "../cluster/median.ts";
 import { startRedis } from "./jobs.ts";
 
 const RUN_MS = 4_000;
-/** Node.js has four threads for files. */
+/** The numbers of concurrent writers to measure. The largest is four, because Node.js has four threads for file operations. */
 const WRITERS = [1, 4];
 const CONTENT = Buffer.alloc(4096, "x");
 
@@ -48,7 +48,9 @@ export async function benchFiles(runs: number): Promise<object[]> {
   }
 }
 
-/** Each writer has its own folder. */
+/**
+ * Measures the number of small synced files that `writers` concurrent writers create per second. Each writer has its own folder.
+ */
 async function filesPerSecond(path: string, writers: number): Promise<number> {
   const start = performance.now();
   let files = 0;

@@ -1,16 +1,17 @@
-// Jobs of BullMQ on three replicas, beside one redis-server that syncs each write. The runs of both alternate.
+// Measures BullMQ jobs on three replicas, compared with one redis-server that syncs each write. The runs of both alternate.
 import { spawnSync } from "node:child_process";
 import { Queue, Worker } from "bullmq";
 import { copyBundle } from "../cluster/bundle.ts";
+import { medianOf } from "../cluster/median.ts";
 import { Members, startReplicas } from "../cluster/members.ts";
 import { type Network, onLoopback } from "../cluster/network.ts";
 import { warmUntilSteady } from "../cluster/steady.ts";
-import { cpuMicros, medianOf } from "./compare.ts";
+import { cpuMicros } from "./compare.ts";
 
-/** With fewer jobs, a run of Redis would mostly measure how the worker starts. */
+/** The number of jobs in one run. With fewer jobs, a run of Redis would mostly measure the start of the worker. */
 const JOBS = 5_000;
 const BATCH = 100;
-/** Batches that are being added at the same time. */
+/** The number of producers, each of which adds one batch of jobs at a time. */
 const PRODUCERS = 4;
 const CONCURRENCIES = [1, 10, 50];
 
@@ -68,7 +69,10 @@ export async function startRedis(): Promise<System> {
   return { name: "Redis", network, members };
 }
 
-/** From the first job that is added to the last one that is completed. The producer and the worker use different replicas. */
+/**
+ * Measures the rate of jobs, from adding the first job to completing the last job. The producer and the worker use different
+ * replicas.
+ */
 async function jobsPerSecond({ network }: System, concurrency: number): Promise<number> {
   const connection = (index: number) => {
     const { redis } = network.members[index % network.members.length]!;

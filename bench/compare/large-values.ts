@@ -8,13 +8,17 @@ import { onLoopback } from "../cluster/network.ts";
 import { type System, startRedis } from "./jobs.ts";
 
 const STATE_MIB = 1600;
-/** The other client goes on for so long after each command, because a replica stores and deletes values later. */
+/**
+ * The time for which a second client, whose write latency is measured, keeps writing after a command on large values has
+ * returned. A replica writes large values to its disk, or deletes them, only after the reply, and this work may also delay the
+ * second client.
+ */
 const AFTER_MS = 2000;
 const BETWEEN_MS = 10;
 
 interface Timing {
   readonly tookMs: number;
-  /** The longest command of another client meanwhile. */
+  /** The latency of the slowest write of another client, during the measured command and shortly after it. */
   readonly otherMs: number;
 }
 
@@ -35,7 +39,7 @@ export async function benchLargeValues(valueMib: number): Promise<object[]> {
   }));
 }
 
-/** Ends the system. */
+/** Fills a system with large values, and times each kind of command on it. Stops the system afterwards. */
 async function measure({ members, network }: System, valueMib: number): Promise<ReadonlyMap<string, Timing>> {
   const connect = (index: number) => new Redis(network.members[index % network.members.length]!.redis);
   const [client, other] = [connect(0), connect(1)];

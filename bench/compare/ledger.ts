@@ -1,47 +1,55 @@
-// Signed ERC-20 transfers through JSON-RPC on four Byzantine-tolerant replicas. Each client waits for its receipt, or until a block
-// shows its transaction. Beside them: SET on the same replicas, the same transfers on one geth, and unsigned writes to four validators
-// of CometBFT. The loads take turns. Further rows have swaps, and the time of a message to another chain.
+// Signed ERC-20 transfers through JSON-RPC on four Byzantine-tolerant replicas. Each client waits for its receipt, or until a
+// block contains its transaction. They are compared with SET on the same replicas, the same transfers on one geth, and unsigned
+// writes to four validators of CometBFT. The loads take turns. Further rows have swaps, and the time of a message to another
+// chain.
 import { tokenCreationCode } from "../../services/ledger/test/programs/token.ts";
 import { request } from "../../services/ledger/test/rpc.ts";
 import { type Fields, ledgerOf, Wallet, word } from "../../services/ledger/test/wallet.ts";
 import { copyBundle } from "../cluster/bundle.ts";
 import { buildCometBft, COMETBFT_VERSION, startCometBft } from "../cluster/cometbft.ts";
 import { buildGeth, GETH_VERSION, startGeth } from "../cluster/geth.ts";
+import { medianOf } from "../cluster/median.ts";
 import { startReplicas } from "../cluster/members.ts";
 import { onLoopback } from "../cluster/network.ts";
 import { warmUntilSteady } from "../cluster/steady.ts";
 import { messageRow } from "./bridge.ts";
-import { cpuMicros, measure, medianOf, type System } from "./compare.ts";
+import { cpuMicros, measure, type System } from "./compare.ts";
 import { BlockFollower, RpcClient } from "./rpc-client.ts";
 import { openPool } from "./uniswap.ts";
 
 const MEMBERS = 4;
 const CLIENTS = 64;
 const MEASURED_MS = 6000;
-/** Requests are made before the measurement. A client that has sent all of its own ends early. */
+/**
+ * The maximum number of requests of all clients together in one measurement. The requests are built in advance, and divided
+ * evenly among the clients. A client that has sent all of its requests stops before the time of the measurement is over.
+ */
 const REQUESTS = 20_000;
 const REQUESTS_OF_CLIENT_MAX = 3000;
 const TRANSFER = "0xa9059cbb";
-/** In wei. Geth takes no free transaction. */
+/** The gas price of the transactions for geth, in wei. Geth accepts no free transaction. */
 const GETH_PRICE = 2_000_000_000;
 
 interface Cluster extends Pick<System, "members" | "network"> {
-  /** Of JSON-RPC. */
+  /** The URL path of the cluster's JSON-RPC endpoint. */
   readonly path: string;
 }
 
 interface Figures {
   readonly perSecond: number;
   readonly median: number;
-  /** Of all members together, in microseconds for each request. */
+  /** The CPU time of all members together, in microseconds per request. */
   readonly cpu: number;
 }
 
 interface Load {
   readonly name: string;
-  /** It has one process, instead of the members. */
+  /** Whether the load runs against a single process instead of a cluster of members. */
   readonly isAlone?: boolean;
-  /** The clients use the first `running` members. */
+  /**
+   * Runs the load with the given number of clients, and returns the measurements. `running` is the number of members that are up;
+   * the clients connect only to these.
+   */
   run(running: number, clients: number): Promise<Figures>;
 }
 
@@ -87,13 +95,16 @@ export async function benchLedger(): Promise<object[]> {
   }
 }
 
-/** The ratio is that to the first load. */
+/**
+ * Measures each load with each number of clients, and returns the table rows. The ratio in a row compares its rate with that of
+ * the first load.
+ */
 async function rowsOf(loads: readonly Load[], running: number, clientCounts: readonly number[]): Promise<object[]> {
   const rows: object[] = [];
   for (const clients of clientCounts) {
     let first: number | undefined;
     for (const { isAlone, name, run } of loads) {
-      // Directly before the measurement, because members that were idle for minutes are slow again.
+      // Warm up directly before the measurement, because members that were idle for minutes are slow again.
       if (running === MEMBERS && clients === CLIENTS)
         await warmUntilSteady(async () => (await run(running, clients)).cpu);
       const { cpu, median, perSecond } = await run(running, clients);
@@ -208,14 +219,20 @@ function unsignedWrites(cluster: Cluster): Load {
 }
 
 interface Calls {
-  /** Any other answer ends the benchmark. */
+  /** The pattern that a successful answer matches. Any other answer aborts the benchmark. */
   readonly success: RegExp;
-  /** The answer has the hash of a transaction, and the client waits until a block shows it. */
+  /**
+   * Whether a request is answered at once with only the hash of its transaction, instead of a receipt. If so, the client then
+   * waits until a block of the ledger contains that transaction.
+   */
   readonly follows?: boolean;
   requestOf(client: number, at: number): object;
 }
 
-/** Each client sends one request after the other. `counts` has the number of answers of each client. */
+/**
+ * Measures JSON-RPC calls in a closed loop, in which each client sends one request after the other. In the result, `counts` has
+ * the number of answers of each client.
+ */
 async function measureCalls(cluster: Cluster, clients: number, calls: Calls) {
   const { members, network } = cluster;
   const length = Math.min(REQUESTS / clients, REQUESTS_OF_CLIENT_MAX);
@@ -244,7 +261,7 @@ async function followBlocks(cluster: Cluster): Promise<BlockFollower> {
   return new BlockFollower(client, Number(await client.call("eth_blockNumber")));
 }
 
-/** Returns the latencies. */
+/** Sends the requests one after the other until the time `until`, and returns their latencies. */
 async function sendInTurn(
   client: RpcClient,
   { follower, success }: Calls & { readonly follower: BlockFollower | undefined },

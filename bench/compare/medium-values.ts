@@ -1,12 +1,14 @@
-// Writes of 100 KiB on three replicas, beside one redis-server that syncs each write. The runs of all systems alternate.
+// Measures writes of 100 KiB on three replicas, compared with one redis-server that syncs each write. The runs of all systems
+// alternate.
 import { spawnSync } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { Redis } from "ioredis";
 import { copyBundle } from "../cluster/bundle.ts";
 import { now } from "../cluster/load/clock.ts";
+import { medianOf } from "../cluster/median.ts";
 import { startReplicas } from "../cluster/members.ts";
 import { onLoopback } from "../cluster/network.ts";
-import { cpuMicros, medianOf } from "./compare.ts";
+import { cpuMicros } from "./compare.ts";
 import { type System, startRedis } from "./jobs.ts";
 
 const VALUE_BYTES = 100 * 1024;
@@ -21,7 +23,7 @@ export async function benchMediumValues(): Promise<object[]> {
   const systems: System[] = [{ name: "Quorate", network, members: await startReplicas(network, bundle) }];
   try {
     if (spawnSync("redis-server", ["--version"]).status === 0) systems.push(await startRedis());
-    // The measured writes replace values.
+    // Write every key first, so that the measured writes replace values.
     for (const system of systems) await writeAll(system);
     const runs = systems.map((): Run[] => []);
     for (let run = 0; run < RUNS; run++)
@@ -38,11 +40,11 @@ export async function benchMediumValues(): Promise<object[]> {
 
 interface Run {
   readonly perSecond: number;
-  /** Of all members together, in microseconds for each write. */
+  /** The CPU time of all members together, in microseconds per write. */
   readonly cpu: number;
 }
 
-/** Writes a new value to each key. */
+/** Writes a value of 100 KiB to each key of the benchmark, and returns the write rate and the CPU time per write. */
 export async function writeAll({ members, network }: System): Promise<Run> {
   const count = network.members.length;
   const value = randomBytes(VALUE_BYTES);

@@ -1,12 +1,12 @@
-// What the benchmark asks of its load generator, and the answer.
+// The options that the benchmark passes to its load generator, and the result that it gets back.
 import type { Address } from "@quorate/server";
 
 export interface LoadOptions {
   readonly protocol: "redis" | "etcd";
-  /** The connections are spread over them. */
+  /** The addresses of the servers, over which the connections are spread. */
   readonly targets: readonly Address[];
   readonly connections: number;
-  /** Commands that a connection sends together. It waits for all answers before it sends the next ones. */
+  /** The number of commands that a connection sends together. It waits for all their answers before it sends the next batch. */
   readonly pipeline: number;
   readonly operation: "write" | "read";
   readonly warmUpMs: number;
@@ -15,11 +15,11 @@ export interface LoadOptions {
 
 export interface LoadResult {
   readonly perSecond: number;
-  /** Latency in milliseconds. */
+  /** The median latency in milliseconds. */
   readonly median: number;
   readonly p99: number;
 }
 
-/** Keys that writes use. Reads need all of them. */
+/** The number of distinct keys that the loads use. A read load needs all of them to exist. */
 export const KEYS = 10_000;
 export const VALUE_BYTES = 100;

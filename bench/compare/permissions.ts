@@ -1,4 +1,5 @@
-// The cost of permissions: writes of a restricted user beside those of a cluster without users, in seven alternating pairs.
+// The cost of permissions: writes of a restricted user compared with writes to a cluster without users, in seven alternating
+// pairs.
 import { RespClient } from "@quorate/test-kit";
 import { copyBundle } from "../cluster/bundle.ts";
 import { type System, warmUp } from "./compare.ts";
@@ -6,10 +7,16 @@ import { compare, small, start } from "./versions.ts";
 
 const TOKEN = "0".repeat(32);
 const ROOT = [`USER.SET root TOKEN ${TOKEN} +@all`, `AUTH ${TOKEN}`];
-/** The keys of the load match only the last pattern. */
+/**
+ * The five ACL key patterns of the user whose permission checks the benchmark measures. The keys that the benchmark writes match
+ * only the last pattern.
+ */
 const PATTERNS = "~session:* ~cart:* ~user:*:name %R~config:* ~[a-z]*";
 
-/** The load does not sign in, so it runs as the user `default`. */
+/**
+ * The commands that set up each kind of restricted user, by a description of that kind. They restrict the user `default`, because
+ * the benchmark's clients do not sign in, and so act as that user.
+ */
 const SETUPS: Readonly<Record<string, readonly string[]>> = {
   "five key patterns": [...ROOT, `ACL SETUSER default on nopass ${PATTERNS} +@read +@write +@connection -@dangerous`],
   "a tenant with all quotas": [

@@ -1,11 +1,12 @@
-// Clients of JSON-RPC for loads. They write to sockets, because `fetch` would take a third of the machine.
+// JSON-RPC clients for load generators. They write directly to sockets, because `fetch` would take a third of the machine's CPU
+// time.
 import { once } from "node:events";
 import { connect, type Socket } from "node:net";
 import { setTimeout as pause } from "node:timers/promises";
 import type { Address } from "@quorate/server";
 import { request } from "../../services/ledger/test/rpc.ts";
 
-/** After a block that does not exist yet. */
+/** The delay before a block of the ledger that does not exist yet is requested again. */
 const POLL_MS = 2;
 
 export class RpcClient {
@@ -17,7 +18,7 @@ export class RpcClient {
     this.#head = `POST ${path} HTTP/1.1\r\nHost: ${host}\r\nContent-Type: application/json\r\nContent-Length: `;
   }
 
-  /** Returns the body of the answer. */
+  /** Sends an HTTP POST request, and returns the body of the response. */
   async post(body: string): Promise<string> {
     this.#socket.write(`${this.#head}${body.length}\r\n\r\n${body}`);
     for (let text = ""; ; ) {
@@ -39,7 +40,7 @@ export class RpcClient {
   }
 }
 
-/** Undefined until the answer is complete. */
+/** Returns the body of an HTTP response, or undefined if `text` does not contain the complete response yet. */
 function bodyOf(text: string): string | undefined {
   const start = text.indexOf("\r\n\r\n") + 4;
   if (start < 4) return undefined;
@@ -48,19 +49,25 @@ function bodyOf(text: string): string | undefined {
   return text.endsWith("\r\n0\r\n\r\n") ? text.slice(start - 2).replace(/\r\n[\da-f]+\r\n/g, "") : undefined;
 }
 
-/** Reads one block after the other with `eth_getBlockByNumber`, and tells the senders of its transactions. */
+/**
+ * A poller that reads one block after the other with `eth_getBlockByNumber`, and notifies the clients that wait for the block's
+ * transactions.
+ */
 export class BlockFollower {
   readonly #seen = new Set<string>();
   readonly #waiting = new Map<string, () => void>();
   readonly #ended: Promise<void>;
   #isClosed = false;
 
-  /** It begins after the block `last`, and closes the client at its end. */
+  /**
+   * Starts polling for the blocks of the ledger that come after the block number `last`. When the polling stops, `client` is
+   * closed.
+   */
   constructor(client: RpcClient, last: number) {
     this.#ended = this.#follow(client, last + 1).finally(() => client.close());
   }
 
-  /** Resolves when a block has the transaction. */
+  /** Waits until a block contains the transaction with this hash. */
   async see(hash: string): Promise<void> {
     if (!this.#seen.delete(hash)) await new Promise<void>((resolve) => this.#waiting.set(hash, resolve));
   }

@@ -8,7 +8,10 @@ import type { Fields, Wallet } from "../../services/ledger/test/wallet.ts";
 const require = createRequire(new URL("../../packages/evm/test/programs/package.json", import.meta.url));
 const [NO_LIMIT, LIQUIDITY, AMOUNT] = [2n ** 256n - 1n, 10n ** 17n, 10n ** 9n];
 
-/** Returns the fields of a swap through the router. */
+/**
+ * Deploys two tokens and a Uniswap v2 pool for them, and adds liquidity. Returns a function that gives the transaction fields of
+ * a wallet's swap through the router.
+ */
 export async function openPool(url: string, wallets: readonly Wallet[]): Promise<(wallet: Wallet) => Fields> {
   const first = wallets[0]!;
   const send = async (wallet: Wallet, fields: Fields): Promise<string> => {

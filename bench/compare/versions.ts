@@ -1,12 +1,13 @@
-// This version beside another one: the CPU time of a command, as the median of seven alternating pairs.
+// Compares this version with another one by the CPU time of a command, as the median of seven alternating pairs.
 import { execFileSync } from "node:child_process";
 import { join } from "node:path";
 import { printAddress } from "@quorate/server";
 import { copyBundle } from "../cluster/bundle.ts";
+import { medianOf } from "../cluster/median.ts";
 import { Members } from "../cluster/members.ts";
 import { onLoopback } from "../cluster/network.ts";
 import { warmUntilSteady } from "../cluster/steady.ts";
-import { measure, medianOf, type System, warmUp } from "./compare.ts";
+import { measure, type System, warmUp } from "./compare.ts";
 import { writeAll } from "./medium-values.ts";
 
 const PAIRS = 7;
@@ -26,7 +27,10 @@ const LOADS: Readonly<Record<string, Run>> = {
   "writes of 100 KiB": writeAll,
 };
 
-/** `otherEntry` is the bundled command of the other version. */
+/**
+ * Compares the CPU time per command and the throughput of this version of Quorate with those of another version, under several
+ * loads. `otherEntry` is the path of the other version's `quorate` program, bundled as one script.
+ */
 export async function benchVersions(otherEntry: string | undefined): Promise<object[]> {
   if (otherEntry === undefined) throw new Error("name the other version: CHECKOUT/packages/node/.run/bundle/bin.mjs");
   const bundle = await copyBundle();
@@ -48,7 +52,10 @@ export async function benchVersions(otherEntry: string | undefined): Promise<obj
   }
 }
 
-/** Each version makes its own files, because their formats may differ. */
+/**
+ * Creates and starts a cluster of three replicas. `entry` is the path of the bundled `quorate` program to run. The same program
+ * also creates the cluster's files, because their formats may differ between versions.
+ */
 export async function start(entry: string, flags: readonly string[] = []): Promise<System> {
   const network = await onLoopback(3);
   const listening = (index: number): readonly string[] =>
@@ -81,7 +88,7 @@ export async function compare(
 ): Promise<object> {
   for (const system of [own!, other!]) await warmUntilSteady(async () => (await run(system, 0)).cpu);
   const pairs = [];
-  // The versions take turns to run first, so that neither always pays for the order.
+  // The versions take turns to run first, so that the order does not favour either one.
   for (let pair = 0; pair < count; pair++) {
     const early = pair % 2 === 1 ? await run(other!, pair) : undefined;
     pairs.push([await run(own!, pair), early ?? (await run(other!, pair))] as const);

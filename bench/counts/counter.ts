@@ -1,18 +1,26 @@
-// The program that counts. `counts.ts` bundles and starts it. It prints the counts of the named loads, or of all, as JSON.
+// The program that counts the work of the loads. `counts.ts` bundles and starts it. It prints the counts of the named loads, or
+// of all loads, as JSON.
 import { readFileSync } from "node:fs";
 import { type Profiler, Session } from "node:inspector/promises";
 import { GCProfiler, getHeapStatistics } from "node:v8";
 import type { Counts } from "./counts.ts";
 import { LOADS, type Load, LoadRun } from "./loads.ts";
 
-/** Files that are no part of a replica, and libraries: the small functions of Keccak would hide all other calls. */
+/**
+ * Matches the source files that the benchmark leaves out when it counts function calls: the benchmark itself, the simulator, the
+ * test kit, and libraries. The first three are not part of a replica. Libraries are left out because the many calls of small
+ * functions in the Keccak hash would outnumber all other calls.
+ */
 const STAND_INS = /^(bench|packages\/(sim|test-kit))\/|node_modules/;
 const TOY_CRYPTO = "packages/sim/src/world/toy-crypto.ts";
 
-/** The bundle names each source file in a comment before its code. */
+/**
+ * The source files that were bundled into this running script, each with the offset at which its code begins. They are found by
+ * the comment with the file's name that the bundler puts before the code of each file.
+ */
 const files = [...readFileSync(new URL(import.meta.url), "utf8").matchAll(/^\/\/ (\S+\.[cm]?[jt]s)$/gm)];
 
-// Servers must not see that the machine is busy.
+// Stop the clock and the timers, so that the counts of the servers do not depend on how busy the machine is.
 performance.now = () => 0;
 Object.assign(globalThis, { setTimeout: () => ({ unref: () => undefined }) });
 
@@ -21,7 +29,10 @@ session.connect();
 await session.post("Profiler.enable");
 await session.post("Profiler.startPreciseCoverage", { callCount: true });
 
-/** Since the last call. A bundle adds digits to names that several files use. */
+/**
+ * Returns the file, the name and the call count of each function, counted since the previous call of `takeCalls`. Trailing digits
+ * are removed from the names, because the bundler appends digits to names that several files use.
+ */
 async function takeCalls() {
   const { result } = await session.post("Profiler.takePreciseCoverage");
   const functions = result.find(({ url }) => url === import.meta.url)!.functions;
@@ -32,7 +43,10 @@ async function takeCalls() {
   }));
 }
 
-/** Without a garbage collection, the growth of the heap and of the buffers is all that was allocated. */
+/**
+ * Returns the number of bytes that `run` allocates, measured as the growth of the heap and of the buffers. That is exact only
+ * without a garbage collection, so this function throws if one occurs.
+ */
 async function bytesAllocatedBy(run: () => Promise<void>): Promise<number> {
   const used = (): number => getHeapStatistics().used_heap_size + process.memoryUsage().arrayBuffers;
   const collections = new GCProfiler();

@@ -7,39 +7,49 @@ import { inOnePiece } from "../../scripts/bundle.mjs";
 import { esbuildPlugin as countedModules } from "../../scripts/counted.mjs";
 import { ROOT } from "../cluster/bundle.ts";
 
-/** The mean of the members, for one operation. */
+/** The work that one client operation, such as a write, causes on one member. Each figure is the mean over all members. */
 export interface Counts {
-  /** Of functions in JavaScript, without those of Node.js, of libraries and of the simulator. */
+  /** The number of JavaScript function calls, without those of Node.js, of libraries and of the simulator. */
   readonly calls: number;
-  /** Allocated in the heap and in buffers, also by the simulator. */
+  /** The number of bytes allocated in the heap and in buffers, including the allocations of the simulator. */
   readonly bytes: number;
-  /** Sent. */
+  /** The number of frames sent. */
   readonly frames: number;
   readonly syncs: number;
-  /** Signatures of blocks. */
+  /** The number of block signatures created. */
   readonly signed: number;
-  /** Signatures of blocks and of transactions. */
+  /** The number of signatures verified, of both blocks and transactions. */
   readonly checked: number;
-  /** Of blocks and signatures, and Keccak. */
+  /** The number of hashes computed: those for blocks and signatures, and Keccak hashes. */
   readonly hashes: number;
 }
 
 export interface CountsOfLoads {
-  /** The sizes of objects depend on it. All releases of one major version of Node.js have the same. */
+  /**
+   * The version of V8 that produced the counts. The sizes of objects depend on it. All releases of one major version of Node.js
+   * have the same V8 version.
+   */
   readonly v8: string;
   readonly loads: Readonly<Record<string, Counts>>;
 }
 
 export interface CountOptions {
-  /** Default: all. */
+  /** The names of the loads to count. Default: all loads. */
   readonly loads?: readonly string[];
-  /** Changes the bundled program. */
+  /**
+   * A function that modifies the source text of the program under measurement before it runs, so that a test can add a regression
+   * on purpose.
+   */
   readonly plant?: (code: string) => string;
 }
 
 const FILE = new URL("counts.json", import.meta.url);
 const RISE_MAX = 0.05;
-/** Optimized code allocates less, from a moment that depends on the machine. The heap has room for a load, so that it needs no collection. */
+/**
+ * The Node.js flags that make the counts of calls and allocations repeatable. They turn V8's optimizing compilers off, because
+ * optimized code allocates less, and the moment at which code gets optimized depends on the host. They also make the heap large
+ * enough for a load to run without a garbage collection, which would distort the count of allocated bytes.
+ */
 // biome-ignore format: a list of flags
 const FLAGS = [
   "--no-opt", "--no-maglev", "--no-sparkplug", "--single-threaded", "--no-flush-bytecode", "--no-memory-reducer", "--no-incremental-marking",
@@ -47,7 +57,7 @@ const FLAGS = [
 ];
 
 export async function countLoads({ loads = [], plant = (code) => code }: CountOptions = {}): Promise<CountsOfLoads> {
-  // Native packages are found from there.
+  // The bundle goes into this folder because native packages resolve from there.
   const home = join(ROOT, "packages/node/.run");
   mkdirSync(home, { recursive: true });
   const folder = mkdtempSync(join(home, "counter-"));
@@ -56,7 +66,7 @@ export async function countLoads({ loads = [], plant = (code) => code }: CountOp
     await inOnePiece(ROOT, "bench/counts/counter.ts", {
       outfile,
       absWorkingDir: ROOT,
-      // It would turn class fields into calls.
+      // An older target would turn class fields into calls.
       target: "esnext",
       sourcemap: false,
       plugins: [countedModules],
@@ -75,7 +85,11 @@ export async function countLoads({ loads = [], plant = (code) => code }: CountOp
 
 export const recordedCounts = (): CountsOfLoads => JSON.parse(readFileSync(FILE, "utf8"));
 
-/** The counts that are more than 5 % above the recorded ones. A count that has fallen to 0 is no longer measured, so it is listed too. */
+/**
+ * Compares the counts of work, such as calls and allocated bytes, with the recorded baseline. Returns a message for each count
+ * that is more than 5 % above its baseline. A count that has fallen to 0 is reported too, because it means that the benchmark no
+ * longer measures that kind of work.
+ */
 export function excessOf(counted: CountsOfLoads, recorded: CountsOfLoads): string[] {
   return Object.entries(counted.loads).flatMap(([load, counts]) =>
     (Object.keys(counts) as (keyof Counts)[]).flatMap((name) => {
@@ -88,7 +102,10 @@ export function excessOf(counted: CountsOfLoads, recorded: CountsOfLoads): strin
   );
 }
 
-/** Also records the counts. */
+/**
+ * Counts the work per operation, such as calls, allocations and syncs, for each load. Saves the counts in counts.json as the new
+ * baseline, and returns them as table rows.
+ */
 export async function benchCounts(): Promise<object[]> {
   const counted = await countLoads();
   writeFileSync(FILE, `${JSON.stringify(counted, undefined, 2)}\n`);

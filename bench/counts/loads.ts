@@ -20,7 +20,7 @@ export interface Load {
   readonly members: number;
   readonly byzantine: number;
   readonly clients: number;
-  /** Of each client, in the warm-up and again in the measurement. */
+  /** The number of operations that each client performs in the warm-up, and again in the measurement. */
   readonly operations: number;
   readonly modules?: () => readonly Module[];
   open(host: RouteHost, client: number, operations: number): Client;
@@ -29,7 +29,10 @@ export interface Load {
 const SETTLE_MS = 1500;
 const FINISH_MS = 5;
 const TOKEN = `0x${"c7".repeat(20)}`;
-/** Does the work of an ERC-20 transfer: it hashes the slots of two balances, changes both, and logs three topics. */
+/**
+ * EVM bytecode that does the work of an ERC-20 transfer: it computes the storage slots of two balances by hashing, changes both
+ * balances, and emits a log with three topics.
+ */
 const TOKEN_CODE =
   "0x335f5260405f208054602435900390556004355f5260405f2080546024350190556024355f5260043533600160205fa300";
 
@@ -61,7 +64,11 @@ const transfer: Load["open"] = (host, _, operations) => {
 };
 
 let walletKey: Uint8Array | undefined;
-/** Replicas recover keys in native code, which not every platform has. All transfers have the same signer. */
+/**
+ * Recovers the public key from the signature of a transaction at the first call, and returns the cached key at all later calls.
+ * This works because one account signs all transactions of the benchmark. The benchmark uses this function instead of the native
+ * code with which replicas recover keys, because that code is not available on every platform.
+ */
 const recoverOnce: RecoverKey = (hash, signature, parity) => (walletKey ??= recoverKey(hash, signature, parity));
 
 const ledger = (): readonly Module[] => [
@@ -95,7 +102,7 @@ export class LoadRun {
       seed: 1,
       committee: committeeOf({ stakes: equalStakes(members), fault: { byzantine, crash: byzantine > 0 ? 0 : 1 } }),
       delays: { kind: "even", from: 0.2, to: 0.2 },
-      // A simulated flush copies the whole state.
+      // Never flush, because a simulated flush copies the whole state.
       disk: { syncMs: 0.3, syncTailMs: 0, flushEveryMs: 1e9 },
       createMachine: (cluster) =>
         createMachine({ cluster, modules: [redisModule, ...modules()], store: new MemoryStore() }),
@@ -110,7 +117,7 @@ export class LoadRun {
     this.#clients = Array.from({ length: clients }, (_, at) => open(hosts[at % members]!, at, 2 * operations));
   }
 
-  /** Each client sends one operation after the other. */
+  /** Runs the load once: each client sends its operations one after the other. */
   async run(): Promise<void> {
     const { events } = this.world;
     let running = this.#clients.length;
@@ -128,7 +135,10 @@ export class LoadRun {
     events.runUntil(events.now + FINISH_MS);
   }
 
-  /** A replica for servers, whose commands and reads go to a simulated member. */
+  /**
+   * Returns an adapter that lets a server, such as that of Redis, use the simulated member `member` as its replica. The adapter
+   * forwards commands and reads to that member.
+   */
   #serve(member: number, modules: readonly Module[]): RunningReplica {
     const replica = this.world.replicas[member]!;
     const relay =

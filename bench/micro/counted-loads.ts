@@ -4,7 +4,7 @@ import { LedgerDriver } from "../../services/ledger/test/module/driver.ts";
 import { word } from "../../services/ledger/test/wallet.ts";
 
 const CONTRACT = `0x${"c9".repeat(20)}` as const;
-/** The work of an ERC-20 transfer: two balances and an event. */
+/** EVM bytecode that does the work of an ERC-20 transfer: it changes two balances and logs an event. */
 const TOKEN_CODE =
   "0x335f5260405f208054602435900390556004355f5260405f2080546024350190556024355f5260043533600160205fa300";
 const COUNTDOWN_CODE = "0x620100005b600190038060045700";
@@ -13,7 +13,10 @@ const JOB = `local id = redis.call('INCR', KEYS[1]) local job = cjson.decode(ARG
   redis.call('LPUSH', KEYS[2], id) redis.call('ZADD', KEYS[3], id, id % 1000) return redis.call('RPOP', KEYS[2])`;
 const ARITHMETIC = "local t, s = {}, 0 for i = 1, 1e5 do t[i % 100 + 1] = i s = s + t[i % 100 + 1] * 2 end return s";
 
-/** Runs one round, and returns the CPU time of a command in microseconds. */
+/**
+ * A function that applies a fixed batch of commits to the state machine once, and returns the mean CPU time per command in
+ * microseconds.
+ */
 export type Round = () => number;
 
 function roundOf(driver: Driver, commits: number, commands: number, wordsOf: (at: number) => readonly string[]): Round {

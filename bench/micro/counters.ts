@@ -13,7 +13,7 @@ const PAIRS = 7;
 const median = (values: readonly number[]): number => values.toSorted((one, other) => one - other)[values.length >> 1]!;
 
 export async function benchCounters(): Promise<object[]> {
-  // Installed packages are found from there.
+  // The bundles go into this folder because installed packages resolve from there.
   const home = join(ROOT, "packages/node/.run");
   mkdirSync(home, { recursive: true });
   const folder = mkdtempSync(join(home, "counters-"));

@@ -31,7 +31,7 @@ function millisSince(start: NodeJS.CpuUsage): number {
 export class Feeder<S extends Store> {
   readonly store: S;
   readonly machine: Machine;
-  /** Log time. */
+  /** The log time that the next commits get. */
   time = 1_000_000;
   #mustResume = false;
 
@@ -40,7 +40,10 @@ export class Feeder<S extends Store> {
     this.machine = createMachine({ modules: [redisModule, ...modules], store });
   }
 
-  /** Applies one commit. Returns milliseconds. A command may exceed a limit or be postponed, but not fail otherwise. */
+  /**
+   * Applies the commands to the state machine as one commit, and returns the CPU time in milliseconds. Throws if a command fails,
+   * unless it exceeded a limit or was postponed to a later commit.
+   */
   commit(commands: readonly Words[]): number {
     return this.#apply(commands, (steps) => {
       const start = process.cpuUsage();
@@ -51,7 +54,10 @@ export class Feeder<S extends Store> {
     });
   }
 
-  /** The same, but returns the longest time between two pauses, in which the replica does nothing else. */
+  /**
+   * Applies the commands to the state machine as one commit. The state machine yields from time to time while it applies a
+   * commit, so that a replica can do other work. Returns the longest CPU time without such a yield, in milliseconds.
+   */
   longestStep(commands: readonly Words[]): number {
     return this.#apply(commands, (steps) => {
       for (let ms = 0; ; ) {
@@ -76,7 +82,7 @@ export class Feeder<S extends Store> {
     return ms;
   }
 
-  /** Applies commands in commits of `commitCommands`. Returns microseconds per command. */
+  /** Applies `count` commands, with `commitCommands` commands in each commit. Returns the CPU time per command in microseconds. */
   feed(count: number, commitCommands: number, create: (n: number) => Words, from = 0): number {
     let totalMs = 0;
     for (let start = 0; start < count; start += commitCommands) {
@@ -86,7 +92,10 @@ export class Feeder<S extends Store> {
     return (totalMs * 1000) / count;
   }
 
-  /** Creates a collection with `size` entries. */
+  /**
+   * Creates a Redis collection, such as a list or a hash, with `size` entries. `head` is the start of the command that adds
+   * entries, and `entry` returns the arguments for the n-th entry.
+   */
   fill(size: number, head: Words, entry: (n: number) => Words): void {
     for (let start = 0; start < size; start += ENTRIES_PER_COMMAND) {
       const length = Math.min(ENTRIES_PER_COMMAND, size - start);
@@ -105,11 +114,13 @@ function encode(words: Words): Uint8Array {
   });
 }
 
-/** Counts the records that commands read and write. Unlike times, these counts are the same on every machine. */
+/**
+ * An in-memory store that counts the entries that commands read and write. Unlike times, these counts are the same on every host.
+ */
 export class CountingStore extends MemoryStore {
   reads = 0;
   writes = 0;
-  /** Of the written records. */
+  /** The total size of the written keys and values. */
   bytes = 0;
 
   override get(key: string): string | undefined {
@@ -138,7 +149,7 @@ export class CountingStore extends MemoryStore {
 
 const VALUE = "v".repeat(64);
 
-/** The command that creates a key, by type. */
+/** For each Redis data type, a function that returns the command that creates a key of this type. */
 export const NEW_KEYS: Readonly<Record<string, (key: string) => Words>> = {
   string: (key) => ["SET", key, VALUE],
   counter: (key) => ["INCR", key],

@@ -7,7 +7,10 @@ import { LmdbStore } from "@quorate/replica/internals";
 import { Feeder, NEW_KEYS, type Words } from "./feeder.ts";
 
 const COMMIT_COMMANDS = 500;
-/** A replica also applies several commits between two flushes. */
+/**
+ * The number of commits that the benchmark applies between two flushes of the store. It is more than one, because a real replica
+ * does not flush after every commit either.
+ */
 const FLUSH_COMMITS = 10;
 const MEASURED = 5000;
 const WARM_UP = 20_000;
@@ -27,7 +30,7 @@ const COMMANDS: Readonly<Record<string, (n: number, keys: number) => Words>> = {
   ],
 };
 
-/** Distinct names in random order. */
+/** Returns the name of the n-th key. The names are distinct, and their sort order is pseudo-random. */
 function nameOf(n: number): string {
   return `key:${(Math.imul(n, 0x9e3779b1) >>> 0).toString(36)}`;
 }
@@ -89,7 +92,7 @@ class KeySpace {
     await this.#feed(to - from, (n) => MAKERS[(from + n) % MAKERS.length]!(nameOf(from + n)));
   }
 
-  /** CPU time in microseconds, by command. */
+  /** Measures each kind of command, and returns its CPU time in microseconds, by name of the command. */
   async measureAll(keys: number): Promise<ReadonlyMap<string, number>> {
     const found = new Map<string, number>();
     for (const [command, make] of Object.entries(COMMANDS)) {

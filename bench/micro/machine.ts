@@ -6,7 +6,7 @@ import { MemoryStore } from "@quorate/machine";
 import { CountingStore, Feeder, NEW_KEYS, type Words } from "./feeder.ts";
 
 const COMMIT_COMMANDS = 500;
-/** Commands before the measurement, so that it does not include compilation. */
+/** The number of commands that run before the measurement, so that the measurement does not include compilation. */
 const WARM_UP = 5000;
 const ROUNDS = 10;
 const LOOK_UPS = 100_000;
@@ -25,7 +25,10 @@ const spread = (n: number, size: number): number => (n * 7919) % size;
 
 type Step = (n: number, size: number) => Words;
 
-/** Commands on one collection, in the order of their measurement. `n` counts the calls of each. */
+/**
+ * The commands to measure on each type of Redis collection, in the order in which they are measured. Each function builds the
+ * `n`-th call of its command for a collection with `size` entries.
+ */
 const STEPS: readonly (readonly [Collection, Readonly<Record<string, Step>>])[] = [
   [
     LIST,
@@ -53,7 +56,7 @@ const STEPS: readonly (readonly [Collection, Readonly<Record<string, Step>>])[] 
   ],
 ];
 
-/** Commands per second and bytes per key, by type and number of keys. */
+/** Measures commands per second and bytes per key, for each key type and number of keys. */
 export function benchKeys(sizes: readonly number[]): object[] {
   return Object.entries(NEW_KEYS).map(([type, make]) => {
     const row: Record<string, unknown> = { type };
@@ -77,7 +80,10 @@ export function benchKeys(sizes: readonly number[]): object[] {
   });
 }
 
-/** A lookup in a plain Map, for comparison: it becomes slower with the size only because of the CPU caches. */
+/**
+ * Measures a lookup in a plain JavaScript `Map` of each size. It is the baseline for the state machine's figures: a larger `Map`
+ * is slower only because it fits less well into the CPU caches.
+ */
 export function benchMap(sizes: readonly number[]): object[] {
   const row: Record<string, unknown> = { "a plain Map": "get of any key" };
   const times = sizes.map((size) => {
@@ -100,7 +106,10 @@ export function benchMap(sizes: readonly number[]): object[] {
   return [row];
 }
 
-/** Records, bytes and microseconds per command, by the size of the collection. */
+/**
+ * Measures commands on Redis collections of each size. For each command, it reports the store entries read and written, the bytes
+ * written, and the CPU time in microseconds.
+ */
 export function benchCollections(sizes: readonly number[]): object[] {
   return STEPS.flatMap(([collection, steps]) => {
     measureSteps(WARM_UP, collection, steps);
@@ -126,12 +135,12 @@ export function benchCollections(sizes: readonly number[]): object[] {
 }
 
 interface StepCost {
-  /** Per command, with one command in each commit. */
+  /** The mean number of store entries that a command reads, if each commit has only this one command. */
   readonly reads: number;
   readonly writes: number;
   readonly bytes: number;
   readonly microsAlone: number;
-  /** Per command, with 500 commands in each commit. */
+  /** The CPU time per command in microseconds, with 500 commands in each commit. */
   readonly microsShared: number;
 }
 
@@ -172,20 +181,33 @@ function measureSteps(
 
 interface LongCommit {
   readonly what: string;
-  /** The collection that is copied to the key `t` first. */
+  /**
+   * The key of the prepared collection that is copied to the key `t` before the command is measured: `z` is a sorted set, `s` a
+   * set, and `l` a list.
+   */
   readonly on: "z" | "s" | "l";
   readonly words: Words;
-  /** So many clients send the command at once. */
+  /** The number of clients that send the command in the same commit. Default: 1. */
   readonly clients?: number;
 }
 
-/** Processor time after which every commit must let the replica do something else. */
+/**
+ * The longest acceptable CPU time for which the state machine applies a commit without yielding to the replica's other work. The
+ * benchmark fails above this limit.
+ */
 const STEP_MS_MAX = 3000;
-/** As many commands as one commit can have. */
+/**
+ * The number of clients that each send one command in the same commit, in the benchmark cases that measure a full commit. One
+ * commit can have about this many commands.
+ */
 const CLIENTS = 6000;
 const LONGEST_ROUNDS = 2;
 
-/** The commands that can take longest. Those that exceed the limits of a commit are undone, and take time as well. */
+/**
+ * Returns the benchmark cases whose commits can take longest to apply. `size` is the number of entries of the collections on
+ * which they work. Some cases exceed the limits of a commit on purpose, because running such a command up to the limit and
+ * undoing it takes time too.
+ */
 function longCommits(size: number): readonly LongCommit[] {
   const half = String(size / 2 - 1);
   const members = Array.from({ length: 60_000 }, (_, n) => n.toString(36));
@@ -229,7 +251,10 @@ function longCommits(size: number): readonly LongCommit[] {
   ];
 }
 
-/** Sets the exit code if a commit takes too long. */
+/**
+ * Applies the most expensive commits, and measures for each the longest CPU time in which the state machine does not yield to
+ * other work. Sets a failing exit code if that time exceeds `STEP_MS_MAX`.
+ */
 export function benchLongest(size: number): object[] {
   const feeder = new Feeder(new MemoryStore());
   feeder.fill(size, ["ZADD", "z"], (n) => [String(n), `m${n}`]);

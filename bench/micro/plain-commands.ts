@@ -8,9 +8,9 @@ import { Feeder, type Words } from "./feeder.ts";
 
 const KEYS = 100_000;
 const COMMIT_COMMANDS = 32;
-/** LMDB is flushed about once a second. */
+/** The number of commands between two flushes. With this number, LMDB is flushed about once a second. */
 const FLUSH_COMMANDS = 50_000;
-/** The first one creates the keys and includes compilation. */
+/** The number of passes over all keys. The first pass does not count, because it creates the keys and includes compilation. */
 const ROUNDS = 3;
 const VALUE = "v".repeat(100);
 
@@ -45,7 +45,10 @@ export async function benchPlainCommands(): Promise<object[]> {
   return rows;
 }
 
-/** Microseconds per command in the fastest round: other load of the machine can only make a round slower. */
+/**
+ * Runs the command that `make` builds on every key, in several passes, and returns the CPU time per command in microseconds,
+ * including the flushes. It uses the fastest pass, because other load on the host can only make a pass slower.
+ */
 async function measure(store: Store, make: (key: number) => Words, flush: () => Promise<void>): Promise<number> {
   const feeder = new Feeder(store);
   const rounds: number[] = [];

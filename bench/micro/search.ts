@@ -1,4 +1,4 @@
-// CPU time of search on LMDB, the store of the replicas, beside MiniSearch in the same process.
+// CPU time of search on LMDB, the store of the replicas, compared with MiniSearch in the same process.
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -10,7 +10,10 @@ import { Chance } from "../../services/redis/test/module/compare/chance.ts";
 import { Feeder, type Words } from "./feeder.ts";
 
 const VOCABULARY = 30_000;
-/** The rank of the commonest word. Those before it are stop words. */
+/**
+ * The generated texts draw their words from a vocabulary that is ranked by frequency. This is the rank of the most frequent word
+ * that they use. In a real language, the words that are more frequent still would be stop words, which are not indexed.
+ */
 const COMMONEST = 10;
 const TEXT_WORDS = 16;
 const QUERIES = 300;
@@ -25,7 +28,10 @@ const DIMENSIONS = 384;
 const chance = new Chance(1);
 const fraction = (): number => chance.below(2 ** 24) / 2 ** 24;
 
-/** Words have the frequencies of Zipf's law. They end in a vowel that no stem removes, so both engines find the same texts. */
+/**
+ * Returns a random word, with frequencies that follow Zipf's law. Every word ends in a vowel that stemming does not remove, so
+ * Quorate's search, which stems words, finds the same texts as MiniSearch, with which it is compared.
+ */
 function randomWord(): string {
   const rank = Math.floor(COMMONEST * (VOCABULARY / COMMONEST) ** fraction());
   return `${[...rank.toString(16)].map((digit) => "bdfgklmnprstvzch"[Number.parseInt(digit, 16)]).join("a")}xo`;
@@ -49,7 +55,7 @@ function heapMegabytes(): number {
 
 type Machine = Feeder<LmdbStore>;
 
-/** Returns microseconds for each command, with the flush to disk. */
+/** Applies `count` commands, and returns the CPU time per command in microseconds, including the flush to disk. */
 async function write(feeder: Machine, count: number, make: (n: number) => Words): Promise<number> {
   const { machine, store } = feeder;
   const ms = await cpuMs(async () => {
@@ -62,7 +68,7 @@ async function write(feeder: Machine, count: number, make: (n: number) => Words)
   return (1000 * ms) / count;
 }
 
-/** Returns the number of matches. */
+/** Runs an `FT.SEARCH` query, and returns the number of matches. */
 function search({ machine, time }: Machine, ...words: Words): number {
   const answer = machine.query(["FT.SEARCH", ...words].map(bytesOf), time);
   const reply = "reply" in answer && answer.reply.kind === "dual" ? answer.reply.resp2 : undefined;
@@ -71,7 +77,7 @@ function search({ machine, time }: Machine, ...words: Words): number {
   return Number(total.value);
 }
 
-/** The lowest time of each function, which take turns. */
+/** Runs the measuring functions alternately for several rounds, and returns the lowest time of each function. */
 async function fastest(...runs: readonly (() => Promise<number>)[]): Promise<number[]> {
   const times = runs.map(() => Number.POSITIVE_INFINITY);
   for (let round = 0; round < ROUNDS; round++)

@@ -8,23 +8,29 @@ import { createDataDirectory } from "@quorate/replica";
 import { type LogRecord, openDataDirectory } from "@quorate/replica/internals";
 
 export interface StorageRow {
-  /** Records that are synced together. */
+  /** The number of records that are synced together. */
   readonly group: number;
   readonly recordBytes: number;
   readonly recordsPerSecond: number;
   readonly mbPerSecond: number;
-  /** The rate of the log divided by that of the minimum; at most 1. */
+  /**
+   * The throughput of the block log, divided by that of writing the same bytes directly to a preallocated file with one fdatasync
+   * for each write. It is at most 1.
+   */
   readonly ratioToBare: number;
 }
 
 const RECORD_BYTES = 256;
 const GROUPS = [1, 64, 512];
-/** The result is the median of the turns, so that a slow moment of the disk does not change it. */
+/**
+ * The number of times that the measurement is repeated. The result is the median, so that a brief slowdown of the disk does not
+ * change it.
+ */
 const TURNS = 21;
 const GROUPS_PER_TURN = 40;
 const BARE_BYTES = 32 * 1024 * 1024;
 
-/** Measures the disk of `folder`. */
+/** Measures the throughput of the block log on the disk that holds `folder`. */
 export async function benchStorage(folder: string = tmpdir()): Promise<readonly StorageRow[]> {
   const root = mkdtempSync(join(folder, "quorate-bench-"));
   try {

@@ -20,7 +20,7 @@ x-replica: &replica
     start_period: 10m
 
 x-settings: &settings
-  QUORATE_JOIN_FOUNDERS: a=a:9001,b=b:9001,c=c:9001
+  QUORATE_JOIN_MEMBERS: a=a:9001,b=b:9001,c=c:9001
   QUORATE_JOIN_SECRET: /secrets/join.secret
   QUORATE_JOIN_ADMIN: /secrets/admin.token
   QUORATE_JOIN_MONITOR: /secrets/monitor/token

@@ -7,12 +7,15 @@ const FILES = ["-f", "deploy/compose/compose.yaml", "-f", join(process.env["STAT
 
 const compose = (words: string) => run("docker-compose", [...FILES, ...words.split(" ")]);
 
-/** Podman reports the network of a running container in another form, so Compose would create each container again. */
+/**
+ * The Compose arguments that start the containers. They include `--no-recreate` because of Podman: it reports the network of a
+ * running container in another form than Compose expects, so Compose would consider each container outdated and create it again.
+ */
 const UP = "up -d --no-recreate";
 
 let token = "";
 let writes: Writes;
-/** Runs a command of docs/compose.md. `scripts/deploy-pages.all.test.ts` compares them with the page. */
+/** Runs a command of docs/compose.md. `scripts/deploy-pages.all.test.ts` checks that these commands match the page. */
 const documented = (line: string) =>
   run("sh", [
     "-ec",
@@ -26,7 +29,7 @@ async function get(port: number, path: string) {
   return JSON.parse(await response.text());
 }
 
-/** Resolves with the keys of the members, when all three are ready. */
+/** Waits until all three members are ready, and resolves with their public keys by name. */
 function members(): Promise<Readonly<Record<string, string>>> {
   return eventually(async () => {
     for (const port of [8001, 8002, 8003]) assert.ok((await get(port, "/v1/status")).ready);

@@ -12,7 +12,7 @@ const SERVICE_HOST = "quorate.default.svc";
 
 const kubectl = (words: string) => run("kubectl", words.split(" "));
 const helm = (words: string) => run("helm", [...words.split(" "), "--wait", TIMEOUT]);
-/** Runs a command of docs/kubernetes.md. `scripts/deploy-pages.all.test.ts` compares them with the page. */
+/** Runs a command of docs/kubernetes.md. `scripts/deploy-pages.all.test.ts` checks that these commands match the page. */
 const documented = (line: string) =>
   run("sh", [
     "-ec",
@@ -34,14 +34,14 @@ async function upgrade(values: string): Promise<void> {
   await rolledOut();
 }
 
-/** Does not wait for the pods. */
+/** Changes the number of replicas with `helm upgrade`, without waiting for the pods. */
 const scale = (replicas: number) =>
   run("helm", ["upgrade", "quorate", CHART, "--reuse-values", `--set=replicas=${replicas}`, TIMEOUT]);
 
 let service: RedisTarget;
 let writes: Writes;
 
-/** Resolves with the body and, in the last line, the status. */
+/** Sends an HTTPS request with curl. Resolves with the body, followed by the HTTP status in the last line. */
 function curl(host: string, path: string, token?: string): Promise<string> {
   const credentials = token === undefined ? [] : ["-H", `Authorization: Bearer ${token}`];
   const trust = ["--cacert", join(STATE, "ca.crt"), "--resolve", `${SERVICE_HOST}:8001:${host}`];
@@ -62,7 +62,7 @@ async function report(path: string) {
   return JSON.parse(body);
 }
 
-/** Resolves with the keys of the members, when the first `count` pods are the members and are up. */
+/** Waits until the members are exactly the first `count` pods and all of them are up. Resolves with their public keys. */
 function members(count: number): Promise<readonly string[]> {
   return eventually(async () => {
     const { joining, members } = await report("/v1/members");
@@ -78,7 +78,10 @@ function members(count: number): Promise<readonly string[]> {
 const saysWhenAsked = (pod: number, why: RegExp) =>
   eventually(async () => assert.match(await curl((await get(`pod/quorate-${pod}`)).status.podIP, "/readyz"), why));
 
-/** The node has no provisioner. The default class has empty folders, and none is used twice. */
+/**
+ * Creates a default storage class, and persistent volumes for it in empty local folders, because the test's Kubernetes node
+ * cannot provision volumes dynamically. No volume is used twice.
+ */
 async function createVolumes(): Promise<void> {
   const annotations = { "storageclass.kubernetes.io/is-default-class": "true" };
   const metadata = { name: "local", annotations };
@@ -271,7 +274,7 @@ await runSteps(
       await waiting();
       for (const pod of [0, 1]) {
         const folder = await folderOf(`data-quorate-${pod}`);
-        assert.equal(JSON.parse(readFileSync(join(folder, "founding.json"), "utf8")).phase, "new");
+        assert.equal(JSON.parse(readFileSync(join(folder, "bootstrap.json"), "utf8")).phase, "new");
         assert.ok(!existsSync(join(folder, "data")));
       }
       await scale(3);

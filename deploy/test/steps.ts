@@ -1,13 +1,15 @@
-// What the tests of the orchestrators share: programs, steps, and a load of writes.
+// Helpers that the tests of the orchestrators share: running programs and steps, and a load of writes.
 import { execFile } from "node:child_process";
 import { connect } from "node:net";
 import { setTimeout } from "node:timers/promises";
 import { connect as connectTls } from "node:tls";
 
-/** A busy machine takes minutes to start a pod. */
+/**
+ * The timeout in seconds for each wait in the orchestrator tests. It is long because a busy machine takes minutes to start a pod.
+ */
 export const WITHIN_S = 900;
 
-/** Resolves with standard output. Rejects with all output if the program fails. */
+/** Runs a program, and resolves with its standard output. Rejects with all output if the program fails. */
 export function run(program: string, args: readonly string[], input = ""): Promise<string> {
   return new Promise((resolve, reject) => {
     const child = execFile(program, args, { maxBuffer: 2 ** 26 }, (error, stdout, stderr) =>
@@ -28,7 +30,10 @@ export async function eventually<Result>(attempt: () => Promise<Result>): Promis
   }
 }
 
-/** Each step builds on the one before, so the first failure ends the run. A step may return its figures. */
+/**
+ * Runs the steps of a test in order. `steps` maps the description of each step to its function, which may return measurements to
+ * print. Each step builds on the previous one, so the first failure ends the run.
+ */
 export async function runSteps(
   steps: Readonly<Record<string, () => Promise<unknown>>>,
   diagnose: () => Promise<string>,
@@ -77,7 +82,7 @@ export function redis({ host, port, tls, token }: RedisTarget, command: string):
 
 const WRITES_PER_S = 20;
 
-/** Adds numbers to a set, each on a new connection. */
+/** A generator of writes for the deployment tests. Each write adds a number to a Redis set, and uses a new connection. */
 export class Writes {
   readonly #target: RedisTarget;
   readonly #acknowledged: number[] = [];
@@ -87,7 +92,10 @@ export class Writes {
     this.#target = target;
   }
 
-  /** Writes until `task` has ended, without waiting for replies. */
+  /**
+   * Sends writes at a fixed rate, without waiting for replies, until `task` has ended. Returns the errors and a summary of the
+   * measurements.
+   */
   async during(
     task: () => Promise<unknown>,
   ): Promise<{ readonly errors: readonly string[]; readonly figures: string }> {

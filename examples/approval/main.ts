@@ -13,7 +13,10 @@ const cluster = await createLocalCluster({
 const client = connect(cluster.replicas.map((replica) => `http://${replica!.status().servers[0]!.address}`));
 const votes = votesOf(client);
 
-/** Each party makes its key on its own machine, and gives only `voter` to the others. */
+/**
+ * Generates a voting key for each of three parties. In a real deployment, each party makes its key on its own machine, and gives
+ * the others only the field `voter`, which is the public part.
+ */
 const newKeys = () => Promise.all([generateVoterKey(), generateVoterKey(), generateVoterKey()]);
 
 async function openRelease(shipment: string): Promise<Vote> {

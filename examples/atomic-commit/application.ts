@@ -1,4 +1,5 @@
-// One process of the application. It moves money from the first database to the second, or finishes the transfers of others.
+// One process of the application. It moves money from the first database to the second, or finishes the transfers of other
+// processes.
 import { connect } from "@quorate/client";
 import { type Votes, votesOf } from "@quorate/client/votes";
 import * as classic from "./classic.ts";
@@ -8,10 +9,13 @@ import * as withVote from "./with-vote.ts";
 export interface Task {
   readonly action: "transfer" | "recover" | "classic transfer" | "classic recover";
   readonly amount?: number;
-  /** The process is killed after so many prepares. */
+  /**
+   * The number of databases in which the process prepares its transaction before it kills itself, to simulate a crash. If
+   * undefined, the process runs to its end.
+   */
   readonly killedAfter?: number;
   readonly durationMs?: number;
-  /** The folder of the classic coordinator. */
+  /** The folder in which the classic two-phase commit coordinator stores its decisions. */
   readonly disk?: string;
 }
 

@@ -17,8 +17,12 @@ export async function coordinate(disk: string, { afterPrepare, changes }: Work):
 }
 
 /**
- * Only a restarted coordinator has the disk. Another process must not guess: the coordinator may have written its decision,
- * or may only be slow, and would then end the transaction in another way.
+ * Finishes the prepared transactions of a classic two-phase commit, according to the decisions in the coordinator's folder
+ * `disk`.
+ *
+ * Only a restarted coordinator has that folder. For any other process `disk` is undefined, and the transactions stay blocked.
+ * Such a process must not guess the outcome: the coordinator may already have written the opposite decision, or may only be slow
+ * and still make it.
  */
 export async function recover(disk: string | undefined, databases: readonly Database[]): Promise<void> {
   const ids = new Set((await Promise.all(databases.map((database) => database.prepared()))).flat());

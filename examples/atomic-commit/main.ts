@@ -40,7 +40,7 @@ await runExample(async () => {
   await votesOf(client).setPanel(PANEL, { voters: databases.map(({ name }) => name) });
   await client.close();
 
-  /** Each task has its own process. */
+  /** Runs a task in a new application process, and checks that the process exits as expected. */
   const run = async (task: Task): Promise<void> => {
     const argument = JSON.stringify({ ...task, replicas, databases: urls });
     const end = await once(adopt(fork(new URL("application.ts", import.meta.url), [argument])), "exit");

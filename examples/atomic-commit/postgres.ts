@@ -1,4 +1,4 @@
-// Starts PostgreSQL servers, which end with the example.
+// Starts PostgreSQL servers, which stop when the example ends.
 import { execFileSync, spawnSync } from "node:child_process";
 import { randomUUID } from "node:crypto";
 import { existsSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
@@ -7,7 +7,7 @@ import { delimiter, join } from "node:path";
 import { atEnd, endProcess, startProcess, waitUntil } from "@quorate/test-kit";
 import { Database } from "./database.ts";
 
-/** Debian keeps the programs of each version here. */
+/** The directory in which Debian installs the programs of each PostgreSQL version. */
 const DEBIAN = "/usr/lib/postgresql";
 const START_MS = 120_000;
 
@@ -15,7 +15,10 @@ const START_MS = 120_000;
 const IS_ROOT = process.getuid?.() === 0;
 const AS_USER = IS_ROOT ? ["setpriv", "--reuid=65534", "--regid=65534", "--clear-groups"] : [];
 
-/** Finds the programs, and chooses the password of all servers. Later processes inherit both. */
+/**
+ * Puts the PostgreSQL programs on the PATH, and chooses the password of all servers. Child processes inherit both. Exits if
+ * PostgreSQL is not installed.
+ */
 export function preparePostgres(): void {
   const versions = existsSync(DEBIAN) ? readdirSync(DEBIAN).sort((a, b) => Number(b) - Number(a)) : [];
   process.env["PATH"] = [...versions.map((each) => join(DEBIAN, each, "bin")), process.env["PATH"]].join(delimiter);
@@ -25,7 +28,7 @@ export function preparePostgres(): void {
   process.exit(2);
 }
 
-/** Returns the URL of a new database on a new server. */
+/** Starts a new PostgreSQL server, creates a database on it, and returns the URL of that database. */
 export async function startPostgres(name: string, port: number): Promise<string> {
   const cwd = mkdtempSync(join(IS_ROOT ? "/tmp" : tmpdir(), "quorate-postgres-"));
   atEnd(() => rmSync(cwd, { recursive: true, force: true }));
@@ -37,7 +40,7 @@ export async function startPostgres(name: string, port: number): Promise<string>
   const settings = ["listen_addresses=127.0.0.1", "unix_socket_directories=", "max_prepared_transactions=10"];
   const command = [...AS_USER, "postgres", "-Ddata", `-p${port}`, ...settings.map((setting) => `--${setting}`)];
   const server = startProcess(command, { cwd });
-  // After SIGKILL, its shared memory would stay.
+  // Use SIGQUIT, because after SIGKILL the server's shared memory would stay allocated.
   atEnd(() => endProcess(server, "SIGQUIT"));
   const urlOf = (database: string): string => `postgresql://postgres@127.0.0.1:${port}/${database}`;
   const first = new Database(urlOf("postgres"));

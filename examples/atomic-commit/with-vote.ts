@@ -7,10 +7,16 @@ import type { Database, Work } from "./database.ts";
 
 export const PANEL = "databases";
 const PREFIX = "vote-";
-/** A database that is down must still find the decision when it returns. */
+/**
+ * The time for which the cluster keeps a decided vote. It is long, because a database that is down must still find the decision
+ * when it returns.
+ */
 const KEEP_MS = 30 * 24 * 3_600_000;
 
-/** After `durationMs`, a transaction that lacks a ballot is rolled back. */
+/**
+ * Runs one transaction over several databases, with a vote as its commit decision. If a ballot is still missing after
+ * `durationMs`, the transaction is rolled back.
+ */
 export async function coordinate(votes: Votes, { afterPrepare, changes }: Work, durationMs: number): Promise<void> {
   const id = await votes.open({ panel: PANEL, subject: "commit", threshold: "all", durationMs, keepMs: KEEP_MS });
   const ballots: [Database, boolean][] = [];
@@ -26,7 +32,11 @@ export async function coordinate(votes: Votes, { afterPrepare, changes }: Work, 
   );
 }
 
-/** Finishes all prepared transactions. It needs nothing from their coordinators, which may also still run. */
+/**
+ * Finishes all prepared transactions in the databases, each as its vote decides. It first casts a yes for each database in which
+ * the transaction is prepared. It needs nothing from the process that began a transaction, and is safe even if that process still
+ * runs.
+ */
 export async function recover(votes: Votes, databases: readonly Database[]): Promise<void> {
   const ids = new Set<number>();
   for (const database of databases)
@@ -41,7 +51,7 @@ export async function recover(votes: Votes, databases: readonly Database[]): Pro
 
 async function cast(votes: Votes, id: number, { name }: Database, isPrepared: boolean): Promise<void> {
   await votes.cast(id, name, isPrepared).catch((error: unknown) => {
-    // The deadline or another ballot has decided.
+    // The vote is already closed, because the deadline or another ballot has decided it.
     if (!(error instanceof RejectedError && error.code === "CLOSED")) throw error;
   });
 }

@@ -15,7 +15,7 @@ const urls = servers.map((server) => `http://127.0.0.1:${(server.address() as Ad
 
 await call(cluster.replica(0), "auction.open", "lamp");
 
-/** Undefined if the server cannot answer. */
+/** Fetches the state of the auctioned item from a server. Returns undefined if the server answers with an error. */
 async function readLot(url: string): Promise<Lot | undefined> {
   const response = await fetch(url);
   return response.ok ? ((await response.json()) as Lot) : undefined;

@@ -17,7 +17,7 @@ await auditor.pipeline(ACCOUNTS.map((account) => cmd.set(account, DEPOSIT)));
 let audits = 0;
 let isKilled = false;
 
-/** Returns the number of transfers that the accounts could pay. */
+/** Runs one teller, which makes random transfers. Returns the number of transfers for which the source account had enough money. */
 async function runTeller(teller: number): Promise<number> {
   const client = connect([...urls.slice(teller), ...urls.slice(0, teller)]);
   let paid = 0;
@@ -40,7 +40,10 @@ async function runTeller(teller: number): Promise<number> {
   return paid;
 }
 
-/** One `MGET` reads all accounts at the same moment. */
+/**
+ * Checks that the sum of all balances is unchanged and that none is negative, and returns the balances. One `MGET` reads all
+ * accounts at the same moment.
+ */
 async function audit(): Promise<number[]> {
   const balances = (await auditor.mget(...ACCOUNTS)).map(Number);
   assert.equal(sum(balances), ACCOUNTS.length * DEPOSIT);

@@ -4,7 +4,7 @@ import { setTimeout as pause } from "node:timers/promises";
 import { VALIDATORS } from "@quorate/ledger/stake";
 import { type Hex, maxUint256, parseEther } from "viem";
 import { ownArtifact } from "../shared/artifacts.ts";
-import { accountOf, founder, kill, seated, startCluster } from "../shared/cluster.ts";
+import { accountOf, deployer, kill, seated, startCluster } from "../shared/cluster.ts";
 import { callOf, until } from "../shared/connection.ts";
 import { runExample } from "../shared/processes.ts";
 import { sizeArgument } from "../shared/size.ts";
@@ -12,14 +12,17 @@ import { followOnAnvil } from "./anvil.ts";
 import { addressOn, arrival, deliveredAt, type End, openBridge, sentAt, startRelayer } from "./bridge.ts";
 import { restoreAndMove } from "./restore.ts";
 
-/** In each direction. */
+/** The number of token transfers in each direction. */
 const TRANSFERS = sizeArgument("transfers", { usual: 1000, unit: 20, most: 5000 });
 const HOLDERS = [5, 6, 7, 8].map(accountOf);
 const FUNDS = parseEther("1000");
 
 const hashes: Hex[] = [];
 
-/** The holders send to each other, each through another replica, until `from` has sent so many transfers in all. */
+/**
+ * Makes the example's token holders send tokens to each other across the bridge, from the side `from` to the side `to`. Each
+ * holder uses a different replica. Resolves when the side `from` has sent `total` transfers, including those of earlier calls.
+ */
 async function transfer(from: End, to: End, total: number, amountOf = (number: number) => BigInt(number)) {
   let next = Number(await sentAt(from));
   const sending = HOLDERS.map(async (holder, at) => {
@@ -49,7 +52,7 @@ await runExample(async () => {
   const [{ away, home, token }, verifyOnAnvil] = [await openBridge(a, b), await followOnAnvil(a)];
   const relayers = [startRelayer(home, away)];
   for (const holder of HOLDERS) {
-    await a.ledger.send(founder, callOf(token, "transfer", holder.address, 2n * FUNDS));
+    await a.ledger.send(deployer, callOf(token, "transfer", holder.address, 2n * FUNDS));
     await a.ledger.send(holder, callOf(token, "approve", home.bridge.address, maxUint256));
   }
   await transfer(home, away, HOLDERS.length, () => FUNDS);

@@ -4,7 +4,7 @@ import type { ChildProcess } from "node:child_process";
 import { join } from "node:path";
 import { temporaryDirectory } from "@quorate/test-kit";
 import { formatEther, type LocalAccount, parseEther } from "viem";
-import { type Cluster, founder, kill, runCluster } from "../shared/cluster.ts";
+import { type Cluster, deployer, kill, runCluster } from "../shared/cluster.ts";
 import { type Contract, callOf, until } from "../shared/connection.ts";
 import { lineOf, quorate } from "../shared/processes.ts";
 import { addressOn, arrival, deployGateways, type End, run, startRelayer } from "./bridge.ts";
@@ -32,13 +32,13 @@ export async function restoreAndMove(
   await away.ledger.send(holder, transferOf(away, home, "30"));
   console.log("  the restored vault refuses deposits; on chain 1338, a holder still sends 30 GOLD back");
 
-  await away.ledger.send(founder, callOf(away.gateway, "close"));
+  await away.ledger.send(deployer, callOf(away.gateway, "close"));
   const reconcile = (...more: string[]) =>
-    run("reconcile", `${ledger.urls}`, away.ledger.urls[0]!, "--vault", home.bridge.address, ...more);
+    run("bridge", "reconcile", `${ledger.urls}`, away.ledger.urls[0]!, "--vault", home.bridge.address, ...more);
   const { lost, shortfall } = await until("a report", reconcile);
   for (const { amount, from } of lost)
     console.log(`  the restore has lost the deposit of ${formatEther(amount)} GOLD by ${from}, which has them twice`);
-  await ledger.send(founder, callOf(token, "transfer", home.bridge.address, BigInt(shortfall)));
+  await ledger.send(deployer, callOf(token, "transfer", home.bridge.address, BigInt(shortfall)));
   console.log(`  the owner of chain 1337 covers the vault, and so bears the loss of ${formatEther(shortfall)} GOLD`);
 
   const [onA, onB] = await deployGateways(ledger, away.ledger);
@@ -46,7 +46,7 @@ export async function restoreAndMove(
     { ...home, ledger, gateway: onA },
     { ...away, gateway: onB },
   ];
-  for (const end of [a, b]) await end.ledger.send(founder, callOf(end.bridge, "moveTo", end.gateway.address));
+  for (const end of [a, b]) await end.ledger.send(deployer, callOf(end.bridge, "moveTo", end.gateway.address));
   startRelayer(a, b);
   await until("the new bridge", () => b.ledger.read<boolean>(b.bridge, "isReady"));
   assert.equal((await reconcile("--resend")).resent, 1);

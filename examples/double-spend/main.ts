@@ -15,7 +15,7 @@ const sellers = [
   { name: "Carol", address: `0x${"ca".repeat(20)}`, paid: 0 },
 ];
 
-/** An application would use viem or ethers. */
+/** Builds and signs a payment transaction by hand. A real application would use viem or ethers. */
 function payment(nonce: number, to: string): string {
   const fields = [CHAIN_ID, nonce, 0, 0, 21_000, to, PRICE, "0x", []];
   const signature = secp256k1.sign(keccak(typed(2, RLP.encode(fields))), key, { prehash: false, format: "recovered" });

@@ -10,7 +10,7 @@ import { expect, it } from "vitest";
 
 const WAIT_MS = 40_000;
 
-/** The first two replicas have a broker each. */
+/** Starts a cluster with this number of replicas, and an MQTT broker of the example for each of the first two replicas. */
 async function startSite(replicas: number, via = async (port: number) => port) {
   const [cluster, ports] = [await startProcessCluster({ replicas }), await freePorts(Math.min(2, replicas))];
   const program = fileURLToPath(new URL("broker.mjs", import.meta.url));
@@ -50,7 +50,10 @@ it("a broker refuses and logs a message that is too large or has a reserved topi
   await waitUntil(() => /a: .*reserved/.test(site.log) && /b: .*exceeds/.test(site.log));
 });
 
-/** A proxy that misspells the first `ONCE`, so the replica refuses only that command. */
+/**
+ * Starts a proxy to a Redis port that changes the name of the first `ONCE` command to an unknown one, so that the replica refuses
+ * this one write of the broker. Returns the port of the proxy.
+ */
 async function refuseOne(port: number): Promise<number> {
   let hasRefused = false;
   async function* misspell(chunks: AsyncIterable<Buffer>) {

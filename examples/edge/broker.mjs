@@ -15,14 +15,18 @@ const report = (error) => console.error(`broker: ${error.message}`);
 // While the replica is down, the commands of Aedes wait.
 const connect = (options) =>
   new Redis({ host: "127.0.0.1", port: redisPort, maxRetriesPerRequest: null, ...options }).on("error", () => {});
-// Readings fail instead. If the broker sent them much later, their ids would have expired.
+// Writes of readings fail instead of waiting, because if the broker sent them much later, their ids would have expired.
 const redis = connect({ enableOfflineQueue: false, maxRetriesPerRequest: 0, commandTimeout: TIMEOUT_MS });
 const mq = redisEmitter({ subConn: connect(), pubConn: connect() });
 // Without listeners, these errors would end the process. Aedes leaves some errors of its persistence unhandled.
 mq.state.on("error", () => {});
 process.on("unhandledRejection", report);
 
-/** The last write of each connection. A reading waits for it and fails with it, so no reading overtakes a failed one. */
+/**
+ * For each MQTT connection, the promise of the last write of a sensor reading to the cluster. The next reading of that connection
+ * is written only after this write has succeeded, and fails if it has failed. So no reading is stored ahead of an earlier one
+ * that the device must send again.
+ */
 const lastWrites = new WeakMap();
 
 function store(device, { payload, topic }) {
@@ -46,7 +50,7 @@ const broker = await Aedes.createBroker({
     if (topic.startsWith("$SYS/")) return done(new Error("topics below $SYS are reserved"));
     if (payload.length > PAYLOAD_BYTES_MAX) return done(new Error(`a message exceeds ${PAYLOAD_BYTES_MAX} bytes`));
     if (!topic.startsWith("readings/")) return done(null);
-    // A will from a dead broker has no connection.
+    // A last-will message from a dead broker has no connection.
     const sender = client ?? packet;
     const write = Promise.resolve(lastWrites.get(sender)).then(() => store(client?.id ?? packet.clientId, packet));
     lastWrites.set(sender, write);

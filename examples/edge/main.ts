@@ -13,7 +13,10 @@ import { sizeArgument } from "../shared/size.ts";
 import { Uplink } from "./uplink.ts";
 
 const DEVICES = 100;
-/** In each direction. */
+/**
+ * The number of writes that the example forwards in each direction between its two clusters: sensor readings from the remote site
+ * to the centre, and settings from the centre to the site.
+ */
 const WRITES = sizeArgument("readings", { usual: 50_000, unit: 500, most: 100_000 });
 const WAIT_MS = 600_000;
 

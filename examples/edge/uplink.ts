@@ -8,7 +8,7 @@ export class Uplink {
   readonly #sockets = new Set<Socket>();
   #isOnline = true;
 
-  /** Returns the port of the proxy. */
+  /** Starts a proxy to the local port `target`, and returns the port of the proxy. */
   async open(target: number): Promise<number> {
     const server = createServer((socket) => {
       if (!this.#isOnline) return void socket.destroy();

@@ -13,7 +13,10 @@ function holdings(ledger: Connection, treasury: Treasury, { address }: Contract)
   return Promise.all(pair.map((token) => ledger.read(token, "balanceOf", address)));
 }
 
-/** Each swap raises the product of the reserves, and the pool holds its reserves. Returns the number of swaps. */
+/**
+ * Checks the invariants of a Uniswap v2 pool: each swap raises the product of the two reserves, and the pool's token balances
+ * equal the reserves that it last reported. Returns the number of swaps.
+ */
 export async function checkV2(ledger: Connection, treasury: Treasury, pool: Contract): Promise<number> {
   const states = await ledger.events<Record<"reserve0" | "reserve1", bigint>>(pool, "Sync");
   const products = states.map(({ reserve0, reserve1 }) => reserve0 * reserve1);
@@ -22,7 +25,10 @@ export async function checkV2(ledger: Connection, treasury: Treasury, pool: Cont
   return states.length - 1;
 }
 
-/** Each swap pays at least what the curve demands, and the pool holds all payments. Returns the number of swaps. */
+/**
+ * Checks the invariants of a Uniswap v3 pool: each swap pays the pool at least what its price formula demands, and the pool's
+ * token balances equal the sum of all deposits and swaps. Returns the number of swaps.
+ */
 export async function checkV3(ledger: Connection, treasury: Treasury, pool: Contract): Promise<number> {
   type State = Record<"sqrtPriceX96" | "liquidity", bigint>;
   const swaps = await ledger.events<Amounts & State>(pool, "Swap");
@@ -38,7 +44,10 @@ export async function checkV3(ledger: Connection, treasury: Treasury, pool: Cont
   return swaps.length;
 }
 
-/** A receipt root covers the result, the gas and the events of each transaction. */
+/**
+ * Replays all blocks of the ledger on anvil, an independent implementation of Ethereum, and checks that each block has the same
+ * receipt root there. A receipt root covers the result, the gas and the events of each transaction.
+ */
 export async function replay({ chainId, client }: Connection) {
   const flags = ["--no-mining", "--order", "fifo", "--timestamp", "1", "--gas-limit", `${2 ** 30}`];
   const [anvil, blocks] = [await startAnvil(chainId, flags), await client.getBlockNumber()];

@@ -1,4 +1,4 @@
-// Uniswap on four replicas: traders and checks, or with `--serve` a page.
+// Uniswap on four replicas. By default, it runs traders and checks the results. With `--serve`, it serves a web page instead.
 import { parseArgs } from "node:util";
 import { runExample } from "../shared/processes.ts";
 import { serve } from "./serve.ts";

@@ -9,7 +9,7 @@ import { fileURLToPath } from "node:url";
 import { build } from "esbuild";
 import { formatEther, isAddress, maxUint256, toHex } from "viem";
 import { deployAave } from "../shared/aave.ts";
-import { accountOf, type Cluster, founder, startCluster } from "../shared/cluster.ts";
+import { accountOf, type Cluster, deployer, startCluster } from "../shared/cluster.ts";
 import { type Connection, callOf } from "../shared/connection.ts";
 import { deployOracle, report } from "../shared/oracle.ts";
 import { quorate } from "../shared/processes.ts";
@@ -30,7 +30,7 @@ async function openMarket(ledger: Connection) {
     if (!isAddress(address) || funded.has(address.toLowerCase()) || funded.size >= GIFTS_MAX) return giving;
     funded.add(address.toLowerCase());
     const give = async (): Promise<void> => {
-      await ledger.send(founder, { to: address, value: tokens(10) });
+      await ledger.send(deployer, { to: address, value: tokens(10) });
       await treasury.pay(gold, address, tokens(100));
       await treasury.pay(usd, address, tokens(100n * FIRST_PRICE));
     };
@@ -89,7 +89,10 @@ function validatorsOf({ directory, members }: Cluster) {
   };
 }
 
-/** Pages of other sites may not use this server. Extensions may, because wallets are extensions. */
+/**
+ * Returns whether to accept a request, judging by its host, origin and body size. Pages of other sites may not use this server.
+ * Browser extensions may, because wallets are extensions.
+ */
 function isAllowed({
   headers: { host = "", origin, "content-length": length, "transfer-encoding": coding },
 }: IncomingMessage) {

@@ -1,7 +1,7 @@
 // Sixteen traders swap through all replicas while one is killed.
 import assert from "node:assert/strict";
 import { maxUint256 } from "viem";
-import { accountOf, founder, kill, startCluster } from "../shared/cluster.ts";
+import { accountOf, deployer, kill, startCluster } from "../shared/cluster.ts";
 import { callOf } from "../shared/connection.ts";
 import { executeBySafe } from "../shared/safe.ts";
 import { createTreasury, FIRST_PRICE, OWNERS, print, tokens } from "../shared/treasury.ts";
@@ -9,7 +9,7 @@ import { deployV2, deployV3, V3_FEE } from "../shared/uniswap.ts";
 import { checkV2, checkV3, replay } from "./checks.ts";
 
 const TRADERS = 16;
-/** Each trader goes on until it has made so many swaps in each pool. */
+/** The minimum number of successful swaps that each trader makes in each pool. */
 const SWAPS_PER_POOL = 6;
 
 export async function trade(): Promise<void> {
@@ -24,7 +24,7 @@ export async function trade(): Promise<void> {
   console.log("two owners add liquidity to Uniswap v2 and v3");
   const traders = Array.from({ length: TRADERS }, (_, at) => accountOf(10 + at));
   for (const { address } of traders) {
-    await ledger.send(founder, { to: address, value: tokens(1) });
+    await ledger.send(deployer, { to: address, value: tokens(1) });
     await treasury.pay(gold, address, tokens(50));
     await treasury.pay(usd, address, tokens(50n * FIRST_PRICE));
   }

@@ -1,4 +1,5 @@
-// Five hospitals train one model without sharing their patients. One of them sends poison: a model that says the opposite, enlarged.
+// Five hospitals train one model without sharing their patients. One of them sends a poisoned model, whose weights are inverted
+// and enlarged.
 import assert from "node:assert/strict";
 import { connect } from "@quorate/client";
 import { votesOf } from "@quorate/client/votes";
@@ -9,7 +10,10 @@ const ROUNDS = 8;
 const hospitals = ["a", "b", "c", "d", "e"].map((name) => ({ name, data: patients(150) }));
 const unseen = patients(2000);
 
-/** The model that each hospital sends after a pass over its own patients. */
+/**
+ * Returns the model that each hospital sends after it has trained the model `shared` with one pass over its own patients.
+ * Hospital `e` sends a poisoned model instead.
+ */
 const updates = (shared: Weights): Weights[] =>
   hospitals.map(({ name, data }) =>
     name === "e" ? train(UNTRAINED, data).map((weight) => -50 * weight) : train(shared, data),

@@ -2,12 +2,12 @@
 export type Weights = readonly number[];
 
 export interface Patient {
-  /** The first one is 1, for the intercept. */
+  /** The measurements of the patient. The first feature is always 1, for the intercept. */
   readonly features: readonly number[];
   readonly isIll: boolean;
 }
 
-/** The influence of each feature on the illness. The parties do not know it. */
+/** The true influence of each feature on the illness. The hospitals do not know these weights. */
 const TRUTH = [0.5, 2, -3, 1.5, 0, 2.5, -1, 0, 3, -2, 1];
 export const UNTRAINED: Weights = TRUTH.map(() => 0);
 
@@ -26,7 +26,7 @@ export function patients(count: number): Patient[] {
   });
 }
 
-/** One pass of stochastic gradient descent. */
+/** Trains a model with one pass of stochastic gradient descent over `data`, and returns the new weights. */
 export function train(start: Weights, data: readonly Patient[]): Weights {
   return data.reduce((weights, { features, isIll }) => {
     const error = Number(isIll) - risk(weights, features);

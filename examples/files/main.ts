@@ -22,7 +22,10 @@ if (weed === undefined) {
 
 const contentOf = (key: string): Buffer => Buffer.alloc(16_384, key);
 
-/** A failed PUT can leave an object that no listing shows, also after a second PUT. So remove the object first. */
+/**
+ * Stores an object in SeaweedFS through S3, and retries after a failure. A retry first removes the object, because a failed PUT
+ * can leave an object that is missing from listings, and a second PUT alone does not repair that.
+ */
 async function put(objects: S3Objects, key: string): Promise<void> {
   const location = { bucket, key };
   for (let attempt = 1; ; attempt++) {

@@ -14,7 +14,7 @@ export interface WorkerOptions {
 
 const LEASE_MS = 1_500;
 
-/** Returns when every job has a result. */
+/** Runs a worker, which takes and performs jobs until every job has a result. */
 export async function work(client: Client, { name, perform, log }: WorkerOptions): Promise<void> {
   for (;;) {
     const done = await client.hgetall("results");
@@ -33,7 +33,7 @@ export async function work(client: Client, { name, perform, log }: WorkerOptions
       if ((await client.hget("results", job)) !== null) return;
       log(`takes ${job}`);
       const result = await perform(job);
-      // `lock.fenced.hset(…)` does the same, but sends nothing if the lease has ended by the local clock.
+      // `lock.fenced.hset(…)` does the same, but sends nothing if the lease has expired by the local clock.
       await client.run(cmd.fence(lock.name, lock.token, cmd.hset("results", { [job]: `${result}, by ${name}` })));
       log(`has done ${job}`);
     } catch (error) {

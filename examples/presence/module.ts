@@ -11,7 +11,10 @@ import {
 
 const DAY_MS = 86_400_000;
 
-/** By device: the end of its presence. The user of the last heartbeat owns the record, and each tenant has its own devices. */
+/**
+ * The kind of record that stores, for each device, the time at which the device stops counting as present. A record counts
+ * against the quota of the user that sent the last heartbeat. Each tenant has its own devices.
+ */
 const DEVICES: RecordKind = { name: "presence.device", hasOwners: true, isForTenants: true };
 
 const beat: CommandDefinition = {

@@ -18,7 +18,10 @@ export const { presenceModule } = await importCounted<typeof import("./module.ts
   new URL("module.ts", import.meta.url),
 );
 
-/** `PUT /DEVICE/MILLISECONDS` is a heartbeat, and `GET /DEVICE` asks for a device. The header Authorization holds a token. */
+/**
+ * Starts the HTTP server of the presence service. `PUT /DEVICE/MILLISECONDS` is a heartbeat, and `GET /DEVICE` asks whether a
+ * device is present. The Authorization header holds a token.
+ */
 async function start({ access, instruments, listen, replica, tls }: ServerHost): Promise<ClientServer> {
   const requests = instruments.counter("presence_requests_total", "Requests of devices, by outcome.", ["outcome"]);
   const open = new Set<Connection>();

@@ -53,7 +53,7 @@ async function show(query: string): Promise<readonly string[]> {
 const before = await show('"lost disk"');
 await show("encrypt* backup -@page:{encryption.md}");
 
-// Searches go on while the replica dies. The client sends a failed one to another replica.
+// Searches continue while the replica dies, because the client retries a failed search on another replica.
 const killed = cluster.kill(0);
 console.log("\nA replica is killed.");
 assert.deepEqual(await show('"lost disk"'), before);

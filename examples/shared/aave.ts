@@ -1,14 +1,20 @@
 // A market of Aave v3 that lends USD against GOLD. The treasury supplies the USD, and owns the market.
 import { type Address, type Hex, parseUnits, zeroAddress, zeroHash } from "viem";
 import { artifact } from "./artifacts.ts";
-import { founder } from "./cluster.ts";
+import { deployer } from "./cluster.ts";
 import { type Artifact, type Connection, type Contract, callOf } from "./connection.ts";
 import { DECIMALS } from "./oracle.ts";
 import { type Treasury, tokens } from "./treasury.ts";
 
-/** In hundredths of a percent: a loan may begin at 75 % of its collateral, and is liquidated above 80 %, with a bonus of 5 %. */
+/**
+ * The Aave parameters of the token GOLD as collateral, in hundredths of a percent. A user may borrow up to 75 % of the
+ * collateral's value. The loan can be liquidated when it exceeds 80 %, and the liquidator gets a bonus of 5 %.
+ */
 const COLLATERAL = [7500, 8000, 10_500];
-/** The best use of the supply, and the slopes of the interest. */
+/**
+ * The parameters of Aave's interest rate strategy, with 27 decimals: the optimal utilization of the supply, followed by the base
+ * rates and slopes of the interest.
+ */
 const RATES = ["0.8", "0", "0.04", "0.6", "0", "0", "0", "0", "0"].map((rate) => parseUnits(rate, 27));
 
 interface Unlinked extends Artifact {
@@ -17,8 +23,8 @@ interface Unlinked extends Artifact {
 
 const artifactIn = (file: string) => artifact(`@aave/core-v3/artifacts/${file}/${/(\w+)\.sol$/.exec(file)![1]}.json`);
 
-/** The returned function deploys a contract, after the libraries that it calls. */
-function deployer(ledger: Connection) {
+/** Returns a function that deploys an Aave contract, after deploying and linking the libraries that the contract calls. */
+function deployingTo(ledger: Connection) {
   const libraries = new Map<string, Contract>();
   const deploy = async (file: string, ...args: unknown[]): Promise<Contract> => {
     let { abi, bytecode, linkReferences } = artifactIn(file) as Unlinked;
@@ -28,25 +34,25 @@ function deployer(ledger: Connection) {
       for (const at of Object.values(places).flatMap((each) => each.map(({ start }) => 2 + 2 * start)))
         bytecode = (bytecode.slice(0, at) + digits + bytecode.slice(at + digits.length)) as Hex;
     }
-    return await ledger.deploy(founder, { abi, bytecode }, ...args);
+    return await ledger.deploy(deployer, { abi, bytecode }, ...args);
   };
   return (name: string, ...args: unknown[]) => deploy(`contracts/${name}.sol`, ...args);
 }
 
-/** Returns the pool. `feed` has the price of GOLD in USD. */
+/** Deploys and configures an Aave market, and returns its pool. `feed` is the oracle with the price of GOLD in USD. */
 export async function deployAave(ledger: Connection, treasury: Treasury, feed: Contract): Promise<Contract> {
-  const [deploy, { gold, safe, usd }] = [deployer(ledger), treasury];
-  const call = (...words: Parameters<typeof callOf>) => ledger.send(founder, callOf(...words));
-  const provider = await deploy("protocol/configuration/PoolAddressesProvider", "Example", founder.address);
+  const [deploy, { gold, safe, usd }] = [deployingTo(ledger), treasury];
+  const call = (...words: Parameters<typeof callOf>) => ledger.send(deployer, callOf(...words));
+  const provider = await deploy("protocol/configuration/PoolAddressesProvider", "Example", deployer.address);
   const behindProxy = async (name: string, ...args: unknown[]): Promise<Contract> => {
     const { abi, address } = await deploy(`protocol/pool/${name}`, ...args);
     await call(provider, `set${name}Impl`, address);
     return { abi, address: await ledger.read<Address>(provider, `get${name}`) };
   };
-  await call(provider, "setACLAdmin", founder.address);
+  await call(provider, "setACLAdmin", deployer.address);
   const roles = await deploy("protocol/configuration/ACLManager", provider.address);
   await call(provider, "setACLManager", roles.address);
-  await call(roles, "addPoolAdmin", founder.address);
+  await call(roles, "addPoolAdmin", deployer.address);
   const sources = [[gold.address], [feed.address], zeroAddress, usd.address, 10 ** DECIMALS];
   await call(provider, "setPriceOracle", (await deploy("misc/AaveOracle", provider.address, ...sources)).address);
   const [pool, configurator] = [await behindProxy("Pool", provider.address), await behindProxy("PoolConfigurator")];
@@ -63,11 +69,11 @@ export async function deployAave(ledger: Connection, treasury: Treasury, feed: C
   await call(configurator, "configureReserveAsCollateral", gold.address, ...COLLATERAL);
   await call(configurator, "setReserveBorrowing", usd.address, true);
 
-  // The role with the hash 0 grants all others.
-  await call(roles, "removePoolAdmin", founder.address);
+  // The role with the hash 0 is the admin role, which can grant all other roles.
+  await call(roles, "removePoolAdmin", deployer.address);
   await call(roles, "addPoolAdmin", safe.address);
   await call(roles, "grantRole", zeroHash, safe.address);
-  await call(roles, "renounceRole", zeroHash, founder.address);
+  await call(roles, "renounceRole", zeroHash, deployer.address);
   await call(provider, "setACLAdmin", safe.address);
   await call(provider, "transferOwnership", safe.address);
   await treasury.execute(callOf(usd, "approve", pool.address, tokens(1_000_000)));

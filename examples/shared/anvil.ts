@@ -9,7 +9,7 @@ export async function startAnvil(chainId: number, flags: readonly string[] = [])
   const [system, suffix] = [`${platform}-${arch === "x64" ? "amd64" : arch}`, platform === "win32" ? ".exe" : ""];
   const program = requireLarge.resolve(`@foundry-rs/anvil-${system}/bin/anvil${suffix}`);
   const own = ["--port", "0", "--chain-id", `${chainId}`, "--hardfork", "osaka", "--base-fee", "0"];
-  // It would write old states to the home directory.
+  // Without `--prune-history`, anvil would write old states to the home directory.
   const words = [...own, "--prune-history", ...flags];
   const line = await lineOf(adopt(spawn(program, words, { stdio: ["ignore", "pipe", "inherit"] })), /^Listening on /);
   return new Connection([`http://${line.split(" ").at(-1)}`], chainId);

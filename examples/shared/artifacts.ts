@@ -3,7 +3,7 @@ import { readFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import type { Address } from "viem";
 import { artifactOf } from "../../services/ledger/contracts/compile.mjs";
-import { founder } from "./cluster.ts";
+import { deployer } from "./cluster.ts";
 import type { Artifact, Connection, Contract } from "./connection.ts";
 
 export const requireLarge = createRequire(new URL("long/package.json", import.meta.url));
@@ -17,5 +17,5 @@ export function artifact(path: string): Artifact {
 
 export function deployToken(ledger: Connection, symbol: string, holder: Address, supply: bigint): Promise<Contract> {
   const token = artifactOf("Token", readFileSync(new URL("Token.sol", import.meta.url), "utf8"));
-  return ledger.deploy(founder, token as Artifact, symbol, holder, supply);
+  return ledger.deploy(deployer, token as Artifact, symbol, holder, supply);
 }

@@ -12,20 +12,29 @@ export interface Cluster {
   readonly members: readonly { readonly name: string; readonly pid: number; readonly http: string }[];
 }
 
-/** The first ten accounts have ether. With `--candidates`, account i has bonded for the replica r(i + 1). */
+/**
+ * Returns the Ethereum account with this index from the development mnemonic. The first ten accounts have ether. In a cluster
+ * started with `--candidates`, account 0 has bonded the stake for replica r1, account 1 for r2, and so on.
+ */
 export const accountOf = (addressIndex: number) => mnemonicToAccount(DEVELOPMENT_MNEMONIC, { addressIndex });
 
-/** It deploys the contracts. */
-export const founder = accountOf(0);
+/** The development account that deploys the contracts of the examples. */
+export const deployer = accountOf(0);
 
-/** The ports of a second cluster follow those of the first one. */
+/**
+ * The number that was added to the default ports of the cluster that was started last. It starts at a random value and increases
+ * with each cluster, so that two clusters of one example use different ports.
+ */
 let portOffset = 20 * randomInt(500, 1000);
 
 export function startCluster(flags: readonly string[] = [], { chainId = 1337, env = {} } = {}): Promise<Cluster> {
   return runCluster(["--ledger", "--chain-id", `${chainId}`, ...flags], chainId, env);
 }
 
-/** With `--dir`, it runs an existing cluster. */
+/**
+ * Runs `quorate local` with the given flags, and connects to the cluster's ledger. If the flags contain `--dir`, it runs an
+ * existing cluster.
+ */
 export async function runCluster(flags: readonly string[], chainId: number, env: object = {}): Promise<Cluster> {
   const own = ["--port-offset", `${(portOffset += 10)}`, "--no-restart", "--json"];
   const started = JSON.parse(await lineOf(quorate(["local", ...own, ...flags], env)));
@@ -38,7 +47,7 @@ export function kill({ members }: Cluster, name: string): void {
   process.kill(members.find((member) => member.name === name)!.pid, "SIGKILL");
 }
 
-/** Waits until these candidates have the seats: `r1 r2 r3 r4`. */
+/** Waits until exactly the expected candidates are members. `expected` lists their names in sorted order, such as `r1 r2 r3 r4`. */
 export async function seated({ ledger }: Cluster, expected: string): Promise<void> {
   await until(`the members ${expected}`, async () => {
     const { candidates } = await ledger.request<StakeReport>("quorate_getStake");

@@ -42,7 +42,11 @@ export const callOf = ({ abi, address }: Contract, functionName: string, ...args
 const isRevert = (error: unknown): boolean =>
   error instanceof BaseError && error.walk((cause) => (cause as { code?: number }).code === REVERTED) !== null;
 
-/** Repeats a step until it returns a value or reverts. A request can fail while its replica gets or loses a seat. */
+/**
+ * Calls `step` repeatedly until it returns a value other than false, and returns that value. If `step` throws because a contract
+ * has reverted, the error is passed on. Other errors are retried, because a request can fail while its replica joins or leaves
+ * the committee. Gives up after three minutes.
+ */
 export async function until<Value>(what: string, step: () => Promise<Value | false>): Promise<Value> {
   let cause: unknown;
   for (const end = Date.now() + 180_000; Date.now() < end; await new Promise((resolve) => setTimeout(resolve, 200))) {
@@ -61,20 +65,20 @@ export class Connection {
   readonly chainId: number;
   readonly client: PublicClient;
 
-  /** Uses the first replica that answers. */
+  /** Creates a connection that sends each request to the first replica in `urls` that answers. */
   constructor(urls: readonly string[], chainId: number) {
     this.urls = urls;
     this.chainId = chainId;
     this.client = createPublicClient({ transport: fallback(urls.map((url) => http(url))), cacheTime: 0 });
   }
 
-  /** A connection that prefers another replica. */
+  /** Returns a connection to the same ledger that tries the given replica first. */
   through(replica: number): Connection {
     const at = replica % this.urls.length;
     return new Connection([...this.urls.slice(at), ...this.urls.slice(0, at)], this.chainId);
   }
 
-  /** For the methods that viem does not know. */
+  /** Sends a raw JSON-RPC request, with retries. Use it for the methods that viem does not know. */
   request<Result>(method: string, ...params: unknown[]): Promise<Result> {
     return until(method, () => this.client.request({ method, params } as never) as Promise<Result>);
   }
@@ -93,7 +97,10 @@ export class Connection {
     return until("a receipt", () => this.client.getTransactionReceipt({ hash }));
   }
 
-  /** Also resolves if the transaction fails. It is safe to send the same transaction again, to any replica. */
+  /**
+   * Signs and sends a transaction, and resolves with its receipt even if the transaction reverts. Failed requests are retried,
+   * because it is safe to send the same transaction again, to any replica.
+   */
   async attempt(account: LocalAccount, call: Call): Promise<TransactionReceipt> {
     const nonce = await until("a nonce", () => this.client.getTransactionCount(account));
     const fees = { gas: 12_000_000n, maxFeePerGas: PRICE, maxPriorityFeePerGas: PRICE };

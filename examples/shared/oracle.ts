@@ -1,13 +1,16 @@
-// A `MedianOracle` with four reporters, of which one may be false.
+// A `MedianOracle` with four reporters, of which one may report false prices.
 import { parseUnits } from "viem";
 import { ownArtifact } from "./artifacts.ts";
-import { accountOf, founder } from "./cluster.ts";
+import { accountOf, deployer } from "./cluster.ts";
 import { type Connection, type Contract, callOf } from "./connection.ts";
 
-/** Of prices, as in Aave. */
+/** The number of decimals of the oracle's prices, which is the same as in Aave. */
 export const DECIMALS = 8;
 const [FAULTS, MAX_AGE_SECONDS] = [1, 600];
-/** In the order of their addresses, which is that of the reports. They need no ether. */
+/**
+ * The accounts that sign price reports. They are sorted by address, because the reports must be in that order. They need no
+ * ether.
+ */
 const REPORTERS = [100, 101, 102, 103].map(accountOf).sort((a, b) => Number(BigInt(a.address) - BigInt(b.address)));
 const SUBMITTER = accountOf(4);
 
@@ -21,10 +24,13 @@ const types = {
 
 export function deployOracle(ledger: Connection): Promise<Contract> {
   const addresses = REPORTERS.map(({ address }) => address);
-  return ledger.deploy(founder, ownArtifact("MedianOracle"), addresses, FAULTS, MAX_AGE_SECONDS);
+  return ledger.deploy(deployer, ownArtifact("MedianOracle"), addresses, FAULTS, MAX_AGE_SECONDS);
 }
 
-/** Each reporter signs one of the prices, and any account submits the reports. */
+/**
+ * Publishes one round of prices to the oracle. Each reporter signs one of the prices, and another account submits the reports,
+ * which any account may do.
+ */
 export async function report(ledger: Connection, oracle: Contract, prices: readonly number[]): Promise<void> {
   const domain = { name: "MedianOracle", version: "1", chainId: ledger.chainId, verifyingContract: oracle.address };
   const [round, time] = [(await ledger.read(oracle, "round")) + 1n, BigInt(Math.floor(Date.now() / 1000))];

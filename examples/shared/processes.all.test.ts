@@ -4,7 +4,10 @@ import { fileURLToPath } from "node:url";
 import { startProcess, temporaryDirectory } from "@quorate/test-kit";
 import { expect, it } from "vitest";
 
-/** `duringCleanUp` runs after the first signal, and before the last clean-up. */
+/**
+ * Returns the source of a program that runs as an example does, and sends itself SIGINT. The JavaScript expression
+ * `duringCleanUp` runs while the program cleans up after that signal, before its last clean-up function.
+ */
 const programOf = (duringCleanUp: string): string => `
   import { setTimeout as pause } from "node:timers/promises";
   import { atEnd, temporaryDirectory } from "@quorate/test-kit";

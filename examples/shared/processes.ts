@@ -1,4 +1,4 @@
-// Starts the programs of an example, and ends them with it.
+// Starts the programs of an example, and stops them when the example ends.
 import { type ChildProcess, type IOType, spawn } from "node:child_process";
 import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
@@ -7,7 +7,10 @@ import { bundleCommand } from "../../scripts/bundle.mjs";
 
 const QUORATE = await bundleCommand(fileURLToPath(new URL("../..", import.meta.url)), "node");
 
-/** A cluster removes its files at SIGTERM, so the process does not get SIGKILL at once. */
+/**
+ * Registers a child process to be stopped when the example ends. The process gets SIGTERM before any SIGKILL, because a cluster
+ * removes its files at SIGTERM.
+ */
 export function adopt(child: ChildProcess): ChildProcess {
   atEnd(() => endProcess(child));
   // The example goes on during the clean-ups, and may start more programs.
@@ -17,7 +20,7 @@ export function adopt(child: ChildProcess): ChildProcess {
   return child;
 }
 
-/** Runs the command `quorate`. It ends when its channel to this process closes. */
+/** Starts the `quorate` command as a child process. The child exits when its IPC channel to this process closes. */
 export function quorate(words: readonly string[], env: object = {}, errors: IOType = "inherit") {
   const options = { env: { ...process.env, ...env } };
   return adopt(spawn(process.execPath, [QUORATE, ...words], { ...options, stdio: ["ignore", "pipe", errors, "ipc"] }));
@@ -26,12 +29,15 @@ export function quorate(words: readonly string[], env: object = {}, errors: IOTy
 const warnings: string[] = [];
 const SHOWN_WARNINGS = 50;
 
-/** For a program that reports each retry. A good run prints only the number of its warnings. */
+/**
+ * Collects the stderr lines of a child process instead of printing them. It is meant for programs that print a warning at each
+ * retry. If the example succeeds, it prints only the number of these lines; if it fails, it prints the last lines.
+ */
 export function collectWarnings(child: ChildProcess): void {
   createInterface({ input: child.stderr! }).on("line", (line) => warnings.push(line));
 }
 
-/** The first line of the output that matches. */
+/** Resolves with the first line of the child's stdout that matches the pattern. Rejects if the output ends first. */
 export async function lineOf(child: ChildProcess, pattern = /./): Promise<string> {
   for await (const line of createInterface({ input: child.stdout! })) {
     if (!pattern.test(line)) continue;
@@ -41,9 +47,9 @@ export async function lineOf(child: ChildProcess, pattern = /./): Promise<string
   throw new Error(`${child.spawnargs.join(" ")} has ended`);
 }
 
-/** Runs an example. Its programs end with it, also after an error or a signal. */
+/** Runs an example, and then exits. The programs that the example has started are stopped, even after an error or a signal. */
 export async function runExample(main: () => Promise<void>): Promise<never> {
-  // The listeners stay: a signal often arrives twice, and the programs that end now cause further errors.
+  // The listeners are never removed, because a signal often arrives twice, and the programs that stop now cause further errors.
   const error = await new Promise<unknown>((end) => {
     for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"]) process.on(signal, () => end(`stopped by ${signal}`));
     process.on("uncaughtException", end);

@@ -20,7 +20,10 @@ export async function createSafe(
   return { abi: template.abi, address: (created!.args as { proxy: Address }).proxy };
 }
 
-/** The first signer sends the transaction. */
+/**
+ * Executes a call from a Safe, which is a multisignature wallet contract, with the signatures of `signers`. The first signer
+ * sends the transaction.
+ */
 export async function executeBySafe(
   ledger: Connection,
   safe: Contract,

@@ -6,12 +6,12 @@ import { type Call, type Connection, type Contract, callOf } from "./connection.
 import { createSafe, executeBySafe } from "./safe.ts";
 
 export const OWNERS = [1, 2, 3].map(accountOf);
-/** Of one GOLD in USD, at the start. */
+/** The initial price of one GOLD in USD. */
 export const FIRST_PRICE = 2000n;
 
 export type Treasury = Awaited<ReturnType<typeof createTreasury>>;
 
-/** Both tokens have 18 decimals. */
+/** Converts a number of whole tokens to base units. Both GOLD and USD have 18 decimals. */
 export const tokens = (count: number | bigint | string): bigint => parseEther(`${count}`);
 export const print = (amount: bigint): string =>
   Number(formatEther(amount)).toLocaleString("en", { maximumFractionDigits: 2 });

@@ -1,31 +1,38 @@
 // A pool for GOLD and USD in Uniswap v2, and one in v3. The treasury supplies the liquidity.
 import { type Address, maxUint256, zeroAddress } from "viem";
 import { artifact } from "./artifacts.ts";
-import { founder } from "./cluster.ts";
+import { deployer } from "./cluster.ts";
 import { type Connection, type Contract, callOf } from "./connection.ts";
 import { FIRST_PRICE, type Treasury, tokens } from "./treasury.ts";
 
 const [GOLD, USD] = [tokens(1000), tokens(1000n * FIRST_PRICE)];
-/** 0.3 %, as in v2. */
+/** The swap fee of the Uniswap v3 pool, in millionths. It is 0.3 %, as in v2. */
 export const V3_FEE = 3000;
-/** The position reaches from about a third of the price to three times the price. */
+/**
+ * Uniswap v3 divides prices into ticks of 0.01 %. These are the pool's tick spacing, and the number of such spacings by which the
+ * example's liquidity extends below and above the initial price. The liquidity thus covers the range from about a third of that
+ * price to three times that price.
+ */
 const [TICK_SPACING, TICKS] = [60, 180];
 
 const v2 = (name: string) => artifact(`@uniswap/v2-${name}.json`);
 const v3 = (part: string, name: string) => artifact(`@uniswap/v3-${part}/artifacts/contracts/${name}.sol/${name}.json`);
 
-/** Uniswap orders the tokens of a pool by their addresses. */
+/** Returns whether GOLD is the first token of a pool. Uniswap orders the tokens of a pool by their addresses. */
 export const isGoldFirst = ({ gold, usd }: Treasury): boolean => BigInt(gold.address) < BigInt(usd.address);
 
 async function approve({ execute, gold, usd }: Treasury, { address }: Contract): Promise<void> {
   for (const token of [gold, usd]) await execute(callOf(token, "approve", address, maxUint256));
 }
 
-/** No pool here has ether, so the routers get no address of WETH. */
+/**
+ * Deploys Uniswap v2 with a pool for the tokens GOLD and USD, and returns the router and the pool. The router gets no address of
+ * a wrapped-ether (WETH) contract, because no pool in the examples trades ether.
+ */
 export async function deployV2(ledger: Connection, treasury: Treasury) {
   const [gold, usd, safe] = [treasury.gold.address, treasury.usd.address, treasury.safe.address];
-  const factory = await ledger.deploy(founder, v2("core/build/UniswapV2Factory"), safe);
-  const router = await ledger.deploy(founder, v2("periphery/build/UniswapV2Router02"), factory.address, zeroAddress);
+  const factory = await ledger.deploy(deployer, v2("core/build/UniswapV2Factory"), safe);
+  const router = await ledger.deploy(deployer, v2("periphery/build/UniswapV2Router02"), factory.address, zeroAddress);
   await approve(treasury, router);
   await treasury.execute(callOf(router, "addLiquidity", gold, usd, GOLD, USD, GOLD, USD, safe, maxUint256));
   const address = await ledger.read<Address>(factory, "getPair", gold, usd);
@@ -33,9 +40,9 @@ export async function deployV2(ledger: Connection, treasury: Treasury) {
 }
 
 export async function deployV3(ledger: Connection, treasury: Treasury) {
-  const factory = await ledger.deploy(founder, v3("core", "UniswapV3Factory"));
+  const factory = await ledger.deploy(deployer, v3("core", "UniswapV3Factory"));
   const periphery = (name: string, ...more: unknown[]) =>
-    ledger.deploy(founder, v3("periphery", name), factory.address, zeroAddress, ...more);
+    ledger.deploy(deployer, v3("periphery", name), factory.address, zeroAddress, ...more);
   const [router, positions] = [
     await periphery("SwapRouter"),
     await periphery("NonfungiblePositionManager", zeroAddress),
@@ -44,7 +51,7 @@ export async function deployV3(ledger: Connection, treasury: Treasury) {
   const [key, amounts] = [[...ordered(treasury.gold.address, treasury.usd.address), V3_FEE], ordered(GOLD, USD)];
   const price = Number(amounts[1]) / Number(amounts[0]);
   const root = BigInt(Math.sqrt(price) * 2 ** 96);
-  await ledger.send(founder, callOf(positions, "createAndInitializePoolIfNecessary", ...key, root));
+  await ledger.send(deployer, callOf(positions, "createAndInitializePoolIfNecessary", ...key, root));
   const middle = Math.round(Math.log(price) / Math.log(1.0001) / TICK_SPACING);
   const range = [middle - TICKS, middle + TICKS].map((tick) => tick * TICK_SPACING);
   await approve(treasury, positions);

@@ -1,15 +1,19 @@
-// The holders of stake as the owner of the contract `Validators`.
+// Governance in which the holders of stake own the contract `Validators`, and change it by vote.
 import { keccak256, toHex } from "viem";
 import type { HDAccount } from "viem/accounts";
 import { ownArtifact } from "../shared/artifacts.ts";
-import { founder } from "../shared/cluster.ts";
+import { deployer } from "../shared/cluster.ts";
 import { type Call, type Connection, type Contract, callOf, until } from "../shared/connection.ts";
 
 const [ACTIVE, SUCCEEDED] = [1, 4];
 
-/** Real votes last for days. This one begins after a second, lasts 15 s, and waits 2 s in the timelock. It needs a third of all weight. */
+/**
+ * Deploys the `Governance` contract, through which the holders of stake vote on proposals. Its periods are short for the example;
+ * real votes last for days. Voting begins a second after a proposal and lasts 15 s, and an accepted proposal waits 2 s in the
+ * timelock. The quorum is a third of all voting weight.
+ */
 export function createGovernor(ledger: Connection, validators: Contract): Promise<Contract> {
-  return ledger.deploy(founder, ownArtifact("Governance"), validators.address, 1, 15, 2, 1, 33);
+  return ledger.deploy(deployer, ownArtifact("Governance"), validators.address, 1, 15, 2, 1, 33);
 }
 
 export async function executeByVote(

@@ -13,13 +13,13 @@ import { runExample } from "../shared/processes.ts";
 import { createSafe, executeBySafe } from "../shared/safe.ts";
 import { createGovernor, executeByVote } from "./governance.ts";
 
-/** After each change of the members. */
+/** The minimum number of token transfers that must succeed after each change of the members, before the example goes on. */
 const TRANSFERS_MIN = 10;
 
 const cluster = await startCluster(["--candidates", "7"]);
 const { directory, ledger } = cluster;
 const validators = { abi: ownArtifact("Validators").abi, address: VALIDATORS };
-/** The last three have no stake. */
+/** The ten development accounts. The last three have no stake. */
 const accounts = Array.from({ length: 10 }, (_, at) => accountOf(at));
 const [r1, r2, r3, r4, r5, r6] = accounts as [Account, Account, Account, Account, Account, Account];
 const payers = accounts.slice(7);
@@ -39,7 +39,7 @@ async function showSeats(expected: string): Promise<void> {
   await seated(cluster, expected);
   const before = acknowledged.length;
   await until("more transfers", async () => acknowledged.length >= before + TRANSFERS_MIN);
-  // The trust of a light client expires: in this cluster after five minutes.
+  // Update the light client, because its trust expires, in this cluster after five minutes.
   await until("a header", () => source.update());
   console.log(`  the members are ${expected}, after ${acknowledged.length} transfers`);
 }

@@ -32,7 +32,10 @@ const client = connect(addresses("http").map((address) => `http://${address}`));
 const votes = votesOf(client);
 const connection = new Redis(`redis://${addresses("redis")[0]}`, { maxRetriesPerRequest: null });
 
-/** The subject of the vote is the input, so the signature also covers it. */
+/**
+ * Starts a BullMQ worker that computes each task, and casts the result as a signed ballot in the vote for that task. A ballot's
+ * signature covers the subject of its vote, and the subject is the task's input, so the signature binds the result to that input.
+ */
 function startWorker(name: string, key: VoterKey): Worker<{ id: number }> {
   const compute = name === "eve" ? guessPrimes : countPrimes;
   return new Worker(

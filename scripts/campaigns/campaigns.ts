@@ -28,17 +28,26 @@ export interface SliceResult {
 
 export interface Campaign {
   readonly about: string;
-  /** The number of seeds. They begin at 0, or at `--from`. */
+  /** The number of seeds that the campaign runs by default. The first seed is 0, or the value of the flag `--from`. */
   readonly to: number;
-  /** Its seeds are positions in a list, so they always begin at 0, and `--to` cannot go further. */
+  /**
+   * Whether the campaign uses its seeds as indexes into a fixed list of cases, not as seeds of random numbers. If so, they always
+   * begin at 0, and the flag `--to` cannot raise their number above the length of the list.
+   */
   readonly isList?: true;
-  /** Its bundle also counts the ticks of the kernel. */
+  /**
+   * Whether the campaign is built with work counters in the kernel too. Normally only the modules are counted code. A campaign
+   * needs this to find commands that cause more work in the kernel than they are charged for.
+   */
   readonly countsKernel?: true;
-  /** Seeds in a slice. */
+  /** The number of seeds in a slice, which is the share of the campaign that one process runs. */
   readonly size: number;
   run(from: number, to: number): SliceResult | Promise<SliceResult>;
   report(counts: Readonly<Record<string, number>>): string;
-  /** Problems that only the sum of all slices shows. */
+  /**
+   * Checks the statistics of the whole campaign, summed over all of its processes, and returns the problems that show only in the
+   * total. An example is a trace event that no seed has reached.
+   */
   check?(counts: Readonly<Record<string, number>>): readonly string[];
 }
 
@@ -218,7 +227,10 @@ export const power: Campaign = {
   report: list,
 };
 
-/** The columns of the coverage tables. */
+/**
+ * Returns the kind of a cluster, such as "crash equal": its fault model, and whether its stakes are equal or weighted. The kinds
+ * are the columns of the coverage tables.
+ */
 function kindOf({ fault, stakes }: Pick<Scenario, "fault" | "stakes">): string {
   const model = fault.byzantine === 0 ? "crash" : fault.crash === 0 ? "Byzantine" : "hybrid";
   return `${model} ${stakes.every((stake) => stake === 1) ? "equal" : "weighted"}`;
@@ -288,7 +300,7 @@ interface Coverage {
   readonly kinds: readonly string[];
 }
 
-/** A table of how many seeds contained each fault, by kind of cluster. */
+/** Returns the lines of a Markdown table that shows how many seeds contained each fault or adversary, by kind of cluster. */
 function coverage(counts: Readonly<Record<string, number>>, { expected, kinds, table }: Coverage): readonly string[] {
   const prefix = `@${table}|`;
   const met = Object.keys(counts).flatMap((name) => (name.startsWith(prefix) ? [name.split("|")[1]!] : []));

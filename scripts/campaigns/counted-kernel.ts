@@ -14,7 +14,12 @@ const PRICES = join(ROOT, "packages/counters/src/prices.ts");
 const KERNEL = /^packages\/(machine|evm)\/src\//;
 const TICK = /\(--\$left\.ticks ?\| ?\$left\.bytes\) < 0 && \$prices\.empty\(\)/g;
 
-/** Replaces each tick. The name of a site is its file, and the code before it. */
+/**
+ * Rewrites counted code so that a test can see where its work is done. Counted code increments a work counter in each function
+ * and each loop; such an increment is a *tick*, and its place is a *site*. This function replaces each tick by the expression
+ * that `tickOf` returns, and adds code that registers the names of the sites with `probe.ts`. A site's name consists of the file
+ * name and the code before the tick.
+ */
 function withSites(name: string, code: string, tickOf: (tick: string, site: string) => string): string {
   const sites: string[] = [];
   const probed = code.replace(TICK, (tick, at: number) => {

@@ -25,7 +25,10 @@ const root = join(dirname(fileURLToPath(import.meta.url)), "../..");
 const WORKERS = 2;
 const CAMPAIGNS: Readonly<Record<string, campaigns.Campaign>> = campaigns;
 
-/** Runs the slices that are not finished; returns the results of all. */
+/**
+ * Runs a campaign for the given range of seeds, which is divided into slices that each run in their own process. Slices whose
+ * results an earlier run has saved are not run again. Returns the results of all slices.
+ */
 async function runCampaign(
   name: string,
   { size }: campaigns.Campaign,
@@ -53,7 +56,10 @@ async function runCampaign(
   return finishedOf(plan, known);
 }
 
-/** Bundles a program that runs a slice of the campaign, in a folder named after the code. Returns its path. */
+/**
+ * Bundles a program that runs the campaign `name` for a range of seeds, and returns its path. The name of the program's folder
+ * contains a hash of its code, so the results that are saved in that folder are reused only for the same code.
+ */
 async function bundle(name: string): Promise<string> {
   const contents = `import { ${name} } from "./campaigns.ts";
     const [from, to] = process.argv.slice(2).map(Number);
@@ -86,7 +92,10 @@ function readFinished(path: string): Finished[] {
   return lines.map((line) => JSON.parse(line) as Finished);
 }
 
-/** Runs one slice in a process of its own: two run in parallel, and a crash loses one slice. */
+/**
+ * Runs a campaign's program for one range of seeds in a separate process, and resolves with the result. With separate processes,
+ * two ranges can run in parallel, and a crash loses the results of only one range.
+ */
 function runSlice(program: string, { from, to }: Slice): Promise<Finished & { readonly died?: true }> {
   const start = Date.now();
   // Runs allocate gigabytes and keep megabytes: a large nursery saves a fifth of the time. The other core is busy with another
@@ -118,7 +127,10 @@ function runSlice(program: string, { from, to }: Slice): Promise<Finished & { re
 
 class UsageError extends Error {}
 
-/** Runs tests at their largest size, with a new seed and the large programs; all of them without filters. */
+/**
+ * Runs the tests that match `filters`, or all tests if there is no filter. They run at the scale `long`, with a new seed, and may
+ * download and run large third-party programs. Returns whether they passed.
+ */
 async function runTests(filters: readonly string[]): Promise<boolean> {
   const vitest = join(root, "node_modules/vitest/vitest.mjs");
   const env = {
@@ -138,7 +150,7 @@ async function runTests(filters: readonly string[]): Promise<boolean> {
 const SOAK_MODES = ["crash", "byzantine"];
 const SOAK_MINUTES = "20";
 
-/** Runs one mode, or both side by side. */
+/** Runs the soak test in the given mode, or by default in crash mode and Byzantine mode in parallel. Returns whether it passed. */
 async function runSoak(options: {
   mode?: string;
   minutes?: string;
@@ -188,7 +200,7 @@ async function main(): Promise<number> {
   if (to !== undefined && to <= from) throw new UsageError(`--to is ${to}; use a larger seed than the first, ${from}`);
   const all = positionals.length === 0;
   const filters = positionals.filter((name) => name !== "soak" && !Object.hasOwn(CAMPAIGNS, name));
-  // Tests first: a mistyped name shows at once.
+  // The tests run first, so that a mistyped name is reported immediately.
   let passed = !(all || filters.length > 0) || (await runTests(filters));
   for (const [name, campaign] of Object.entries(CAMPAIGNS)) {
     if (!all && !positionals.includes(name)) continue;

@@ -8,7 +8,10 @@ const finish = (slice: Slice): Finished => ({
   seconds: 1,
 });
 
-/** What a run to `to` still has to do after earlier runs, and how many seeds it then reports. */
+/**
+ * Simulates a campaign that continues after earlier runs, whose results are in `earlier`. It covers the seeds up to `to`, in
+ * slices of `size` seeds. Returns the slices that still had to run, and the total number of seeds that the campaign then reports.
+ */
 function resume(to: number, size: number, earlier: readonly Finished[]) {
   const plan = planSlices(to, size);
   const left = leftOf(plan, earlier);

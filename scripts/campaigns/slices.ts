@@ -1,8 +1,8 @@
-// The slices of a campaign: which there are, which are finished, and their sums. Only slices of the current plan count: results
-// of a run that cut its seeds differently overlap with them.
+// Divides the seeds of a campaign into slices, finds the finished slices, and sums their counts. Only slices of the current plan
+// count, because the results of a run that divided its seeds differently overlap with them.
 import type { SliceResult } from "./campaigns.ts";
 
-/** Seeds from `from` to before `to`. */
+/** A range of seeds, from `from` (inclusive) to `to` (exclusive). */
 export interface Slice {
   readonly from: number;
   readonly to: number;
@@ -19,13 +19,16 @@ export function planSlices(to: number, size: number, from = 0): readonly Slice[]
   }));
 }
 
-/** The results of the plan's slices, in its order. */
+/**
+ * Returns the results of those ranges of seeds in `plan` that have already run, in the order of `plan`. `known` has all saved
+ * results; a result counts only if its range equals one in `plan`.
+ */
 export function finishedOf(plan: readonly Slice[], known: readonly Finished[]): readonly Finished[] {
   const byName = new Map(known.map((slice) => [nameOf(slice), slice]));
   return plan.flatMap((slice) => byName.get(nameOf(slice)) ?? []);
 }
 
-/** The plan's slices without a result. */
+/** Returns the ranges of seeds in `plan` that still have to run, because `known` has no result for them. */
 export function leftOf(plan: readonly Slice[], known: readonly Finished[]): Slice[] {
   const names = new Set(known.map(nameOf));
   return plan.filter((slice) => !names.has(nameOf(slice)));
@@ -38,7 +41,7 @@ export function sumCounts(slices: readonly SliceResult[]): Record<string, number
   return total;
 }
 
-/** The value of `--from` or `--to`; undefined if it is not a whole number. */
+/** Parses the value of `--from` or `--to`. Returns undefined if it is not a whole number. */
 export function readSeed(text: string): number | undefined {
   const seed = /^\d+$/.test(text) ? Number(text) : Number.NaN;
   return Number.isSafeInteger(seed) ? seed : undefined;

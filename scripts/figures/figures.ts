@@ -14,7 +14,10 @@ const ROOT = fileURLToPath(new URL("../..", import.meta.url));
 const EXPERIMENTS = join(ROOT, "docs/experiments");
 const BLOCK = /(<!-- (table|origin|summary) (.+?) -->\n)[\s\S]*?(<!-- end -->)/g;
 
-/** The new text of each plot, and of each page with figures, by its path in the repository. */
+/**
+ * Regenerates the plots, and the tables in the Markdown pages, from the saved benchmark results. Returns the new text of each
+ * plot and each such page, keyed by its path in the repository.
+ */
 export function figureFiles(): ReadonlyMap<string, string> {
   const tables = new Tables(readdirSync(EXPERIMENTS).map((name) => readExperiment(join(EXPERIMENTS, name))));
   const draw = (kind: string, words: string): string => {
@@ -59,7 +62,7 @@ class Tables {
     return this.rows(name).map((row) => numberOf(cellOf(row, column))!);
   }
 
-  /** The number in the first row whose cells, joined by spaces, match the pattern. */
+  /** Returns the number in `column` of the first row of table `name` whose cells, joined by spaces, match the pattern. */
   figure(name: string, pattern: RegExp, column: string): number {
     const row = this.rows(name).find((cells) => pattern.test(Object.values(cells).join(" ")));
     if (row === undefined) throw new Error(`the table "${name}" has no row ${pattern}`);
@@ -99,7 +102,7 @@ function plots(tables: Tables): Readonly<Record<string, string>> {
   };
 }
 
-/** The table of the READMEs. Each text is in English and in Chinese. */
+/** Returns the benchmark summary table of the READMEs, in English (`language` 0) or in Chinese (1). */
 function summary(tables: Tables, language: 0 | 1): string {
   const rate = (load: RegExp) =>
     ["commands/s", "etcd: commands/s"].map((column) => tables.figure("compare", load, column));

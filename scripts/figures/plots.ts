@@ -12,7 +12,7 @@ const STYLE = `text{font:13px system-ui,sans-serif;fill:#1f2430}.title{font-size
 .page{fill:#fff;stroke:#d9dde5}.grid{stroke:#d9dde5}.s0{color:#2458d3}.s1{color:#c2610c}
 @media(prefers-color-scheme:dark){text{fill:#e4e7ee}.page{fill:#171a21;stroke:#363c49}.grid{stroke:#363c49}.s0{color:#7aa2ff}.s1{color:#f0a35e}}`;
 
-/** One group of horizontal bars for each label. The axis is linear and starts at zero. */
+/** Returns an SVG chart with one group of horizontal bars for each label. The axis is linear and starts at zero. */
 export function barChart(title: string, labels: readonly string[], series: readonly Series[]): string {
   const [left, valueRoom, bar, gap] = [200, 60, 15, 10];
   const group = series.length * bar + gap;
@@ -27,7 +27,7 @@ export function barChart(title: string, labels: readonly string[], series: reado
   return frame(title, series, TOP + labels.length * group + MARGIN - gap, marks);
 }
 
-/** Values above `yMax` are cut off. */
+/** Returns an SVG chart with one line for each series. Values above `yMax` are drawn at `yMax`. */
 export function lineChart(
   title: string,
   xTitle: string,

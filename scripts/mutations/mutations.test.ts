@@ -9,7 +9,7 @@ import { MUTATIONS, mutate } from "./mutations.ts";
 const ROOT = fileURLToPath(new URL("../..", import.meta.url));
 const read = (path: string): string => readFileSync(join(ROOT, path), "utf8");
 
-/** The number of each rule, and the functions and classes that its first sentence names. */
+/** The rules of docs/safety.md, each with its number and with the functions and classes that its first sentence names. */
 const RULES = [...read("docs/safety.md").matchAll(/^\*\*Rule (\d+):.*?\((`[^)]+`)\)/gm)].map(([, number, names]) => ({
   number: Number(number),
   names: [...names!.matchAll(/([#\w]+)`/g)].map(([, name]) => name!),

@@ -2,14 +2,17 @@
 // If a change of the sources makes one inapplicable, write it anew so that it breaks the same rule.
 
 export interface Mutation {
-  /** The number of the rule. A rule of the state machine has none. */
+  /**
+   * The number of the rule in docs/safety.md that the mutation breaks. Absent for a rule of the state machine, which has no
+   * number.
+   */
   readonly rule?: number;
   readonly name: string;
   readonly file: string;
-  /** A text that the file has exactly once, and its replacement. */
+  /** The text to replace by `to`. It must occur exactly once in the file. */
   readonly from: string;
   readonly to: string;
-  /** A file of `npm test` that must fail. */
+  /** The test file that must fail with this mutation. It must be part of `npm test`. */
   readonly test: string;
 }
 

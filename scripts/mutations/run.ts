@@ -11,10 +11,16 @@ import { workspacesOf } from "../workspaces.mjs";
 import { MUTATIONS, type Mutation, mutate } from "./mutations.ts";
 
 const ROOT = fileURLToPath(new URL("../..", import.meta.url));
-/** A mutation can make a test loop for ever. That counts as an error, because the test has not named the broken rule. */
+/**
+ * The timeout of one test run against deliberately broken (mutated) source code, which can make a test loop forever. A timeout
+ * counts as an error, not as a detection of the mutation, because no failed test has shown which rule is broken.
+ */
 const TIMEOUT_MS = 600_000;
 
-/** The links in `node_modules` are relative, so they lead to the copied packages. */
+/**
+ * Copies the repository and its installed npm packages to `to`. The symbolic links from `node_modules` to the project's own
+ * packages are relative, so in the copy they point to the copied sources, not to the originals.
+ */
 function copyRepository(to: string): void {
   const files = execFileSync("git", ["ls-files", "-z", "-co", "--exclude-standard"], { cwd: ROOT, encoding: "utf8" });
   const installed = [".", ...workspacesOf(ROOT).map(({ folder }) => folder)].map((folder) =>
@@ -53,7 +59,9 @@ function failedTest(copy: string, files: readonly string[]): string | undefined 
   return failed.fullName;
 }
 
-/** Returns whether a test has noticed the mutation. */
+/**
+ * Applies the mutation to the copy of the repository, runs its test file, and restores the source. Returns whether a test failed.
+ */
 function isNoticed(copy: string, mutation: Mutation): boolean {
   const path = join(copy, mutation.file);
   const source = readFileSync(path, "utf8");

@@ -1,8 +1,8 @@
-// Why tests of Redis do not pass here, by their titles.
+// The reasons why some of Redis's own tests fail on Quorate, matched by the title of the test.
 const REASONS: readonly (readonly [titles: RegExp, reason: string])[] = [
   [
     /script timeout|Timedout|function kill|script kill|load timeout/i,
-    "A script ends when it reaches its limit of steps. So the server is never busy with it, and there is nothing to end.",
+    "A script ends when it reaches its step limit. So the server is never busy with it, and there is nothing to end.",
   ],
   [/RESTORE can set/, "`IDLETIME` and `FREQ` of `RESTORE` have no effect."],
   [/evict/, "Keys are evicted at the end of a commit."],
@@ -42,7 +42,7 @@ const REASONS: readonly (readonly [titles: RegExp, reason: string])[] = [
   ],
 ];
 
-/** These tests would lock out all later ones. */
+/** The titles of the Redis tests that are skipped on Quorate, because they would lock all later tests out of the server. */
 export const LOCKING_OUT: readonly string[] = ["When default user is off, new connections are not authenticated"];
 
 export const NO_REASON = "not examined yet";

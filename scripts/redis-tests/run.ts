@@ -31,26 +31,41 @@ const UNITS = [
   ...["acl", "acl-v2"],
 ];
 
-/** These units leave users behind, and expect the texts of Redis 7.0. So each gets a new cluster, and all its tests count. */
+/**
+ * Whether a file of Redis's test suite, which Redis calls a unit, tests ACLs. Such a file leaves users behind, so it gets a new
+ * cluster.
+ *
+ * The suite is that of Redis 7.0, and normally only its tests that pass on a real Redis 7.4 count for Quorate's result. Many ACL
+ * tests fail on Redis 7.4 only because it has reworded its errors. So in an ACL file, all tests count.
+ */
 const isAclUnit = (unit: string): boolean => unit.startsWith("acl");
 
-/** Tests that examine the process, its files or its memory layout are left out, and so are slow and random ones. */
+/**
+ * The flags for Redis's test runner. They exclude slow tests, random tests, and tests that examine the process, its files or its
+ * memory layout.
+ */
 const FLAGS = [
   ...["--singledb", "--ignore-encoding", "--ignore-digest", "--durable", "--no-latency", "--clients", "1"],
   ...["--skiptest", "/[Ff]uzz|[Ss]tress|FUZZ"],
-  // On Redis 7.4, this test waits without end.
+  // On Redis 7.4, this test waits forever.
   ...["--skiptest", "/Tracking only occurs for scripts"],
   ...["--tags", "-needs:debug -needs:repl -needs:save -needs:reset -slow -large-memory"],
 ];
 
-/** Passed and failed tests by title. A title can occur several times. */
+/**
+ * The passed and the failed tests of one file of Redis's test suite, keyed by title. `passed` holds counts, because a title can
+ * occur several times.
+ */
 interface Result {
   readonly passed: ReadonlyMap<string, number>;
-  /** What the tests printed. */
+  /** The error message of each failed test, keyed by its title. */
   readonly failures: ReadonlyMap<string, string>;
 }
 
-/** Unpacks the source package into `.campaign`, once. */
+/**
+ * Returns the folder with Redis's sources and tests. On first use, downloads Debian's source package and unpacks it into
+ * `.campaign`.
+ */
 function findTests(): string {
   const home = join(ROOT, ".campaign/redis");
   const folder = join(home, "source");
@@ -79,7 +94,10 @@ function findTests(): string {
   return folder;
 }
 
-/** The first server of an ACL unit needs no files, so its tests can run against any server. Returns the name of that part. */
+/**
+ * Copies the first `start_server` block of a file of Redis's ACL tests into a new test file, and returns the name of the new
+ * file. The tests in that block need no ACL file on the server, so they can run against an external server such as Quorate.
+ */
 function externalPart(tests: string, unit: string): string {
   const [, first] = readFileSync(join(tests, `tests/unit/${unit}.tcl`), "utf8").split(/^start_server .*$/m);
   const body = first!.slice(0, first!.search(/^\}$/m));
@@ -132,10 +150,14 @@ if (args.includes("--tenant")) {
 const rows: string[] = [];
 const missing: string[] = [];
 const total = { real: 0, own: 0 };
-/** The declared steps must cover ordinary commands, because only they apply during an upgrade. */
+/**
+ * The files of Redis's test suite in which the counters of counted code stopped a command, or found that it used more steps than
+ * its module had declared. Any such file fails the run. During an upgrade, only the declared steps limit the work of a command,
+ * so for ordinary commands they must not be lower than the real work.
+ */
 const withRaisedCosts: string[] = [];
 for (const unit of chosen.length > 0 ? chosen : UNITS) {
-  // Some tests change the configuration and leave it so.
+  // Each unit gets a new server, because some tests change the configuration and do not restore it.
   const server = await RedisServer.start();
   const onRedis = await runUnit(tests, unit, server.port);
   await server.stop();
@@ -143,7 +165,8 @@ for (const unit of chosen.length > 0 ? chosen : UNITS) {
   const target = isAclUnit(unit) || unit === "scripting" ? await startProcessCluster({ durability: "os" }) : cluster;
   const decisions = await target.counterDecisions();
   const own = await runUnit(tests, unit, target.redisPort(0), LOCKING_OUT);
-  // The users that these units leave behind close the metrics.
+  // After an ACL unit, the metrics cannot be read, because the users that the unit leaves behind make them require
+  // authentication.
   if (!isAclUnit(unit) && (await target.counterDecisions()) > decisions) withRaisedCosts.push(unit);
   let passed = 0;
   for (const [title, count] of real.passed) {
@@ -167,7 +190,7 @@ if (args.includes("--write")) {
   const text = [
     HEADING,
     "",
-    `\`npm run test:redis\` runs the tests of Redis 7.0 against a cluster and against a real Redis 7.4. ${percent} % of those that pass on the real server pass here. Of the units \`acl\` and \`acl-v2\`, all tests count that need no ACL file, because many of them expect the texts of Redis 7.0.`,
+    `\`npm run test:redis\` runs the tests of Redis 7.0 against a cluster and against a real Redis 7.4. ${percent} % of those that pass on the real server pass here. In the units \`acl\` and \`acl-v2\`, many tests fail on Redis 7.4 only because they expect the texts of Redis 7.0. So there, every test that needs no ACL file counts, even if it fails on the real server.`,
     "",
     "| unit | Redis 7.4 | Quorate |",
     "|---|---:|---:|",

@@ -13,12 +13,23 @@ type RunUnit = (
 
 const TOKEN = "0".repeat(32);
 const PAUSE_MS = 20;
-/** Some tests do not wait until their client is blocked, and so pass only in some runs. */
+/**
+ * A file of Redis's test suite is repeated while different tests pass with and without a tenant. This is the maximum number of
+ * runs. Repetition is needed because some tests have a race: they do not wait until their client is blocked, and so pass only in
+ * some runs.
+ */
 const RUNS_MAX = 4;
-/** It resets and reads the counters of the whole replica, and a tenant may not run CONFIG RESETSTAT. */
+/**
+ * The title of the only test of Redis's suite that is allowed to fail when it runs as a tenant. It resets and reads the
+ * statistics of the whole replica, but a tenant may not run CONFIG RESETSTAT.
+ */
 const USES_COUNTERS = "XGROUP DESTROY should unblock XREADGROUP with -NOGROUP";
 
-/** The tests do not sign in, so their tenant is that of the user `default`. */
+/**
+ * Creates two tenants: `tested`, in which Redis's test suite runs, and `noisy`, which tries to disturb it. Returns a connection
+ * that is signed in as a user of `noisy`. Redis's tests do not sign in and so act as the user `default`, which is therefore
+ * assigned to `tested`.
+ */
 async function prepare(port: number): Promise<RespClient> {
   const client = await RespClient.connect(port);
   for (const line of [
@@ -37,7 +48,11 @@ async function prepare(port: number): Promise<RespClient> {
   return client;
 }
 
-/** The keys have names that the tests use. Returns the number of refused writes. */
+/**
+ * Tries to disturb Redis's test suite from another tenant, as whose user `client` is signed in. Until `isOver` returns true, it
+ * writes keys with names that the tests use too, scans the keys, and deletes them all. Returns the number of writes that were
+ * refused because they exceeded the tenant's quota.
+ */
 async function disturb(client: RespClient, isOver: () => boolean): Promise<number> {
   let refused = 0;
   while (!isOver()) {
@@ -52,7 +67,10 @@ async function disturb(client: RespClient, isOver: () => boolean): Promise<numbe
   return refused;
 }
 
-/** Returns whether the same tests pass. `port` is that of a cluster without users. */
+/**
+ * Runs each of the given files of Redis's test suite without a tenant and as a tenant, and returns whether the same tests pass.
+ * `port` is the Redis port of a cluster without users, for the runs without a tenant.
+ */
 export async function compareAsTenant(units: readonly string[], port: number, runUnit: RunUnit): Promise<boolean> {
   const cluster = await startProcessCluster({ durability: "os" });
   const noisy = await prepare(cluster.redisPort(0));

@@ -1,5 +1,6 @@
-// The price of a search is linear in the length of its text, and a server searches before any limit of steps applies. So no regular
-// expression of a replica may backtrack. The command line and the client are not checked: their input comes from their own user.
+// The price of a search is linear in the length of its text, and a server searches before any step limit applies. So no regular
+// expression of a replica may backtrack. The command line and the client are not checked, because their input comes from their
+// own user.
 import { execFileSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -12,7 +13,10 @@ import { expect, it } from "vitest";
 const ROOT = fileURLToPath(new URL("../..", import.meta.url));
 const FOLDERS = ["packages/*/src/*.ts", "services/*/src/*.ts"];
 const OUTSIDE_OF_REPLICAS = /\.test\.ts$|^packages\/(client|console|instrument|sim|test-kit|node\/src\/cli)\//;
-/** The files that build a pattern at run time, and why that is safe. */
+/**
+ * The source files that build a regular expression at run time, which this test cannot analyze. Each comes with the reason why
+ * its expression cannot backtrack badly.
+ */
 const BUILT = {
   "packages/counters/src/prices.ts": "it changes the flags of a literal",
   "services/http/src/routes.ts": "the paths of the routes are constants, whose parts a slash separates",
@@ -35,7 +39,10 @@ async function literalsIn(file: string): Promise<string[]> {
   return literals;
 }
 
-/** Returns the complexity and an attack; undefined if the time is linear. */
+/**
+ * Analyzes a regular expression for catastrophic backtracking. Returns its complexity and an attack string, or undefined if it
+ * runs in linear time.
+ */
 async function backtrackingOf(literal: string): Promise<string | undefined> {
   const end = literal.lastIndexOf("/");
   // Without limits of time and with a fixed seed, the result is the same on a busy machine.
@@ -45,7 +52,10 @@ async function backtrackingOf(literal: string): Promise<string | undefined> {
   return result.status === "unknown" ? result.error.kind : `${result.complexity.summary} for ${result.attack.pattern}`;
 }
 
-/** Without `*`, `+` and `{n,}`, the work at each place of the text has a bound. */
+/**
+ * Whether a regular expression has an unbounded repetition: `*`, `+` or `{n,}`. Without one, the work at each position of the
+ * text is bounded.
+ */
 const isUnlimited = (literal: string): boolean => /[*+]|,\}/.test(literal);
 
 it("no regular expression of a replica backtracks", async () => {

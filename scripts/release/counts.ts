@@ -8,13 +8,23 @@ import { COPY, countedCode, isCounted } from "../counted.mjs";
 import { workspacesOf } from "../workspaces.mjs";
 import { ReleaseError } from "./versions.ts";
 
-/** The file with the hash, among the kept files of a level. */
+/**
+ * The name of the file that stores the hash of all code that affects how the state machine counts work. The repository keeps one
+ * such file for each feature level.
+ */
 export const COUNTS_FILE = "counts.txt";
 
-/** These are not counted, but they set the prices and decide when counted code runs. */
+/**
+ * The packages whose whole source code goes into the hash that detects changes in how the state machine counts work. Of other
+ * packages, only the counted code is hashed. These two need more, because their uncounted code defines how much each operation
+ * costs, and decides when counted code runs.
+ */
 const HOSTS = ["packages/counters", "packages/machine"];
 
-/** Comments and the layout of the sources do not change the hash. */
+/**
+ * Returns a hash of all code that can change how much work and memory allocation the state machine counts for a command. Comments
+ * and formatting do not change the hash.
+ */
 export function hashOfCounts(root: string): string {
   const hash = createHash("sha256");
   for (const { folder } of workspacesOf(root)) {
@@ -32,7 +42,10 @@ export function hashOfCounts(root: string): string {
   return hash.digest("hex");
 }
 
-/** Throws unless the kept files in this folder were written with the present counts. */
+/**
+ * Checks that the state machine still counts work as it did when the files of a feature level were written to `folder`. Throws
+ * unless the hash that is stored there equals the current `hashOfCounts`.
+ */
 export function checkCounts(root: string, folder: string): void {
   const path = join(folder, COUNTS_FILE);
   if (existsSync(path) && readFileSync(path, "utf8").trim() === hashOfCounts(root)) return;

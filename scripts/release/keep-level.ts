@@ -1,4 +1,4 @@
-// Writes the files that the repository keeps of the highest feature level, unless a release has that level.
+// Writes the files that the repository keeps for the highest feature level, unless a release already has that level.
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";

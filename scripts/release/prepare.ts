@@ -23,7 +23,7 @@ runScript(() => {
     throw new ReleaseError(`level ${LEVEL_MAX} has no kept files; run npm run level:keep, and commit them`);
   checkCounts(ROOT, folderOf(LEVEL_MAX));
   const before = [...files.keys()].map((path) => [path, readFileSync(join(ROOT, path), "utf8")] as const);
-  // Ctrl-C also ends the running step, and this process must live on to restore the files.
+  // Ctrl-C also terminates the running step. This process ignores the signal, so that it can restore the files.
   process.on("SIGINT", () => {});
   let isKept = false;
   try {

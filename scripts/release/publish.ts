@@ -6,12 +6,18 @@ import { workspacesOf } from "../workspaces.mjs";
 import { outputOf, ROOT, runScript, step } from "./steps.ts";
 import { CHART, checkReleased, ReleaseError } from "./versions.ts";
 
-/** A dry run needs no registry. */
+/**
+ * The default values of the environment variables that name the registries for the npm packages, the image and the Helm chart.
+ * They are for a dry run, which publishes nothing and so needs no real registry.
+ */
 const PLACEHOLDERS = {
   NPM_REGISTRY: "",
   IMAGE_REPOSITORY: "localhost/quorate",
   CHART_REPOSITORY: "oci://localhost/charts",
 };
+
+/** The platforms of the published image. */
+const PLATFORMS = "linux/amd64,linux/arm64";
 
 function buildChart(image: string): void {
   const copy = join(ROOT, "dist/chart");
@@ -42,7 +48,8 @@ runScript(() => {
     ...(["npm", "publish", `./dist/${basename(folder)}`, "--ignore-scripts", "--loglevel=warn"] as const),
     ...["--tag", version.includes("-") ? "next" : "latest", ...registry],
   ];
-  // A package follows those that it depends on. A registry takes each version only once.
+  // Each package is listed after its dependencies. Packages that are already published are skipped, because a registry accepts
+  // each version only once.
   const missing = workspacesOf(ROOT)
     .filter(({ manifest }) => manifest.files !== undefined)
     .filter(
@@ -52,11 +59,15 @@ runScript(() => {
   step("npm", "run", "build");
   for (const { folder } of missing) step(...publish(folder), "--dry-run");
   buildChart(image);
-  step(builder, "build", "--file", "deploy/image/Dockerfile", "--tag", image, ...base, "dist/standalone");
+  const imageFiles = ["--file", "deploy/image/Dockerfile", "--tag", image, ...base, "dist/standalone"];
+  const buildAll = ["docker", "buildx", "build", "--platform", PLATFORMS, "--provenance=mode=max"] as const;
+  // Other platforms need an emulator, which the workflow installs. It builds them before the first upload, so a failure uploads nothing.
+  if (isPush || process.env["GITHUB_ACTIONS"]) step(...buildAll, ...imageFiles);
+  else step(builder, "build", ...imageFiles);
 
   const pushes: readonly (readonly [string, ...string[]])[] = [
-    ...missing.map(({ folder }) => publish(folder)),
-    [builder, "push", image],
+    ...missing.map(({ folder }) => [...publish(folder), "--provenance"] as const),
+    [...buildAll, "--push", ...imageFiles],
     ["helm", "push", `dist/chart/quorate-${version}.tgz`, charts],
   ];
   if (isPush) for (const command of pushes) step(...command);

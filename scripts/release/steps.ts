@@ -1,11 +1,11 @@
-// What the scripts of a release share.
+// Helpers that the release scripts share.
 import { spawnSync } from "node:child_process";
 import { fileURLToPath } from "node:url";
 import { ReleaseError } from "./versions.ts";
 
 export const ROOT: string = fileURLToPath(new URL("../..", import.meta.url));
 
-/** Shows the command and its output. */
+/** Runs a command in the repository's root, and shows the command and its output. Throws if the command fails. */
 export function step(program: string, ...args: readonly string[]): void {
   console.log(`$ ${program} ${args.join(" ")}`);
   const { error, status } = spawnSync(program, args, { cwd: ROOT, stdio: "inherit" });
@@ -13,7 +13,7 @@ export function step(program: string, ...args: readonly string[]): void {
   if (status !== 0) throw new ReleaseError(`${program} ${args.join(" ")} failed; see its output above`);
 }
 
-/** Undefined if the command fails. */
+/** Runs a command in the repository's root, and returns its trimmed standard output, or undefined if the command fails. */
 export function outputOf(program: string, ...args: readonly string[]): string | undefined {
   const { status, stdout } = spawnSync(program, args, { cwd: ROOT, encoding: "utf8" });
   return status === 0 ? stdout.trim() : undefined;

@@ -6,7 +6,10 @@ import { workspacesOf } from "../workspaces.mjs";
 import { ROOT } from "./steps.ts";
 import { CHART, checkReleased, filesOfRelease, RELEASES_FILE } from "./versions.ts";
 
-/** The manifests of this repository, before its first release. */
+/**
+ * Copies the package manifests of this repository into a temporary folder, in the state that they have before the first release.
+ * Returns helpers that change this copy and prepare releases in it.
+ */
 function copyRepository() {
   const root = temporaryDirectory("release");
   const manifests = workspacesOf(ROOT).map(({ folder }) => `${folder}/package.json`);

@@ -1,20 +1,20 @@
-// The version in the files of the repository, and the list of releases with their feature levels.
+// Sets and checks the version in the files of the repository, and maintains the list of releases with their feature levels.
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { workspacesOf } from "../workspaces.mjs";
 
 export interface Release {
   readonly version: string;
-  /** `2027-01-31` */
+  /** The date of the release, such as `2027-01-31`. */
   readonly date: string;
-  /** The highest feature level of that version. */
+  /** The highest feature level that this release supports. */
   readonly level: number;
 }
 
 export const RELEASES_FILE = "scripts/release/releases.json";
 export const CHART = "deploy/helm/quorate";
 
-/** The release cannot be made. The message says what to do. */
+/** An error that prevents the release. Its message says what to do. */
 export class ReleaseError extends Error {}
 
 const VERSION = /^(0|[1-9]\d*)\.(0|[1-9]\d*)\.(0|[1-9]\d*)(?:-rc\.([1-9]\d*))?$/;
@@ -23,12 +23,12 @@ const KINDS = ["dependencies", "devDependencies", "optionalDependencies"];
 
 type Manifest = Record<string, unknown>;
 
-/** Oldest first. */
+/** Reads the list of all releases, oldest first. */
 export function releasesOf(root: string): readonly Release[] {
   return JSON.parse(readFileSync(join(root, RELEASES_FILE), "utf8"));
 }
 
-/** The new text of each file that the release changes, by its path. */
+/** Returns the new text of each file that the release changes, keyed by its path. */
 export function filesOfRelease(root: string, release: Release): ReadonlyMap<string, string> {
   const { date, level, version } = release;
   const releases = releasesOf(root);
@@ -47,7 +47,7 @@ export function filesOfRelease(root: string, release: Release): ReadonlyMap<stri
   ]);
 }
 
-/** Throws unless the files are those of this release. */
+/** Throws unless the manifests have this version, and the list of releases ends with this version and feature level. */
 export function checkReleased(root: string, version: string, level: number): void {
   const last = releasesOf(root).at(-1);
   const other = [...filesWithVersion(root, version)].find(

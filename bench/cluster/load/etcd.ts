@@ -9,7 +9,7 @@ import type { Line, LineListener, Protocol, Reader } from "./protocol.ts";
 const PUT = "/etcdserverpb.KV/Put";
 const TXN = "/etcdserverpb.KV/Txn";
 const STATUS = "/etcdserverpb.Maintenance/Status";
-/** The limit of operations in a transaction of etcd. */
+/** The maximum number of keys in one read, which is etcd's limit on the operations in a transaction. */
 const KEYS_MAX = 128;
 const STATUS_TIMEOUT_MS = 1_000;
 const RETRY_MS = 100;
@@ -64,7 +64,7 @@ interface Status {
   readonly term: bigint;
 }
 
-/** The leader of the newest term that a member reports. */
+/** Returns the index of etcd's leader in the newest term that any member reports. Retries until there is a leader. */
 async function leader(targets: readonly Target[]): Promise<number> {
   for (;;) {
     const all = await Promise.all(targets.map(readStatus));
@@ -99,7 +99,7 @@ class GrpcError {
   }
 }
 
-/** One byte for the compression, four for the length. */
+/** The size of the prefix of a gRPC message: one byte for the compression flag, and four bytes for the length. */
 const PREFIX_BYTES = 5;
 const STATUS_OK = "0";
 
@@ -118,7 +118,10 @@ class GrpcConnection {
     this.#session.on("close", () => this.#end("closed"));
   }
 
-  /** If the connection ends first, `answered` is not called. */
+  /**
+   * Sends a gRPC request, and calls `answered` with the response or the error. If the connection closes first, `answered` is not
+   * called.
+   */
   call(path: string, message: Buffer, answered: (answer: Buffer | GrpcError) => void): void {
     if (this.#isEnded) return;
     const stream = this.#session.request({
@@ -169,7 +172,7 @@ function readAnswer(stream: ClientHttp2Stream, answered: (answer: Buffer | GrpcE
   });
 }
 
-/** Calls that return promises. It connects once. */
+/** A gRPC client whose calls return promises. It connects once, and does not reconnect. */
 class GrpcClient {
   readonly #connection: GrpcConnection;
   readonly #ended: Promise<never>;
@@ -179,7 +182,7 @@ class GrpcClient {
     this.#ended = new Promise<never>((_, fail) => {
       reject = fail;
     });
-    // The connection may end while there is no call.
+    // The connection may close while no call is open.
     this.#ended.catch(() => {});
     this.#connection = new GrpcConnection(address, {
       opened() {},
@@ -202,7 +205,7 @@ class GrpcClient {
   }
 }
 
-// Protobuf. Only fields with bytes (strings, nested messages) and integers.
+// A minimal protobuf codec. It supports only fields with bytes (strings, nested messages) and integers.
 
 const VARINT = 0;
 const BYTES = 2;
@@ -212,14 +215,17 @@ export function bytesField(number: number, content: Buffer | string): Buffer {
   return Buffer.concat([varint((number << 3) | BYTES), varint(bytes.length), bytes]);
 }
 
-/** All fields with this number that contain bytes. */
+/** Returns the contents of all length-delimited fields with this field number in a protobuf message. */
 export function bytesOf(message: Buffer, number: number): readonly Buffer[] {
   return [...fieldsOf(message)].flatMap((field) =>
     field.number === number && typeof field.content !== "bigint" ? [field.content] : [],
   );
 }
 
-/** The integer in this field. Protobuf omits zeros. */
+/**
+ * Returns the integer field with this field number in a protobuf message. A missing field counts as 0, because protobuf omits
+ * zeros.
+ */
 export function numberOf(message: Buffer, number: number): bigint {
   for (const field of fieldsOf(message))
     if (field.number === number && typeof field.content === "bigint") return field.content;

@@ -14,9 +14,15 @@ import { reportWindow } from "./window-report.ts";
 import { ErrorLog, Schedule, Writer } from "./writer.ts";
 
 const RECORDED_CLIENTS_PER_REPLICA = 2;
-/** The part of the closed loop that is not measured: a new process is several times slower than after twenty seconds. */
+/**
+ * The first part of the measurement of the maximum throughput, as a fraction of its duration, whose writes are not counted. This
+ * warm-up is needed because a new process is several times slower than it is after twenty seconds.
+ */
 const WARM_UP_SHARE = 0.75;
-/** Longest wait for open writes at the end. */
+/**
+ * The longest wait at the end of a run for the answers to outstanding writes. It also limits for how long a rejected read is
+ * retried.
+ */
 const DRAIN_MS = 10_000;
 const READ_KEYS_MAX = 500;
 const RETRY_MS = 100;
@@ -138,7 +144,11 @@ class Load {
     while (this.#writers.some(({ unanswered }) => unanswered > 0)) await pause(10);
   }
 
-  /** Reads all acknowledged writes through another replica, and the counters. Returns the keys with a wrong value. */
+  /**
+   * Reads each acknowledged write back, through a different replica than the one that received the write, and returns the keys
+   * with a wrong value. It also reads the counter of each client that writes through a session, so that this client can detect
+   * increments that were lost or applied twice.
+   */
   async #readBack(): Promise<readonly string[]> {
     const lost: string[] = [];
     const readers = this.#targets.map((target) => this.#protocol.reader(target));
@@ -162,7 +172,7 @@ class Load {
     return lost;
   }
 
-  /** Repeats a rejected read for some time, and counts the rejections. */
+  /** Reads the values of `keys`. If the read fails, it counts the failure and tries again, for at most `DRAIN_MS`. */
   async #read(reader: Reader, keys: readonly string[]): Promise<readonly (string | null)[]> {
     const deadline = now() + DRAIN_MS;
     for (;;) {
@@ -176,7 +186,10 @@ class Load {
     }
   }
 
-  /** The last operations of the history: a read of every recorded key. */
+  /**
+   * Reads once every key that appears in the operations recorded for the linearizability checker. These reads are recorded too,
+   * as the last operations.
+   */
   async #readRecordedKeys(): Promise<void> {
     const clients = this.#targets.map((_, at) => this.#createRecordedClient(1_000 * this.#targets.length + at, 0));
     for (const [at, key] of [...this.#recordedKeys].entries()) await clients[at % clients.length]!.read(key);

@@ -9,7 +9,10 @@ export interface Target {
   readonly http: Address;
 }
 
-/** A period of the run, in milliseconds of `now()`, and the replicas that had a fault in it. */
+/**
+ * A period of a benchmark run for which measurements are reported, with the replicas that had a fault in it. The times are
+ * milliseconds on the monotonic clock that all processes of the host share.
+ */
 export interface Window {
   readonly name: string;
   readonly from: number;
@@ -25,14 +28,20 @@ export interface ConnectOptions {
 
 export type Request =
   | ({ readonly kind: "connect" } & ConnectOptions)
-  /** Closed loop: every connection sends the next write when it has the answer to the last. */
+  /**
+   * Measures the maximum throughput in a closed loop, in which every connection sends the next write when it has the answer to
+   * the previous write.
+   */
   | { readonly kind: "measure-maximum"; readonly ms: number }
-  /** Open loop: from now on, writes are sent on a fixed schedule. */
+  /** Starts an open loop: from now on, writes are sent on a fixed schedule. */
   | { readonly kind: "start-schedule"; readonly perSecond: number }
-  /** The response arrives when all connections to these replicas work again, or after `ms`. */
+  /** Waits until all connections to these replicas work again, but at most for `ms`. */
   | { readonly kind: "wait-until-served"; readonly replicas: readonly number[]; readonly ms: number }
   | { readonly kind: "find-leader" }
-  /** Stops the load, reads all writes back, and writes the history of the recorded clients to a file. */
+  /**
+   * Stops the load, and reads all acknowledged writes back. If `history` is given, writes the operations that were recorded for
+   * the linearizability checker to that file.
+   */
   | { readonly kind: "finish"; readonly windows: readonly Window[]; readonly history: string | undefined };
 
 export type Response =
@@ -42,46 +51,59 @@ export type Response =
   | { readonly kind: "finished"; readonly report: LoadReport }
   | { readonly kind: "failed"; readonly message: string };
 
-/** What clients observed in one window. Healthy replicas are those without a fault in the window. */
+/**
+ * What the clients measured in one *window*, that is, one period of a benchmark run, such as the duration of a fault. Healthy
+ * replicas are those without a fault in the window.
+ */
 export interface WindowReport {
   readonly name: string;
   readonly writes: number;
   /** The longest time without a successful write on one connection to a healthy replica. */
   readonly pauseMs: number;
-  /** The replica of that connection, and the start of the pause after the start of the window. */
+  /**
+   * The index of the replica whose connection had the longest pause without a successful write. `pauseAfterMs` is the time from
+   * the start of the reported period to the start of that pause.
+   */
   readonly pauseAt: number;
   readonly pauseAfterMs: number;
   /** The longest time in which a healthy replica answered no write on any connection. */
   readonly replicaPauseMs: number;
-  /** The slowest write to a healthy replica, from the time at which it was due. */
+  /** The latency of the slowest write to a healthy replica, measured from the time at which the write was due. */
   readonly slowestMs: number;
-  /** The time from the start of the window until a replica with a fault answered a write again; -1 if it did not. */
+  /** The time from the start of the reported period until a replica that had a fault answered a write again; -1 if it did not. */
   readonly backMs: number;
-  /** Acknowledged writes of healthy replicas around the start of the window, as a share of the writes that were due. */
+  /**
+   * The throughput over time, shortly before and after the start of the reported period. `afterMs` is the time relative to that
+   * start. `share` is the number of writes that healthy replicas acknowledged at that time, divided by the number that the
+   * clients were scheduled to send to them.
+   */
   readonly course: readonly { readonly afterMs: number; readonly share: number }[];
   /** The longest time for which the load generator itself was delayed. */
   readonly stallMs: number;
-  /** Errors on connections to healthy replicas, by kind. */
+  /** The number of errors on connections to healthy replicas, by kind. */
   readonly errors: Readonly<Record<string, number>>;
-  /** Errors on the other connections. */
+  /** The number of errors on connections to replicas with a fault, by kind. */
   readonly errorsElsewhere: Readonly<Record<string, number>>;
 }
 
 export interface LoadReport {
   readonly windows: readonly WindowReport[];
   readonly acknowledged: number;
-  /** Acknowledged writes that are missing at the end, and the keys of the first ones. */
+  /** The number of acknowledged writes that are missing at the end of the run. `lostNames` has the keys of the first few. */
   readonly lost: number;
   readonly lostNames: readonly string[];
-  /** Reads at the end of the run that were rejected and repeated. All replicas are healthy by then. */
+  /**
+   * The number of times that a read failed and was retried when the benchmark read the keys back at the end of the run. All
+   * replicas are healthy by then, so no read should fail.
+   */
   readonly refusedReads: number;
   readonly session: {
     readonly acknowledged: number;
-    /** Sent to another replica as well, after a timeout or on purpose. */
+    /** The number of times that a write was sent again to another replica, after a timeout or on purpose. */
     readonly sentAgain: number;
     readonly lost: number;
     readonly doubled: number;
   };
-  /** The number of operations in the history. */
+  /** The number of client operations that were recorded for the linearizability checker. */
   readonly recorded: number;
 }

@@ -4,30 +4,40 @@ import type { Target } from "./messages.ts";
 
 export interface LineListener {
   opened(): void;
-  /** The write was acknowledged, or rejected with this error. */
+  /** Called when a write was acknowledged, or was rejected with `error`. */
   answered(number: number, error: string | undefined): void;
-  /** The connection ended: an error code, or `closed`. Open writes get no answer. */
+  /**
+   * Called when the connection has closed. `reason` is an error code, or `closed`. The writes that are still outstanding get no
+   * answer.
+   */
   ended(reason: string): void;
 }
 
-/** A connection that can have several open writes. It never repeats a write. */
+/** A connection to the database under test, on which several writes can be outstanding at once. It never retries a write. */
 export interface Line {
+  /**
+   * Sends a write. `number` identifies the write when its answer is reported. Call it only after the listener has been told that
+   * the connection is open.
+   */
   write(number: number, key: string, value: string): void;
-  /** Does not call the listener. */
+  /** Closes the connection without calling the listener. */
   close(): void;
 }
 
 export interface Reader {
-  /** A linearizable read. */
+  /** Reads the values of the keys with a linearizable read. A missing key gives null. */
   read(keys: readonly string[]): Promise<readonly (string | null)[]>;
   close(): void;
 }
 
 export interface Protocol {
-  /** The maximum number of open writes of a line. Further writes are skipped. */
+  /**
+   * The maximum number of unanswered writes on one connection. While a connection is at this limit, the load generator skips its
+   * scheduled writes.
+   */
   readonly unansweredMax: number;
   line(target: Target, listener: LineListener): Line;
   reader(target: Target): Reader;
-  /** The index of the leader. Missing if the system has none. */
+  /** Finds the leader, and returns its index in `targets`. A system without a leader does not have this method. */
   leader?(targets: readonly Target[]): Promise<number>;
 }

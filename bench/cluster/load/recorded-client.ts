@@ -13,7 +13,7 @@ const REGISTERS = 4;
 const LISTS = 2;
 const RETRY_MS = 100;
 
-/** Errors which guarantee that the command was not applied. */
+/** The error codes that guarantee that the command was not applied. */
 const NOT_APPLIED = new Set(["NOQUORUM", "OVERLOADED", "LOADING", "OOM", "REJECTED"]);
 
 type Operation = { readonly key: string } & (
@@ -36,7 +36,10 @@ export interface RecordedClientOptions {
 export class RecordedClient {
   readonly #options: RecordedClientOptions;
   readonly #client: RedisClient;
-  /** The last value that this client read from each register: the expected value of a compare-and-set. */
+  /**
+   * The last value that this client read from each key that holds a single number. The client uses it as the expected value in a
+   * compare-and-set of that key.
+   */
   readonly #lastRead = new Map<string, number>();
   #count = 0;
   #isStopped = false;
@@ -46,7 +49,7 @@ export class RecordedClient {
     this.#client = new RedisClient(options.target.redis);
   }
 
-  /** Runs operations until `stop`. */
+  /** Runs random operations, with a short pause before each, until `stop` is called. */
   async run(): Promise<void> {
     while (!this.#isStopped) {
       await pause(PAUSE_MS_MIN + Math.random() * (PAUSE_MS_MAX - PAUSE_MS_MIN));
@@ -62,7 +65,7 @@ export class RecordedClient {
     this.#client.close();
   }
 
-  /** A recorded read. Returns whether it was answered. */
+  /** Reads a key, and records the read for the linearizability checker. Returns whether the read succeeded. */
   read(key: string): Promise<boolean> {
     return this.#run({ f: "read", key, value: null });
   }
@@ -111,7 +114,7 @@ function wordsOf({ f, key, value }: Operation): readonly string[] {
 }
 
 interface Result {
-  /** `info`: unknown. */
+  /** The outcome of the operation. `info` means that the outcome is unknown. */
   readonly type: "ok" | "fail" | "info";
   readonly value?: null | number | readonly number[];
 }
@@ -122,7 +125,7 @@ function resultOf({ f }: Operation, reply: Reply | ConnectionEnded): Result {
   if (reply instanceof RespError) return { type: f === "read" || NOT_APPLIED.has(reply.code) ? "fail" : "info" };
   if (f === "cas") return { type: Array.isArray(reply) && reply[0] === 1 ? "ok" : "fail" };
   if (f !== "read") return { type: "ok" };
-  // The checker takes an empty list for a missing key.
+  // The checker treats an empty list as a missing key.
   if (Array.isArray(reply)) return { type: "ok", value: reply.length === 0 ? null : reply.map(Number) };
   return { type: "ok", value: reply === null ? null : Number(reply) };
 }

@@ -1,30 +1,39 @@
-// A minimal Redis client. It never repeats a command, so it cannot cause duplicates.
-import { connect, type Socket } from "node:net";
+// Adapts the Redis client of the test kit to the benchmarks. It never repeats a command, so it cannot cause duplicates.
 import type { Address } from "@quorate/server";
-import { decode, encode, type Wire } from "@quorate/test-kit";
+import { RespClient, type Wire } from "@quorate/test-kit";
 import type { Target } from "./messages.ts";
 import type { Line, LineListener, Protocol, Reader } from "./protocol.ts";
 
 export const redis: Protocol = { unansweredMax: 64, line, reader };
 
-function line({ redis: address }: Target, listener: LineListener): Line {
+function line({ redis: { host, port } }: Target, listener: LineListener): Line {
   const unanswered: number[] = [];
-  const connection = new RespConnection(address, {
-    opened: () => listener.opened(),
-    replied(reply) {
-      const number = unanswered.shift();
+  let client: RespClient | undefined;
+  let disconnect = (): void => {};
+  let isClosed = false;
+  async function readReplies(): Promise<void> {
+    client = await RespClient.connect(port, host, (close) => (disconnect = close));
+    listener.opened();
+    for (let wire = await client.wire(); !isClosed; wire = await client.wire()) {
+      const [number, reply] = [unanswered.shift(), replyOf(wire)];
       if (number === undefined) throw new Error(`a reply without a command: ${JSON.stringify(reply)}`);
       if (reply === "OK") listener.answered(number, undefined);
       else listener.answered(number, reply instanceof RespError ? reply.code : JSON.stringify(reply));
-    },
-    ended: (reason) => listener.ended(reason),
+    }
+  }
+  // Any failure other than the end of the connection is an unhandled rejection, which stops the benchmark.
+  void readReplies().catch((error: unknown) => {
+    if (!isClosed) listener.ended(reasonOf(error, client));
   });
   return {
     write(number, key, value) {
       unanswered.push(number);
-      connection.send(["SET", key, value]);
+      client!.send(bytesOf(["SET", key, value]));
     },
-    close: () => connection.close(),
+    close() {
+      isClosed = true;
+      disconnect();
+    },
   };
 }
 
@@ -43,7 +52,7 @@ function reader({ redis: address }: Target): Reader {
 export type Reply = string | number | null | RespError | readonly Reply[];
 
 export class RespError {
-  /** The first word, or the reason after `TRYAGAIN`. */
+  /** The error code: the first word of the message, or the word after `TRYAGAIN`. */
   readonly code: string;
   readonly message: string;
 
@@ -53,64 +62,7 @@ export class RespError {
   }
 }
 
-interface RespListener {
-  opened(): void;
-  replied(reply: Reply): void;
-  /** An error code, or `closed`. */
-  ended(reason: string): void;
-}
-
-class RespConnection {
-  readonly #socket: Socket;
-  readonly #listener: RespListener;
-  /** Received and not read yet, one character for each byte. */
-  #text = "";
-  #isEnded = false;
-
-  constructor({ host, port }: Address, listener: RespListener) {
-    this.#listener = listener;
-    this.#socket = connect({ host, port, noDelay: true });
-    this.#socket.on("connect", () => listener.opened());
-    this.#socket.setEncoding("latin1").on("data", (text: string) => this.#read(text));
-    this.#socket.on("error", (error: NodeJS.ErrnoException) => this.#end(error.code ?? error.message));
-    this.#socket.on("close", () => this.#end("closed"));
-  }
-
-  send(words: readonly string[]): void {
-    this.#socket.write(encode(words.map((word) => Buffer.from(word).toString("latin1"))), "latin1");
-  }
-
-  close(): void {
-    this.#isEnded = true;
-    this.#socket.destroy();
-  }
-
-  #end(reason: string): void {
-    if (this.#isEnded) return;
-    this.close();
-    this.#listener.ended(reason);
-  }
-
-  #read(text: string): void {
-    this.#text += text;
-    let at = 0;
-    for (let found = decode(this.#text); found !== undefined; found = decode(this.#text, at)) {
-      at = found.end;
-      this.#listener.replied(replyOf(found.wire));
-      if (this.#isEnded) return;
-    }
-    this.#text = this.#text.slice(at);
-  }
-}
-
-function replyOf({ type, value }: Wire): Reply {
-  if (value === null) return null;
-  if (typeof value !== "string") return value.map(replyOf);
-  if (type === "-") return new RespError(value);
-  return type === ":" ? Number(value) : Buffer.from(value, "latin1").toString();
-}
-
-/** The connection ended before the reply arrived. */
+/** The result of a command whose connection closed before the reply arrived. */
 export class ConnectionEnded {
   readonly reason: string;
 
@@ -119,39 +71,51 @@ export class ConnectionEnded {
   }
 }
 
-/** Runs one command at a time. Reconnects for the next command if the connection has ended. */
+/** A Redis client that runs one command at a time. If the connection has closed, it reconnects for the next command. */
 export class RedisClient {
   readonly #address: Address;
-  #connection: RespConnection | undefined;
-  #resolve: ((reply: Reply | ConnectionEnded) => void) | undefined;
+  #client: RespClient | undefined;
+  #disconnect = (): void => {};
 
   constructor(address: Address) {
     this.#address = address;
   }
 
-  run(words: readonly string[]): Promise<Reply | ConnectionEnded> {
-    this.#connection ??= new RespConnection(this.#address, {
-      opened() {},
-      replied: (reply) => this.#finish(reply),
-      ended: (reason) => {
-        this.#connection = undefined;
-        this.#finish(new ConnectionEnded(reason));
-      },
-    });
-    return new Promise((resolve) => {
-      this.#resolve = resolve;
-      this.#connection?.send(words);
-    });
+  async run(words: readonly string[]): Promise<Reply | ConnectionEnded> {
+    const { host, port } = this.#address;
+    let client = isOpen(this.#client) ? this.#client : undefined;
+    try {
+      this.#client = client ??= await RespClient.connect(port, host, (close) => (this.#disconnect = close));
+      client.send(bytesOf(words));
+      return replyOf(await client.wire());
+    } catch (error) {
+      return new ConnectionEnded(reasonOf(error, client));
+    }
   }
 
   close(): void {
-    this.#connection?.close();
-    this.#connection = undefined;
+    this.#disconnect();
   }
+}
 
-  #finish(reply: Reply | ConnectionEnded): void {
-    const resolve = this.#resolve;
-    this.#resolve = undefined;
-    resolve?.(reply);
-  }
+const isOpen = (client: RespClient | undefined): boolean => client?.socket.readyState === "open";
+
+/**
+ * Returns why a connection has ended: an error code, or `closed`. `client` is undefined if the connection could not be opened.
+ * If the connection is still open, `error` has another cause, such as an invalid reply, and is thrown again.
+ */
+function reasonOf(error: unknown, client: RespClient | undefined): string {
+  if (isOpen(client)) throw error;
+  const cause = (client === undefined ? error : client.socket.errored) as NodeJS.ErrnoException | null;
+  return cause?.code ?? cause?.message ?? "closed";
+}
+
+/** Encodes each word of a command as UTF-8, and returns it as a string in which each character stands for one byte. */
+const bytesOf = (words: readonly string[]): string[] => words.map((word) => Buffer.from(word).toString("latin1"));
+
+function replyOf({ type, value }: Wire): Reply {
+  if (value === null) return null;
+  if (typeof value !== "string") return value.map(replyOf);
+  if (type === "-") return new RespError(value);
+  return type === ":" ? Number(value) : Buffer.from(value, "latin1").toString();
 }

@@ -10,7 +10,10 @@ import type { ErrorLog } from "./writer.ts";
 const PAUSE_MS = 50;
 const TIMEOUT_MS = 3_000;
 const RETRY_MS = 50;
-/** Every fifth number is sent again although it was answered. */
+/**
+ * One of this many commands is sent again on purpose, to another replica, although it was answered. This checks that the session
+ * does not apply a command twice.
+ */
 const REPEAT_EVERY = 5;
 const SESSION_MS = 3_600_000;
 
@@ -50,7 +53,10 @@ export class SessionClient {
     }
   }
 
-  /** Runs until `stop`, and then finishes the current number. */
+  /**
+   * Increments this client's counter key again and again until `stop` is called. An increment that has begun by then is still
+   * retried until it is committed.
+   */
   async run(): Promise<void> {
     for (let seq = 1; !this.#isStopped; seq++) {
       await this.#increment(seq);
@@ -71,7 +77,10 @@ export class SessionClient {
     this.#agent.destroy();
   }
 
-  /** Compares the final value of the counter with the number of acknowledged increments. */
+  /**
+   * Compares `value`, the final value of this client's counter key, with the number of acknowledged increments. A shortfall is
+   * added to `lost`, and an excess to `doubled`.
+   */
   checkCounter(value: number): void {
     this.lost += Math.max(0, this.acknowledged - value);
     this.doubled += Math.max(0, value - this.acknowledged);

@@ -7,7 +7,10 @@ const calm: Window = { name: "calm", from: 0, to: 1_000, unhealthy: [] };
 const struck: Window = { name: "struck", from: 1_000, to: 2_000, unhealthy: [1] };
 const later: Window = { name: "later", from: 2_000, to: 3_000, unhealthy: [] };
 
-/** A write is due every 10 ms and answered 1 ms later; during the pause, at its end. */
+/**
+ * Returns synthetic timings of the writes on one connection. A write is scheduled every 10 ms, and is answered 1 ms later. A
+ * write that is scheduled during `pause` is answered when the pause ends.
+ */
 function connection(replica: number, pause?: { readonly from: number; readonly to: number }): Seen["writers"][number] {
   const dueAt = Array.from({ length: 300 }, (_, turn) => turn * 10);
   const doneAt = dueAt.map((due) => (pause !== undefined && due >= pause.from && due < pause.to ? pause.to : due + 1));

@@ -10,9 +10,9 @@ export interface Seen {
   readonly writers: readonly Pick<Writer, "replica" | "dueAt" | "doneAt">[];
   readonly errors: readonly ClientError[];
   readonly stalls: readonly Stall[];
-  /** The end of the schedule. */
+  /** The time at which the load generator stopped sending writes. */
   readonly endedAt: number;
-  /** All windows in order. */
+  /** All periods of the run for which measurements are reported, such as the duration of a fault, in the order of time. */
   readonly windows: readonly Window[];
 }
 
@@ -67,7 +67,11 @@ function courseAround(start: number, writers: Seen["writers"]): WindowReport["co
   });
 }
 
-/** Only writes that were due in the window count. Returns -1 if none was answered in it. */
+/**
+ * Returns the time from the start of the given period until a replica that had a fault in this period first answered a write.
+ * Only writes that were scheduled to be sent in the period count. Returns -1 if no such write was answered before the period
+ * ended.
+ */
 function firstAnswerAfterFault({ from, to, unhealthy }: Window, { writers }: Seen): number {
   const answers = writers.flatMap(({ doneAt, dueAt, replica }) => {
     const done = unhealthy.includes(replica) ? doneAt.find((_, at) => dueAt[at]! >= from) : undefined;
@@ -96,7 +100,10 @@ function longestPause(
   return longest;
 }
 
-/** The period without a fault of the replica around this window. */
+/**
+ * Returns the time span around the given period in which `replica` had no fault: from the end of its previous fault to the start
+ * of its next fault, within the limits of the run.
+ */
 function healthyPeriod(
   { from, to }: Window,
   replica: number,
@@ -109,7 +116,10 @@ function healthyPeriod(
   };
 }
 
-/** Whether the replica had a fault between the write and its error. */
+/**
+ * Whether the replica that returned an error had an injected fault at any time between the scheduled start of the write and the
+ * arrival of the error.
+ */
 function hadFault({ at, heardAt, replica }: ClientError, { windows }: Seen): boolean {
   return windows.some(({ from, to, unhealthy }) => unhealthy.includes(replica) && from <= heardAt && to > at);
 }

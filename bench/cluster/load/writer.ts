@@ -8,7 +8,10 @@ import type { Line, Protocol } from "./protocol.ts";
 
 export interface ClientError {
   readonly replica: number;
-  /** The time at which the rejected write was due; for other errors, the time at which they occurred. */
+  /**
+   * For a rejected write, the time at which the write was scheduled to be sent. For any other error, the time at which the error
+   * occurred.
+   */
   readonly at: number;
   readonly heardAt: number;
   readonly kind: string;
@@ -37,12 +40,17 @@ export interface WriterOptions {
 
 export class Writer {
   readonly replica: number;
-  /** For each acknowledged write: its number, when it was due, and when the answer arrived. */
+  /**
+   * The sequence numbers of the acknowledged writes. At the same index, `dueAt` has the time at which the write was scheduled to
+   * be sent, and `doneAt` the time at which its answer arrived.
+   */
   readonly acknowledged: number[] = [];
   readonly dueAt: number[] = [];
   readonly doneAt: number[] = [];
   readonly #options: WriterOptions;
-  /** When each open write was due, by number. */
+  /**
+   * The writes that have no answer yet. Maps the sequence number of each write to the time at which it was scheduled to be sent.
+   */
   readonly #unanswered = new Map<number, number>();
   #line: Line | undefined;
   #isOpen = false;
@@ -60,7 +68,7 @@ export class Writer {
     while (!this.#isOpen) await pause(5);
   }
 
-  /** When the last acknowledged write was due. */
+  /** The time at which the most recently acknowledged write was scheduled to be sent; 0 if no write has been acknowledged. */
   get servedAt(): number {
     return this.dueAt.at(-1) ?? 0;
   }
@@ -69,7 +77,7 @@ export class Writer {
     return this.#unanswered.size;
   }
 
-  /** In a closed loop, each answer triggers the next write. */
+  /** Turns the closed loop on or off. In a closed loop, each answer triggers the next write. */
   setClosedLoop(isClosedLoop: boolean): void {
     this.#isClosedLoop = isClosedLoop;
     if (isClosedLoop) this.write(now());
@@ -127,7 +135,10 @@ export class Writer {
   }
 }
 
-/** A timer that fires this much too late shows that this process was delayed. */
+/**
+ * The load generator runs a timer every millisecond. If two calls of the timer are more than this far apart, the load generator
+ * records that its own process was stalled.
+ */
 const STALL_MS = 15;
 
 export interface Stall {

@@ -20,11 +20,17 @@ import { type ValuedChange, Watch } from "./watch/watch.ts";
 export interface CallOptions {
   /** Longest wait for an outcome. */
   readonly timeoutMs?: number;
-  /** Cancels the wait. The outcome of a write is then indeterminate if a replica may have received it. */
+  /**
+   * A signal that cancels the wait for the command's outcome. If a replica may already have received a write, the outcome of that
+   * write is then indeterminate.
+   */
   readonly signal?: AbortSignal;
-  /** Reads: answer from the local state of one replica, which may lag. Ignored for Byzantine-tolerant clusters. */
+  /** Whether reads are answered from the local state of one replica, which may lag. Ignored for Byzantine-tolerant clusters. */
   readonly stale?: boolean;
-  /** Writes: after a timeout, make the outcome final. A command that is not applied by then never will be. */
+  /**
+   * Whether the client tries to get a definite outcome for a write that has timed out. It then tells the cluster never to apply
+   * the write, unless the write is already applied.
+   */
   readonly certain?: boolean;
 }
 
@@ -40,14 +46,17 @@ export type WatchOptions = WatchFilter & {
    * delivered: the later change has the value.
    */
   readonly values?: boolean;
-  /** Begins with the current state: a change with the event `current` for each key. Adds values. Not with `from`. */
+  /**
+   * Whether the watch begins with the current state, as one change with the event `current` for each key. It implies `values`,
+   * and cannot be combined with `from`.
+   */
   readonly initial?: boolean;
 };
 
 export interface Client extends Sent<string> {
-  /** The same commands, with values as bytes. */
+  /** A view of the client with the same commands, which return values as bytes instead of text. */
   readonly bytes: Sent<Uint8Array>;
-  /** Values as JSON. */
+  /** A view of the client whose `get` and `set` parse and serialize values as JSON. */
   readonly json: SentJson;
   /** Returns a client with the same session and other options. */
   with(options: CallOptions): Client;
@@ -60,7 +69,10 @@ export interface Client extends Sent<string> {
    * outcomes if one is not committed.
    */
   pipeline<const C extends readonly Command[]>(commands: C): Promise<RepliesOf<C>>;
-  /** Like `pipeline`, but returns the outcomes instead of throwing. */
+  /**
+   * Sends several commands together, like `pipeline`. It resolves with the outcome of each command, instead of throwing if one of
+   * them is not committed.
+   */
   tryPipeline<const C extends readonly Command[]>(commands: C): Promise<OutcomesOf<C>>;
   /** Runs several commands atomically, with conditions. */
   transaction<const T extends readonly Command[], const E extends readonly Command[] = readonly []>(
@@ -88,7 +100,7 @@ export interface Client extends Sent<string> {
   withLock<R>(name: string, run: (lease: Lease) => Promise<R> | R, options?: LeaseOptions): Promise<R>;
   /** Waits for one of `permits` permits of a semaphore. */
   permit(name: string, permits: number, options?: LeaseOptions): Promise<Lease>;
-  /** Acquires a permit if one is free. */
+  /** Acquires one of the `permits` permits of a semaphore without waiting. Resolves with undefined if no permit is free. */
   tryPermit(name: string, permits: number, options?: LeaseOptions): Promise<Lease | undefined>;
   /** Becomes a candidate in an election, and waits until it wins. */
   campaign(name: string, options?: LeaseOptions): Promise<Lease>;
@@ -100,20 +112,26 @@ export interface Client extends Sent<string> {
   close(): Promise<void>;
 }
 
-/** The state that all clients returned by `with` share. */
+/** The state that a client shares with all clients that are derived from it by `client.with`. */
 export interface Shared {
   readonly http: Http;
-  /** Undefined without users, and with a token alone. */
+  /** The name of the client's user. Undefined if the client has no credentials, or only a token. */
   readonly user: string | undefined;
   readonly sender: (deadline: Deadline) => Promise<RequestSender>;
-  /** The signal is aborted when watches must begin again: with another Byzantine bound, or with other replicas. */
+  /**
+   * Returns a signal that is aborted when watches must restart, because the number of tolerated Byzantine replicas or the set of
+   * replicas has changed.
+   */
   readonly changed: () => AbortSignal;
   readonly closed: AbortController;
   readonly timeoutMs: number;
   readonly log: Log;
 }
 
-/** A command waits so long at one replica. Servers close connections without traffic after a minute. */
+/**
+ * The longest time for which a blocking command waits in one request. It is limited because servers close connections without
+ * traffic after a minute.
+ */
 const WAIT_MS_MAX = 10_000;
 
 class ConnectedClient implements Sender {
@@ -125,7 +143,10 @@ class ConnectedClient implements Sender {
     this.#options = options;
   }
 
-  /** For the other entry points of the package. */
+  /**
+   * The client's connection state and options. Other entry points of the package, such as `@quorate/client/receipts`, need them
+   * to send their own requests.
+   */
   get shared(): Shared & CallOptions {
     return { ...this.#shared, ...this.#options };
   }
@@ -152,7 +173,10 @@ class ConnectedClient implements Sender {
     return outcome;
   }
 
-  /** Sends the command until it returns an element. Each attempt has its own number and a final outcome, so none is lost. */
+  /**
+   * Repeats a blocking command, such as BLPOP, until it returns an element or `waitMs` has passed. Each attempt is a separate
+   * write. The next attempt starts only when the previous one is known to have taken no element, so no element is lost.
+   */
   async #wait<R>(command: Command<R>, waitMs: number): Promise<Outcome<R>> {
     const end = new Deadline(waitMs, this.#options.signal);
     for (;;) {
@@ -249,7 +273,7 @@ class ConnectedClient implements Sender {
     try {
       return await run(lease);
     } finally {
-      // A lock that cannot be released ends with its lease.
+      // A lock that cannot be released is freed when its lease expires.
       await lease.release().catch(() => {});
     }
   }
@@ -291,7 +315,7 @@ class ConnectedClient implements Sender {
     if (closed.signal.aborted) return;
     closed.abort(new QuorateError("CLOSED", "the client was closed"));
     const deadline = new Deadline(http.attemptMs);
-    // A session that cannot be closed ends after its timeout.
+    // A session that cannot be closed expires after its timeout.
     await sender(deadline).then(
       (ready) => ready.close(deadline),
       () => {},
@@ -320,7 +344,10 @@ class BytesView implements Sender {
 
 addMethods(BytesView.prototype, bytesCmd);
 
-/** `addMethods` adds the methods of the commands, which the compiler cannot see. */
+/**
+ * Casts a connected client to `Client`. The cast is needed because the compiler cannot see the command methods that `addMethods`
+ * adds.
+ */
 function asClient(client: ConnectedClient): Client {
   return client as unknown as Client;
 }

@@ -17,7 +17,7 @@ export interface ConnectOptions {
   readonly timeoutMs?: number;
   /** Longest wait for one replica before the client tries another. Default: 3 s. */
   readonly attemptMs?: number;
-  /** Credentials: a token, or a user and a password. User and password may also be part of the URLs. */
+  /** A token that authenticates the client. The alternative is `user` with `password`, which may also be part of the URLs. */
   readonly token?: string;
   readonly user?: string;
   readonly password?: string;
@@ -27,16 +27,16 @@ export interface ConnectOptions {
    */
   readonly byzantine?: number | "auto";
   /**
-   * The client learns the URLs of all members and drops those of removed ones. With
-   * `false`, it uses only the given URLs, for example that of a proxy. Default: true, except in browsers, where the
-   * policy of a page names the URLs that it may use.
+   * Whether the client learns the URLs of all members, and drops those of removed members. With `false`, it uses only the given
+   * URLs, for example that of a proxy. The default is true, except in browsers, because a page's content security policy may
+   * allow only certain URLs.
    */
   readonly followMembers?: boolean;
-  /** The session ends after this much log time without a write. Default: 10 min. */
+  /** The timeout of the client's session: it expires after this much log time without a write. Default: 10 min. */
   readonly sessionMs?: number;
   /** Sends the requests. Default: the global `fetch`. */
   readonly fetch?: typeof fetch;
-  /** Receives failovers, sessions and contradictions. */
+  /** A function that receives the client's events, such as failovers, new sessions and contradicting answers of replicas. */
   readonly log?: Log;
 }
 
@@ -75,7 +75,7 @@ export function connect(urls: string | readonly string[], options: ConnectOption
       faults: () => faults!,
       update(bound, isMoved) {
         const isNew = byzantine === "auto" && bound !== faults;
-        // Running calls keep their sender. Its sessions end after their timeout.
+        // Running calls keep their sender. Its sessions expire after their timeout.
         if (isNew) [faults, sender] = [bound, undefined];
         if (!isNew && !(isMoved && faults! > 0)) return;
         changed.abort();
@@ -116,7 +116,10 @@ async function beforeDeadline<T>(promise: Promise<T>, deadline: Deadline): Promi
   return await Promise.race([promise, timeout]).finally(() => done.abort());
 }
 
-/** 2f + 1 URLs: f Byzantine replicas then neither outvote the others nor prevent f + 1 equal answers. */
+/**
+ * Throws unless there are at least 2f + 1 URLs for f Byzantine replicas. With that many, the Byzantine replicas can neither
+ * outvote the others nor prevent f + 1 equal answers.
+ */
 function assertEnoughUrls(urls: number, faults: number): void {
   if (!Number.isSafeInteger(faults) || faults < 0)
     throw new QuorateError("USAGE", `byzantine must be a number of replicas or "auto", not ${faults}`);
@@ -129,7 +132,10 @@ function assertEnoughUrls(urls: number, faults: number): void {
   );
 }
 
-/** The user name is part of a signed command. With a token, only the caller knows it. */
+/**
+ * Returns the user name to put into signed commands. Throws if the credentials have a token but no user name, because the client
+ * cannot derive the name from the token.
+ */
 function signingUser({ token, user }: Credentials): string {
   if (token !== undefined && user === undefined)
     throw new QuorateError(
@@ -155,7 +161,7 @@ function parseUrls(texts: readonly string[]): Credentials & { readonly urls: rea
   return { urls: [...new Set(urls)], ...credentials };
 }
 
-/** `URL.canParse` is missing in some supported browsers. */
+/** Parses a URL, and returns undefined if it is invalid. It avoids `URL.canParse`, which some supported browsers lack. */
 function parseUrl(text: string): URL | undefined {
   try {
     return new URL(text);

@@ -12,15 +12,18 @@ export interface Condition {
 
 type Comparison = "=" | "!=" | "<" | ">";
 
-/** Conditions of a transaction. */
+/** The functions that create the conditions of a transaction. */
 export const check: {
-  /** Compares the bytes of a string. A missing key is not equal to any value. */
+  /** Returns a condition that compares the string at `key` with `value`, byte by byte. A missing key is not equal to any value. */
   value(key: Word, comparison: Comparison, value: Word): Condition;
   /** Compares the revision of a key's last change; 0 if the key is missing. */
   revision(key: Word, comparison: Comparison, revision: number): Condition;
   exists(key: Word): Condition;
   missing(key: Word): Condition;
-  /** The token still holds the lock, permit or office. */
+  /**
+   * A condition that is true if the fencing token `token` belongs to a current holder of the lock, semaphore or election at
+   * `key`.
+   */
   fence(key: Word, token: number): Condition;
 } = {
   value: (key, comparison, value) => ({ words: ["VALUE", key, comparison, value] }),
@@ -31,7 +34,7 @@ export const check: {
 };
 
 export interface Transaction<T extends readonly Command[], E extends readonly Command[]> {
-  /** Default: no condition. */
+  /** The conditions that select between `do` and `else`. Default: no condition. */
   readonly if?: readonly Condition[];
   /** The commands to run if all conditions hold. */
   readonly do?: T;
@@ -61,7 +64,7 @@ export function transactionCommand<const T extends readonly Command[], const E e
   );
 }
 
-/** Commands as arguments of another: the number of words precedes the words of each. */
+/** Encodes commands as arguments of another command. The words of each command are preceded by their count. */
 function nested(commands: readonly Command[]): Word[] {
   return commands.flatMap(({ words }) => [words.length, ...words]);
 }
@@ -71,12 +74,16 @@ function decodeAll(commands: readonly Command[], replies: JsonReply): unknown[] 
   return commands.map((command, at) => command.decode(items[at] ?? null));
 }
 
-/** The newest revision. Every later change has a higher one. */
+/** The command that reads the newest revision. Every later change has a higher revision. */
 export const lastRevision: Command<number> = read((reply) => integer(tuple(reply, 2)[1]!), "CHANGES.RANGE");
 
 const RETRY_MS_MAX = 200;
 
-/** Runs the commands that `decide` returns, and starts again if one of the keys has changed since `decide` was called. */
+/**
+ * Runs an optimistic transaction. It calls `decide`, which may read `keys`, and applies the commands that `decide` returns only
+ * if none of `keys` has changed since that call. Otherwise it starts again, and throws `CONFLICT` once the deadline has passed.
+ * Returns the replies, or undefined if `decide` returns undefined.
+ */
 export async function update<const C extends readonly Command[]>(
   client: Sender,
   keys: readonly Word[],
@@ -102,7 +109,10 @@ export async function update<const C extends readonly Command[]>(
   }
 }
 
-/** A command that fails in `TXN.EXEC` does not undo the others, so each has its own outcome. */
+/**
+ * Decodes the replies to the commands of `client.update`, and throws a `PipelineError` if one is an error. The error lists an
+ * outcome for each command, because a command that fails in `TXN.EXEC` does not undo the others.
+ */
 function updateReplies<C extends readonly Command[]>(commands: C, replies: readonly JsonReply[]): RepliesOf<C> {
   const outcomes = replies.map((reply, at): Outcome<unknown> => {
     const error = errorIn(reply);

@@ -22,13 +22,13 @@ afterEach(() => cluster?.stop());
 
 const OPTIONS = { timeoutMs: 3_000, attemptMs: 300, byzantine: 1 };
 
-/** Three replicas. The first is Byzantine, and the client prefers it. */
+/** Starts three fake replicas and a client. The first replica is the Byzantine one, and the client prefers it. */
 async function startByzantine(): Promise<{ client: Client; byzantine: FakeReplica }> {
   cluster = await FakeCluster.start(3);
   return { client: connectInOrder(), byzantine: cluster.replicas[0]! };
 }
 
-/** The client tries replicas in random order. Here it is their order in the cluster. */
+/** Connects a client that tries the replicas in their order in the cluster, instead of the usual random order. */
 function connectInOrder(options: Partial<ConnectOptions> = {}): Client {
   let order = 0;
   const random = vi.spyOn(Math, "random").mockImplementation(() => (order += 0.1));
@@ -92,7 +92,7 @@ describe("with one Byzantine replica", () => {
     expect(await client.get("n")).toBe("4");
   });
 
-  it("a refused write has the error of the replicas, also if the answers to its resolution are lost", async () => {
+  it("a refused write has the error of the replicas, even if the answers to its resolution are lost", async () => {
     const { client } = await startByzantine();
     for (const replica of cluster.replicas) {
       replica.forgeCommand = (request) => (request.session === undefined ? request : undefined);

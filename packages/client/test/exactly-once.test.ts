@@ -9,7 +9,7 @@ afterEach(() => cluster.stop());
 
 const TIMEOUTS = { timeoutMs: 4_000, attemptMs: 150 };
 
-/** Makes the next response of any replica get lost. */
+/** Drops the next response, whichever replica sends it. */
 function dropNextResponse(): void {
   let drops = 1;
   for (const replica of cluster.replicas) replica.dropsResponse = () => drops-- > 0;
@@ -116,7 +116,7 @@ describe("a write", () => {
     expect(await client.get("n")).toBe("1");
   });
 
-  it("that fails in the state machine is rejected with its code, also when a response was lost", async () => {
+  it("that fails in the state machine is rejected with its code, even when a response was lost", async () => {
     cluster = await FakeCluster.start(2);
     const client = connect(cluster.urls, TIMEOUTS);
     await client.set("s", "text");

@@ -22,7 +22,7 @@ export class SharedState {
   readonly machine: Machine;
   /** The words of every applied command. */
   readonly applied: string[][] = [];
-  /** Added to the wall clock. Increase it to let leases, sessions and timers expire. */
+  /** An offset that is added to the wall clock. Increase it to let leases, sessions and timers expire. */
   clockOffsetMs = 0;
   readonly #commands = commandTable([redisModule]);
   readonly #listeners = new Set<() => void>();
@@ -98,25 +98,33 @@ export interface RequestInfo {
 
 export class FakeReplica {
   // Faults.
-  /** Accepts requests and never answers. */
+  /** Whether the replica accepts requests but never answers them. */
   hangs = false;
-  /** Rejects every request with `NOQUORUM`. */
+  /** Whether the replica rejects every request with `NOQUORUM`. */
   isolated = false;
-  /** Called for each request. True: closes the connection before the command is applied. */
+  /**
+   * A hook that is called for each request. If it returns true, the replica closes the connection before it applies the command.
+   */
   dropsRequest: (path: string) => boolean = () => false;
-  /** Called for each response. True: closes the connection after the command was applied. */
+  /**
+   * A hook that is called for each response. If it returns true, the replica closes the connection after it has applied the
+   * command.
+   */
   dropsResponse: () => boolean = () => false;
-  /** Returns what the replica answers instead of the correct answer. */
+  /** An optional hook that returns the answer which the replica sends instead of the correct answer. */
   forgeAnswer: ((info: RequestInfo, answer: unknown) => unknown) | undefined;
-  /** Returns the command that the replica applies instead of the requested one; undefined for none. */
+  /**
+   * An optional hook that returns the command which the replica applies instead of the requested command, or undefined to apply
+   * no command.
+   */
   forgeCommand: ((request: CommandRequest) => CommandRequest | undefined) | undefined;
-  /** Ends each watch after this many messages. */
+  /** The number of messages after which this fake replica ends each watch stream. */
   watchMessagesMax = Number.POSITIVE_INFINITY;
 
   requestCount = 0;
   /** The headers of the last request. */
   headers: IncomingMessage["headers"] = {};
-  /** The number of tolerated Byzantine replicas that the status reports. */
+  /** The number of Byzantine replicas that the cluster tolerates, according to this fake replica's status report. */
   byzantine = 0;
   readonly state: SharedState;
   port = 0;
@@ -298,7 +306,7 @@ export class FakeCluster {
     return this.replicas.map(({ url }) => url);
   }
 
-  /** How often a command was applied, repetitions included. */
+  /** Returns how often this command was applied, including repetitions. */
   countApplied(...words: string[]): number {
     return this.state.applied.filter((it) => it.join(" ") === words.join(" ")).length;
   }

@@ -138,7 +138,7 @@ it("a read-only user reads the mark STOP and then gets STOPPED when the owner of
   await feedsOf(as("ann")).create("owned", { prefix: "a" });
   await web.command("SETRANGE", "large", 1_000_000, "x");
   const { position: after } = await feedsOf(web).read("owned");
-  await root.command("STEPS.SET", 20_000);
+  await root.command("SETTING.SET", "step-limit", 20_000);
   await root.command("TENANT.SET", "shop", "STEPS", 10);
   await web.command("RENAME", "large", "a");
   await root.command("USER.SET", "ann", "OFF");

@@ -11,11 +11,14 @@ const HONEST: Readonly<Record<string, unknown>> = {
   "/v1/status": { cluster: REPORT },
   "/v1/commands": { outcome: "committed", reply: "true", index: 1 },
 };
-/** It has no conversion to a string or a number. */
+/** A JSON value that cannot be converted to a string or a number. */
 const OPAQUE = { toString: 0 };
 const DEEP = "[".repeat(50_000) + "]".repeat(50_000);
 
-/** `answer` returns a body as a value or as text; undefined for that of an honest replica. */
+/**
+ * Connects a client to fake replicas. `answer` returns the response body for a request, as a value or as text, or undefined for
+ * the body that an honest replica would send.
+ */
 function connectTo(answer: (origin: string, path: string) => unknown): Client {
   const fetch = async (url: unknown): Promise<Response> => {
     const { origin, pathname } = new URL(String(url));

@@ -83,7 +83,7 @@ describe("a lock", () => {
     expect(second.held).toBe(true);
   });
 
-  it("is released by withLock, also when the callback throws", async () => {
+  it("is released by withLock, even when the callback throws", async () => {
     cluster = await FakeCluster.start(1);
     const client = connect(cluster.urls);
     expect(await client.withLock("server", (lease) => lease.fenced.incr("n"))).toBe(1);

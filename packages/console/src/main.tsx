@@ -25,7 +25,7 @@ import "./style/search.css";
 import "./style/feeds.css";
 import "./style/etcd.css";
 
-/** Pages about this cluster. They need the replica. */
+/** The pages about this cluster, by path. They need a connection to the replica. */
 const CLUSTER: Readonly<Record<string, FunctionComponent>> = {
   "": Overview,
   data: DataBrowser,
@@ -41,7 +41,7 @@ const CLUSTER: Readonly<Record<string, FunctionComponent>> = {
   agreement: Agreement,
   break: BreakIt,
 };
-/** Pages that run on their own. */
+/** The pages that work without a replica, by path. */
 const LESSONS: Readonly<Record<string, FunctionComponent>> = {
   tour: loadedPage(() => import("./learn/tour.tsx")),
   calculator: loadedPage(() => import("./learn/calculator.tsx")),

@@ -8,7 +8,7 @@ import { linkTo, page } from "./route.ts";
 const SYMBOLS: Readonly<Record<Theme, string>> = { auto: "◐", light: "☀", dark: "☾" };
 const NEXT: Readonly<Record<Theme, Theme>> = { auto: "light", light: "dark", dark: "auto" };
 
-/** Whether the genesis has the service, or the replica has its server. */
+/** Whether a service, such as the ledger, is in use: the genesis has data for it, or this replica runs its server. */
 function isOn(service: string): boolean {
   const { cluster, servers = [] } = status.value ?? {};
   return cluster?.services.includes(service) === true || servers.some(({ name }) => name === service);

@@ -2,7 +2,10 @@
 import { computed, signal } from "@preact/signals";
 
 const hash = signal(location.hash);
-/** Increases when a link is followed, but not when a page changes its own state. */
+/**
+ * A counter of navigations. It increases when a link is followed, but not when a page only updates its own URL parameters with
+ * `replaceQuery`.
+ */
 export const navigations = signal(0);
 addEventListener("hashchange", () => {
   hash.value = location.hash;
@@ -14,7 +17,7 @@ const parts = computed(() => {
   return { path, query: new URLSearchParams(query) };
 });
 
-/** The page: `data`, or empty for the first page. */
+/** The path of the current page, such as `data`. It is empty for the first page. */
 export const page = computed(() => parts.value.path);
 export const query = computed(() => parts.value.query);
 
@@ -23,7 +26,7 @@ export function linkTo(path: string, parameters: Readonly<Record<string, string>
   return `#/${path}${text === "" ? "" : `?${text}`}`;
 }
 
-/** Changes the state of the current page without a new entry in the browser's history. */
+/** Replaces the URL parameters of the current page, without a new entry in the browser's history. */
 export function replaceQuery(parameters: Readonly<Record<string, string>>): void {
   history.replaceState(null, "", linkTo(page.peek(), parameters));
   hash.value = location.hash;

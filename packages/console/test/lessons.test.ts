@@ -64,7 +64,7 @@ describe("a link to a run", () => {
     expect(new URLSearchParams(printRun(settings, actions)).toString()).toBe(link.toString());
   });
 
-  it("ends in the same state each time, also if the run is watched in small steps", () => {
+  it("ends in the same state each time, even if the run is watched in small steps", () => {
     const { actions, settings } = parseRun(link);
     const states = [7, 3000].map((stepMs) => {
       const run = new Run(settings, actions);
@@ -87,9 +87,9 @@ describe("a link to a run", () => {
     );
     const run = new Run(settings, actions);
     run.runUntil(4400);
-    expect(run.members.map(({ name, state }) => `${name} ${state}`)).toEqual(["B serving", "C serving", "D serving"]);
+    expect(run.members.map(({ name, state }) => `${name} ${state}`)).toEqual(["B ready", "C ready", "D ready"]);
     run.runUntil(6000);
-    expect(run.members.map(({ name, state }) => `${name} ${state}`)).toEqual(["B serving", "C serving", "D down"]);
+    expect(run.members.map(({ name, state }) => `${name} ${state}`)).toEqual(["B ready", "C ready", "D down"]);
     expect(run.graph(5).at(-1)!.blocks).toHaveLength(3);
     expect(run.results.some(({ isAcknowledged, sentAt }) => isAcknowledged && sentAt > 5500)).toBe(true);
   });

@@ -25,7 +25,7 @@ describe("formatJson", () => {
 });
 
 describe("bytes", () => {
-  it("are text if they are UTF-8, also if a part ends within a character", () => {
+  it("are text if they are UTF-8, even if a part ends within a character", () => {
     const bytes = new TextEncoder().encode("né");
     expect(asText(bytes, true)).toBe("né");
     expect(asText(bytes.subarray(0, 2), false)).toBe("n");

@@ -4,10 +4,13 @@ const DIGITS = Array.from("0123456789abcdef", (digit) => digit.charCodeAt(0));
 const HIGH: Uint8Array = Uint8Array.from({ length: 256 }, (_, byte) => DIGITS[byte >> 4]!);
 const LOW: Uint8Array = Uint8Array.from({ length: 256 }, (_, byte) => DIGITS[byte & 15]!);
 
-/** Bytes per call of `fromCharCode`. A 32-byte digest then becomes one flat string, not a concatenation. */
+/**
+ * The number of bytes that `toHex` converts with one call of `String.fromCharCode`. With this size, the hex text of a 32-byte
+ * digest takes a single call, so V8 stores it as one flat string instead of a concatenation of parts.
+ */
 const CHUNK_BYTES = 32;
 
-/** Lower-case hex. */
+/** Encodes bytes as lower-case hex. */
 export function toHex(bytes: Uint8Array): string {
   let text = "";
   for (let start = 0; start < bytes.length; start += CHUNK_BYTES) {
@@ -31,7 +34,10 @@ export function fromHex(text: string): Uint8Array {
   return bytes;
 }
 
-/** The value of a hex digit. The low four bits of a letter, in either case, are its value minus nine. */
+/**
+ * Returns the value of a hex digit, given its character code. The low four bits of a letter, in either case, are its value minus
+ * nine.
+ */
 function digitOf(code: number): number {
   return (code & 15) + (code > 57 ? 9 : 0);
 }
@@ -41,8 +47,8 @@ let pool = new ArrayBuffer(POOL_BYTES);
 let poolUsed = 0;
 
 /**
- * New bytes, all zero. Short ones share an `ArrayBuffer`, which stays in memory while one of them does: to allocate and free a
- * buffer takes longer than to encode a short message.
+ * Allocates zero-filled bytes. Short arrays share an `ArrayBuffer`, because allocating and freeing a buffer takes longer than
+ * encoding a short message. The shared buffer stays in memory as long as any of its arrays does.
  */
 export function allocateBytes(length: number): Uint8Array {
   if (length > POOL_BYTES / 4) return new Uint8Array(length);
@@ -110,10 +116,13 @@ export function decodeUtf8(bytes: Uint8Array): string | undefined {
   return text + String.fromCodePoint(...points);
 }
 
-/** V8 keeps 32 bytes for each addition to a string. */
+/**
+ * The number of code points that are appended to the decoded string in one batch. Batching saves memory, because V8 keeps 32
+ * bytes for each append to a string.
+ */
 const POINTS_AT_ONCE = 4096;
 
-/** The smallest code point that needs this many bytes. */
+/** The smallest code point that needs each length of UTF-8 sequence, indexed by that length in bytes. */
 const CODE_POINT_MIN: readonly number[] = [0, 0, 0x80, 0x800, 0x10000];
 
 function continuation(point: number): number {

@@ -15,7 +15,7 @@ const genesis: Genesis = {
   fault: { crash: 1, byzantine: 0 },
   limits: DEFAULT_LIMITS,
 };
-/** Equal inputs have equal hashes, and others have different ones. */
+/** A fake hash function that returns its input, so two hashes are equal exactly if their inputs are equal. */
 const crypto = { hash: (bytes: Uint8Array) => bytes };
 
 describe("a genesis", () => {

@@ -11,55 +11,64 @@ import type { Limits } from "./limits.ts";
 import type { Crypto } from "./ports.ts";
 
 /**
- * One version for the formats of blocks, messages, cursors, commands and the block log. Builds with different versions cannot work
- * together, so a released format changes with a feature level instead.
+ * The version number shared by the formats of blocks, messages, cursors, commands and the block log. Builds with different
+ * numbers cannot work together. So after a release, a format is changed by adding a feature level, not by raising this number.
  */
 export const FORMAT_VERSION = 8;
 
-/** The keys whose vote changes the members in Byzantine mode. */
+/**
+ * The operators, who change the members in Byzantine mode by voting: their public keys, and how many of them must approve a
+ * change.
+ */
 export interface Operators {
-  /** Ed25519 public keys, as hex. */
+  /** The Ed25519 public keys of the operators, in hexadecimal. */
   readonly keys: readonly string[];
-  /** The number of keys that must approve. */
+  /** The number of operators' keys that must approve a change in a vote. */
   readonly threshold: number;
 }
 
-/** The name of their panel. */
+/** The name of the voting panel that consists of the operators. */
 export const OPERATORS_PANEL = "system:operators";
 
-/** The command that asks the operators to approve a command within a day. */
+/** Builds the command that opens a vote of the operators on the command `words`. The operators have one day to approve it. */
 export function operatorsVote<Word>(subject: string, words: readonly Word[]): readonly (Word | string)[] {
   return ["VOTE.OPEN", OPERATORS_PANEL, subject, String(24 * 3_600_000), "THEN", String(words.length), ...words];
 }
 
-/** Size of `Genesis.services` as JSON. */
+/** The maximum size of `Genesis.services` as JSON. */
 export const SERVICES_BYTES_MAX: number = 8 * 1024 * 1024;
 
-/** The arguments of one `USER.SET` for each user. The genesis is public, so they contain no secret. */
+/**
+ * The users that a cluster starts with, each as the arguments of one `USER.SET`. The genesis is public, so the arguments contain
+ * no secret.
+ */
 export type FirstUsers = readonly (readonly string[])[];
 
 export interface Genesis {
-  /** Random, chosen when the cluster is created. 16 bytes as hex. */
+  /** A random id that is chosen when the cluster is created: 16 bytes as hex. */
   readonly clusterId: string;
   readonly formatVersion: number;
-  /** The first feature level. */
+  /** The feature level that the cluster starts with. */
   readonly level: Level;
   readonly members: readonly Member[];
   readonly fault: FaultBounds;
-  /** Without them, the members of a Byzantine-tolerant cluster never change. */
+  /** The keys that approve membership changes in Byzantine mode. Without operators, the members of such a cluster never change. */
   readonly operators?: Operators | undefined;
   readonly limits: Limits;
   /** Hash of the backup whose content the cluster starts with, as hex. */
   readonly initialState?: string | undefined;
-  /** The Unix time at which that backup was restored, in milliseconds. The first fencing token follows from it. */
+  /**
+   * The Unix time at which the backup `initialState` was restored, in milliseconds. The new cluster derives its first fencing
+   * token (the growing number that a lock gives to each holder) from this time.
+   */
   readonly restoredAt?: number | undefined;
   /** The data that services start with, as JSON values by the name of the service. */
   readonly services?: Readonly<Record<string, unknown>> | undefined;
-  /** The first commit creates them. No client is served before it. */
+  /** The users that the first commit creates. No client is served before that commit. */
   readonly users?: FirstUsers | undefined;
 }
 
-/** Separates this hash from those of other inputs. */
+/** The domain-separation prefix, which keeps the hash of a genesis distinct from the hashes of other inputs. */
 const DOMAIN = encodeUtf8("quorate genesis 1\0");
 const CLUSTER_ID_BYTES = 16;
 
@@ -73,7 +82,7 @@ const LIMITS = Object.keys({
   allocatedBytesPerCommand: 0,
 } satisfies Record<keyof Limits, 0>) as (keyof Limits)[];
 
-/** The canonical encoding. */
+/** Returns the canonical encoding of a genesis. */
 export function encodeGenesis(genesis: Genesis): Uint8Array {
   invariant(genesis.clusterId.length === 2 * CLUSTER_ID_BYTES, "a cluster id is 16 bytes as hex");
   const writer = new Writer(256);
@@ -96,12 +105,12 @@ export function encodeGenesis(genesis: Genesis): Uint8Array {
   if (genesis.initialState !== undefined) writer.hex(genesis.initialState);
   if (genesis.restoredAt !== undefined) writer.varint(genesis.restoredAt);
   if (genesis.services !== undefined) writer.sized(encodeUtf8(JSON.stringify(genesis.services)));
-  // A JSON array, so it differs from the data of the services.
+  // The users are a JSON array, so they cannot be confused with the data of the services.
   if (genesis.users !== undefined) writer.sized(encodeUtf8(JSON.stringify(genesis.users)));
   return writer.finish();
 }
 
-/** 32 bytes that identify the cluster. */
+/** Returns the 32-byte hash of the genesis, which identifies the cluster. */
 export function genesisHash(genesis: Genesis, crypto: Pick<Crypto, "hash">): Uint8Array {
   return crypto.hash(concatBytes([DOMAIN, encodeGenesis(genesis)]));
 }

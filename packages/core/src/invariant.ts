@@ -1,4 +1,5 @@
-// Assertions. A failed one is a bug in this program, never the fault of a peer: the replica halts with its message.
+// Assertions. A failed assertion is a bug in this program, never the fault of a peer: the replica halts with the assertion's
+// message.
 
 export class InvariantError extends Error {
   override readonly name: string = "InvariantError";

@@ -3,23 +3,26 @@
 
 export type Level = number;
 
-/** The highest level of this build. It also runs all lower ones. */
+/** The highest feature level that this build supports. The build also supports all lower levels. */
 export const LEVEL_MAX: Level = 1;
 
-/** A replica's report of the highest level of its build. */
+/** A replica's report of the highest feature level that its build supports. */
 export interface LevelSupport {
   readonly level: Level;
-  /** Number of the replica's reports, with this one. The signature covers it, so a report counts only once. */
+  /**
+   * The number of reports of its feature level that the replica has made, including this one. The signature covers the number, so
+   * an old report cannot be replayed.
+   */
   readonly count: number;
 }
 
-/** The words that a replica signs. */
+/** Returns the words that a replica signs to report the feature level that it supports. */
 export const supportStatement = (replica: number, { count, level }: LevelSupport): readonly string[] => [
   "level",
   ...[replica, count, level].map(String),
 ];
 
-/** The cluster, or a backup, has a level that this build lacks. */
+/** The error for a cluster or a backup whose feature level is higher than this build supports. */
 export class LevelError extends Error {
   override readonly name: string = "LevelError";
   readonly code: "version" = "version";

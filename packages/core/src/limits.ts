@@ -3,15 +3,18 @@
 import { invariant } from "./invariant.ts";
 
 export interface Limits {
-  /** A block can be ordered until the previous anchor is this many rounds above it. Below that horizon it never is. */
+  /**
+   * The garbage collection depth, in rounds. A block can be committed only while the previous anchor is less than this many
+   * rounds above it. Older blocks are at or below the horizon, and are never committed.
+   */
   readonly gcDepth: number;
-  /** How many rounds below its child a parent may be. */
+  /** The maximum number of rounds between a block and a parent that it references. */
   readonly weakDepth: number;
-  /** Total size of a block's commands. */
+  /** The maximum total size of the commands in one block. */
   readonly payloadBytesMax: number;
-  /** Commits between two checkpoints, at most. */
+  /** The maximum number of commits between two checkpoints. */
   readonly checkpointCommits: number;
-  /** Size of a value. The limits for commands, replies and work grow with it. */
+  /** The maximum size of a value. The limits for commands, replies and work grow with this limit. */
   readonly valueBytesMax: number;
   /** Memory that one command may allocate, including its garbage. */
   readonly allocatedBytesPerCommand: number;
@@ -26,44 +29,67 @@ export const DEFAULT_LIMITS: Limits = {
   allocatedBytesPerCommand: 1024 * 1024 * 1024,
 };
 
-/** The highest `valueBytesMax`. A replica holds a value in memory several times, and does nothing else while it copies one. */
+/**
+ * The highest allowed `valueBytesMax`. It is limited because a replica holds several copies of a value in memory, and does
+ * nothing else while it copies a value.
+ */
 export const VALUE_BYTES_MAX: number = 32 * 1024 * 1024;
 
-/** The lowest `allocatedBytesPerCommand`. The default is the highest. */
+/** The lowest allowed `allocatedBytesPerCommand`. The highest allowed value is the default. */
 export const ALLOCATED_BYTES_MIN: number = 192 * 1024 * 1024;
 
 /**
- * The heap that is in use beside the running command. In MiB: code 48, cached keys 32, cached large records 72, compiled scripts and
- * contracts 48, changes of earlier commits 8, and the replies and records of the other commands of the commit 64.
+ * The heap that a replica needs in addition to the memory of the command that is running. It is the sum of these parts, in MiB:
+ * - code: 48
+ * - cached keys: 32
+ * - cached large records: 72
+ * - compiled scripts and contracts: 48
+ * - changes of earlier commits: 8
+ * - replies and records of the other commands in the same commit: 64
  */
 const HEAP_BASE_BYTES = 272 * 1024 * 1024;
-/** A replica holds a larger value this many times: in parts of commands, in records and in replies. */
+/**
+ * The number of copies of a large value that the heap must hold at once: in parts of commands, in records and in replies. For
+ * each byte by which the limit `valueBytesMax` exceeds its default, a replica needs this many more bytes of heap.
+ */
 const HEAP_VALUES = 32;
-/** The counted bytes are estimates, and the garbage collector needs free space. */
+/**
+ * The bytes of heap to reserve for each byte that a command may allocate. The factor is above 1 because a command's allocations
+ * are only estimated, and because the garbage collector needs free space.
+ */
 const HEAP_PER_ALLOCATED_BYTE = 1.25;
 const CACHE_BYTES_MAX = 128 * 1024 * 1024;
 
 type MemoryLimits = Pick<Limits, "allocatedBytesPerCommand" | "valueBytesMax">;
 
-/** The heap that each replica of a cluster with these limits needs. With less, one legal command could end the replica. */
+/**
+ * Returns the heap size that each replica of a cluster with these limits needs. With less, one legal command could crash the
+ * replica.
+ */
 export function heapBytesFor({ allocatedBytesPerCommand, valueBytesMax }: MemoryLimits): number {
   const extraValueBytes = valueBytesMax - DEFAULT_LIMITS.valueBytesMax;
   return HEAP_BASE_BYTES + HEAP_VALUES * extraValueBytes + HEAP_PER_ALLOCATED_BYTE * allocatedBytesPerCommand;
 }
 
-/** The memory for cached keys and small records. Above the smallest heap, it takes a part of the garbage collector's free space. */
+/**
+ * Returns the size of the cache for keys and small records, for a replica with a heap of `heapBytes`. The cache grows with the
+ * heap, up to a limit. It takes the extra memory from the part of the heap that is otherwise left free for the garbage collector.
+ */
 export function cacheBytesFor(heapBytes: number): number {
   return Math.min(CACHE_BYTES_MAX, heapBytes / 16);
 }
 
-/** The highest `allocatedBytesPerCommand` that fits into a heap, in whole MiB. If none fits, the lowest one. */
+/**
+ * Returns the highest `allocatedBytesPerCommand` that fits into a heap, rounded down to whole MiB. If no allowed value fits,
+ * returns the lowest allowed value.
+ */
 export function allocationFor(heapBytes: number, valueBytesMax: number): number {
   const spareBytes = heapBytes - heapBytesFor({ allocatedBytesPerCommand: 0, valueBytesMax });
   const bytes = Math.floor(spareBytes / HEAP_PER_ALLOCATED_BYTE / 2 ** 20) * 2 ** 20;
   return Math.max(ALLOCATED_BYTES_MIN, Math.min(DEFAULT_LIMITS.allocatedBytesPerCommand, bytes));
 }
 
-/** Larger frames are rejected before anything is allocated for them. */
+/** The maximum size of a frame. Larger frames are rejected before anything is allocated for them. */
 export const FRAME_BYTES_MAX: number = 4 * 1024 * 1024;
 
 /** Asserts the relations between limits that the protocol requires. */

@@ -1,8 +1,9 @@
 // A fast hash for long inputs. It detects accidental differences only.
 
 /**
- * Continues a hash of two words with the first `length` bytes. The processor works on four independent lanes at once. Each step of a
- * lane is reversible, so a difference in one word always reaches the end of its lane.
+ * Mixes the first `length` bytes of `view` into `hash`, which consists of two 32-bit words. The input is spread over four
+ * independent accumulators, which the CPU can update in parallel. Each update is reversible, so a difference in one input word
+ * always changes the final value of its accumulator.
  */
 export function mixWords(view: DataView, length: number, hash: Int32Array): void {
   let a = hash[0]!;

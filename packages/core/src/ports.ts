@@ -1,23 +1,32 @@
-// What packages agree on: cryptography, commands, and how the state machine gets them.
+// The interfaces that the packages share: cryptography, commands, and how the state machine receives commands.
 import type { AuthorIndex, CommitIndex, Digest, MemberNumber, Millis } from "./ids.ts";
 import type { Level } from "./level.ts";
 
 export interface Crypto {
-  /** A collision-resistant 32-byte hash. */
+  /** Returns a collision-resistant 32-byte hash. */
   hash(bytes: Uint8Array): Uint8Array;
-  /** Signs with this replica's own key. Used under Byzantine faults only. */
+  /** Signs with this replica's own key. Used only in Byzantine mode. */
   sign(bytes: Uint8Array): Uint8Array;
-  /** Whether `signature` over `bytes` is by this member. Used under Byzantine faults only. */
+  /** Whether `signature` is a valid signature of `bytes` by the member `author`. Used only in Byzantine mode. */
   verify(author: AuthorIndex, bytes: Uint8Array, signature: Uint8Array): boolean;
 }
 
 export const SIGNATURE_BYTES = 64;
 
-/** When a server has let a client in. Its replica may have been behind, so the machine checks that the sign-in still holds. */
+/**
+ * A stamp on a command that says which version of the user database the server used to authenticate the client. The server's
+ * replica may have been behind, so the state machine uses the stamp to check that the sign-in is still valid.
+ */
 export interface SignInStamp {
-  /** The number of changes of users in the state that the server has read. */
+  /**
+   * The version of the user database with which the server has authenticated the client, given as the number of changes to users
+   * up to that version.
+   */
   readonly usersRevision: number;
-  /** That state was up to date. The sign-in then outlasts the removal of its secret. */
+  /**
+   * Whether the server's copy of the user database was known to be up to date when the client signed in. If so, the sign-in stays
+   * valid even if the secret that the client used is removed later.
+   */
   readonly isConfirmed: boolean;
 }
 
@@ -25,15 +34,21 @@ export interface SignInStamp {
 export interface Command<Word = Uint8Array> {
   /** The command's name, then its arguments. */
   readonly words: readonly Word[];
-  /** If log time is later than this, the command is rejected instead of applied. */
+  /** The command's deadline. If log time is later than this, the command is rejected instead of applied. */
   readonly notAfter: Millis;
-  /** Numbers the commands of a session, so that each is applied once. Absent for commands without a session. */
+  /**
+   * The command's session and its sequence number in that session, which ensure that it is applied only once. Undefined for a
+   * command without a session.
+   */
   readonly session: { readonly id: string; readonly sequence: number; readonly acknowledgedUpTo: number } | undefined;
-  /** The authenticated user, or empty. */
+  /** The name of the authenticated user that sent the command, or an empty string if there is none. */
   readonly user: string;
   /** The client's signature over the command, if its session is bound to a client key. `apply` verifies it. */
   readonly clientSignature: Uint8Array | undefined;
-  /** Absent for the commands that replicas write for themselves. The client's signature does not cover it. */
+  /**
+   * The version of the user database against which the server authenticated the client. The server adds this stamp, so the
+   * client's signature does not cover it. Absent for the commands that replicas submit for themselves.
+   */
   readonly stamp?: SignInStamp | undefined;
 }
 
@@ -41,32 +56,38 @@ export interface ApplyContext {
   readonly index: CommitIndex;
   /** Log time of the commit. */
   readonly time: Millis;
-  /** Seeds every random choice of the commit. */
+  /** A digest of the log, used as the seed for every random choice that the commit's commands make. */
   readonly chainDigest: Digest;
-  /** The epoch has used its rounds, so this commit ends it, also without a change of the members. */
+  /** Whether this commit ends the epoch because the epoch has reached its round limit, even if the members do not change. */
   readonly endsEpoch?: boolean;
 }
 
-/** Log time between two comparisons of the replicas' states under load. */
+/** The interval, in log time, at which replicas under load compare the digests of their states. */
 const DIGEST_INTERVAL_MS = 2000;
 
-/** Whether replicas compare their digests after a commit that moves log time like this. */
+/** Whether replicas compare their state digests after a commit that advances log time from `before` to `time`. */
 export function isDigestDue(before: Millis, time: Millis): boolean {
   return Math.floor(time / DIGEST_INTERVAL_MS) > Math.floor(before / DIGEST_INTERVAL_MS);
 }
 
-/** The commands of one block. Deadlines that they start count from `max(log time, timestamp)`. */
+/**
+ * The commands of one block. If one of these commands sets a duration, such as the time to live of a key, the duration is counted
+ * from the commit's log time or from the block's `timestamp`, whichever is later.
+ */
 export interface CommandGroup {
   readonly author: MemberNumber;
   readonly timestamp: Millis;
-  /** How far log time was ahead of the wall clocks after a jump. Converts the Unix times of commands. Default: 0. */
+  /**
+   * How far log time was ahead of the wall clocks after a clock jump. Used to convert the Unix times in commands to log time.
+   * Default: 0.
+   */
   readonly aheadMs?: Millis;
-  /** Encoded commands. One that does not decode gets the same error reply on every replica. */
+  /** The encoded commands. A command that cannot be decoded gets the same error reply on every replica. */
   readonly payload: readonly Uint8Array[];
 }
 
 export interface AppliedCommit<Reply> {
-  /** By group, then by command. */
+  /** The replies to the commit's commands, indexed by command group and then by command. */
   readonly replies: readonly (readonly Reply[])[];
   /** The earliest deadline in the state, in log time. */
   readonly nextDeadline: Millis | undefined;
@@ -78,7 +99,10 @@ export interface MachineSnapshot {
   readonly index: CommitIndex;
   readonly digest: Digest;
   readonly pieces: Iterable<Uint8Array>;
-  /** As `pieces`, from the first entry whose key is not before this one. */
+  /**
+   * Iterates over the snapshot's data like `pieces`, but starts at the first entry of the store whose key is `key` or sorts after
+   * it.
+   */
   piecesFrom(key: Uint8Array): Iterable<Uint8Array>;
   close(): void;
 }

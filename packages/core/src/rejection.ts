@@ -25,7 +25,7 @@ export function isRejection(value: unknown): value is Rejection {
   return typeof value === "object" && value !== null && (value as { kind?: unknown }).kind === "rejection";
 }
 
-/** A rejection as one line of text. */
+/** Formats a rejection as one line of text. */
 export function printRejection({ code, facts }: Rejection): string {
   const details = Object.entries(facts).map(([name, value]) => `${name}=${value}`);
   return details.length === 0 ? code : `${code} (${details.join(", ")})`;

@@ -1,7 +1,10 @@
 // Ed25519 public keys of small order. Their signatures need no secret, and libraries disagree about them.
 import { toHex } from "./bytes.ts";
 
-/** The y coordinates of the eight points, then the two of them that have a second encoding. */
+/**
+ * The encoded y coordinates of the eight Ed25519 points of small order. The last two entries are alternative, non-canonical
+ * encodings of two of these coordinates.
+ */
 const SMALL_ORDER: ReadonlySet<string> = new Set([
   "0000000000000000000000000000000000000000000000000000000000000000",
   "0100000000000000000000000000000000000000000000000000000000000000",
@@ -12,5 +15,8 @@ const SMALL_ORDER: ReadonlySet<string> = new Set([
   "eeffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff7f",
 ]);
 
-/** The key must have 32 bytes. Its last bit is the sign of x, which does not change the order. */
+/**
+ * Whether an Ed25519 public key is a point of small order. The key must have 32 bytes. Its last bit is ignored, because it is the
+ * sign of x, which does not change the order.
+ */
 export const isWeakKey = (key: Uint8Array): boolean => SMALL_ORDER.has(toHex(key.with(-1, key.at(-1)! & 0x7f)));

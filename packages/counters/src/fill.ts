@@ -1,26 +1,34 @@
 // Computes the values of caches, so that a hit and a miss leave the same counts.
 //
-// A unit of work pays no ticks for a fill, because only some replicas run it. The fill has a fixed limit of ticks, and depends only on its
-// key: so it fails on all replicas or on none. Its objects share the heap with those of the unit. So a miss needs as many free bytes as
-// the fill allocates, and a hit demands the same number, although it allocates nothing.
+// A fill is the computation of a value after a miss. A unit of work pays no ticks for a fill, because only some replicas run it.
+// The fill has a fixed tick limit, and depends only on its key, so it fails on all replicas or on none. Its objects share the
+// heap with those of the unit. So a miss needs as many free bytes as the fill allocates, and a hit demands the same number,
+// although it allocates nothing.
 import { ALLOCATION_MAX, charge, runningTally, Tally, type TallyHost } from "./tally.ts";
 
-/** About one second. */
+/** The limit on the work for computing one value of a cache, in ticks of about 4 ns. It amounts to about one second. */
 const FILL_TICKS = 2 ** 28;
 
 const NO_LIMITS: TallyHost = { exceeded: () => undefined, long() {} };
 
 export interface Filled<Value> {
   readonly value: Value;
-  /** What the fill has allocated. */
+  /** The number of bytes that were allocated to compute the value. */
   readonly bytes: number;
-  /** False if the fill was allowed to exceed a limit. A cache must not keep such a value, because a later miss would fail. */
+  /**
+   * Whether the value was computed within the limits on work and memory. If not, a cache must not keep the value. Otherwise a
+   * command would succeed on a replica that has the value cached, and fail on a replica that must compute it.
+   */
   readonly isWithinLimits: boolean;
 }
 
 let isFilling = false;
 
-/** Computes a value for a cache. If that exceeds a limit, the running unit of work has exceeded it. */
+/**
+ * Calls `compute` to get a value that is missing from a cache. If the computation succeeds, it is not charged to the running unit
+ * of work, because other replicas may have the value in their caches. If the computation exceeds a limit on work or memory, the
+ * unit counts as having exceeded that limit.
+ */
 export function fill<Value>(compute: () => Value): Filled<Value> {
   if (isFilling) throw new TypeError("the fill of a cache must not use a cache");
   const unit = runningTally();
@@ -36,13 +44,16 @@ export function fill<Value>(compute: () => Value): Filled<Value> {
     isFilling = false;
     tally.end();
     if (tally.exceeded !== undefined) unit?.exceed(tally.exceeded);
-    // No replica keeps a failure, so all of them have done this work.
+    // No replica caches a failure, so all replicas have done this work, and the unit can pay for it.
     else if (isFailed) charge(tally.ticks, 0);
   }
   return { value, bytes: tally.bytes, isWithinLimits: tally.exceeded === undefined };
 }
 
-/** Returns a kept value. Fails where its fill would fail now. */
+/**
+ * Returns a value that was found in a cache. Fails if the running unit of work has less memory left than it took to compute the
+ * value. A replica that does not have the value cached would fail while computing it, and all replicas must get the same result.
+ */
 export function reuse<Value>({ bytes, value }: Filled<Value>): Value {
   if (isFilling) throw new TypeError("the fill of a cache must not use a cache");
   const unit = runningTally();

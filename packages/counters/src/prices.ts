@@ -17,28 +17,46 @@ const STRING_BYTES = 32;
 const ARRAY_BYTES = 48;
 const VIEW_BYTES = 192;
 const POINTER_BYTES = 8;
-/** An element of an array that grows, and an entry of a hash table. While V8 grows one, it has both the old and the new memory. */
+/**
+ * The memory that is charged for one element of a growing array, and (`ENTRY_BYTES`) for one entry of a hash table. Both allow
+ * for V8 holding the old and the new memory while it grows the container.
+ */
 const PUSHED_BYTES = 20;
 const ENTRY_BYTES = 88;
-/** The first element of an array that grows reserves room for 16 more. */
+/** The memory that is charged when an empty array gets its first element. V8 then reserves room for 16 more. */
 const GROWING_BYTES = 128;
-/** Shorter strings are compared or hashed in the time of a tick or two. */
+/**
+ * The length up to which a string counts as short. V8 compares or hashes such a string in a few nanoseconds, so that work needs
+ * no extra charge.
+ */
 const SHORT_LENGTH = 64;
-/** An exception records the stack, and unwinding leaves optimized code. */
+/**
+ * The cost of catching an exception, in ticks of about 4 ns. It is high because an exception records the stack, and unwinding the
+ * stack leaves V8's optimized code.
+ */
 const CATCH_TICKS = 512;
 const TRACE_TICKS = 512;
 const TRACE_BYTES = 640;
-/** V8 fills a shorter gap in an array with holes. After a longer one, it keeps the array in a hash table. */
+/**
+ * The gap between array indexes from which an array counts as sparse. V8 fills a shorter gap with holes. After a longer one, it
+ * keeps the array in a hash table.
+ */
 const GAP_MAX = 1024;
-/** V8 does not fill gaps in the elements of a larger object. */
+/**
+ * The numeric key below which V8 stores the properties of a plain object in an array, and fills the unused indexes with holes. An
+ * assignment to such a key is also charged for the memory of these holes.
+ */
 const FILLED_ELEMENTS_MAX = 5000;
-/** To read or move an element of a sparse array. */
+/** The cost of reading or moving one element of a sparse array, in ticks of about 4 ns. */
 const SPARSE_TICKS = 16;
-/** V8 searches in linear time for a needle up to this length. */
+/** The maximum length of a search string that V8 finds in linear time. */
 const NEEDLE_LENGTH_MAX = 250;
-/** To print a fraction exactly, V8 may compute with integers of 1,000 bits. */
+/**
+ * The cost of converting a number with a fractional part to text, in ticks of about 4 ns. To print the number exactly, V8 may
+ * compute with integers of 1,000 bits.
+ */
 const FRACTION_TICKS = 256;
-/** To print or parse a number. */
+/** The cost of printing or parsing a number, in ticks of about 4 ns. */
 const NUMBER_TICKS = 16;
 
 const positive = (count: number): number => (count > 0 ? Math.floor(count) : 0);
@@ -49,28 +67,38 @@ function lengthOf(value: Any): number {
   return value instanceof Map || value instanceof Set ? value.size : 0;
 }
 
-/** Each function of a module whose strings are not byte strings calls it. */
+/**
+ * Records that the running unit of work may have strings with two bytes per character. From then on, each character is charged as
+ * two bytes. Every function of counted code calls this on entry, unless its file is declared to have only one-byte strings.
+ */
 export function widen(): void {
   const tally = runningTally();
   if (tally !== undefined) tally.hasWideText = true;
 }
 
-/** The size of a string in V8 depends on its history, so no count may look at the string itself. */
+/**
+ * Returns the bytes of memory to charge for a string of this length: one per character, or two once the running unit of work has
+ * called `widen`. The result must be equal on all replicas. So it cannot be the string's real size in V8, which depends on how
+ * the string was made.
+ */
 const textBytes = (length: number): number => (runningTally()?.hasWideText === true ? 2 * length : length);
 
-/** Counts the further time for so many elements of an array, if it may be sparse. */
+/** Charges the extra time for accessing `count` elements of an array, if the array may be sparse. */
 function visit(value: Any, count: number): void {
   if (runningTally()?.hasSparseArrays === true && isArray(value)) charge(SPARSE_TICKS * count, 0);
 }
 
-/** The memory of a list or string like this one, with so many elements. */
+/** Returns the memory to charge for a string, array or typed array that has the same type as `value`, and `length` elements. */
 function bytesFor(value: Any, length: number): number {
   if (typeof value === "string") return STRING_BYTES + textBytes(length);
   if (isArray(value)) return ARRAY_BYTES + POINTER_BYTES * length;
   return isView(value) ? VIEW_BYTES + ((value as Uint8Array).BYTES_PER_ELEMENT ?? 1) * length : 0;
 }
 
-/** To write memory takes time too: a tick for 32 bytes. */
+/**
+ * Charges the time and memory for creating a value. Writing memory takes time too, so one tick (about 4 ns) is added for each 32
+ * bytes.
+ */
 function create(ticks: number, bytes: number): void {
   charge(ticks + Math.floor(bytes / 32), bytes);
 }
@@ -83,7 +111,10 @@ function spanOf(length: number, start: Any = 0, end: Any = length): number {
 
 // Operators
 
-/** The result of `+`, `+=` or a template. V8 joins the parts of a string later, at this cost. */
+/**
+ * Charges for a string that `+`, `+=` or a template literal has produced, and returns `value` unchanged. V8 copies the parts into
+ * one string only later, and this charge covers that work.
+ */
 export function sum<T>(value: T): T {
   if (typeof value === "string") {
     if (value.length > SHORT_LENGTH) create(0, STRING_BYTES + textBytes(value.length));
@@ -92,32 +123,42 @@ export function sum<T>(value: T): T {
   return value;
 }
 
-/** The right side of `+=`, if V8 joins all parts at once. `builders.ts` of `@quorate/instrument` finds these places. */
+/**
+ * Charges for the right side of `text += value`, and returns `value` unchanged. The build uses this function where V8 copies each
+ * appended part only once, so that an append need not pay for the whole text. `builders.ts` of `@quorate/instrument` finds these
+ * places.
+ */
 export function part<T>(value: T): T {
   if (typeof value === "string") create(0, textBytes(value.length));
   return value;
 }
 
-/** The result of such an assignment. */
+/**
+ * Charges a fixed amount of memory for the string that a `+=` has produced, and returns `value` unchanged. The appended
+ * characters are charged separately, by the function `part`.
+ */
 export function appended<T>(value: T): T {
   if (typeof value === "string") counters.bytes -= STRING_BYTES;
   return value;
 }
 
-/** A string that is hashed, or compared with an unknown value. */
+/** Charges the time for hashing a string, or for comparing it with an unknown value. Returns `value` unchanged. */
 export function key<T>(value: T): T {
   if (typeof value === "string" && value.length > SHORT_LENGTH) charge(value.length >> 5, 0);
   return value;
 }
 
-/** One side of a comparison. The comparison ends with the shorter string. */
+/**
+ * Charges the time for comparing `value` with `other`, and returns `value` unchanged. The cost depends on the shorter string,
+ * because the comparison stops at its end.
+ */
 export function compared<T>(value: T, other: unknown): T {
   if (typeof value === "string" && value.length > SHORT_LENGTH && typeof other === "string")
     charge(Math.min(value.length, other.length) >> 5, 0);
   return value;
 }
 
-/** The key of `target[at] = value`. */
+/** Charges the time and memory for the assignment `target[at] = value`, and returns the key `at` unchanged. */
 export function place<T>(at: T, target: Any): T {
   if (isView(target)) return at;
   if (typeof at !== "number") charge(32 + (lengthOf(at) >> 3), ENTRY_BYTES + lengthOf(at));
@@ -128,7 +169,10 @@ export function place<T>(at: T, target: Any): T {
   return at;
 }
 
-/** The target of such an assignment, if a price cannot get both it and the key. */
+/**
+ * Charges a fixed cost for the assignment `target[at] = value`, and returns `target` unchanged. The build uses it instead of the
+ * more exact function `place` if the expression `target` cannot safely be evaluated twice.
+ */
 export function stored<T>(target: T): T {
   if (!isView(target)) charge(32, ENTRY_BYTES);
   return target;
@@ -142,20 +186,23 @@ function leaveGap(gap: number): number {
   return gap;
 }
 
-/** The new value of a property `length`. */
+/** Charges the memory by which `target.length = length` grows an array, and returns `length` unchanged. */
 export function resized<T>(length: T, target: Any): T {
   if (isArray(target)) create(0, POINTER_BYTES * positive(leaveGap((length as number) - target.length)));
   return length;
 }
 
-/** The exception in a `catch`. Counted code must not continue after a limit, nor after an error that only some replicas get. */
+/**
+ * Charges the time for catching an exception; the build calls it in each `catch`. It rethrows two errors after which counted code
+ * must not continue: the error for an exceeded limit, and a stack overflow, which only some replicas may get.
+ */
 export function caught(error: unknown): void {
   if (error instanceof RangeError && error.message.startsWith("Maximum call stack size exceeded")) throw error;
   if (error !== undefined && error === runningTally()?.error) throw error;
   charge(CATCH_TICKS, 0);
 }
 
-/** A new object that may be an `Error`, which records the stack. */
+/** If a newly created object is an `Error`, charges the time and memory for its stack trace. Returns the object unchanged. */
 export function traced<T>(value: T): T {
   if (value instanceof Error) charge(TRACE_TICKS, TRACE_BYTES);
   return value;
@@ -172,7 +219,10 @@ function checkBits(bits: number): void {
 
 const bitsOf = (value: bigint): number => 4 * value.toString(16).length;
 
-/** The result of a multiplication, or the dividend of a division. Both take quadratic time. */
+/**
+ * Charges for a BigInt multiplication or division, both of which take quadratic time. `value` is the product or the dividend, and
+ * is returned unchanged.
+ */
 export function big<T>(value: T): T {
   if (typeof value !== "bigint") return value;
   if (value < LARGE && value > -LARGE) charge(16, 48);
@@ -184,7 +234,9 @@ export function big<T>(value: T): T {
   return value;
 }
 
-/** The result of another operator, which takes linear time. */
+/**
+ * Charges for a BigInt operator that takes linear time, such as `+`. `value` is the operator's result, and is returned unchanged.
+ */
 export function bigSum<T>(value: T): T {
   if (typeof value !== "bigint") return value;
   if (value >= LARGE || value <= -LARGE) return big(value);
@@ -192,14 +244,20 @@ export function bigSum<T>(value: T): T {
   return value;
 }
 
-/** The first argument of `BigInt.asUintN`. */
+/**
+ * Charges the memory for a call of `BigInt.asUintN` with this bit width, and returns `bits` unchanged. Throws if the width
+ * exceeds the size limit of a BigInt.
+ */
 export function width(bits: number): number {
   checkBits(bits);
   create(0, positive(bits / 8));
   return bits;
 }
 
-/** The right side of `<<` and `>>`. A negative distance reverses the direction. */
+/**
+ * Checks the right side of `<<` or `>>` against the size limit of a BigInt, and returns it unchanged. Both operators are checked,
+ * and with either sign, because a negative distance reverses the direction of the shift.
+ */
 export function distance<T>(bits: T): T {
   if (typeof bits === "bigint") checkBits(Math.abs(Number(bits)));
   return bits;
@@ -214,14 +272,20 @@ export function power(base: Any, exponent: Any): Any {
 
 // Values that a built-in function reads or creates
 
-/** A receiver that a built-in function reads once, element by element. */
+/**
+ * Charges the time for a built-in method that reads each element of a string or collection once. `value` is that string or
+ * collection, and is returned unchanged.
+ */
 export function read<T>(value: T): T {
   charge(typeof value === "string" ? value.length >> 2 : 2 * lengthOf(value), 0);
   visit(value, lengthOf(value));
   return value;
 }
 
-/** A receiver from which a built-in function makes a result of at most the same length. */
+/**
+ * Charges the time and memory for a built-in method that makes a copy of a string or array, or a shorter result. `value` is the
+ * original, and is returned unchanged.
+ */
 export function copied<T>(value: T): T {
   const length = lengthOf(value);
   create(typeof value === "string" ? length >> 2 : length, bytesFor(value, length));
@@ -229,13 +293,19 @@ export function copied<T>(value: T): T {
   return value;
 }
 
-/** The result of `filter` grows like an array to which a loop pushes. */
+/**
+ * Charges the time and memory for `value.filter(…)`, and returns `value` unchanged. This costs more than a plain copy, because
+ * the result of `filter` grows one element at a time.
+ */
 export function filtered<T>(value: T): T {
   if (isList(value)) charge(0, GROWING_BYTES + 4 * lengthOf(value));
   return copied(value);
 }
 
-/** In another case, a character can become three. */
+/**
+ * Charges the time and memory for `value.toLowerCase()` or `value.toUpperCase()`, and returns `value` unchanged. The charge
+ * allows for a change of case turning one character into three.
+ */
 export function recased<T>(value: T): T {
   if (typeof value !== "string") return value;
   const isWide = runningTally()?.hasWideText === true;
@@ -243,45 +313,58 @@ export function recased<T>(value: T): T {
   return value;
 }
 
-/** A number that is printed with a given number of digits. */
+/** Charges the time of a call of `toFixed`, `toExponential` or `toPrecision` on `value`, and returns `value` unchanged. */
 export function rounded<T>(value: T): T {
   if (typeof value === "number") charge(FRACTION_TICKS, 0);
   return value;
 }
 
-/** The receiver of `toString`. */
+/** Charges the cost of `value.toString()`, and returns `value` unchanged. */
 export function printed<T>(value: T): T {
   if (isList(value)) countJoin(value, 1);
   else if (typeof value === "number" && !Number.isSafeInteger(value)) charge(FRACTION_TICKS, 0);
   return big(value);
 }
 
-/** A list whose elements a built-in function moves as one block. */
+/** Charges the time for a built-in method that moves all elements of an array in memory at once. Returns the array unchanged. */
 export function moved<T>(value: T): T {
   if (isList(value)) charge(isArray(value) ? value.length >> 2 : (value as Uint8Array).byteLength >> 6, 0);
   if (isArray(value)) visit(value, value.length);
   return value;
 }
 
-/** A result that is small, or that V8 does not build before its first use. */
+/**
+ * Charges for the result of a built-in function after the call, and returns the result unchanged. Most other charges are made
+ * before the call, so that a limit can prevent the allocation. Charging afterwards is safe only for a result that is small, or
+ * that V8 does not build before its first use.
+ */
 export function made<T>(value: T): T {
   create(NUMBER_TICKS, bytesFor(value, lengthOf(value)));
   return value;
 }
 
-/** An argument of a library that is not counted, such as a hash function. */
+/**
+ * Charges time in proportion to the length of an argument, and returns the argument unchanged. It is used for calls into a
+ * library that is not counted code, such as a hash function.
+ */
 export function passed<T>(value: T): T {
   charge(2 * lengthOf(value), 0);
   return value;
 }
 
-/** The receiver of `set` or `add`. */
+/**
+ * Charges for the new entry that `set` or `add` makes in a `Map` or `Set`. `value` is the collection, and is returned unchanged.
+ */
 export function grown<T>(value: T): T {
   if (value instanceof Map || value instanceof Set) charge(16, ENTRY_BYTES);
   return value;
 }
 
-/** The source of a new collection: a length, a collection or an iterator. Each element takes `each` bytes. */
+/**
+ * Charges for the elements of a new collection, at `each` bytes per element. `source` is what the collection is made from: a
+ * length, a collection or an iterator. Returns the value to pass on in its place: `source` itself, or an iterator that charges
+ * for each element that it yields.
+ */
 export function items(source: Any, each: number = PUSHED_BYTES): Any {
   const ticks = each >= ENTRY_BYTES ? 32 : 1;
   // A typed array above 64 bytes has its memory outside of the heap.
@@ -307,7 +390,7 @@ function* iterated(source: Iterable<unknown>, each: number, ticks: number): Gene
   }
 }
 
-/** An object whose properties are listed or copied. */
+/** Charges for listing or copying the properties of an object, and returns the object unchanged. */
 export function fields<T>(value: T): T {
   let count = lengthOf(value);
   if (count === 0 && typeof value === "object") for (const _ in value) count++;
@@ -316,7 +399,7 @@ export function fields<T>(value: T): T {
   return value;
 }
 
-/** The text of a function that V8 compiles. */
+/** Charges the time and memory that V8 needs to compile the source text of a function. Returns the text unchanged. */
 export function compiled<T>(code: T): T {
   create(8 * lengthOf(code), 8 * lengthOf(code));
   return code;
@@ -354,7 +437,10 @@ export function decodeComponent(text: string): string {
   return decodeURIComponent(text);
 }
 
-/** A character takes up to nine in the result. */
+/**
+ * Calls `encodeURIComponent`, and charges for its time and memory. The charge allows for one character becoming nine in the
+ * result.
+ */
 export function encodeComponent(text: string): string {
   create(8 * lengthOf(text), 18 * lengthOf(text));
   return encodeURIComponent(text);
@@ -372,7 +458,10 @@ export function entriesOf(value: object): [string, unknown][] {
   return entries;
 }
 
-/** Two characters can make an array of 56 bytes. */
+/**
+ * Calls `JSON.parse`, and charges for its time and memory. The charge per character is high, because the two characters `[]` make
+ * an array of 56 bytes.
+ */
 export function parseJson(text: string, reviver?: Any): unknown {
   create(16 * lengthOf(text), 32 * lengthOf(text));
   return JSON.parse(text, reviver);
@@ -380,7 +469,10 @@ export function parseJson(text: string, reviver?: Any): unknown {
 
 const ESCAPED = /[^ !#-[\]-\ud7ff]/;
 
-/** A value can contain one long part many times, so each part is counted when it is reached. */
+/**
+ * Calls `JSON.stringify`, and charges for its time and memory. Each nested value is charged when it is printed, because an object
+ * can reference one long string many times, so the output can be far larger than the input.
+ */
 export function printJson(value: unknown, replacer?: Any, space?: string | number): string {
   if (isArray(replacer)) throw new TypeError("JSON.stringify with a list of names has no price; pass a function");
   function count(this: unknown, name: string, part: unknown): unknown {
@@ -433,7 +525,10 @@ export function splice(value: Any, ...args: Any[]): Any {
   return (value as Any).splice(...args);
 }
 
-/** Counts a search that has passed so many elements. A text with many near matches makes a search read the needle again and again. */
+/**
+ * Charges the time for a search that has scanned `passedCount` characters or elements of `value` for `needle`. The charge allows
+ * for a text with many near matches, which makes the search compare the needle again and again.
+ */
 function searched(value: Any, needle: Any, passedCount: number): void {
   const length = typeof needle === "string" ? needle.length : 1;
   // V8 looks for one byte of a character, which each character of a wide text can contain.
@@ -442,7 +537,11 @@ function searched(value: Any, needle: Any, passedCount: number): void {
   visit(value, passedCount);
 }
 
-/** V8 compares a long needle at each place where its end occurs. That can take quadratic time, so each such place is counted. */
+/**
+ * Returns the index of a long search string (`needle`) in a text, like `indexOf`, and charges for the search. V8 compares the
+ * whole needle at each place where the needle's end occurs, which can take quadratic time. So this function finds those places
+ * itself, and charges for each.
+ */
 function indexOfLong(text: string, needle: string, from: number): number {
   const offset = needle.length - NEEDLE_LENGTH_MAX;
   const end = needle.slice(offset);
@@ -465,11 +564,14 @@ export function indexOf(value: Any, ...args: Any[]): Any {
 
 export function includes(value: Any, ...args: Any[]): Any {
   if (typeof value !== "string" && !isList(value)) return value.includes(...args);
-  // These differ from `indexOf` only for NaN and for holes.
+  // `includes` differs from `indexOf` only for NaN and for holes.
   return indexOf(value, ...args) >= 0 || (!args[0] && value.includes(...args));
 }
 
-/** V8 searches backwards with a plain loop, so the whole needle counts at each place. */
+/**
+ * Calls `value.lastIndexOf(…)`, and charges for its time. V8 searches backwards with a plain loop, so the whole length of the
+ * search string is charged at each position.
+ */
 export function lastIndexOf(value: Any, ...args: Any[]): Any {
   if (typeof value !== "string" && !isList(value)) return value.lastIndexOf(...args);
   const length = typeof args[0] === "string" ? Math.max(1, args[0].length) : 1;
@@ -533,7 +635,10 @@ export function concat(value: Any, ...args: Any[]): Any {
   return value.concat(...args);
 }
 
-/** Counts the matches of a pattern before V8 lists them all. Returns their number. */
+/**
+ * Returns the number of matches of a pattern in a text, up to `most`, and charges for the search. For a regular expression on a
+ * short text, the number is an estimate. Callers use it to charge for a list of all matches before V8 builds that list.
+ */
 function countMatches(text: string, pattern: string | RegExp, most: number): number {
   charge(text.length >> 1, 0);
   let count = 0;
@@ -611,7 +716,10 @@ export function replaceAll(value: Any, ...args: Any[]): Any {
   return typeof value === "string" ? replaced(value, true, args[0], args[1]) : value.replaceAll(...args);
 }
 
-/** Counts one search of a regular expression from `from`. The repository checks that none of its patterns backtracks. */
+/**
+ * Charges the time for one search with a regular expression that has started at the index `from`. The charge is linear in the
+ * length of the searched text. That suffices for the patterns in this repository, which are checked not to backtrack.
+ */
 function matched(pattern: RegExp, text: string, from: number, isFound: boolean): void {
   // A sticky pattern that fails does not say how far it has read. The build refuses one that can fail late.
   const end = pattern.sticky || (pattern.global && isFound) ? pattern.lastIndex : text.length;
@@ -636,8 +744,9 @@ export function exec(value: Any, ...args: Any[]): Any {
 }
 
 /**
- * The number of comparisons of the built-in `sort` depends on the version of V8, and each comparison is counted. So a merge sort replaces
- * it. Both are stable, and both put `undefined` last.
+ * Sorts an array in place, like `value.sort(…)`, and charges for the work. It uses its own merge sort, because each comparison is
+ * charged, and the built-in sort makes a different number of comparisons in different versions of V8. Both sorts are stable, and
+ * both put `undefined` last.
  */
 export function sort(value: Any, ...args: Any[]): Any {
   if (!isList(value)) return value.sort(...args);

@@ -5,53 +5,92 @@
 
 export type Counter = "ticks" | "bytes";
 
-/** The highest limit for bytes. Both counters stay 32-bit integers, so that one comparison tests both. */
+/**
+ * The highest limit on allocated bytes that a piece of work may have. It keeps the byte counter a 32-bit integer, like the work
+ * counter, so that counted code can test both at once with `(ticks | bytes) < 0`.
+ */
 export const ALLOCATION_MAX: number = 2 ** 31 - 1;
 const SLICE_TICKS = 2 ** 30;
-/** The first slice of ticks ends after about 50 ms. The host then learns that the work takes long. */
+/**
+ * The first portion of its work limit that a piece of work gets, in ticks of about 4 ns: about 50 ms. When it is used up,
+ * `TallyHost.long` is called to report that the work takes long.
+ */
 const FIRST_SLICE_TICKS = 12_800_000;
 
-/** What the running code may still use. Counted code decrements both, and calls `empty` if one is negative. */
+/**
+ * The work, in ticks of about 4 ns, and the bytes of memory that the running code may still use. Counted code decrements both
+ * numbers, and calls the function `empty` if one is negative.
+ */
 export const counters: Record<Counter, number> = { ticks: SLICE_TICKS, bytes: ALLOCATION_MAX };
 
-/** Undefined outside of a unit of work. Counted code then runs without limits. */
+/**
+ * The object that counts the work and memory of the running unit of work. Outside of a unit of work it is undefined, and counted
+ * code runs without limits.
+ */
 let running: Tally | undefined;
 
 export const runningTally = (): Tally | undefined => running;
 
 export interface TallyHost {
-  /** Returns the error that ends the work, or undefined if the work may exceed its limits. */
+  /**
+   * Called when the running code exceeds its limit on work (`ticks`) or on memory (`bytes`). Returns the error that stops the
+   * code, or undefined if the code may continue beyond its limits.
+   */
   exceeded(counter: Counter): Error | undefined;
-  /** The work takes long. The function runs without counters. */
+  /**
+   * Called to report that the running code is taking a long time. The code gets its work limit in portions, and this function is
+   * called each time that a portion is used up. The function's own work is not charged.
+   */
   long(): void;
 }
 
-/** Counts one piece of work, from the constructor until `end`. Tallies nest: the outer one pauses meanwhile. */
+/**
+ * Counts the work, in ticks of about 4 ns, and the allocated bytes of the counted code that runs between the constructor and
+ * `end`. Tallies can nest: the outer one pauses while the inner one runs.
+ */
 export class Tally {
   readonly host: TallyHost;
-  /** The first counter that has passed its limit. */
+  /** The limit that was exceeded first: `ticks` for work, or `bytes` for memory. Undefined if none was exceeded. */
   exceeded: Counter | undefined = undefined;
-  /** Once it is set, each tick throws this error again. So counted code cannot catch it and continue. */
+  /**
+   * The error that has stopped the code at a limit. Once it is set, counted code throws it again at each function call and loop
+   * iteration, so the code cannot catch it and continue.
+   */
   error: Error | undefined = undefined;
-  /** The ticks of the work. Valid after `end`. */
+  /** The work that the counted code has done, in ticks of about 4 ns. Valid after `end`. */
   ticks = 0;
-  /** The most bytes that the work has had allocated at one time. Valid after `end`. */
+  /** The peak number of bytes that the counted code had allocated. Valid after `end`. */
   bytes = 0;
-  /** The bytes that stay in memory after a nested command has ended. */
+  /**
+   * The allocated bytes that outlive the command that has allocated them, such as those of written records. When a nested command
+   * (one that another command runs) ends, these bytes are not refunded.
+   */
   heldBytes = 0;
-  /** Whether code has run whose strings may take two bytes for each character. */
+  /**
+   * Whether the unit of work has run code whose strings may take two bytes for each character. If so, each character is charged
+   * as two bytes from then on.
+   */
   hasWideText = false;
-  /** Whether the work has left a large gap in an array. V8 keeps such an array in a hash table. */
+  /**
+   * Whether the unit of work has written to an array so far beyond its end that V8 may keep the array in a hash table. Such
+   * arrays are slower, so array operations are charged more from then on.
+   */
   hasSparseArrays = false;
   private readonly ticksMax: number;
   private readonly bytesMax: number;
-  /** The ticks that `counters` has received so far. */
+  /**
+   * The part of the work limit that the running code has received so far, in ticks of about 4 ns. The code receives its limit in
+   * portions, each of which is put into the global object `counters`.
+   */
   private grantedTicks: number;
   private readonly outer = running;
   private readonly outerTicks = counters.ticks;
   private readonly outerBytes = counters.bytes;
 
-  /** `bytesMax` is at most `ALLOCATION_MAX`. */
+  /**
+   * Starts counting the work and the memory of the running code, with the limits `ticksMax` and `bytesMax`. `bytesMax` must be at
+   * most `ALLOCATION_MAX`.
+   */
   constructor(host: TallyHost, ticksMax: number, bytesMax: number) {
     this.host = host;
     this.ticksMax = ticksMax;
@@ -66,12 +105,18 @@ export class Tally {
     return this.exceeded === undefined ? counters.bytes : 0;
   }
 
-  /** Counted code tests the counters only at its ticks, so call this before the result of the work counts. */
+  /**
+   * Tests the limits on work and memory now. Counted code tests them only at function calls and loop iterations, so it can return
+   * while it is above a limit. Call this method before using the code's result.
+   */
   check(): void {
     if ((counters.ticks | counters.bytes) < 0) this.refill(counters.ticks, counters.bytes);
   }
 
-  /** Ends the work. Work that has exceeded a limit counts as having used both limits, wherever it has stopped. */
+  /**
+   * Stops counting, and sets `ticks` and `bytes` to the work and the memory that were used. If either limit was exceeded, both
+   * are set to their limits, so the result does not depend on where exactly the code was stopped.
+   */
   end(): void {
     const isWithin = this.exceeded === undefined;
     const allocated = this.bytesMax - counters.bytes;
@@ -82,7 +127,10 @@ export class Tally {
     running = this.outer;
   }
 
-  /** Counts memory that outlives a nested command, such as a written record. A negative size frees it. The next tick tests the limit. */
+  /**
+   * Charges for memory that stays in use after a nested command has ended, such as a written record. A negative size frees such
+   * memory. The limit is not tested here, but at the next function call or loop iteration of counted code.
+   */
   hold(bytes: number): void {
     if (this.exceeded !== undefined || counters.bytes < 0) return;
     const added = Math.max(bytes, -this.heldBytes);
@@ -90,19 +138,29 @@ export class Tally {
     counters.bytes = added > counters.bytes ? -1 : (counters.bytes - added) | 0;
   }
 
-  /** Call it before a nested command, and pass the result to `release`. */
+  /**
+   * Returns a marker for the amount of memory that is charged so far. Call it before a command runs another command. Afterwards,
+   * pass the marker to `release` to refund the inner command's memory.
+   */
   mark(): number {
     return counters.bytes + this.heldBytes;
   }
 
-  /** The objects of a nested command are garbage when it ends, so the outer command gets those bytes back. */
+  /**
+   * Refunds the memory that was allocated by a command that ran inside another command, because the inner command's objects are
+   * garbage when it ends. Pass the result that the method `mark` returned before the inner command began. Memory that was passed
+   * to `hold` is still in use, and stays charged.
+   */
   release(mark: number): void {
     if (this.exceeded !== undefined || counters.bytes < 0) return;
     this.bytes = Math.max(this.bytes, this.bytesMax - counters.bytes);
     counters.bytes = (mark - this.heldBytes) | 0;
   }
 
-  /** Runs a function, and then forgets its counts. */
+  /**
+   * Runs a function under the current limits, and then resets the counters, so that the function's work and memory are not
+   * charged.
+   */
   rehearse<T>(run: () => T): T {
     const [own, left] = [{ ...this }, { ...counters }];
     try {
@@ -113,7 +171,11 @@ export class Tally {
     }
   }
 
-  /** Gets what the counters would have left, if one of them is negative. Throws, or gives the counters their next slice. */
+  /**
+   * Handles the case that the work counter or the memory counter has run out. The work limit is handed out in portions: if the
+   * limit is not reached yet, this method grants the next portion. If a limit is exceeded, it calls `exceed`, which normally
+   * throws. The arguments are the amounts that would be left, of which at least one is negative.
+   */
   refill(ticksLeft: number, bytesLeft: number): void {
     const used = this.grantedTicks - ticksLeft;
     // The negations also catch NaN.
@@ -129,7 +191,10 @@ export class Tally {
     }
   }
 
-  /** Throws, unless the host lets the work exceed its limits. */
+  /**
+   * Records that the limit on work or on memory is exceeded. Throws the error that `TallyHost.exceeded` returns. If that callback
+   * returns no error, the code continues without limits.
+   */
   exceed(counter: Counter): void {
     if (this.exceeded === undefined) {
       this.exceeded = counter;
@@ -149,12 +214,18 @@ function refill(ticksLeft: number, bytesLeft: number): void {
   }
 }
 
-/** Counted code calls it when a counter is negative. */
+/**
+ * Refills the work counter of the running code, or throws if a limit is exceeded. The counter holds only a portion of the work
+ * limit at a time, and counted code subtracts from it. Counted code calls this function when the work counter or the memory
+ * counter has become negative.
+ */
 export function empty(): void {
   refill(counters.ticks, counters.bytes);
 }
 
-/** Counts work of any size, and tests both limits. */
+/**
+ * Charges the running unit of work for any amount of work, in ticks of about 4 ns, and of memory. Tests both limits immediately.
+ */
 export function charge(ticks: number, bytes: number): void {
   const ticksLeft = counters.ticks - ticks;
   const bytesLeft = counters.bytes - bytes;
@@ -165,22 +236,29 @@ export function charge(ticks: number, bytes: number): void {
 }
 
 /**
- * Counts a small amount of work that the build cannot see, such as that of the kernel or of a library. The amount must not depend on a
- * cache. It never throws: the next tick tests the limit.
+ * Charges for a small amount of work, in ticks of about 4 ns, that happens outside of counted code, such as in the kernel or in a
+ * library. The amount must not depend on a cache, because it must be equal on all replicas. This function never throws: counted
+ * code tests the limit at its next function call or loop iteration.
  */
 export function spend(ticks: number): void {
   if (running !== undefined && counters.ticks >= -SLICE_TICKS) counters.ticks -= ticks;
 }
 
-/** Counts objects that the build cannot see, such as those of generated code. */
+/** Charges for memory that is allocated outside of counted code, such as by generated code. */
 export function allocate(bytes: number): void {
   charge(0, bytes);
 }
 
-/** Call it before code whose objects are all garbage at its end, and pass the result to `releaseBytes`. */
+/**
+ * Returns a marker for the amount of memory that is charged so far. Call it before code whose objects are all garbage when it
+ * ends. Afterwards, pass the marker to `releaseBytes` to refund their memory.
+ */
 export const markBytes = (): number => running?.mark() ?? 0;
 
-/** Returns the bytes that the running work has allocated since the mark. No object of that time may still be in use. */
+/**
+ * Refunds to the running unit of work the memory that it has allocated since `markBytes` returned `mark`. No object allocated
+ * since then may still be in use.
+ */
 export function releaseBytes(mark: number): void {
   running?.release(mark);
 }
@@ -202,7 +280,7 @@ export function uncounted<T>(run: () => T): T {
   }
 }
 
-/** Whether the build has instrumented this function. */
+/** Whether the function `run` is counted code, that is, whether the build has inserted counters into it. */
 export function isCounted(run: (...args: never[]) => unknown): boolean {
   return /\(--[\w$]+\.ticks ?\| ?[\w$]+\.bytes\)/.test(Function.prototype.toString.call(run));
 }

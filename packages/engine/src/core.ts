@@ -19,6 +19,7 @@ import { continuesChain, hasParentQuorum, repeatsVotes } from "./dag/rules.ts";
 import type { EngineOptions, Rules } from "./options.ts";
 import type { CommitPoint, EngineCommit } from "./order/commit.ts";
 import { Committer } from "./order/committer.ts";
+import { Backpressure } from "./propose/backpressure.ts";
 import { OwnBlocks } from "./propose/own-blocks.ts";
 import { Pacemaker } from "./propose/pacemaker.ts";
 import type { PayloadSource } from "./propose/submissions.ts";
@@ -37,6 +38,7 @@ export class EpochCore {
   readonly blockManager: BlockManager;
   readonly own: OwnBlocks;
   readonly pacemaker: Pacemaker;
+  readonly backpressure: Backpressure = new Backpressure();
   readonly trace: Tracer;
   readonly #submissions: PayloadSource;
   readonly #headerBytes: number;
@@ -44,13 +46,16 @@ export class EpochCore {
   /** Blocks to append to the block log, in order. */
   readonly #records: Block[] = [];
   readonly #commits: EngineCommit[] = [];
-  /** Own blocks that became durable. */
+  /** The own blocks that have become durable, and that `takeOutgoing` has not returned yet. */
   readonly #outgoing: Block[] = [];
-  /** The log time that the next deadline needs. See `wantTime`. */
+  /**
+   * The log time at which the next deadline is due. If no commit has reached that time when the cluster's clocks do, this member
+   * makes a block with a tick to advance log time. See `wantTime`.
+   */
   #timeWanted: Millis = Number.NEGATIVE_INFINITY;
   #areRoundsWanted = false;
   #isCheckpointWanted = false;
-  /** Bytes of all blocks that have entered the DAG. */
+  /** The total size of all blocks that have entered the DAG. */
   acceptedBytes = 0;
 
   constructor(
@@ -71,7 +76,7 @@ export class EpochCore {
     this.committer = new Committer(committee, rules, this.dag, origin);
     this.own = new OwnBlocks(submissions, trace);
     this.pacemaker = new Pacemaker(committee, self, this.dag);
-    this.blockManager = new BlockManager(committee, self, this.dag, {
+    this.blockManager = new BlockManager(committee, this.dag, {
       horizon: () => this.committer.horizon,
       accepted: (block) => {
         this.#accepted(block);
@@ -80,7 +85,7 @@ export class EpochCore {
     });
   }
 
-  /** The commits that are not applied, oldest first. */
+  /** The commits that have not been applied yet, oldest first. */
   get commits(): readonly EngineCommit[] {
     return this.#commits;
   }
@@ -88,9 +93,10 @@ export class EpochCore {
   /** Removes the `count` oldest commits, which the runtime has applied. */
   applied(count: number): void {
     this.#commits.splice(0, count);
+    if (this.#commits.length <= 1) this.backpressure.release();
   }
 
-  /** Gives the new blocks to `append`, which returns the position in the block log. */
+  /** Writes the new blocks to the block log through `append`, which returns the position of each record. */
   writeRecords(append: (round: Round, bytes: Uint8Array) => number): void {
     const records = this.#records;
     if (this.#isCertified)
@@ -104,14 +110,17 @@ export class EpochCore {
     records.length = 0;
   }
 
-  /** The own blocks that became durable since the last call. */
+  /**
+   * Returns this member's blocks that have become durable since the last call, so that the caller can send them to the other
+   * members.
+   */
   takeOutgoing(): readonly Block[] {
     return this.#outgoing.length === 0 ? NO_BLOCKS : this.#outgoing.splice(0);
   }
 
   /**
-   * Requests a tick as soon as the cluster's time reaches `time`, unless log time has reached it by then. Returns whether the request
-   * is new, and log time is behind it.
+   * Requests a tick (a block that advances log time) as soon as the cluster's time reaches `time`, unless log time has reached
+   * `time` by then. Returns true if the request is new and log time is still before `time`.
    */
   wantTime(time: Millis): boolean {
     const isNew = time !== this.#timeWanted;
@@ -119,21 +128,25 @@ export class EpochCore {
     return isNew && this.committer.point.time < time;
   }
 
-  /** Sets whether a recovering member or a read needs more rounds. */
+  /**
+   * Sets whether this member should make blocks even without commands, because a recovering member or a read is waiting for
+   * further rounds.
+   */
   wantRounds(areWanted: boolean): void {
     this.#areRoundsWanted = areWanted;
   }
 
-  /** Sets the flag `checkpoint` in the next own block. */
+  /** Requests a checkpoint of the block log, by setting the flag `checkpoint` in this member's next block. */
   wantCheckpoint(): void {
     this.#isCheckpointWanted = true;
   }
 
   /**
-   * Reports that own blocks up to this round are durable. Only then do they count as votes and leave the replica (safety.md, rule 15).
+   * Reports that this member's own blocks up to this round are durable. Only then do they count as votes and leave the replica
+   * (safety.md, rule 15). The blocks that they reference were appended to the block log before them, so those are durable too.
    *
-   * If a block counted earlier, a crash could make this member forget it, and make another block with other votes in the same round.
-   * The blocks that it references were appended before it, so they are durable too.
+   * If a block counted earlier, a crash could make this member forget it, and make another block with other votes in the same
+   * round.
    */
   durable(upTo: Round): void {
     for (const block of this.own.synced(upTo)) {
@@ -144,17 +157,19 @@ export class EpochCore {
   }
 
   /**
-   * Decides slots, makes commits, and then makes the own blocks that are due. `time` is the cluster's time for time
-   * stamps. While it is undefined, no block is made. `aheadMs` is its lead over the wall clocks.
+   * Decides slots, makes commits, and then makes this member's blocks that are due. `time` is the cluster's time, which new
+   * blocks get as their timestamp. While it is undefined, no block is made. `aheadMs` is how far `time` is ahead of the wall
+   * clocks.
    */
   iterate(now: Millis, time: Millis | undefined, aheadMs: Millis = 0): void {
     const { own } = this;
     this.#advance(now);
     this.pacemaker.cancelWait();
     if (own.proposed !== undefined && this.isTooOld(own.proposed.round)) own.withdraw(0, now);
-    // While the rounds below a snapshot's commit arrive, a block would only vote for slots that are decided.
+    // After a restore from a snapshot, make no block until the rounds below its commit have arrived: the block would only vote
+    // for decided slots.
     if (time === undefined || own.chain.kind === "unknown" || own.isLogShort || this.committer.isRestoring) return;
-    while (!this.#isCertified || !this.#isBusy) {
+    while (this.backpressure.allowedAt <= now && (!this.#isCertified || !this.#isBusy)) {
       const isTicking = this.#needsTick(time);
       const round = this.pacemaker.next(now, {
         ownRound: own.round,
@@ -167,6 +182,7 @@ export class EpochCore {
       });
       if (round === 0 || !this.#canRepeatVotes(round)) return;
       this.#makeBlock(round, time, aheadMs, isTicking);
+      this.backpressure.madeBlock(now);
     }
   }
 
@@ -184,22 +200,28 @@ export class EpochCore {
     if (blockManager.isWaiting || blockManager.missing.size > 0) blockManager.horizonRose();
   }
 
-  /** Byzantine mode: the largest distance in rounds from a block to its parents. */
+  /** Byzantine mode: the maximum number of rounds by which a parent may be older than the block that references it. */
   get #reach(): Round {
     return this.rules.gcDepth / 2;
   }
 
-  /** Byzantine mode: whether members refuse to sign blocks of this round, because they may have deleted the parents. */
+  /**
+   * Byzantine mode: whether this round is so old that members refuse to sign its blocks. They refuse because they may already
+   * have deleted the parents of such a block.
+   */
   isTooOld(round: Round): boolean {
     return round <= this.committer.undecidedRound - this.rules.gcDepth + this.#reach;
   }
 
-  /** Whether a block of round `from` may have a parent in round `to`. */
+  /**
+   * Byzantine mode: whether a block of round `from` may have a parent in round `to`. A parent may be at most half of `gcDepth`
+   * rounds below its block.
+   */
   isInReach(from: Round, to: Round): boolean {
     return to >= from - this.#reach;
   }
 
-  /** Drops old rounds, and the bytes of blocks while there are more than `bytesMax`. */
+  /** Frees memory. Drops old rounds from the DAG, and releases the bytes of blocks while the DAG holds more than `bytesMax`. */
   trim(bytesMax: number): void {
     const { commits, dag, committer } = this;
     // The state machine still needs the blocks of waiting commits.
@@ -211,16 +233,23 @@ export class EpochCore {
     dag.releaseBytes(oldest, bytesMax, this.self);
   }
 
-  /** Fails the commands in own blocks as `unknown`, because this replica will not apply them. */
+  /**
+   * Fails the pending commands in this member's own blocks with the outcome `unknown`. This replica will not apply these blocks,
+   * but other replicas may.
+   */
   abandon(): void {
     this.own.abandon(this.#commits.flatMap(({ blocks }) => blocks));
   }
 
-  /** Continues after the commit `point` with an empty DAG. Keeps own blocks, because no other member may have them. */
+  /**
+   * Restarts the protocol from the commit point `point` with an empty DAG. Keeps this member's own blocks, because this replica
+   * may have the only copy.
+   */
   restore(point: CommitPoint): void {
     const { dag, blockManager, committer, self } = this;
     this.abandon();
     this.#commits.length = 0;
+    this.backpressure.release();
     const own = [...dag.blocksOf(self), ...blockManager.clear().filter(({ author }) => author === self)];
     committer.restore(point);
     dag.restart(committer.horizon);
@@ -245,12 +274,15 @@ export class EpochCore {
   }
 
   /**
-   * Whether a block of this round could reference all blocks that the newest own block has voted for (safety.md, rule 5).
+   * Whether this member can repeat the votes of its previous block in a block for `round` (safety.md, rule 5).
    *
-   * Other replicas may have counted these votes, and have committed a slot with them. A block without the references would be
-   * a blame for the same slot. The blocks are usually here, but a snapshot empties the DAG, and the member must then fetch them again.
-   * The member lacks its newest block only if that block lies below the horizon of a checkpoint (rule 17), or after a lost disk, when
-   * its next block leaves out that round (rule 19).
+   * A block can vote for blocks of its own round, and other replicas may have committed a slot with such a vote. The author's
+   * block of the next round must then reference the same blocks, because it would otherwise blame a slot for which its author has
+   * voted. For that, these blocks must be in the DAG. They usually are, but restoring a snapshot empties the DAG, and the member
+   * must then fetch them again.
+   *
+   * Also returns true if the member does not have its previous block. That happens only if the block lies below the horizon of a
+   * checkpoint (rule 17), or after a lost disk, when the member skips the round that follows (rule 19).
    */
   #canRepeatVotes(round: Round): boolean {
     const { newest } = this.own;
@@ -268,7 +300,10 @@ export class EpochCore {
     return this.own.isWriting || this.own.proposed !== undefined;
   }
 
-  /** Whether the next own block helps to order an unordered block. */
+  /**
+   * Whether the DAG has an uncommitted block that this member's next block would have in its history. Making that next block then
+   * helps to commit the waiting one.
+   */
   #hasUnordered(): boolean {
     const oldest = this.own.round + 1 - this.rules.weakDepth;
     for (const { author, inOwnHistory, round } of this.committer.unordered)
@@ -277,8 +312,10 @@ export class EpochCore {
   }
 
   /**
-   * Whether the next block needs a tick, for a deadline that log time has not reached or for a checkpoint. An own block
-   * that is not ordered yet makes the tick unnecessary.
+   * Whether this member must make a block with a tick, which forces a commit even without commands. A commit is needed if a
+   * checkpoint is wanted, or if a deadline is due by the cluster's current time (`time`) but not by the log time of the last
+   * commit. No tick is needed while an earlier block of this member waits to be committed, because that block will cause a commit
+   * anyway.
    */
   #needsTick(time: Millis): boolean {
     const isLate = this.committer.point.time < this.#timeWanted && time >= this.#timeWanted;
@@ -352,7 +389,10 @@ export class EpochCore {
     this.#records.push(block);
   }
 
-  /** Stops the replica before it writes a block that breaks a rule of the graph. In crash mode no signer would refuse that block. */
+  /**
+   * Stops the replica before it writes an own block that breaks a rule of the graph. The check matters most in crash mode, where
+   * no other member has to approve a block with its signature.
+   */
   #assertRules(block: Block): void {
     const { newest, round } = this.own;
     invariant(hasParentQuorum(block, this.committee), "rule 2: an own block lacks a quorum of parents");
@@ -362,8 +402,11 @@ export class EpochCore {
   }
 
   /**
-   * Byzantine mode: whether a block of this round skips so many rounds that it needs the flag `recovered`. A member
-   * that lost its disk in between must assume that it signed blocks of this author in the skipped rounds.
+   * In Byzantine mode, whether this member's block for `round` would come more than two rounds after its previous block. Such a
+   * block needs the flag `recovered`, with which a block need not reference its author's earlier blocks.
+   *
+   * The reason is that another member may have lost its disk in between. That member must assume that it has signed blocks of
+   * this author in the skipped rounds. Without the flag, it would refuse to sign the new block, which does not reference them.
    */
   leavesOutRounds(round: Round): boolean {
     return this.#isCertified && round > this.own.round + 2;
@@ -375,7 +418,10 @@ export class EpochCore {
     return block;
   }
 
-  /** Sets `inOwnHistory` in these blocks and their histories. */
+  /**
+   * Marks these blocks, and all blocks that they reach through their parents, as being in the history of one of this member's own
+   * blocks (`inOwnHistory`).
+   */
   #addToOwnHistory(blocks: readonly Block[]): void {
     const stack = blocks.filter(({ inOwnHistory }) => !inOwnHistory);
     for (const block of stack) block.inOwnHistory = true;

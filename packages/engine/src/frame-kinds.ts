@@ -1,6 +1,6 @@
 // The kinds of frames between replicas. The first byte of a frame is its kind. docs/reference/specification.md has the fields.
 
-/** A block or a proposal (`dag/block.ts`). The same bytes are a record of the block log. */
+/** The frame kind of a block or a proposal (`dag/block.ts`). The bytes of such a frame are also a record of the block log. */
 export const BLOCK_KIND = 1;
 
 // Messages between the runtimes of one epoch (`messages.ts`).

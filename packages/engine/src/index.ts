@@ -1,14 +1,15 @@
 // The public surface of the engine. To learn the protocol, begin with `core.ts`.
+
+export {
+  Bootstrap,
+  type BootstrapReport,
+  type BootstrapState,
+  type BootstrapStep,
+  type BootstrapWait,
+} from "./bootstrap.ts";
 export { Block, DIGEST_BYTES, isProposal } from "./dag/block.ts";
 export { commandsOf } from "./dag/payload.ts";
 export { type Replayed, replayLog } from "./epochs/replay.ts";
-export {
-  Founding,
-  type FoundingReport,
-  type FoundingState,
-  type FoundingStep,
-  type FoundingWait,
-} from "./founding.ts";
 export { BLOCK_KIND, FRONTIER, HEADS, RECOVERY, SIGNATURE } from "./frame-kinds.ts";
 export { MachineAdapter, type MachineHooks, type ReplyTicket, WORK_MS_MAX } from "./machine-adapter.ts";
 export { decodeMessage, encodeMessage, type Message } from "./messages.ts";

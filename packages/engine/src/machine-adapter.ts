@@ -20,16 +20,25 @@ import { commandsOf } from "./dag/payload.ts";
 import type { Commit, Progress, StateRestore, StateSnapshot, Ticket } from "./ports.ts";
 import type { SupervisedMachine } from "./supervisor-interface.ts";
 
-/** After this time, the rest of a commit waits for the next iteration. A single command can take longer. */
+/**
+ * The maximum time that one iteration of the event loop spends on applying a commit. The rest of the commit waits for the next
+ * iteration. A single command is not interrupted, so it can take longer.
+ */
 export const WORK_MS_MAX: Millis = 10;
 
-/** A command of a client that waits for its reply. */
+/** The handle through which a client's pending command gets its reply. */
 export interface ReplyTicket<Reply> extends Ticket {
-  /** `block` is the own block with the command. */
+  /**
+   * Delivers the reply to the client. `index` is the commit that applied the command, and `block` is the own block that contained
+   * it.
+   */
   reply(reply: Reply, index: CommitIndex, block: BlockRef): void;
 }
 
-/** The part of `Machine` that the adapter uses. The engine does not import the machine. */
+/**
+ * The members of the state machine's class `Machine` that the adapter uses. They are declared again here, because the engine does
+ * not import the package of the state machine.
+ */
 interface Machine<Reply> {
   readonly index: CommitIndex;
   readonly digest: Digest;
@@ -54,33 +63,39 @@ interface Restoration {
   abort(): void;
 }
 
-/** The hooks of a commit, then those of a snapshot, each in the order of their calls. */
+/**
+ * The callbacks through which `MachineAdapter` uses the replica or the simulator in which it runs. The callbacks for a commit are
+ * listed first, then those for a snapshot, each in the order of their calls.
+ */
 export interface MachineHooks<Reply> {
-  /** Monotonic time. The adapter reads it before the first step of an iteration and after each step. */
+  /**
+   * Returns the monotonic time. The adapter reads it repeatedly while it applies a commit, to limit how long it blocks the event
+   * loop.
+   */
   now(): Millis;
-  /** Whether the next commit must wait for `Runtime.stateDurable`. */
+  /** Whether the next commit must wait until the changes of earlier commits are on disk, which `Runtime.stateDurable` reports. */
   isFull?(): boolean;
-  /** Called before a commit. */
+  /** Called before the state machine begins to apply the commit `index`. */
   begin?(index: CommitIndex): void;
-  /** The state includes the commit. No client has its reply yet. */
+  /** Called when the state includes the commit, before any client has its reply. */
   applied?(commit: Commit, replies: AppliedCommit<Reply>["replies"]): void;
-  /** The clients have their replies. `tookMs` is the time that the machine worked on the commit. */
+  /** Called after the clients have their replies. `tookMs` is the time that the machine worked on the commit. */
   answered?(commit: Commit, tookMs: Millis): void;
-  /** The machine or a hook threw an error during a commit. The adapter throws the error again. */
+  /** Called if the machine or a hook throws an error during a commit. The adapter then rethrows the error. */
   failed?(index: CommitIndex, error: unknown): void;
 
-  /** The machine has written its changes to its store. The hook must make them durable at once. */
+  /** Called after the machine has written its changes to its store. The hook must then make those writes durable immediately. */
   flush?(): void;
 
-  /** See `SupervisedMachine.leftover`. */
+  /** Returns the entries that an unfinished restore has left in the store. See `SupervisedMachine.leftover`. */
   leftover?(): StateSnapshot | undefined;
-  /** See `SupervisedMachine.outgrowsDisk`. */
+  /** Whether the file that stores the state threatens to fill the disk. See `SupervisedMachine.outgrowsDisk`. */
   outgrowsDisk?(): boolean;
-  /** Throws if there is no room for a received piece. The restore then fails. */
+  /** Checks that there is disk space for a received piece of a snapshot, and throws if not. The restore then fails. */
   checkRoom?(bytes: number): void;
-  /** The received state has replaced the state. The hook must make it durable. */
+  /** Called after a received snapshot has replaced the state. The hook must make the new state durable. */
   restored?(index: CommitIndex, digest: Digest): void;
-  /** The received state is refused, and the state is unchanged. */
+  /** Called if a received snapshot is refused. The state is unchanged. */
   restoreFailed?(index: CommitIndex, cause: unknown): void;
 }
 
@@ -205,13 +220,16 @@ export class MachineAdapter<Reply> implements SupervisedMachine<ReplyTicket<Repl
     return this.#hooks.outgrowsDisk?.() ?? false;
   }
 
-  /** Completes a partly applied commit first. */
+  /** Takes a snapshot of the state. If a commit is partly applied, completes that commit first. */
   snapshot(): MachineSnapshot {
     if (this.#current !== undefined) this.#work(this.#current, Number.POSITIVE_INFINITY);
     return this.#machine.snapshot();
   }
 
-  /** The pieces go into the store as they arrive, beside the present state. `finish` reports the first error. */
+  /**
+   * Starts to restore a snapshot. Its pieces are written to the store as they arrive, alongside the current state. `finish`
+   * reports the first error.
+   */
   restore(): StateRestore {
     const machine = this.#machine;
     const hooks = this.#hooks;

@@ -1,4 +1,4 @@
-// Frames between members, besides blocks. The first byte tells the kind.
+// The frames between members other than blocks. The first byte is the kind of the frame.
 
 import {
   type BlockRef,
@@ -27,24 +27,32 @@ import type { CommitPoint } from "./order/commit.ts";
 import type { CounterReport } from "./order/vouchers.ts";
 import type { Majority } from "./time/cluster-clock.ts";
 
-/** The end of an answer to `WANT`: the sender has sent all blocks, has more, or has deleted the requested blocks. */
+/**
+ * How an answer to a request for missing blocks (`WANT`) ended: the answering member has sent all blocks (`ALL`), has more
+ * (`MORE`), or has deleted the requested blocks (`GONE`).
+ */
 export type Outcome = typeof ALL | typeof MORE | typeof GONE;
 export const ALL = 0;
 export const MORE = 1;
 export const GONE = 2;
 
 export type Message =
-  /** The sender's newest blocks, clocks and digest. Sent when a link comes up, and as a keep-alive. */
+  /**
+   * Reports the rounds of the newest blocks that the sender has, its clock readings, and its newest state digest. Sent when a
+   * link comes up, and as a keep-alive.
+   */
   | {
       readonly kind: typeof HEADS;
-      /** Newest round that the sender accepted, by author. */
+      /** For each author, the round of the newest block that the sender has accepted. */
       readonly rounds: readonly Round[];
       readonly wall: Millis;
-      /** See `ClusterClock.count`. */
+      /** The sender's extrapolation of log time, which it advances with its monotonic clock. See `ClusterClock.count`. */
       readonly count: Millis;
       readonly majority: Majority;
       /**
-       * For round trips: the sender's monotonic time, `sentAt` of the last received `HEADS`, and that message's age.
+       * The sender's monotonic time when it sent this message. Together with the next two fields, it lets members measure round
+       * trips. `echo` is the `sentAt` of the last `HEADS` message that the sender has received from the recipient, and `heldMs`
+       * is the time since that message arrived.
        */
       readonly sentAt: Millis;
       readonly echo: Millis;
@@ -55,31 +63,46 @@ export type Message =
       readonly digest: Digest;
     }
   /**
-   * Requests the blocks above these rounds, by author. `position` continues an answer from the block log; it is 0 at first.
-   * The answer has up to `parts` times `Tuning.bulkBytesMax` bytes.
+   * Requests missing blocks: for each author, those above the round in `rounds`. `position` is 0 in a first request. To continue
+   * an unfinished answer, it is the position in the answering member's block log at which that answer ended. The answer has up to
+   * `parts` times `Tuning.bulkBytesMax` bytes.
    */
   | { readonly kind: typeof WANT; readonly rounds: readonly Round[]; readonly position: number; readonly parts: number }
-  /** Ends an answer to `WANT`. After `MORE`, the receiver asks again with this position. */
+  /**
+   * Ends an answer to a request for missing blocks (`WANT`). If the outcome is `MORE`, the requesting member asks again with this
+   * `position`.
+   */
   | { readonly kind: typeof SYNC_DONE; readonly outcome: Outcome; readonly position: number }
-  /** Requests single blocks. In Byzantine mode, a future block stands for all new blocks of its author up to that round. */
+  /**
+   * Requests individual blocks. In Byzantine mode, a request for a block of a future round asks the receiver to forward all new
+   * blocks of that author, up to that round.
+   */
   | { readonly kind: typeof FETCH; readonly blocks: readonly BlockRef[] }
   /** Requests the round of the receiver's newest durable block, for a read barrier. */
   | { readonly kind: typeof FRONTIER_REQUEST; readonly id: number }
   | { readonly kind: typeof FRONTIER; readonly id: number; readonly round: Round }
   /**
-   * The sender lost its disk. `needsRounds`: the sender has enough replies, and waits for the round of its first block.
+   * Asks for the receiver's view of the DAG, because the sender has lost its disk. `needsRounds` asks the receiver to keep making
+   * blocks: the sender has enough replies, and only waits for the DAG to reach the first round in which it may make a block
+   * again.
    */
   | { readonly kind: typeof RECOVERY_REQUEST; readonly needsRounds: boolean }
-  /** The sender's newest own block, and the newest round that it accepted of each author. */
+  /**
+   * Answers `RECOVERY_REQUEST` with the round of the sender's newest own block, and the newest round that the sender has accepted
+   * from each author.
+   */
   | { readonly kind: typeof RECOVERY; readonly round: Round; readonly rounds: readonly Round[] }
-  /** Byzantine mode: the sender signed blocks. */
+  /** Byzantine mode: carries the sender's signature for a list of blocks. */
   | ({ readonly kind: typeof SIGNATURE } & BlockSignature)
-  /** Byzantine mode: the sender can never sign the receiver's proposal of this round. */
+  /** Byzantine mode: reports that the sender can never sign the receiver's proposal of this round. */
   | { readonly kind: typeof REFUSAL; readonly round: Round };
 
 /** The largest number of blocks in one `FETCH`. */
 export const FETCH_MAX = 1024;
-/** The largest answer to `WANT` must fit into the queue of a link. */
+/**
+ * The maximum size of an answer that a request for missing blocks (`WANT`) may ask for, in multiples of `Tuning.bulkBytesMax`. It
+ * is limited because the largest answer must fit into the send queue of a link.
+ */
 export const PARTS_MAX = 8;
 
 export function encodeMessage(message: Message): Uint8Array {
@@ -135,7 +158,7 @@ export function encodeMessage(message: Message): Uint8Array {
   return writer.finish();
 }
 
-/** Undefined if the bytes are not a message. */
+/** Decodes a message from another member. Returns undefined if the bytes are not a valid message. */
 export function decodeMessage(bytes: Uint8Array, members: number): Message | undefined {
   const reader = new Reader(bytes);
   const message = readMessage(reader, members);
@@ -194,7 +217,7 @@ function readMessage(reader: Reader, members: number): Message | undefined {
   }
 }
 
-/** A commit point as a record of the block log and in the claim of a snapshot. */
+/** Encodes a commit point, for a record of the block log or for the claim of a snapshot. */
 export function writePoint(writer: Writer, point: CommitPoint): void {
   writer.varint(point.index);
   writeRef(writer, point);
@@ -243,10 +266,13 @@ function readRef(reader: Reader, members: number): BlockRef {
   return { round: reader.round(), author: reader.varintUpTo(members - 1, "too-large") };
 }
 
-/** The receiver echoes this time. A larger one could be rounded to an integer that cannot be written. */
+/**
+ * The upper limit for the send time (`sentAt`) in a received keep-alive. The receiver echoes that time, so that the sender can
+ * measure the round trip. With a larger value, rounding could give an integer that is too large to be encoded in the echo.
+ */
 const SENT_AT_MAX: Millis = 2 ** 42;
 
-/** Times are encoded in whole microseconds. */
+/** Converts milliseconds to whole microseconds, the unit in which times are encoded. */
 function toMicros(time: Millis): number {
   return Math.max(0, Math.round(time * 1000));
 }

@@ -12,19 +12,31 @@ import {
 
 /** Rules of the log. All members of an epoch must use the same values. */
 export interface Rules {
-  /** A commit orders blocks of at most this many rounds below its anchor (`D` in the protocol). */
+  /**
+   * The garbage collection depth (`D` in the protocol): a commit includes only blocks that are less than this many rounds below
+   * its anchor.
+   */
   readonly gcDepth: Round;
-  /** A member takes a block of another member as a parent at most this many rounds later (`W`). At most half of `gcDepth`. */
+  /**
+   * The maximum number of rounds by which a block of another member may be older than a block that references it (`W` in the
+   * protocol). At most half of `gcDepth`.
+   */
   readonly weakDepth: Round;
-  /** Bytes of the commands of one block, their lengths included. */
+  /** The maximum size of the commands of one block, including their length prefixes. */
   readonly payloadBytesMax: number;
-  /** A member loses its slots after this number of counted rounds in which its block was late. */
+  /**
+   * The number of rounds in which a member's blocks must be late for the member to lose its slots. Each round in between in which
+   * its block is on time cancels one late round.
+   */
   readonly slotDrop: number;
-  /** A member regains its slots after this number of counted rounds in which its block was in time. */
+  /**
+   * A member that has lost its slots regains them after its blocks were on time in this many rounds. Each round with a late block
+   * in between cancels one punctual round.
+   */
   readonly slotRegain: number;
-  /** Commits between two checkpoints. */
+  /** The number of commits between two checkpoints. */
   readonly checkpointCommits: number;
-  /** An anchor above this round ends the epoch, because rounds end at 2^31. */
+  /** The round limit of an epoch. An anchor above this round ends the epoch, because round numbers must stay below 2^31. */
   readonly epochRounds: Round;
 }
 
@@ -39,36 +51,62 @@ export const DEFAULT_RULES: Rules = {
   epochRounds: 2 ** 30,
 };
 
-/** Local settings. Members may differ in them. */
+/** The local settings of a replica. They may differ between members. */
 export interface Tuning {
   /**
-   * Limit for the bytes of own commands that are not committed. Above it, the replica refuses commands. The default is
-   * small, so that a slow machine commits the commands before their clients time out.
+   * The limit for the total size of the commands that this replica has accepted and that are not committed yet. Above it, the
+   * replica refuses commands. The default is small, so that even a slow host commits the waiting commands before their clients
+   * time out.
    */
   readonly waitingBytesMax: number;
-  /** Bytes of blocks that stay in memory. Older ones are read from the block log when a member asks for them. */
+  /**
+   * The maximum total size of the blocks that stay in memory. Older blocks are read from the block log when a member asks for
+   * them.
+   */
   readonly blockBytesMax: number;
   /** Interval of keep-alives on idle links. */
   readonly keepAliveMs: Millis;
-  /** Bytes of one part of an answer to a member that is behind. An answer has up to eight parts. */
+  /**
+   * The size in bytes of one batch of blocks that this replica sends to a member that is catching up. One request of that member
+   * is answered with up to eight such batches.
+   */
   readonly bulkBytesMax: number;
-  /** Bytes of blocks that this replica reads and sends in a second for one member that is behind. */
+  /** The maximum rate at which this replica reads and sends blocks for one member that is catching up. */
   readonly answerBytesPerSecond: number;
-  /** Byzantine mode: bytes of commands that a member may put into blocks at once, above its share of `StateMachine.bytesPerSecond`. */
+  /**
+   * Byzantine mode: the bytes of commands that a member may put into blocks in a burst, above its share of the cluster's rate
+   * limit (`StateMachine.bytesPerSecond`).
+   */
   readonly payloadBurstBytes: number;
-  /** The lowest such share. */
+  /**
+   * Byzantine mode: the lowest rate at which a member may put commands into blocks, even if its share of the cluster's rate limit
+   * (`StateMachine.bytesPerSecond`) is less.
+   */
   readonly payloadBytesPerSecondMin: number;
   /** The size of the chunks in which this replica asks for a snapshot; at most 1 MiB. */
   readonly chunkBytes: number;
-  /** Bytes of snapshots that this replica sends in a second, to all receivers together. */
+  /** The maximum rate at which this replica sends snapshots, to all receivers together. */
   readonly snapshotBytesPerSecond: number;
-  /** The replica takes no part in an epoch with a lower Byzantine bound, and takes no state or commit under its rule. */
+  /**
+   * The lowest value of f, the stake that may be Byzantine, that this replica accepts. The replica takes no part in an epoch with
+   * a lower f, and accepts no state or commit that only the members of such an epoch have attested.
+   */
   readonly byzantineMin: number;
-  /** Bytes by which the block log may grow while a replica takes a snapshot, besides the bytes that were scanned and sent for it. */
+  /**
+   * The number of bytes by which the block log may grow while another replica copies a snapshot from this one. During the copy,
+   * this replica must keep all blocks after the snapshot, so it ends the transfer if the log grows more. Each byte of the
+   * snapshot that is scanned or sent raises the limit by one byte, because a large state takes longer to copy.
+   */
   readonly retainedBytesMax: number;
-  /** Memory for the recent commits while a learner or a late member has a link. */
+  /**
+   * The memory limit for the recent commits that this replica keeps in order to send them to a connected follower, such as a
+   * learner or a lagging member.
+   */
   readonly followedBytesMax: number;
-  /** An observer with feeders asks the members at this interval, because a removed feeder could hide its removal. */
+  /**
+   * The interval at which an observer that gets its commits from other observers asks the members directly. Without this check, a
+   * supplying observer that has been removed from the cluster could hide its removal.
+   */
   readonly feederCheckMs: Millis;
 }
 
@@ -94,15 +132,19 @@ export interface EngineOptions {
   readonly rules: Rules;
   readonly tuning: Tuning;
   /**
-   * The feature level with which the epoch began. A rule of the engine may change only with this level, because a member
-   * orders commits before it has applied a raise.
+   * The feature level with which the epoch began. The engine's rules may depend only on this level, not on the current one. A
+   * member orders commits before it applies them, so different members would notice an increase within the epoch at different
+   * points of the ordering.
    */
   readonly level?: Level;
-  /** Undefined in epoch 0. */
+  /** The last commit of the previous epoch, from which this epoch continues. Undefined in epoch 0. */
   readonly origin?: Origin | undefined;
 }
 
-/** The last commit of the epoch before, and the digest of the state after it. */
+/**
+ * The point at which an epoch begins: the index and the log time of the previous epoch's last commit, and the digest of the state
+ * after that commit.
+ */
 export interface Origin {
   readonly index: CommitIndex;
   readonly time: Millis;

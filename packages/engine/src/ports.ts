@@ -5,7 +5,10 @@
 import type { AuthorIndex, CommitIndex, Digest, Millis, Round } from "@quorate/core";
 import type { Tracer } from "./trace-events.ts";
 
-/** Plain counters, read when metrics are collected. They never decrease. */
+/**
+ * Counters of the engine's activity, such as iterations and syncs, which the replica reads when it collects its metrics. They
+ * never decrease.
+ */
 export interface Counters {
   iterations: number;
   syncs: number;
@@ -16,19 +19,22 @@ export interface Counters {
   commands: number;
   reads: number;
   fetches: number;
-  /** Checks of signatures for blocks. */
+  /** The number of block signatures that were verified. */
   checks: number;
 }
 
 /** The event loop and its clocks. */
 export interface Loop {
-  /** Monotonic time in milliseconds, with fractions. Used for waiting. */
+  /** Returns the monotonic time in milliseconds, with fractions. Used for timers. */
   now(): Millis;
-  /** Wall clock time in milliseconds. It may be wrong and it may jump. */
+  /** Returns the wall clock time in milliseconds. That clock may be wrong, and may jump. */
   wall(): Millis;
-  /** Calls `run` once, after the loop has read the available input. */
+  /** Calls `run` once, after the event loop has read all input that is currently available. */
   defer(run: () => void): void;
-  /** Calls `run` at this time of `now()` or soon after it. Replaces the previous call; `Infinity` cancels it. */
+  /**
+   * Calls `run` when the clock `now()` reaches `time`, or soon afterwards. There is only one such timer, so each call replaces
+   * the previous one. A `time` of `Infinity` cancels the timer.
+   */
   wakeAt(time: Millis, run: () => void): void;
   /** Lets other processes that wait for this processor run first. No input arrives meanwhile. */
   yieldProcessor?(): void;
@@ -36,58 +42,73 @@ export interface Loop {
 
 /** One record of the block log. */
 export interface LogRecord {
-  /** Positions increase with each record. They need not be consecutive. */
+  /** The record's position in the block log. Positions increase with each record, but need not be consecutive. */
   readonly position: number;
-  /** The record may be deleted after `forget` of this round. */
+  /** The round that controls the record's retention: the record may be deleted after `forget` is called for this round. */
   readonly round: Round;
   readonly bytes: Uint8Array;
 }
 
 /**
- * The block log: an append-only sequence of records. It reports no errors to the runtime. If the disk fails, the owner stops the replica,
- * and the block log calls no further callback.
+ * The block log: an append-only sequence of records. It reports no errors to the runtime. If the disk fails, the code that owns
+ * the log stops the replica, and the log calls no further callback.
  */
 export interface BlockLog {
   /** Appends a record and returns its position. The bytes do not change afterwards; the block log may keep them. */
   append(round: Round, bytes: Uint8Array): number;
   /**
-   * Makes all records appended so far durable, then calls `done`. `done` may run before `sync` returns. A runtime calls
-   * `sync` again only after `done`, but the runtime of the next epoch may call it earlier.
+   * Makes all records appended so far durable, then calls `done`. `done` may run before `sync` returns. One runtime never has two
+   * syncs in progress. But the runtime of the next epoch may call `sync` while the last sync of the previous runtime is still in
+   * progress.
    */
   sync(done: () => void): void;
-  /** The position from which all records of rounds above this one can be read; undefined if some are deleted. */
+  /** Returns the position from which all records of rounds above this one can be read, or undefined if some of them are deleted. */
   find(above: Round): number | undefined;
-  /** Reads records in order from a position: at least one if there is one, then up to `bytesMax`. */
+  /**
+   * Reads consecutive records from `position` on, up to a total size of `bytesMax`, and passes them to `done`. If there is a
+   * record, at least one is read, even if it is larger than `bytesMax`.
+   */
   read(position: number, bytesMax: number, done: (records: readonly LogRecord[]) => void): void;
   /** Allows the block log to delete the records of this round and below. */
   forget(round: Round): void;
 }
 
 /**
- * `blocks` carries the frames of current rounds. `bulk` carries catch-up and snapshots, and must not delay `blocks`.
+ * The channel of a link. `blocks` carries the frames of current rounds. `bulk` carries catch-up and snapshots, and must not delay
+ * `blocks`.
  */
 export type Channel = "blocks" | "bulk";
 
 /** Links to the other members. The identity of the sender is authenticated. */
 export interface Links {
   /**
-   * Queues a frame. The bytes do not change afterwards. Frames of one channel arrive whole and in order; if a frame is lost,
-   * the link goes down and comes up again (`Runtime.linkDown`, `Runtime.linkUp`). If members may be Byzantine, the link must
-   * also go down when too much is queued for a member that does not read.
+   * Queues a frame for the member `to`. The caller does not change the bytes afterwards.
    *
-   * A link joins two processes. A frame that is queued for one link must never arrive on a later one, because barriers and recoveries
-   * assume that each answer belongs to a request of this process.
+   * Frames of one channel arrive whole and in order. If a frame is lost, the link goes down and comes up again
+   * (`Runtime.linkDown`, `Runtime.linkUp`). If members may be Byzantine, the link must also go down when too much is queued for a
+   * member that does not read.
+   *
+   * A frame that is queued for one link must never arrive on a later link, which may lead to a restarted process. Read barriers
+   * and recoveries rely on this: they assume that each answer that a process receives belongs to one of its own requests.
    */
   send(to: AuthorIndex, channel: Channel, frame: Uint8Array): void;
-  /** Ends an iteration: writes all queued frames, one write for each connection. */
+  /** Writes all queued frames, with one write for each connection. Called at the end of an iteration. */
   flush(): void;
 }
 
-/** A command of a local client that waits for its result. The state machine answers it when the command is applied. */
+/**
+ * The object that stands for a local client's command while it waits for its result. The state machine delivers the reply through
+ * it when the command is applied.
+ */
 export interface Ticket {
-  /** Byzantine mode: a block carries the command, so other members see it whether or not that block is ordered. */
+  /**
+   * Byzantine mode: called when the command is put into a block. Other members then see the command, whether or not that block is
+   * ordered.
+   */
   proposed?(): void;
-  /** The command gets no reply. `unknown`: it may have been applied, or may still be. */
+  /**
+   * Called if the command will get no reply. The outcome `unknown` means that the command may have been applied, or may still be.
+   */
   fail(outcome: "not-applied" | "unknown"): void;
 }
 
@@ -96,18 +117,27 @@ export interface Ticket {
  * the command to `buffer` at the returned offset, then call `end`. Each `begin` may replace `buffer`.
  */
 export interface CommandWriter<T extends Ticket> {
-  /** Size of the largest command. */
+  /** The maximum size of one command. */
   readonly bytesMax: number;
   readonly buffer: Uint8Array;
-  /** Reserves `bytesMax` bytes for a command. Returns their offset, or -1 if the command is refused. */
+  /**
+   * Begins to write a command into the next block, by reserving `bytesMax` bytes in `buffer`. Returns the offset at which the
+   * caller must write the command, or -1 if the command is refused.
+   */
   begin(bytesMax: number): number;
-  /** Adds the command that ends before this offset. */
+  /**
+   * Completes the command that `begin` has started, and adds it to the next block. `offset` is the end of the command in
+   * `buffer`.
+   */
   end(offset: number, ticket: T): void;
 }
 
 /** A local client's linearizable read. Exactly one of the methods is called, once. */
 export interface Read {
-  /** The state machine reflects every write that was acknowledged before the read began. Answer now. */
+  /**
+   * Called when the state machine reflects every write that was acknowledged before the read began. The read must be answered
+   * now.
+   */
   ready(): void;
   fail(): void;
 }
@@ -116,25 +146,31 @@ export interface Read {
 export interface CommittedBlock<T extends Ticket = Ticket> {
   readonly author: AuthorIndex;
   readonly round: Round;
-  /** The author's time stamp. It may be later than the commit's time. */
+  /** The timestamp that the author has put into the block. It may be later than the log time of the commit. */
   readonly time: Millis;
-  /** How far that time was ahead of the wall clocks after a jump of log time; otherwise 0. */
+  /**
+   * How far the block's timestamp, `time`, was ahead of the members' wall clocks, as the author states it. Normally 0. It is
+   * positive if log time has jumped ahead earlier: log time never goes back, so it stays ahead until the wall clocks catch up.
+   */
   readonly aheadMs: Millis;
   readonly commands: number;
-  /** The commands in order, each after its length; see `commandEnd`. */
+  /** The commands in order, each with a length prefix; see `commandEnd`. */
   readonly payload: Uint8Array;
-  /** For blocks that this replica made since it started: the ticket of each command, in order. */
+  /** The ticket of each command, in order. Defined only for blocks that this replica has made since it started. */
   readonly tickets: readonly T[] | undefined;
 }
 
-/** One step of the replicated log. Equal on all replicas, except for the tickets. */
+/**
+ * One entry of the replicated log: a group of blocks that are applied together. It is equal on all replicas, except for the
+ * tickets of each replica's own clients.
+ */
 export interface Commit<T extends Ticket = Ticket> {
   readonly index: CommitIndex;
   /** Log time. Never decreases from commit to commit. */
   readonly time: Millis;
   /** Digest of the log up to this commit. Seeds random choices of the state machine. */
   readonly digest: Digest;
-  /** The epoch has used its rounds, so the state machine must end it with this commit. */
+  /** Whether the epoch has reached its round limit, so that the state machine must end the epoch with this commit. */
   readonly endsEpoch: boolean;
   readonly blocks: readonly CommittedBlock<T>[];
 }
@@ -142,44 +178,59 @@ export interface Commit<T extends Ticket = Ticket> {
 /** A view of the state that later commits do not change. */
 export interface StateSnapshot {
   /**
-   * The entries from this key on, in the order of their keys. An entry is its key and its value, each after its length. A piece has
-   * one or more whole entries.
+   * Returns the entries from this key on, in key order, grouped into pieces. An entry is its key and its value, each with a
+   * length prefix. A piece has one or more whole entries.
    */
   piecesFrom(key: Uint8Array): Iterable<Uint8Array>;
   close(): void;
 }
 
-/** A state that arrives from another member. The present state stays in use until `finish`. */
+/** The restore of a snapshot that arrives from another member. The current state stays in use until `finish`. */
 export interface StateRestore {
-  /** Returns false if the restore has failed, for example on a full disk. `finish` then reports that. */
+  /**
+   * Stores the next piece of the snapshot. Returns false if the restore has failed, for example on a full disk; `finish` then
+   * reports the failure.
+   */
   write(piece: Uint8Array): boolean;
-  /** Replaces the state durably, and returns false if the pieces do not form the state with this digest. */
+  /**
+   * Replaces the replica's state by the pieces of the snapshot that were passed to `write`, and makes the new state durable.
+   * Returns false if these pieces do not form a state with this digest.
+   */
   finish(index: CommitIndex, digest: Digest): boolean;
   abort(): void;
 }
 
 /**
- * `working`: the commit is partly applied and continues in a later iteration, so that it does not block the replica.
- * `waiting`: too much of the state is not durable; the runtime tries again after `Runtime.stateDurable`.
+ * The result of one attempt to apply a commit:
+ * - `done`: the commit is completely applied.
+ * - `working`: the commit is partly applied and continues in a later iteration, so that it does not block the replica.
+ * - `waiting`: too much of the state is not durable; the runtime tries again after `Runtime.stateDurable`.
  */
 export type Progress = "done" | "working" | "waiting";
 
 export interface StateMachine<T extends Ticket = Ticket> {
   /** The last commit that the state reflects; 0 for an empty state. */
   readonly index: CommitIndex;
-  /** Log time at which the state changes by itself (expiry, timers); `Infinity` if it does not. */
+  /** The next log time at which the state changes without a command (expiry, timers); `Infinity` if there is none. */
   readonly nextDeadline: Millis;
-  /** Byzantine mode: bytes of commands that all members together may write in a second. Undefined: any number. */
+  /** Byzantine mode: the bytes of commands that all members together may write per second. Undefined if there is no limit. */
   readonly bytesPerSecond?: number | undefined;
-  /** The state includes the last commit of the epoch. The runtime discards later commits. */
+  /** Whether the state includes the last commit of the epoch. If so, the runtime discards later commits. */
   readonly isSealed?: boolean;
-  /** The counters of an earlier build decide in the next commit, so that commit needs a voucher (`order/vouchers.ts`). */
+  /**
+   * Whether the cluster still runs at the feature level of an earlier build, whose counters of work and memory this build cannot
+   * reproduce. If so, this replica may apply the next commit only after another member has confirmed that these counters did not
+   * affect the commit's result (`order/vouchers.ts`).
+   */
   readonly lacksCounts?: boolean;
-  /** The last commit in which a counter has stopped a unit of work or raised its cost; 0 if there is none. */
+  /** The last commit in which the counters in counted code have stopped a unit of work or raised its cost; 0 if there is none. */
   readonly counterDecidedAt?: CommitIndex;
-  /** Applies the next commit and answers its tickets. Unless it is `done`, call it again with the same commit. */
+  /**
+   * Applies the next commit, and delivers the replies to the tickets of its commands. If the result is not `done`, the commit is
+   * not completely applied, and the caller must call this method again with the same commit.
+   */
   apply(commit: Commit<T>): Progress;
-  /** Digest of the state and of the commits that led to it. Detects divergence and verifies snapshots. */
+  /** Returns the digest of the state and of the commits that led to it. It is used to detect divergence and to verify snapshots. */
   digest(): Digest;
 }
 
@@ -188,7 +239,7 @@ export interface StateMachine<T extends Ticket = Ticket> {
  * the hash of the genesis. Otherwise a signature would be valid in another cluster with the same keys.
  */
 export interface Crypto {
-  /** A collision-resistant hash of 32 bytes. */
+  /** Returns a collision-resistant hash of 32 bytes. */
   hash(bytes: Uint8Array): Uint8Array;
   /** Signs with this replica's own key. */
   sign(digest: Uint8Array): Uint8Array;
@@ -200,13 +251,16 @@ export interface Ports<T extends Ticket = Ticket> {
   readonly blockLog: BlockLog;
   readonly links: Links;
   readonly machine: StateMachine<T>;
-  /** Required if members may be Byzantine, and not used otherwise. */
+  /** The functions for hashes and signatures. Required if members may be Byzantine, and not used otherwise. */
   readonly crypto?: Crypto;
-  /** The runtime adds to these counters. Default: new ones. */
+  /** The metric counters that the runtime increments. By default, the runtime creates its own. */
   readonly counters?: Counters;
-  /** Called with the payload of each accepted block that has commands. A commit will probably contain it soon. */
+  /**
+   * Called with the encoded commands of each block that this replica has accepted, unless the block has no commands. These
+   * commands will probably be committed soon.
+   */
   readonly accepted?: ((payload: Uint8Array) => void) | undefined;
-  /** Called when `Runtime.needsState` has changed. */
+  /** Called when the runtime begins or ceases to need a snapshot (`Runtime.needsState`). */
   needChanged?(): void;
   /** Called each time that the engine takes a rare path. */
   readonly trace?: Tracer;

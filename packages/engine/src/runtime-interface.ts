@@ -8,55 +8,64 @@ import type { CommandWriter, Counters, LogRecord, Read, Ticket } from "./ports.t
 import type { OwnCommands } from "./propose/submissions.ts";
 
 /**
- * Whether the replica serves clients now. This is the only place where that is decided.
+ * Whether the replica serves clients now, and if not, why. This value alone decides that.
  *
  * - `ready`: commands and linearizable reads are accepted.
  * - `no-quorum`: too few members are connected.
  * - `recovering`: the replica lost its disk, or restores a snapshot.
  * - `overloaded`: too many commands wait. Reads are accepted.
  * - `diverged`: the log or the state differs from that of the other members; see `RuntimeStatus.divergence`.
- * - `removed`: the replica is no member any more.
+ * - `removed`: the replica is no longer a member.
  * - `stopped`: the runtime has not been started, or it has been stopped.
  */
 export type Availability = "ready" | "no-quorum" | "recovering" | "overloaded" | "diverged" | "removed" | "stopped";
 
-/** The commands and reads that move from one runtime to the next. */
+/** The pending commands and reads that move from the runtime of one epoch to that of the next. */
 export interface Unfinished<T extends Ticket> {
-  /** In the order of their submission. */
+  /** The commands that are not applied yet, in the order of their submission. */
   readonly commands: readonly OwnCommands<T>[];
   readonly reads: readonly Read[];
 }
 
-/** How a replica starts. */
+/** The arguments of `Runtime.start`: the content of the block log, and the circumstances of the start. */
 export interface Start<T extends Ticket = Ticket> {
-  /** All records of the block log in order, also when it is empty. */
+  /** All records of the block log, in order. The list may be empty. */
   readonly records: readonly LogRecord[];
   /**
    * True if the disk was lost or replaced, so the block log may lack own blocks. The replica then begins with a recovery.
    * False for a member that never ran before.
    */
   readonly lostDisk: boolean;
-  /** The position of a snapshot that has replaced the state since the block log was written. */
+  /**
+   * The commit point of the snapshot that has replaced the state, if that happened after the records of the block log were
+   * written.
+   */
   readonly restored?: CommitPoint | undefined;
-  /** What the runtime of the epoch before has left. Clients then wait for the other members instead of being refused. */
+  /**
+   * The unanswered commands and reads that the runtime of the previous epoch has handed over. If this field is set, the new
+   * runtime does not refuse clients while the other members have yet to start the epoch, but lets them wait.
+   */
   readonly unfinished?: Unfinished<T> | undefined;
-  /** Called when the block log is read, and the runtime takes frames. */
+  /** Called once the block log has been read and the runtime accepts frames. */
   begun?(): void;
 }
 
 export interface RuntimeStatus {
   readonly availability: Availability;
-  /** The replica restores a snapshot of another member. */
+  /** Whether the replica is restoring a snapshot from another member. */
   readonly isRestoring: boolean;
-  /** Defined while the availability is `diverged`. */
+  /**
+   * The details of the mismatch between this replica's state and that of the other members. Undefined unless the replica's
+   * `Availability` is `diverged`.
+   */
   readonly divergence: Divergence | undefined;
-  /** Round of the newest own block. */
+  /** Round of this replica's newest block. */
   readonly round: Round;
-  /** An own block waits for a sync of the block log. */
+  /** Whether an own block is waiting for a sync of the block log. */
   readonly isWriting: boolean;
-  /** Round of the first slot that the committer has not passed. */
+  /** The round of the first slot that this replica has neither committed nor skipped yet. */
   readonly undecidedRound: Round;
-  /** Rounds that honest members have and this one lacks. Commands wait until it has them. */
+  /** The number of rounds by which this replica is behind an honest member. Commands wait until the replica has caught up. */
   readonly roundsBehind: Round;
   readonly commitIndex: CommitIndex;
   readonly logTime: Millis;
@@ -66,20 +75,26 @@ export interface RuntimeStatus {
 
 export interface MemberStatus {
   readonly linked: boolean;
-  /** Newest round that was received from the member. */
+  /** The round of the newest block that this replica has from the member. */
   readonly round: Round;
   readonly ownsSlots: boolean;
-  /** The member sent a false signature. This replica drops all frames of the member until it restarts. */
+  /**
+   * Whether the member has sent an invalid signature. If so, this replica drops all frames of the member until this replica
+   * restarts.
+   */
   readonly isIgnored: boolean;
-  /** The last comparison of digests has shown that the member has another log or state. */
+  /** Whether the member's log or state differed from this replica's when their digests were last compared. */
   readonly hasOtherState: boolean;
-  /** Byzantine mode: how often the member proposed another block than the one that this replica had signed in the round. */
+  /**
+   * Byzantine mode: the number of times that the member proposed a block that differs from the one that this replica had signed
+   * for the same round.
+   */
   readonly equivocations: number;
-  /** The member lost its disk, and makes no blocks until its recovery ends. */
+  /** Whether the member is recovering from a lost disk. It makes no blocks until its recovery ends. */
   readonly recovers: boolean;
   /** The member's wall clock minus the local one, in milliseconds; undefined until it is measured. */
   readonly clockOffset: Millis | undefined;
-  /** Undefined until it is measured. */
+  /** The round-trip time to the member; undefined until it has been measured. */
   readonly roundTripMs: Millis | undefined;
 }
 
@@ -89,17 +104,28 @@ export interface Runtime<T extends Ticket = Ticket> {
   readonly logTime: Millis;
   /** The log time that a commit would have now. Use it instead of the local wall clock, which may be wrong. */
   readonly time: Millis;
-  /** How far `time` is ahead of the members' wall clocks after a jump; otherwise 0. */
+  /** How far `time` is ahead of the members' wall clocks, because log time has jumped ahead earlier. Normally 0. */
   readonly aheadMs: Millis;
   readonly commands: CommandWriter<T>;
   readonly counters: Readonly<Counters>;
-  /** The position of the state; undefined while a commit is partly applied, or the state is ahead of the committer. */
+  /**
+   * The commit point of the current state. Undefined while a commit is partly applied. It is also undefined after a restart,
+   * until the runtime has recomputed from the blocks all commits that the stored state already includes.
+   */
   readonly statePoint: CommitPoint | undefined;
-  /** The state may differ from that of the other members. */
+  /** Whether this replica's state may be wrong, because too many members report a different state digest. */
   readonly isDoubtful: boolean;
-  /** An honest member has deleted blocks that this replica needs. */
+  /** Whether the replica needs a snapshot, for example because an honest member has deleted blocks that this replica needs. */
   readonly needsState: boolean;
-  /** A snapshot helps only if it includes this commit. After a restart, the state may be ahead of the committer. */
+  /**
+   * The lowest commit index that a snapshot must have to be useful to this replica.
+   *
+   * Normally, the snapshot must be newer than the last commit that the replica has derived from blocks. It must also not be older
+   * than the replica's state, which can be ahead of the derived commits after a restart.
+   *
+   * The exception is a replica that has derived its next commit but cannot apply it, which can happen during an upgrade. Any
+   * snapshot that is newer than its state is then useful.
+   */
   readonly stateIndexMin: CommitIndex;
 
   /**
@@ -108,33 +134,45 @@ export interface Runtime<T extends Ticket = Ticket> {
   start(start: Start<T>): void;
   /** Stops permanently, and fails all waiting tickets and reads. */
   stop(): void;
-  /** Stops permanently, and returns what waits. `commits` are decided but not applied. */
+  /**
+   * Stops this runtime permanently, and returns its unanswered commands and reads, so that the runtime of the next epoch can take
+   * them over. In the result, `commits` has the commits that are decided but not applied.
+   */
   handOver(): Unfinished<T> & { readonly commits: readonly EngineCommit[] };
 
-  /** Adds a command whose bytes are complete. Fails the ticket at once if commands are refused now. */
+  /** Submits an encoded command. Fails the ticket immediately if the replica currently refuses commands. */
   submit(command: Uint8Array, ticket: T): void;
   /** Begins a linearizable read. Reads that begin in one iteration share one request to the other members. */
   read(read: Read): void;
   /**
-   * Requests a commit whose log time is at least `until`. A read needs it if a key has expired by `time`, but not by
-   * log time.
+   * Requests a commit whose log time is at least `until`. A read needs such a commit if a key's expiry time lies between the log
+   * time of the last commit and the cluster's current time (`time`), because only a commit can remove the key.
    */
   advanceTime(until: Millis): void;
 
   linkUp(member: AuthorIndex): void;
   linkDown(member: AuthorIndex): void;
-  /** Takes a frame of another member. The bytes must not change afterwards. */
+  /** Handles a frame from another member. The bytes must not change afterwards. */
   receive(from: AuthorIndex, frame: Uint8Array): void;
 
-  /** While the owner copies a snapshot, the runtime fetches no rounds and refuses clients. */
+  /**
+   * Sets whether this replica is copying a snapshot from other members. During the copy, the runtime fetches no missing rounds
+   * and refuses clients.
+   */
   setCopying(isCopying: boolean): void;
-  /** A snapshot of this commit has replaced the state. `keepers` keep the blocks since then for `keptMs`. */
+  /**
+   * Tells the runtime that a snapshot of the commit at `point` has replaced the state. `keepers` are the members that will keep
+   * the blocks after that commit for the next `keptMs`, so that this replica can fetch them.
+   */
   restored(point: CommitPoint, keepers: readonly AuthorIndex[], keptMs: Millis): void;
   /** Reports that the state is durable up to this commit. The block log may then delete older records. */
   stateDurable(index: CommitIndex): void;
   status(): RuntimeStatus;
-  /** The rounds in memory, starting at `from`. For displays. */
+  /** Describes the rounds of the DAG that are in memory, starting at `from`, for display. */
   graph(from: Round): readonly GraphRound[];
-  /** Number of other members whose newest known block has this block in its history. */
+  /**
+   * Returns the number of other members that are known to have the block of `author` in `round`. A member is known to have it if,
+   * for example, the block is in the history of that member's newest block.
+   */
   witnesses(round: Round, author: AuthorIndex): number;
 }

@@ -55,23 +55,42 @@ import { SyncedBlockLog } from "./synced-block-log.ts";
 import { ClusterClock } from "./time/cluster-clock.ts";
 import { RoundTrips } from "./time/round-trips.ts";
 
-/** After this time without a quorum, the replica refuses clients. Shorter interruptions only delay them. */
+/** The time without a quorum after which the replica refuses clients. Shorter interruptions only delay clients. */
 const QUORUM_PATIENCE_MS = 1000;
-/** The same at the start of an epoch, where each member first writes its state to its disk. */
+/**
+ * At the start of an epoch, the time without a quorum after which the replica refuses clients. It is longer than
+ * `QUORUM_PATIENCE_MS`, because each member writes its state to its disk before it begins the new epoch.
+ */
 export const HANDOVER_PATIENCE_MS = 5000;
-/** All members see the same deadline. They make their ticks at this interval, so that one tick is usually enough. */
+/**
+ * When a deadline is due, the members make their ticks (blocks that advance log time) one after the other, with this delay
+ * between them. All members see the same deadline, and with the delay the first member's tick is usually the only one needed.
+ */
 const DEADLINE_STAGGER_MS = 5;
-/** The least log time between two checkpoints that blocks request. */
+/**
+ * The minimum log time between the last checkpoint and one that a block requests with its flag `checkpoint`. A request that comes
+ * sooner is ignored.
+ */
 const CHECKPOINT_MS_MIN = 100;
-/** A restart reads the block log from a checkpoint on. After this many bytes of blocks, a member asks for the next one. */
+/**
+ * A member requests a new checkpoint once the blocks committed since the last one exceed this total size. That limits the time of
+ * a restart, which reads the block log from the last checkpoint on.
+ */
 const CHECKPOINT_BYTES_MAX = 64 * 1024 * 1024;
-/** An iteration applies commits for at most this time. Then the loop can read its sockets. */
+/** The maximum time that one iteration spends on applying commits, so that the event loop can read its sockets in between. */
 const APPLY_MS_MAX = 20;
-/** While a commit waits for a voucher, keep-alives ask for one at this interval. */
+/**
+ * The interval of keep-alives while this member waits for a confirmation during an upgrade. Builds count work differently, so a
+ * member with the new build may apply a commit only after another member has confirmed that the old build's work counters did not
+ * affect its result. Each keep-alive asks for that confirmation (`order/vouchers.ts`).
+ */
 const VOUCHER_POLL_MS = 25;
-/** If more commits wait, an iteration applies all of them: waiting commits use memory. */
+/**
+ * If more than this many commits wait to be applied, the runtime applies all of them at once, without yielding to the event loop,
+ * because waiting commits use memory.
+ */
 const WAITING_COMMITS_MAX = 256;
-/** Records between two iterations of the core while the block log is read at the start. */
+/** At startup, the runtime derives and applies commits each time that it has loaded this many blocks from the block log. */
 const START_BATCH = 256;
 
 export function newCounters(): Counters {
@@ -104,7 +123,10 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
   readonly #checkpoints: Checkpoints;
   readonly #comparison: Comparison;
   readonly #vouchers: Vouchers;
-  /** In Byzantine mode. */
+  /**
+   * The rate limit on the bytes of commands that each member may put into its blocks. Like `Signer` and `Certifier`, it exists
+   * only in Byzantine mode.
+   */
   readonly #payloads: PayloadRateLimit | undefined;
   readonly #signer: Signer | undefined;
   readonly #certifier: Certifier | undefined;
@@ -119,17 +141,23 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
   #isIterating = false;
   #isSyncing = false;
   #keepAliveAt: Millis = 0;
-  /** The time of the loop's timer. */
+  /** The time for which the event loop's timer is set. */
   #wakeAt: Millis = Number.POSITIVE_INFINITY;
-  /** Since when too few members are linked; `Infinity` while there are enough. */
+  /** The time since which too few members are linked for a quorum; `Infinity` while there are enough. */
   #quorumLostAt: Millis = Number.NEGATIVE_INFINITY;
-  /** After this time without a quorum, the replica refuses clients. */
+  /**
+   * How long the replica may be without a quorum before it refuses clients. It is `HANDOVER_PATIENCE_MS` from the start of a new
+   * epoch until the replica first has a quorum in it, and otherwise `QUORUM_PATIENCE_MS`.
+   */
   #patienceMs = QUORUM_PATIENCE_MS;
-  /** The position after the last commit that was not discarded. */
+  /** The commit point of the last applied commit. Commits that were discarded after the end of the epoch do not count. */
   #appliedPoint: CommitPoint;
-  /** Own commands in the commits after the last one of the epoch. */
+  /** The own commands in the commits that were discarded because they follow the last commit of the epoch. */
   #discarded: OwnCommands<T>[] = [];
-  /** The last result of `machine.apply`. Unless it is `done`, it belongs to the oldest commit that is not applied. */
+  /**
+   * The result of the last attempt to apply a commit. If it is `working` or `waiting`, that commit is not finished, and is still
+   * the oldest of the commits that wait to be applied.
+   */
   #progress: Progress = "done";
   /** Log time of the last checkpoint. */
   #checkpointTime: Millis = Number.NEGATIVE_INFINITY;
@@ -254,8 +282,12 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
   }
 
   /**
-   * For a cluster that will decide nothing more: commits with the blocks that no quorum has ordered. There are none if the state may
-   * include such blocks, or if their commands belong to the next epoch.
+   * Orders the blocks that are still undecided, and returns them as commits. It is used only to replay the block log of a cluster
+   * that has stopped for good, in which no further votes can decide these blocks.
+   *
+   * Returns no commits unless the state is exactly at the last commit that this runtime has derived, because the state might
+   * otherwise include these blocks already. Also returns none if the epoch has ended, because the commands of these blocks then
+   * belong to the next epoch.
    */
   orderUndecided(): readonly EngineCommit[] {
     const { committer } = this.#core;
@@ -339,7 +371,10 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
     else this.#certifier.receive(block, from, this.#now);
   }
 
-  /** Whether so many blocks wait for the state's disk that the replica must drop new ones. */
+  /**
+   * Whether the replica must drop new blocks to limit its memory. That is the case if commits cannot be applied until the state
+   * is written to disk, and the blocks in the DAG have meanwhile grown too large in total.
+   */
   get #isFull(): boolean {
     return this.#progress === "waiting" && this.#core.dag.bytes > 2 * this.#options.tuning.blockBytesMax;
   }
@@ -417,7 +452,7 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
     begun?.();
   }
 
-  /** Reads the block log, and makes its commits again. */
+  /** Loads the records of the block log, and derives the commits from its blocks again. */
   #load(records: readonly LogRecord[]): void {
     const { committee, rules, self } = this.#options;
     const core = this.#core;
@@ -457,12 +492,17 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
       core.blockManager.offer(block, block.author);
       if (at % START_BATCH === 0) this.#catchUpWithLog();
     }
-    this.#catchUpWithLog();
+    // A rising horizon accepts blocks whose parents are missing, and those blocks can decide further slots.
+    for (let additions = -1; additions !== core.dag.additions; ) {
+      additions = core.dag.additions;
+      this.#catchUpWithLog();
+    }
   }
 
   /**
-   * Makes the commits of the loaded blocks again. The state may already include them. If the state must be flushed first, later
-   * iterations apply the rest: after a snapshot, the block log can be far ahead of the state.
+   * Derives the commits again from the blocks that were loaded from the block log, and applies those that the state does not
+   * include yet. Stops early if the state must first be flushed to disk, and leaves the rest to later iterations. That can happen
+   * after a snapshot, when the block log is far ahead of the state.
    */
   #catchUpWithLog(): void {
     this.#core.iterate(this.#now, undefined);
@@ -514,8 +554,8 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
   }
 
   /**
-   * Whether the state may answer reads (safety.md, rule 23). A barrier asks only the members of this epoch. After its last commit, the
-   * next epoch may have acknowledged writes of which those members know nothing.
+   * Whether the state may answer reads (safety.md, rule 23). It may not after the last commit of the epoch: a read barrier asks
+   * only the members of this epoch, and the next epoch may have acknowledged writes of which those members know nothing.
    */
   get isOpenToReads(): boolean {
     return this.#ports.machine.isSealed !== true;
@@ -529,10 +569,10 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
   readonly #append = (round: Round, bytes: Uint8Array): number => this.#blockLog.append(round, bytes);
 
   /**
-   * Starts a sync if a record needs one. Returns whether the sync has already completed.
+   * Starts a sync of the block log if a record needs one. Returns whether the sync has already completed.
    *
-   * A sync covers only the records that were appended before it began. So the blocks and signatures that it releases are chosen
-   * here, and those that are made meanwhile wait for the next sync (safety.md, rules 15 and 16).
+   * A sync covers only the records that were appended before it began. So the blocks and signatures that may be sent after it are
+   * chosen here, at its start. Those that are made during the sync wait for the next one (safety.md, rules 15 and 16).
    */
   #sync(): boolean {
     const core = this.#core;
@@ -575,10 +615,14 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
     }
   }
 
-  /** Applies commits for at most `APPLY_MS_MAX`. The remaining work waits for the next iteration if memory allows. */
+  /**
+   * Applies waiting commits for at most `APPLY_MS_MAX`, and leaves the rest for the next iteration. Ignores the time limit if the
+   * waiting commits use too much memory.
+   */
   #applyCommits(): void {
-    const { commits, dag } = this.#core;
+    const { backpressure, commits, dag } = this.#core;
     if (commits.length === 0) return;
+    const wasPaused = backpressure.allowedAt > this.#now;
     const { loop, machine } = this.#ports;
     // No own command waits for these commits. A client of another member does, and that member may share this processor.
     if (this.#submissions.waitingBytes === 0 && this.#progress === "done" && this.#isRunning) loop.yieldProcessor?.();
@@ -597,11 +641,14 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
       if (!isResumed && commit.index > machine.index && !this.#vouchers.mayApply) {
         this.#progress = "waiting";
         this.#keepAliveAt = Math.min(this.#keepAliveAt, this.#now + VOUCHER_POLL_MS);
+        // This wait may end only with an own block, which reports the level of this member.
+        backpressure.release();
         break;
       }
       // After a restart, the state may already include this commit.
       do this.#progress = commit.index > machine.index ? machine.apply(commit as Commit<T>) : "done";
       while (this.#progress === "working" && !mayWait);
+      if (this.#progress === "waiting") backpressure.waitsForDisk(commit, commits.at(-1)!);
       if (this.#progress !== "done") break;
       this.#applied(commit);
       applied += 1;
@@ -610,12 +657,14 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
     }
     this.#core.applied(applied);
     this.#core.trim(blockBytesMax);
-    if (commits.length > 0 && this.#progress !== "waiting") this.#schedule();
+    const isReleased = wasPaused && backpressure.allowedAt <= this.#now;
+    if (isReleased || (commits.length > 0 && this.#progress !== "waiting")) this.#schedule();
   }
 
   /**
-   * Whether the commit follows the last one of the epoch (safety.md, rule 23). The graph goes on for some rounds, but the next epoch
-   * gives the same indexes to other commits. So the runtime discards these commits, and their commands move to the next epoch.
+   * Whether the commit comes after the last commit of the epoch (safety.md, rule 23). Such commits arise because members keep
+   * making blocks for some rounds after the end. The next epoch uses the same indexes for different commits, so the runtime
+   * discards these, and their commands move to the next epoch.
    */
   isBeyondEpoch({ index }: EngineCommit): boolean {
     const { machine } = this.#ports;
@@ -623,6 +672,7 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
   }
 
   #applied(commit: EngineCommit): void {
+    this.#core.backpressure.applied(commit.point.round - this.#appliedPoint.round);
     this.#appliedPoint = commit.point;
     this.counters.commits += 1;
     const { origin, rules } = this.#options;
@@ -642,9 +692,15 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
   }
 
   /**
-   * Appends a checkpoint (safety.md, rule 17). Once that record and a state with its commit are durable, the block log deletes
-   * the records below its horizon. A restart still needs some of those: that a recovery has begun, the last signature for each
-   * author, and a divergence. So their copies are appended first, and are durable no later than the checkpoint.
+   * Appends a checkpoint to the block log (safety.md, rule 17). Once the checkpoint and a state that includes its commit are both
+   * durable, the block log deletes the records below the checkpoint's horizon.
+   *
+   * A restart still needs some of those old records, so this method first appends them again. They then become durable no later
+   * than the checkpoint. They are:
+   *
+   * - the record that says that a recovery has begun
+   * - the records that name the last block that this member has signed for each author
+   * - the record that says that this replica's state has diverged
    */
   #writeCheckpoint(point: CommitPoint): void {
     this.#checkpointTime = point.time;
@@ -761,11 +817,14 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
   }
 
   /**
-   * Answers a read barrier with the round of the newest durable own block (safety.md, rule 20).
+   * Answers another replica's read barrier with the round of this member's newest durable block (safety.md, rule 20).
    *
-   * The reader relies on a block that is at least as new as each vote of this member that a replica has counted. Only durable blocks
-   * count. In Byzantine mode another member may have the certificate of such a block first, so a proposal is named too. A member
-   * that recovers does not know its last block, and would name an older one. So it gives no answer.
+   * The named block must be at least as new as every vote of this member that any replica has counted. The newest durable block
+   * is new enough, because a vote counts only once its block is durable. In Byzantine mode, this includes a proposal that has no
+   * certificate here yet, because another member may already have that certificate.
+   *
+   * A member that is recovering from a lost disk gives no answer, because it does not know its last block and would name an older
+   * one.
    */
   #answerBarrier(to: AuthorIndex, id: number): void {
     if (this.#recovery.isActive) return;
@@ -773,8 +832,9 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
   }
 
   /**
-   * Answers a member that has lost its disk (safety.md, rules 18 and 19). That member derives from the answers which rounds it cannot
-   * have used. A member that recovers itself would name too low a round, so it gives no answer.
+   * Tells a member that has lost its disk the newest rounds that this replica knows (safety.md, rules 18 and 19). From such
+   * answers, that member finds a round above all blocks that it may have made before. If this replica is recovering itself, its
+   * rounds could be too low, so it gives no answer.
    */
   #answerRecovery(to: AuthorIndex): void {
     if (this.#recovery.isActive) return;
@@ -815,7 +875,7 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
 
   #setTimer(time: Millis | undefined): void {
     const { committee, self } = this.#options;
-    const { committer, pacemaker } = this.#core;
+    const { backpressure, committer, pacemaker } = this.#core;
     const deadline = this.#clock.commitAt(this.#ports.machine.nextDeadline);
     const rank = Number.isFinite(deadline) ? (self + Math.floor(deadline)) % committee.members.length : 0;
     const isAsked = this.#timeAsked > committer.point.time;
@@ -831,6 +891,7 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
         ? this.#quorumLostAt + this.#patienceMs
         : Number.POSITIVE_INFINITY,
       pacemaker.wakeAt,
+      backpressure.allowedAt > this.#now ? backpressure.allowedAt : Number.POSITIVE_INFINITY,
       allowedAt > this.#now ? allowedAt : Number.POSITIVE_INFINITY,
       isDue ? this.#now + timeWanted - time : Number.POSITIVE_INFINITY,
       this.#reads.wakeAt,

@@ -1,7 +1,7 @@
 // The interface of the supervisor, which runs one epoch after the other. `createSupervisor` implements it.
 //
 // Outside of the engine, members have their permanent numbers. Only the graph and the members of the status are in the order of
-// the present epoch.
+// the current epoch.
 import type {
   Chain,
   CommitIndex,
@@ -34,67 +34,98 @@ export interface SupervisorOptions {
   /** The hash of the genesis, in hex. */
   readonly cluster: string;
   readonly first: Epoch;
-  /** The id of the block log: empty for the first block log of a member of the genesis, and random for each other block log. */
+  /**
+   * The id of this replica's block log. It is empty if the replica is a member in the genesis and still has its original block
+   * log. Every other block log has a random id.
+   */
   readonly directory: string;
   readonly rules: Rules;
   readonly tuning: Tuning;
 }
 
-/** Hashes and Ed25519 signatures. A replica has two private keys while its key is rotated. */
+/**
+ * The replica's functions for hashing, and for making and verifying Ed25519 signatures. Signing takes a public key that selects
+ * the private key, because a replica has two private keys while its key is rotated.
+ */
 export interface Keys {
-  /** A collision-resistant hash of 32 bytes that includes the hash of the genesis. */
+  /** Returns a collision-resistant hash of 32 bytes, whose input includes the hash of the genesis. */
   hash(bytes: Uint8Array): Uint8Array;
-  /** Whether this replica has the private key. */
+  /** Whether this replica has the private key for this public key. */
   owns(publicKey: Uint8Array): boolean;
   sign(publicKey: Uint8Array, bytes: Uint8Array): Uint8Array;
   verify(publicKey: Uint8Array, bytes: Uint8Array, signature: Uint8Array): boolean;
 }
 
 export interface SupervisedMachine<T extends Ticket = Ticket> extends StateMachine<T> {
-  /** After the last commit. The same object until it changes. */
+  /** The membership after the last commit. It is the same object until the membership changes. */
   readonly membership: Membership;
   /** Log time of the last commit. */
   readonly time: Millis;
-  /** The report of this build's feature level, if the state has another level for the member or observer. */
+  /**
+   * Returns the report that this member or observer should submit about the feature level that its build supports. Returns
+   * undefined if the state already has that level for it.
+   */
   levelToReport(replica: MemberNumber): LevelSupport | undefined;
-  /** The feature level with which the present epoch began, or the epoch that the last commit has ended. */
+  /**
+   * Returns the feature level with which an epoch began. `epoch` is the current epoch, or the epoch that the last commit has
+   * ended.
+   */
   levelOfEpoch(epoch: number): Level;
   readonly chain: Chain;
   /**
-   * Begins to make the state durable now. The owner calls `stateDurable` afterwards.
+   * Begins to make the state durable now. The implementation calls `stateDurable` when it is done.
    *
-   * Before this flush and any other one, the owner must sync the block log. The engine syncs only for its own blocks, so the votes that
-   * have decided the last commits may be in memory. Without them, a restart cannot derive the commit point of the state, and cannot
-   * supply that state to a member that is behind.
+   * The implementation must sync the block log before every flush, including those that it starts by itself. The engine syncs the
+   * log only for its own blocks, so the other members' votes that have decided the last commits may be only in memory. A replica
+   * that restarts with the flushed state but without these votes cannot derive the commit point of that state. It then cannot
+   * supply the state to a member that is behind.
    */
   flush(): void;
   snapshot(): StateSnapshot;
-  /** Whether the file of the state has grown since the last call, and has more unused space than the disk has left. */
+  /**
+   * Whether the file that stores the state threatens to fill the disk. That is the case if the file has grown since the last
+   * call, and the unused space inside it is now larger than the free space on the disk.
+   */
   outgrowsDisk(): boolean;
   restore(): StateRestore;
-  /** The entries that a restore had written when the last process ended. To close them deletes them. Called once. */
+  /**
+   * Returns the store entries that an unfinished restore of a snapshot had written when the previous process exited. Closing the
+   * result deletes them. Called once.
+   */
   leftover(): StateSnapshot | undefined;
 }
 
-/** The result of a command that an observer has forwarded. The owners of the two supervisors agree on the bytes of the reply. */
+/**
+ * The result of a command that an observer has forwarded to another replica. The engine passes `reply` on as opaque bytes; the
+ * code that calls the engine on the two replicas encodes and decodes them.
+ */
 export type Forwarded =
   | { readonly kind: "done"; readonly index: CommitIndex; readonly reply: Uint8Array }
-  /** `refused` and `overloaded`: certainly not applied. */
+  /**
+   * The outcome of a command that has got no reply from the state machine. `refused` and `overloaded` mean that the command was
+   * certainly not applied. With `unknown`, it may have been applied.
+   */
   | { readonly kind: "refused" | "overloaded" | "unknown" };
 
 export interface SupervisorPorts<T extends Ticket = Ticket> {
   readonly loop: Loop;
-  /** One block log for all epochs. The round of a record is `epoch * 2 ** 31 + round`. */
+  /**
+   * The block log, which all epochs share. Rounds start again in each epoch, so a record is stored under the round number `epoch
+   * * 2 ** 31 + round`.
+   */
   readonly blockLog: BlockLog;
-  /** By member number. */
+  /** The links to the other replicas, addressed by member number instead of author index. */
   readonly links: Links;
   readonly machine: SupervisedMachine<T>;
   readonly keys: Keys;
   /** Appends the certificate that ends an epoch to a list that is never deleted. It is durable when this returns. */
   keepCertificate(certificate: Uint8Array): void;
-  /** Runs a command that an observer has forwarded, like that of an own client. `answer` may be called before this returns. */
+  /**
+   * Executes a command that an observer has forwarded, like a command of a local client. `answer` may be called before this
+   * method returns.
+   */
   execute(command: Uint8Array, answer: (result: Forwarded) => void, from: MemberNumber): void;
-  /** See `Ports.accepted`. */
+  /** Called with the payload of each accepted block that has commands. See `Ports.accepted`. */
   readonly accepted?: (payload: Uint8Array) => void;
   /** Called when `epoch`, `self`, `role` or `peers` may have changed. */
   changed?(): void;
@@ -104,32 +135,36 @@ export interface SupervisorPorts<T extends Ticket = Ticket> {
 export interface SupervisorStart {
   /** All records of the block log, in order. */
   readonly records: Iterable<LogRecord>;
-  /** All arguments of `keepCertificate`, in order. */
+  /** All epoch certificates that were stored with `keepCertificate`, in order. */
   readonly certificates: readonly Uint8Array[];
 }
 
 /**
+ * The role of a replica in the cluster:
  * - `member`: the newest known epoch names a key of this replica.
- * - `learner`: no known epoch has named it, or it has lost its seat to a spare. The replica follows the log.
- * - `observer`: the state names it as one. The replica follows the log, and forwards commands and read barriers.
- * - `leaving`: an epoch has removed it. The new members may still need its state.
- * - `retired`: the new members run without it. The process can end.
+ * - `learner`: no known epoch has named the replica, or it has lost its seat to a spare. The replica follows the log.
+ * - `observer`: the state names the replica as an observer. The replica follows the log, and forwards commands and read barriers.
+ * - `leaving`: an epoch has removed the replica. The new members may still need its state.
+ * - `retired`: the new members run without the replica. The process can exit.
  */
 export type Role = "member" | "learner" | "observer" | "leaving" | "retired";
 
 export interface Peer extends EpochMember {
-  /** An `observer` may follow this replica. This replica follows a `feeder`. */
+  /**
+   * The peer's role, as seen from this replica. An `observer` may get its commits from this replica. A `feeder` is an observer
+   * from which this replica gets its commits.
+   */
   readonly role: Exclude<Role, "retired"> | "feeder";
 }
 
-/** The copy of another member's state. */
+/** The progress of a snapshot transfer, in which a replica copies the state of other members. */
 export interface TransferStatus {
-  /** The last commit in that state. */
+  /** The last commit in the state that is being copied. */
   readonly commitIndex: CommitIndex;
-  /** Its size; undefined until the sources have listed all chunks. */
+  /** The total size of the state; undefined until the sources have listed all chunks. */
   readonly bytes: number | undefined;
   readonly doneBytes: number;
-  /** Bytes from the sources. The other ones came from the own disk. */
+  /** The number of bytes that were fetched from the sources. The rest of `doneBytes` came from the local disk. */
   readonly fetchedBytes: number;
   readonly bytesPerSecond: number;
   readonly sources: readonly { readonly member: MemberNumber; readonly bytes: number }[];
@@ -138,10 +173,12 @@ export interface TransferStatus {
 /** Why a replica that needs a snapshot has found none for some seconds. */
 export interface SnapshotProblem {
   /**
-   * - `no-offer`: no member offers a state. The members lack the commit `indexMin`, or cannot vouch for their states.
-   * - `unfit`: each offered state lacks that commit, or its commit point.
-   * - `too-few`: the members that offer a state may all be Byzantine.
-   * - `different`: enough members offer states, but not the same one.
+   * The reason why no snapshot was found:
+   * - `no-offer`: no member offers a snapshot. The members lack the commit `indexMin`, or are not sure that their own states are
+   *   correct.
+   * - `unfit`: each offered snapshot is older than that commit, or comes without its commit point.
+   * - `too-few`: so few members offer a snapshot that all of them may be Byzantine.
+   * - `different`: enough members offer snapshots, but not the same one.
    */
   readonly why: "no-offer" | "unfit" | "too-few" | "different";
   readonly indexMin: CommitIndex;
@@ -164,43 +201,60 @@ export interface Supervisor<T extends Ticket = Ticket>
   /** The newest epoch that a certificate proves. */
   readonly epoch: Epoch;
   readonly role: Role;
-  /** Undefined until an epoch or the state names a key of this replica. */
+  /**
+   * This replica's own entry as a member, learner or observer. Undefined until an epoch or the state names a key of this replica.
+   */
   readonly self: EpochMember | undefined;
   /** The replicas that may have a link with this one: members, learners, observers, and the members that the last change removed. */
   readonly peers: readonly Peer[];
-  /** On an observer: the time since its state was last known to be up to date. */
+  /** The time since this observer's state was last known to be up to date. Undefined if the replica is not an observer. */
   readonly ageMs: Millis | undefined;
-  /** The state is discarded, or proven only under a fault model that is too weak. Do not read it. */
+  /**
+   * Whether the state must not be read, because it may be wrong. That is the case if the replica has discarded the state. It is
+   * also the case if the state was proven only in an epoch that tolerates less Byzantine stake than the replica now requires.
+   */
   readonly isStateSuspect: boolean;
-  /** Defined while this replica copies a state. */
+  /** The progress of the snapshot that this replica is copying; undefined if it is copying none. */
   readonly transfer: TransferStatus | undefined;
 
   readonly snapshotProblem: SnapshotProblem | undefined;
 
-  /** The newest known epoch tolerates less Byzantine stake than `Tuning.byzantineMin`. */
+  /** Whether the newest known epoch tolerates less Byzantine stake than `Tuning.byzantineMin`. */
   readonly isTooWeak: boolean;
 
-  /** What a peer has reported about its copy of a state in the last seconds. Nothing proves the figures. */
+  /**
+   * Returns the progress of a snapshot transfer that the peer has reported in the last few seconds. The figures are not verified.
+   */
   transferOf(peer: MemberNumber): TransferStatus | undefined;
   /**
-   * The state must be durable. It may be older than the block log, or empty; the replica then takes a snapshot if it has to. Links may come
-   * up at any time afterwards.
+   * Starts the supervisor. The state must be durable. It may be older than the block log, or empty; the replica then fetches a
+   * snapshot if it has to. Links may come up at any time afterwards.
    */
   start(start: SupervisorStart): void;
-  /** Replaces `submit` on an observer. A reply arrives when the own state includes the command. */
+  /**
+   * Forwards a command to a member, directly or through another observer. An observer uses this method instead of `submit`. The
+   * reply arrives once this replica's own state includes the command.
+   */
   forward(command: Uint8Array, answer: (result: Forwarded) => void): void;
   receive(from: MemberNumber, frame: Uint8Array, channel: Channel): void;
-  /** The certificates that end this epoch and later ones. They prove themselves, so any process may get them. */
+  /**
+   * Returns the certificates that end this epoch and later ones. They can be verified without trusting the sender, so any process
+   * may get them.
+   */
   certificatesFrom(epoch: number): readonly Uint8Array[];
-  /** Takes a certificate from any source. Returns whether it is valid and ends the newest known epoch. */
+  /** Adds an epoch certificate from any source. Returns whether it is valid and ends the newest known epoch. */
   takeCertificate(certificate: Uint8Array): boolean;
   /**
-   * Asks the members for a certificate that covers this entry of the own chain. The proof has the epoch certificates of `fromEpoch` and
-   * later epochs. `answer` is called once, with undefined if no quorum has signed in time.
+   * Gets the proof for a receipt: asks the members to sign the hash chain of receipts up to this entry or a later one. The proof
+   * includes the epoch certificates of `fromEpoch` and later epochs. `answer` is called once, with undefined if no quorum has
+   * signed in time.
    */
   prove(entry: number, fromEpoch: number, answer: (proof: Proof | undefined) => void): void;
-  /** `members` are those of `epoch`. */
+  /** Returns the status of the replica. Its `members` are those of `epoch`. */
   status(): RuntimeStatus;
-  /** Number of other members that have an own block, which the commit `index` has ordered. */
+  /**
+   * Returns the number of other members that have the block that this replica made in `round`. `index` is the commit that
+   * contains that block.
+   */
   witnesses(index: CommitIndex, round: Round): number;
 }

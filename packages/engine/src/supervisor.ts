@@ -116,24 +116,34 @@ export function createSupervisor<Reply>(
 
 type Phase<Reply> =
   | { readonly kind: "new" }
-  /** Applies attested commits, or takes a snapshot. Learners and observers stay here, and members until they have the first state. */
+  /**
+   * The replica applies attested commits, or fetches a snapshot. Learners and observers stay in this phase. Members stay until
+   * they have the state with which the newest epoch begins.
+   */
   | { readonly kind: "following" }
-  /** Has the first state of the newest epoch, and waits until that state is durable. */
+  /** The replica has the state with which the newest epoch begins, and waits until that state is durable. */
   | { readonly kind: "starting" }
   | Running<Reply>
-  /** Takes nothing under the rule of the newest epoch, because its Byzantine bound is below the configured minimum. */
+  /**
+   * The replica accepts no commits or snapshots, because the newest epoch tolerates less Byzantine stake than the replica's
+   * configured minimum.
+   */
   | { readonly kind: "refusing" }
-  /** Has no seat any more, and only supplies its state to the new members. */
+  /** The replica is no longer a member, and only supplies its state to the new members. */
   | { readonly kind: "removed" }
-  /** The status still shows the last runtime. */
+  /** The supervisor has stopped. `last` is its last runtime, which the status still shows. */
   | { readonly kind: "stopped"; readonly last: Running<Reply> | undefined };
 
-/** Takes part in the newest epoch, through a runtime. */
+/** The phase in which the replica takes part in the newest epoch, through a runtime. */
 interface Running<Reply> {
   readonly kind: "running";
   readonly runtime: Runtime<ReplyTicket<Reply>>;
   readonly indexes: ReadonlyMap<MemberNumber, number>;
-  /** The runtime takes frames. Epoch 0 needs no position, and its peers send again what is dropped before the start. */
+  /**
+   * Whether this replica may tell its peers that it runs the epoch, which it may once the runtime accepts frames. In epoch 0 this
+   * is true from the start, because peers assume without being told that a replica runs epoch 0. They resend any frames that the
+   * runtime drops before it is ready.
+   */
   isAnnounced: boolean;
 }
 
@@ -162,19 +172,33 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
   role: Role = "learner";
   self: EpochMember | undefined;
   #phase: Phase<Reply> = { kind: "new" };
-  /** The records that the start found, until a runtime takes them. */
+  /** The records that were found in the block log at startup, kept until a runtime loads them. */
   #records: readonly LogRecord[] = [];
-  /** The block log of the newest epoch cannot continue from a state that lacks this commit. */
+  /**
+   * The lowest commit index that the state must have reached for the replica to continue the newest epoch from its own block log.
+   * For an older state, the block log lacks the blocks of the commits that follow.
+   */
   #resumableIndex: CommitIndex = 0;
-  /** The last epoch in which this replica has taken part with its present block log. */
+  /** The last epoch in which this replica has taken part with its current block log. */
   #lastRunEpoch = -1;
-  /** The state names another block log of this member. Until that changes, the next epoch would begin with a recovery. */
+  /**
+   * Whether this member has a new block log that the cluster does not know about yet, as after a lost disk. Each block log has an
+   * id, and the replicated list of members still stores the id of the old log. Until the new id is stored there, the member
+   * serves no clients, and would have to go through recovery again at the start of the next epoch.
+   */
   #isUnrecorded = false;
-  /** The members that have run the newest epoch. */
+  /** The peers that have reported on their link that they run the newest epoch. A peer stays in the set until that epoch ends. */
   readonly #started = new Set<MemberNumber>();
-  /** The last epoch whose members are known to run without this replica. */
+  /**
+   * For a replica that was removed from the members, the number of the first epoch without it. It is set only once a quorum is
+   * known to have started that epoch, and is -1 until then. Those members then have the state, so they no longer need this
+   * replica's copy.
+   */
   #startedEpoch = -1;
-  /** The last runtime's time minus the wall clock, and its lead over the wall clocks. */
+  /**
+   * The cluster's clock while no runtime exists, as of the last reading. `offset` is the cluster's time minus the local wall
+   * clock. `aheadMs` is how far the cluster's time is ahead of the members' wall clocks.
+   */
   #clock = { offset: 0, aheadMs: 0 };
   #timeAsked: Millis = 0;
   #isScheduled = false;
@@ -286,7 +310,10 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
     return [...this.#peers.known.values()].filter(isNeeded);
   }
 
-  /** After a start without a link, the last commit gives an upper bound. */
+  /**
+   * The time since this observer's state was last known to be up to date; undefined on other replicas. If no source has confirmed
+   * the state since the observer started, the result is the age of the last commit, which is an upper bound.
+   */
   get ageMs(): Millis | undefined {
     if (this.role !== "observer") return undefined;
     const { ageMs } = this.#observation;
@@ -317,7 +344,10 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
     return this.#handover.commands.isOverloaded ? "overloaded" : "ready";
   }
 
-  /** The runtime, if it may get the commands and reads of clients. */
+  /**
+   * The runtime to which the commands and reads of clients are passed. Undefined if no runtime runs. It is also undefined while
+   * this member's block log has another id than the one that the replicated list of members stores for it, as after a lost disk.
+   */
   get #serving(): Runtime<ReplyTicket<Reply>> | undefined {
     return this.#isUnrecorded ? undefined : this.#running?.runtime;
   }
@@ -354,11 +384,10 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
   }
 
   /**
-   * Discards a state from which the block log cannot continue.
-   *
-   * A replica whose state was corrupt starts with an empty one, which its block log may not reach back to. The block log still
-   * has its votes, so the replica needs no recovery. It waits for a snapshot from which the block log can continue, and only then
-   * runs the epoch.
+   * Discards the state if it is so old that the block log no longer has the blocks that follow it. For example, a replica whose
+   * state was corrupt restarts with an empty state, but its block log may no longer go back to the first commit. The block log
+   * still has the replica's votes, so no recovery is needed. The replica waits for a snapshot that is new enough for its block
+   * log, and only then runs the epoch.
    */
   #checkResumable(): void {
     const { epoch } = this;
@@ -413,7 +442,10 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
     (this.#serving ?? (this.#forwards() ? this.#observation.forwarder : this.#handover)).read(read);
   }
 
-  /** Whether the forwarder takes a request now. If so, it sends the request in the next iteration. */
+  /**
+   * Whether this replica is an up-to-date observer, and so can forward a client's request now. If so, also schedules the
+   * iteration that sends the request.
+   */
   #forwards(): boolean {
     if (!this.#isActive || !this.#observation.isCurrent) return false;
     this.#schedule();
@@ -467,9 +499,9 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
   }
 
   /**
-   * Whether the next frame on this channel belongs to the newest epoch (safety.md, rule 25). Messages carry no epoch, and each
-   * epoch counts its rounds from 1. So a late answer from the epoch before would pass a read barrier or end a recovery with a
-   * round of another graph.
+   * Whether the next frame on this channel of the link belongs to the newest epoch (safety.md, rule 25). The check is needed
+   * because messages do not name their epoch, and each epoch numbers its rounds from 1. A late answer from the previous epoch
+   * could otherwise complete a read barrier or a recovery with a round number that means something else now.
    */
   isInEpoch(link: Link, channel: Channel): boolean {
     return link.runs(this.epoch.epoch, channel);
@@ -552,7 +584,7 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
     switch (frame.kind) {
       case POSITION:
         link.positions[channel] = frame;
-        // The peer sends its certificates only to a replica that has spoken.
+        // The peer sends its certificates only to a replica from which it has received a frame.
         if (frame.epoch > 0 && link.stated === FIRST_POSITION) link.stated = undefined;
         this.#connect(from, link);
         this.#history.isFollowed = this.#peers.hasFollower;
@@ -621,7 +653,7 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
     }
   }
 
-  /** A removed observer gets the commits up to its removal. */
+  /** Handles a follower's request for commits. A removed observer gets only the commits up to its removal. */
   #supply(to: MemberNumber, request: FrameOf<typeof FOLLOW>, now: Millis): void {
     const until = this.#removalOf(to);
     if (!this.#peers.mayFollow(to) || !this.#maySupply || (until > 0 && request.index >= until))
@@ -630,8 +662,10 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
   }
 
   /**
-   * Whether the newest epoch may be unable to begin unless a former member supplies this replica. Such a member's key may be stolen,
-   * and its thief can waste the time of a copy. A member that has lost its state gets it from the other new members.
+   * Whether this member may fetch commits or a snapshot from former members, because the newest epoch may be unable to begin
+   * otherwise. Former members are normally avoided: their keys may be stolen, and an attacker could waste the time of a whole
+   * state transfer. A member that has merely lost its state does not need them, because it gets the state from the other current
+   * members.
    */
   get #needsFormerMembers(): boolean {
     const { self } = this.#epochs;
@@ -639,25 +673,34 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
     return self.directory === this.#options.directory && this.#lastRunEpoch < this.epoch.epoch;
   }
 
-  /** The commit that has removed this observer; otherwise 0. */
+  /** Returns the commit that removed this peer as an observer, or 0 if the peer is not a removed observer. */
   #removalOf(peer: MemberNumber): CommitIndex {
     return (this.#peers.known.get(peer) as Partial<Observer> | undefined)?.removedAt ?? 0;
   }
 
-  /** Whether this replica may be a source. The follower checks the proofs. */
+  /**
+   * Whether this replica may supply commits or snapshots to other replicas. It may not if it is a learner, has discarded its
+   * state, or suspects that its state differs from that of the members. Its state need not be proven, because each receiver
+   * checks the signatures for the data itself.
+   */
   get #maySupply(): boolean {
     return this.role !== "learner" && !this.isStateDiscarded && this.#running?.runtime.isDoubtful !== true;
   }
 
   /**
-   * Whether this replica may vouch for its state with a signature (safety.md, rule 28). Other replicas rely on one honest signer,
-   * so an honest signature of an unproven state would spread that state.
+   * Whether this replica may sign attestations about its state (safety.md, rule 28). It may only if that state is proven for the
+   * newest epoch. Other replicas accept a state that a single honest member has signed, so signing an unproven state could spread
+   * a false one.
    */
   get #maySign(): boolean {
     return this.#maySupply && this.isStateProven;
   }
 
-  /** A Byzantine member, or the thief of a removed key, can supply a false state under the rule of an earlier epoch. */
+  /**
+   * Whether this replica's state is proven for the newest epoch. A proof from an earlier epoch may not suffice. In that epoch,
+   * the replica may have accepted a false snapshot from a Byzantine member, or from an attacker with a stolen key that has since
+   * been removed.
+   */
   get isStateProven(): boolean {
     return this.#proof.isCurrent;
   }
@@ -667,8 +710,15 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
   }
 
   /**
-   * A state without its proof stays readable from one Byzantine epoch to the next, and in crash mode while the replica serves.
-   * Otherwise each change of the members would refuse some stale reads.
+   * Whether the state must not be read, because it may be wrong. That is so in three cases:
+   *
+   * - The state is discarded.
+   * - The epoch tolerates less Byzantine stake than the setting `byzantineMin` demands.
+   * - The state is not proven for the newest epoch.
+   *
+   * Each change of the members can cause the last case for a short time, and even stale reads would then fail. So a proof for an
+   * earlier epoch suffices if that epoch was in Byzantine mode, or if the replica is serving clients in crash mode. That earlier
+   * epoch must also satisfy `byzantineMin`.
    */
   get isStateSuspect(): boolean {
     if (this.isStateDiscarded || this.isTooWeak) return true;
@@ -679,8 +729,11 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
   }
 
   /**
-   * Proves or discards a state that has reached an epoch which distrusts earlier keys (safety.md, rule 28). The state stays only
-   * if it has the digest in the certificate before that epoch, or if a committee since then has attested it.
+   * Checks the state again once it has reached an epoch in which earlier proofs no longer count: one that runs in Byzantine mode,
+   * or has removed a member's key (safety.md, rule 28).
+   *
+   * The state counts as proven if its digest matches the certificate that starts that epoch, or if it comes from a snapshot that
+   * the members of that epoch or of a later one have attested. Otherwise it is discarded.
    */
   #proveState(): void {
     const [follower, history, { epoch, start }] = [this.#follower, this.#history, this.#epochs.distrusting];
@@ -739,7 +792,10 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
     return canWrite ? this.#ports.machine.levelToReport(this.self!.number) : undefined;
   }
 
-  /** Derives the role and the peers from the certificates and the state. */
+  /**
+   * Recomputes this replica's role, such as member or learner, and the list of its peers. Both follow from the epoch certificates
+   * and from the membership in the replicated state.
+   */
   #updateRole(): void {
     const { epoch, lastSeat, self } = this.#epochs;
     const { membership } = this.#history;
@@ -779,7 +835,10 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
     this.#health.update(epoch, committee, isReached, this.#ports.loop.now());
   }
 
-  /** Tells the peer what it lacks, and tells the runtime whether the peer takes part in its epoch. */
+  /**
+   * Sends the peer the epoch certificates and announcements that it lacks. Also reports the link to the runtime as up or down,
+   * depending on whether the peer runs the same epoch.
+   */
   #connect(member: MemberNumber, link: Link): void {
     if (!this.#isActive) return;
     const running = this.#running?.isAnnounced === true ? this.#running : undefined;
@@ -849,10 +908,12 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
   }
 
   /**
-   * Signs the end of the epoch, and makes the certificate when a quorum has signed (safety.md, rule 24).
+   * Signs the end of the epoch once the epoch's final state is on disk, and builds the epoch certificate when a quorum has signed
+   * (safety.md, rule 24).
    *
-   * The signature says that this member has the last state on its disk. The certificate stops all runtimes of the epoch, so nothing
-   * decides its last commits again. If the signers held the state only in memory, a loss of power could leave no replica with it.
+   * The final state must be on disk first, because members stop running the epoch's protocol as soon as the certificate exists.
+   * After that, a replica that has lost the last commits cannot get them decided again. If the signers held the final state only
+   * in memory, a loss of power could destroy every copy of it.
    */
   #signEnd(): void {
     const epochs = this.#epochs;
@@ -870,7 +931,11 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
     this.#endEpoch(certificate);
   }
 
-  /** Takes a valid certificate. A replica whose state has diverged stays in its epoch, which has the record of that divergence. */
+  /**
+   * Ends the newest epoch with this epoch certificate, which must be valid. Returns false and does nothing if this replica's
+   * state has permanently diverged from that of the other members. The record of a divergence holds only for the current epoch,
+   * so the replica would forget the divergence if it ended the epoch.
+   */
   #endEpoch(certificate: Uint8Array): boolean {
     const runtime = this.#running?.runtime;
     if (runtime?.availability === "diverged" && runtime.status().divergence?.isFinal === true) return false;
@@ -880,7 +945,7 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
     this.#started.clear();
     this.#trace("epoch-ended", { epoch: epoch.epoch, commit: this.epoch.start });
     this.#becomeFollowing();
-    // The links of a removed member or of an old key end after these frames.
+    // The links of a removed member or of an old key close after these frames.
     for (const [member, link] of this.#peers.linked) {
       link.isInEpoch = false;
       this.#connect(member, link);
@@ -905,7 +970,10 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
     this.#handover.begin(epoch.epoch, self.number, unfinished, mayWait ? loop.now() + HANDOVER_PATIENCE_MS : undefined);
   }
 
-  /** One iteration in any phase without a runtime: applies the queued commits, takes a transition that is due, and runs the phase. */
+  /**
+   * Runs one iteration of the supervisor while this replica runs no epoch: applies the queued commits, switches to another phase
+   * if one is due, and does the work of the current phase.
+   */
   #runWithoutRuntime(now: Millis): void {
     const [follower, history] = [this.#follower, this.#history];
     const isEndless = this.#followsWithoutSeat && this.isStateProven;
@@ -913,7 +981,7 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
     const hasMore = follower.apply(until());
     if (hasMore) this.#schedule();
     if (hasMore || history.partial !== undefined) {
-      // The next iteration that reaches them sets their timers again.
+      // A later iteration sets the timers of the follower and the receiver again.
       follower.wakeAt = this.#stateReceiver.wakeAt = Number.POSITIVE_INFINITY;
       return;
     }
@@ -938,8 +1006,9 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
   }
 
   /**
-   * Enters a phase without a runtime, and returns whether the phase has changed. The owner can call `stop` from a callback in the
-   * middle of an iteration, for example if a listener of a commit cannot read the state.
+   * Switches the supervisor to a phase in which it has no runtime, and returns whether the phase has changed. Does nothing if the
+   * supervisor has stopped. That can happen in the middle of an iteration, because a callback can call `stop`, for example a
+   * commit listener that cannot read the state.
    */
   #enter(kind: "following" | "starting" | "refusing" | "removed"): boolean {
     if (this.#phase.kind === kind || this.#phase.kind === "stopped") return false;
@@ -951,14 +1020,21 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
     this.#enter("following");
   }
 
-  /** A learner or an observer passes this phase when its state gets a new proof, and follows again in the next iteration. */
+  /**
+   * Stops fetching commits from a source, and enters the phase `starting`. In that phase, the replica has the state with which
+   * the newest epoch begins, and waits until that state is durable. A learner or an observer also enters this phase when its
+   * state has been proven for a new epoch, but resumes fetching commits in the next iteration of the event loop.
+   */
   #becomeStarting(): void {
     if (!this.#enter("starting")) return;
     this.#stopFollowing();
     this.#handover.passed();
   }
 
-  /** With the last commit of its epoch, the replica knows that its remaining commands were not applied. */
+  /**
+   * Enters the phase `removed`. If the replica has applied the last commit of its epoch, its remaining commands were certainly
+   * not applied. Otherwise they fail with the outcome `unknown`.
+   */
   #becomeRemoved(hasLastCommit: boolean): void {
     if (!this.#enter("removed")) return;
     this.#stopFollowing();
@@ -975,7 +1051,10 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
     this.#trace("epoch-too-weak", { epoch, byzantine: fault.byzantine, minimum: this.#options.tuning.byzantineMin });
   }
 
-  /** Fetches the commits up to `until`, or a snapshot if no source has them. */
+  /**
+   * Runs this replica as a follower: fetches the commits up to `until` from other replicas. If no source has these commits, it
+   * fetches a snapshot instead.
+   */
   #follow(now: Millis, until: CommitIndex): void {
     const follower = this.#follower;
     if (!this.#proof.mayTakeState(this.#history.index)) {
@@ -994,12 +1073,21 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
     if (!Number.isFinite(until) && isCurrent) this.#askForSeat(now);
   }
 
-  /** The follower stops before this epoch. A state without a proof first stops at the epoch certificate that can prove it. */
+  /**
+   * The epoch up to whose start this replica fetches commits as a follower. Normally that is the newest epoch.
+   *
+   * If the replica has a state that is not proven in the newest epoch, the result is the last epoch that removed a key or ran in
+   * Byzantine mode. The certificate that began that epoch contains a digest of the state. So the replica stops there first, and
+   * can prove its own state by comparing it with that digest.
+   */
   get #followedEpoch(): Epoch {
     return this.isStateProven || this.isStateDiscarded ? this.epoch : this.#epochs.distrusting;
   }
 
-  /** Under the rule of such an epoch, a single faulty member could supply false blocks, commits or states. */
+  /**
+   * Whether the newest epoch tolerates less Byzantine stake than this replica's configured minimum. In such an epoch, a single
+   * faulty member might be able to supply false blocks, commits or states.
+   */
   get isTooWeak(): boolean {
     return this.epoch.fault.byzantine < this.#options.tuning.byzantineMin;
   }
@@ -1013,7 +1101,11 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
     this.#stateReceiver.stop(this.#ports.loop.now());
   }
 
-  /** A copy that has begun continues, even if the state seems unnecessary for a moment. */
+  /**
+   * Advances the transfer of a snapshot to this replica, and returns its result once the state is restored. If `isNeeded` is
+   * false, it stops the transfer instead, unless the copying has already begun. A copy that has begun continues, because the
+   * replica may need the snapshot again a moment later.
+   */
   #runTransfer(isNeeded: boolean, need: Need, now: Millis): Restored | undefined {
     if (!isNeeded && !this.#stateReceiver.isCopying) {
       this.#stopTransfer();
@@ -1026,7 +1118,11 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
     return restored;
   }
 
-  /** Makes the commit point of a snapshot durable. target-record.ts gives the reason. */
+  /**
+   * Writes the commit point of a snapshot to the block log, and calls `done` when it is durable. This must happen before the
+   * snapshot replaces the state. Otherwise a crash could leave the replica with a state whose commit point it does not know, and
+   * which it therefore cannot offer to other members (`transfer/target-record.ts`).
+   */
   keepPoint(claim: Claim, done: () => void): void {
     const { blockLog } = this.#ports;
     blockLog.append(firstRoundOf(this.epoch), encodeTargetRecord(claim));
@@ -1036,7 +1132,11 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
     });
   }
 
-  /** The runtime continues during the copy, and keeps its own blocks, its block log and its signing records. */
+  /**
+   * Fetches a snapshot from other members if the runtime needs one, and tells the runtime when the snapshot has replaced the
+   * state. The runtime continues during the state transfer, and keeps its own blocks, its block log and its records of the blocks
+   * that it has signed.
+   */
   #supplyRuntime({ indexes, runtime }: Running<Reply>, now: Millis): void {
     const restored = this.#runTransfer(runtime.needsState, { indexMin: runtime.stateIndexMin, needsPoint: true }, now);
     runtime.setCopying(this.#stateReceiver.isCopying);
@@ -1054,10 +1154,11 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
   }
 
   /**
-   * Whether this replica may take part in the newest epoch (safety.md, rule 25).
+   * Whether this replica may start to take part in the newest epoch (safety.md, rule 25).
    *
-   * The first state of the epoch must be durable, because the old members leave as soon as a quorum of the new ones runs. After
-   * a loss of power, no replica might have that state. A state of a later epoch waits for the certificates that lead to it.
+   * The state with which the epoch begins must first be durable on this replica. The old members leave as soon as a quorum of the
+   * new members runs, so a power loss could otherwise leave no replica with that state. If the replica's state already belongs to
+   * a later epoch, the replica waits until it has the epoch certificates that lead to that epoch.
    */
   #mayRun(): boolean {
     const { index, membership } = this.#history;
@@ -1067,11 +1168,13 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
   }
 
   /**
-   * Whether the member must begin the epoch with a recovery (safety.md, rule 18). `records` are those of this epoch.
+   * Whether the member must begin the epoch with a recovery, because it has lost its block log (safety.md, rule 18). `records`
+   * are the log's records of this epoch. If there are any, the result is false, because the records themselves then say whether a
+   * recovery is in progress.
    *
-   * Each block log has an id, and the epoch names the id of each member. A block log with that id is older than the epoch,
-   * so it has all that the member did in the epoch. With another id, the member may have made and signed blocks that it no longer
-   * knows, and would contradict them. Once the epoch has a record, the runtime reads from the block log whether it recovers.
+   * Otherwise the id of the block log decides. The epoch names the id of each member's log. If that is the id of the current log,
+   * the log existed before the epoch began, so it contains everything that the member did in the epoch. If the ids differ, the
+   * member may have made and signed blocks that it no longer knows, and could contradict them.
    */
   hasLostLog(self: EpochMember, records: readonly LogRecord[]): boolean {
     return records.length === 0 && self.directory !== this.#options.directory;
@@ -1132,8 +1235,9 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
   }
 
   /**
-   * Whether a quorum of the newest epoch has stated that it runs (safety.md, rule 26). Its honest members then have the first state
-   * on disk, and a removed member may leave. Until then, the removed members may have the only copies of that state.
+   * Whether a quorum of the newest epoch has announced that it runs that epoch (safety.md, rule 26). The honest members of that
+   * quorum then have the epoch's initial state on disk, so a removed member may shut down. Until then, the removed members may
+   * have the only copies of that state.
    */
   get hasNextEpochStarted(): boolean {
     const { committee, epoch } = this.#epochs;
@@ -1167,7 +1271,7 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
 
 const serves = (availability: Availability): boolean => availability === "ready" || availability === "overloaded";
 
-/** At least this many members have a committed block. */
+/** Returns the smallest number of members that can form a quorum. Every committed block is held by at least this many members. */
 function membersOfQuorum({ stakes, thresholds }: Committee): number {
   let sum = 0;
   return 1 + stakes.toSorted((a, b) => b - a).findIndex((stake) => (sum += stake) >= thresholds.quorum);

@@ -9,7 +9,7 @@ import type { BlockLog, LogRecord } from "./ports.ts";
 
 export class SyncedBlockLog implements BlockLog {
   readonly #blockLog: BlockLog;
-  /** The positions of the newest record, and of the newest one that a finished sync has covered. */
+  /** The position of the newest record. `#durable` is the position of the newest record that a finished sync has covered. */
   #appended = 0;
   #durable = 0;
 
@@ -17,12 +17,15 @@ export class SyncedBlockLog implements BlockLog {
     this.#blockLog = blockLog;
   }
 
-  /** Takes the records that the start found. A killed process may have left them in the page cache, so they need a sync too. */
+  /**
+   * Registers the records that were found in the block log at startup. A killed process may have left them in the page cache, so
+   * they need a sync too.
+   */
   found(records: readonly LogRecord[]): void {
     this.#appended = records.at(-1)?.position ?? 0;
   }
 
-  /** Whether a sync that began after the record at this position was appended has finished. */
+  /** Whether the record at this position is durable: a sync that began after its append has finished. */
   isDurable(position: number): boolean {
     return position >= 0 && position <= this.#durable;
   }

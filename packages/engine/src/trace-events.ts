@@ -44,7 +44,7 @@ export type TraceEvent =
   | "member-ignored"
   | "budget-exhausted";
 
-/** The line that a replica logs. */
+/** The level and the text of the log line for a trace event. */
 interface TraceLine {
   readonly level: "debug" | "info" | "warn";
   readonly text: string;
@@ -56,20 +56,22 @@ const warn = (text: string): TraceLine => ({ level: "warn", text });
 
 export const TRACE_EVENTS: Readonly<Record<TraceEvent, TraceLine>> = {
   "recovery-started": warn("the block log is incomplete: asking the other members for its blocks"),
-  "recovery-resumed": warn("the last start ended during a recovery: asking the other members again"),
+  "recovery-resumed": warn("the previous run stopped during a recovery: asking the other members again"),
   "recovery-rejoining": info("enough members have answered: waiting for the round of the first own block"),
   "recovery-ended": info("the recovery has ended"),
   "snapshot-requested": info("the other members lack blocks or commits that this replica needs: requesting a snapshot"),
   "snapshot-unavailable": warn("the other members offer no snapshot that this replica can take: asking again"),
   "snapshot-chosen": info("enough members offer the same snapshot: copying it"),
-  "snapshot-refused": warn("a member sent a false offer, manifest or chunk of a snapshot: using the other sources"),
+  "snapshot-refused": warn("a member sent an invalid offer, manifest or chunk of a snapshot: using the other sources"),
   "snapshot-source-lost": warn(
     "a source of the snapshot is silent, or has closed the snapshot: using the other sources",
   ),
   "snapshot-abandoned": warn("the snapshot has too few sources left, or cannot be restored: requesting another one"),
   "snapshot-copied": info("the snapshot is complete, and has the right digest"),
   "snapshot-restored": info("the snapshot has replaced the state: fetching the blocks since the snapshot"),
-  "snapshot-resumed": info("the last start ended directly after a snapshot: fetching the blocks since the snapshot"),
+  "snapshot-resumed": info(
+    "the previous run stopped directly after a snapshot: fetching the blocks since the snapshot",
+  ),
   "snapshot-served": info("offering a snapshot to another replica"),
   "snapshot-expired": warn("the transfer of a snapshot retains too much of the disk: ending the transfer"),
   "state-behind-log": warn(
@@ -78,8 +80,8 @@ export const TRACE_EVENTS: Readonly<Record<TraceEvent, TraceLine>> = {
   "own-blocks-kept": debug("own blocks are newer than the horizon of the snapshot: keeping the blocks"),
   "proposal-resumed": debug("the block log ends with a proposal that has no certificate: proposing it again"),
   "proposal-forged": warn("a member sent a proposal in the name of another member: dropping it"),
-  "proposal-refused": info("a member cannot sign the own proposal"),
-  "proposal-withdrawn": info("the own proposal cannot get a certificate: withdrawing it"),
+  "proposal-refused": info("a member cannot sign this replica's proposal"),
+  "proposal-withdrawn": info("this replica's proposal cannot get a certificate: withdrawing it"),
   "withdrawn-certified": info("a withdrawn proposal got a certificate"),
   "commands-resubmitted": info("an own block fell below the horizon: submitting its commands again"),
   "commands-overtaken": info("later own commands were ordered before an own block: refusing its commands"),
@@ -100,11 +102,11 @@ export const TRACE_EVENTS: Readonly<Record<TraceEvent, TraceLine>> = {
   "follower-falls-back": info("the feeders supply no commits, or their regular check is due: following the members"),
   "follower-removed": info("a commit has removed this observer"),
   "frame-malformed": warn("a member sent a malformed frame"),
-  "member-ignored": warn("a member sent a false signature: ignoring the member until the next start"),
+  "member-ignored": warn("a member sent an invalid signature: ignoring the member until the next start"),
   "budget-exhausted": debug("a member has used up its budget: delaying or dropping its requests"),
 };
 
-/** The rounds, commits and members of a report. */
+/** The details of a trace event, such as rounds, commits and members. */
 export type TraceFacts = Readonly<Record<string, number | string>>;
 
 export type Tracer = (event: TraceEvent, facts: TraceFacts) => void;

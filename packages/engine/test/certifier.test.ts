@@ -1,4 +1,4 @@
-// Which certificates a member believes.
+// Tests which certificates a member accepts.
 import { concatBytes } from "@quorate/core";
 import { createToyCrypto, World } from "@quorate/sim";
 import { expect, it, onTestFinished, vi } from "vitest";
@@ -10,7 +10,7 @@ import { BLOCK_KIND, SIGNATURE } from "../src/frame-kinds.ts";
 import { encodeMessage } from "../src/messages.ts";
 import { committeeOf } from "./committee.ts";
 
-/** A first block without signatures. */
+/** Encodes a block of round 1 without signatures. */
 function firstBlock(time: number, commands = 0, author = 3): Uint8Array {
   const sameRoundVotes = makeMask(4);
   addMember(sameRoundVotes, author);
@@ -22,7 +22,11 @@ function firstBlock(time: number, commands = 0, author = 3): Uint8Array {
   return concatBytes([bytes.subarray(start), new Uint8Array(4 * commands)]);
 }
 
-/** What members 0 and 1 make of it when member 3 sends them the block with these signatures. */
+/**
+ * Starts a simulated cluster in Byzantine mode, and delivers the block `sent` of member 3 to member 0. The block comes with
+ * signatures that the members in `signers` have made for the block `signed`, which may be a different block. Returns the newest
+ * round for which member 0 has then accepted a block of member 3, and whether it now ignores member 3.
+ */
 function receive(signers: readonly number[], signed = firstBlock(1), sent = signed) {
   const world = new World({ seed: 1, committee: committeeOf(4, 0, 1) });
   world.events.runUntil(50);

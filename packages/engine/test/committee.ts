@@ -2,7 +2,7 @@ import { type Committee, createCommittee } from "@quorate/core";
 
 export const LETTERS: readonly string[] = [..."ABCDEFG"];
 
-/** `members` is a number of members with equal stakes, or a list of stakes. */
+/** Creates a committee for tests. `members` is either a number of members with equal stakes, or a list of stakes. */
 export function committeeOf(members: number | readonly number[], crash: number, byzantine = 0): Committee {
   const stakes = typeof members === "number" ? Array.from({ length: members }, () => 1) : members;
   return createCommittee({

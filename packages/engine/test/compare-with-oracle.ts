@@ -4,7 +4,11 @@ import { createRng } from "@quorate/sim";
 import { checkPrefix, printEngine, printOracle } from "./print-log.ts";
 import { RandomView, randomGraph } from "./random-graph.ts";
 
-/** Throws if the logs differ. */
+/**
+ * Generates a random DAG from the seed, and lets both the engine and the *oracle*, a simple reference implementation of the
+ * ordering rules, derive the commits from it. Throws if they differ. Returns the number of commits, and how often the owners of
+ * the slots changed.
+ */
 export function compareWithOracle(
   seed: number,
   committee?: Committee,

@@ -14,7 +14,7 @@ const commandOf = (...words: readonly string[]): Uint8Array =>
 
 class Cluster {
   readonly world: World;
-  /** The availabilities that each replica has had since its last start. */
+  /** For each replica, the availability states that it has had since its last start. */
   readonly seen: Set<string>[];
 
   constructor(committee: Committee, rules: Partial<Rules> = {}) {
@@ -48,7 +48,7 @@ class Cluster {
     this.replica(member).submit(commandOf("INCR", "count"), () => undefined);
   }
 
-  /** Writes so often that the cluster is never idle. */
+  /** Writes through `member` every 200 ms for a duration of `ms`, so that the cluster is never idle. */
   load(member: number, ms: number): void {
     for (let at = 0; at < ms; at += 200) {
       this.write(member);
@@ -56,7 +56,7 @@ class Cluster {
     }
   }
 
-  /** The next commit also stores a value that differs from member to member. */
+  /** Makes the state of these members diverge: their next commit also stores a value that differs from member to member. */
   spoil(...members: readonly number[]): void {
     for (const member of members) {
       const { machine } = this.replica(member);
@@ -105,7 +105,7 @@ it.each(CASES.slice(0, scaled({ small: 2, all: 4 })))(
   },
 );
 
-it("diverged replicas never serve after a restart, also when the log has forgotten the commit", () => {
+it("diverged replicas never serve after a restart, even when the log has forgotten the commit", () => {
   const cluster = new Cluster(CRASH, { gcDepth: 8, weakDepth: 4, checkpointCommits: 4 });
   cluster.spoil(1);
   cluster.load(0, 8000);

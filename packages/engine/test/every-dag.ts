@@ -20,7 +20,7 @@ function* grow(
   const round = (before.at(-1)?.round ?? 0) + 1;
   const below = before.filter((block) => block.round === round - 1);
   const members = [...committee.members.keys()];
-  /** Sets of parents by author; undefined: no block. */
+  /** The options for each author's block in this round: each allowed set of parents, and `undefined` for no block. */
   const choices = members.map((author): (readonly number[] | undefined)[] => {
     if (round === 1) return [undefined, []];
     const own = below.find((block) => block.author === author);

@@ -4,7 +4,10 @@ import type { Frame, FrameOf } from "../src/epochs/frames.ts";
 import { FOLLOW, NO_OFFER, OFFER, PIECE } from "../src/frame-kinds.ts";
 
 const FAULTY = 0;
-/** Shorter than the silence after which a follower leaves its source. */
+/**
+ * The interval at which a faulty source sends a little data to its follower. It is shorter than the timeout after which a
+ * follower gives up a silent source, so that this timeout never fires.
+ */
 const DRIP_MS = 4_000;
 
 it.each([0, 1, 2])("a follower refuses an offer of three claims if the one at %i lacks a proof", (unproven) => {

@@ -1,4 +1,4 @@
-// Which frames of another member are malformed, and what the requests of a member may cost.
+// Tests which frames of another member are malformed, and how much work the requests of a member may cause.
 import { concatBytes } from "@quorate/core";
 import { World } from "@quorate/sim";
 import { expect, it } from "vitest";
@@ -26,7 +26,7 @@ const signed = (digests: number, signature = 64) => ({
 });
 const CERTIFICATE = encodeSignatures(new Map([0, 1, 2].map((member) => [member, signed(32)])));
 
-/** The content of a block of member 3 with one command of this size. */
+/** Encodes the content of a block of member 3 that has one command of `commandBytes` bytes. */
 function content(changes: Partial<BlockHeader> = {}, commandBytes = 1): Uint8Array {
   const start = headerBytesMax(4);
   const bytes = new Uint8Array(start + 4 + commandBytes);

@@ -25,7 +25,10 @@ function workInEachIteration(ms: number): void {
   });
 }
 
-/** The mean checks of a member and the latency, for a lone write. */
+/**
+ * Sends writes one at a time to an otherwise idle simulated cluster in Byzantine mode. Returns the mean number of signatures that
+ * one member verifies for one write, and the mean latency of a write.
+ */
 function loneWrites(iterationMs: number, slowFactor: number) {
   workInEachIteration(iterationMs);
   const world = new World({

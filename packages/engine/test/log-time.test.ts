@@ -27,7 +27,10 @@ class Cluster {
     this.world.events.runUntil(this.world.now + ms);
   }
 
-  /** Returns the log time at the reply, from which a lock would count. */
+  /**
+   * Submits a write through `member`, and returns that member's log time when the reply arrives, or undefined without a reply. If
+   * the write had acquired a lock, the lock's expiry would be counted from that time.
+   */
   write(member: number): Millis | undefined {
     const replica = this.replica(member);
     const words = wordsOf(["INCR", "count"]);
@@ -42,7 +45,10 @@ class Cluster {
     return time;
   }
 
-  /** Leaves log time a day ahead of the clocks. */
+  /**
+   * Moves the wall clocks of all replicas a day forward and then back, with a write after each move. Log time follows the first
+   * move but never runs backwards, so it ends up a day ahead of the clocks.
+   */
   jump(): void {
     for (const by of [DAY_MS, -DAY_MS]) {
       for (const { clock } of this.world.replicas) clock.jump(by);

@@ -1,50 +1,71 @@
-// A small model of three members, one of which may lose its disk. It has every order of blocks, deliveries and recoveries in a
-// few rounds, and follows one command in a block W of round 1. The states say only what matters for W.
+// A small model of three members, one of which may lose its disk. It covers every order of blocks, deliveries and recoveries in a
+// few rounds, and follows one command in a block W of round 1. The states record only the facts that matter for W.
 //
-// The model is more permissive than the engine: frames may arrive at any later time, also those of a member that has lost its
-// disk since, and members may leave rounds out.
+// The model is more permissive than the engine: members may skip rounds, and frames may arrive at any later time, even if their
+// sender has lost its disk in the meantime.
 
 export interface ModelRules {
   readonly rounds: number;
-  /** Lost disks in a run, one after the other or at once. */
+  /**
+   * The maximum number of disk losses in one run of the model. A loss may happen after the recovery from the previous one, or
+   * during it.
+   */
   readonly losses: number;
-  /** The first block after a lost disk lies this many rounds above the newest block of the members that replied. */
+  /**
+   * How many rounds a member skips after it has lost its disk. It first asks the other members for their newest blocks. Its next
+   * block must be at least this many rounds above the newest block that any replying member has made.
+   */
   readonly margin: number;
-  /** Replies that a member needs after it lost its disk. */
+  /**
+   * The number of other members that must report their newest blocks to a member that has lost its disk, before that member may
+   * make blocks again.
+   */
   readonly replies: number;
-  /** Whether members reply and answer reads although they have lost their disk themselves. */
+  /** Whether a member that has lost its own disk still replies to recovering members and answers reads. */
   readonly lostMembersReply: boolean;
 }
 
 export interface ModelResult {
   readonly states: number;
-  /** The first violation, and the steps that lead to it. */
+  /** A description of the first safety violation and of the steps that lead to it. Undefined if there is no violation. */
   readonly violation: string | undefined;
 }
 
-/** A block of an author in a round, as far as it matters for W. */
+/**
+ * A block in the model of disk losses. The model follows the fate of one command, which is in the block *W* of round 1, so it
+ * stores only those facts about a block that matter for W.
+ */
 interface ModelBlock {
-  /** Authors of the parents in the round before. */
+  /** The authors of the block's parents in the previous round, as a bit mask. */
   readonly strong: number;
-  /** It votes for W in round 1. */
+  /** Whether this is a block of round 1 that votes for W. W is the block of round 1 whose command the model follows. */
   readonly listsW: boolean;
-  /** W is in its history. */
+  /** Whether the history of this block contains W, the block of round 1 whose command the model follows. */
   readonly hasW: boolean;
-  /** A vote of round 2 for W is in its history, or it is one. */
+  /**
+   * Whether the history of this block, which includes the block itself, contains a block of round 2 that votes for W. W is the
+   * block of round 1 whose command the model follows.
+   */
   readonly hasVote: boolean;
-  /** The block with its parents, their parents and so on. Follows from `strong`. */
+  /**
+   * The set of this block and all its ancestors, as a bit mask with one bit for each pair of a round and an author. It follows
+   * from the block's parents in `strong`.
+   */
   readonly closure: number;
 }
 
 interface ModelMember {
-  /** The blocks that are here, by position. */
+  /** The blocks that this member holds, as a bit mask with one bit for each pair of a round and an author. */
   readonly view: number;
-  /** Set from the loss of the disk until the next own block: what the replies of other members say. */
+  /**
+   * What the other members have reported so far to this member while it recovers from a lost disk, merged over all their replies.
+   * The field is set from the loss of the disk until this member makes its next block.
+   */
   readonly lost?: {
     readonly from: number;
-    /** Newest round of a block of the members that replied. */
+    /** The highest round in which one of the members that have replied to the recovering member has made a block. */
     readonly newest: number;
-    /** Newest reported round of each author. */
+    /** For each author, the round of its newest block that any other member has reported to the recovering member. */
     readonly heads: readonly number[];
   };
 }
@@ -52,10 +73,13 @@ interface ModelMember {
 interface State {
   readonly blocks: readonly (ModelBlock | undefined)[];
   readonly members: readonly ModelMember[];
-  /** A member has applied W, and may have shown it to a client. */
+  /** Whether some member has applied the command that the model follows, and so may have shown its result to a client. */
   readonly isApplied: boolean;
   readonly losses: number;
-  /** The last step contradicts an earlier block of the same member. */
+  /**
+   * Whether the last transition of the model was an equivocation: a member made a block that contradicts an earlier block of its
+   * own, which it had forgotten.
+   */
   readonly isTwin: boolean;
   readonly step: string;
   readonly before: State | undefined;
@@ -68,7 +92,10 @@ const has = (mask: number, bit: number): boolean => ((mask >> bit) & 1) === 1;
 const positionOf = (round: number, author: number): number => (round - 1) * MEMBERS.length + author;
 const W = positionOf(1, 0);
 
-/** Visits every state that the rules allow, until one violates safety. */
+/**
+ * Explores every state that the model of three members and disk losses can reach under `rules`, and stops at the first state that
+ * violates safety. Returns the number of states, and the violation if there is one.
+ */
 export function explore(rules: ModelRules): ModelResult {
   const first: State = {
     blocks: Array.from({ length: rules.rounds * MEMBERS.length }, () => undefined),
@@ -110,7 +137,10 @@ function* successors(state: State, rules: ModelRules): Generator<State> {
   }
 }
 
-/** Another member tells what it has. */
+/**
+ * Yields each successor of a state of the model in which one more member has reported its newest blocks to `self`, a member that
+ * recovers from a lost disk.
+ */
 function* replies(state: State, self: number, rules: ModelRules): Generator<State> {
   const lost = state.members[self]!.lost!;
   for (const from of MEMBERS) {
@@ -126,7 +156,10 @@ function* replies(state: State, self: number, rules: ModelRules): Generator<Stat
   }
 }
 
-/** A member has W and a vote of another member for it, and applies it. */
+/**
+ * Yields each next state of the model in which member `self` applies the block W, whose command the model tracks. A member can do
+ * so once it has received both W and another member's vote for W.
+ */
 function* applications(state: State, self: number): Generator<State> {
   for (const voter of [1, 2])
     for (const round of [1, 2]) {
@@ -198,7 +231,10 @@ function change(state: State, self: number, member: ModelMember, step: string): 
   return { ...state, members: state.members.with(self, member), step, before: state, isTwin: false };
 }
 
-/** Every larger view that a member can have when more blocks arrive. */
+/**
+ * Returns all sets of blocks that a member can hold after any further blocks arrive, each block together with its ancestors.
+ * `view` is the set that the member holds now, and is part of the result. Sets are bit masks.
+ */
 function extensions(state: State, view: number): ReadonlySet<number> {
   const found = new Set([view]);
   for (const each of found)
@@ -207,14 +243,17 @@ function extensions(state: State, view: number): ReadonlySet<number> {
   return found;
 }
 
-/** The newest round up to `round` with a block of the author; 0 for none. */
+/**
+ * Returns the highest round, up to `round`, in which the set of blocks `view` (a bit mask) has a block of the author, or 0 if
+ * there is none.
+ */
 function headOf(view: number, author: number, round: number): number {
   let head = round;
   while (head > 0 && !has(view, positionOf(head, author))) head -= 1;
   return head;
 }
 
-/** The newest block that a member ever made. */
+/** Returns the round of the newest block that the author has ever made, or 0 if there is none. */
 function newestOf({ blocks }: State, author: number): number {
   return (
     Math.floor(
@@ -223,7 +262,10 @@ function newestOf({ blocks }: State, author: number): number {
   );
 }
 
-/** The same text for states that differ only in the names of members 1 and 2. */
+/**
+ * Returns a string that identifies a state of the model, so that the search visits no state twice. States that differ only by
+ * swapping members 1 and 2 have the same key.
+ */
 function keyOf(state: State): string {
   const [first, second] = [MEMBERS, [0, 2, 1]].map((order) => textOf(state, order));
   return first! < second! ? first! : second!;

@@ -1,4 +1,4 @@
-// Members that lose their disks, with frames that arrive when the test says so.
+// Tests of members that lose their disks. Each test controls when frames arrive.
 import { expect, it } from "vitest";
 import { ManualReplica } from "./manual-replica.ts";
 
@@ -8,7 +8,7 @@ interface Frame {
   readonly frame: Uint8Array;
 }
 
-/** Members whose links are up. Frames stay under way as long as the test says so. */
+/** A cluster of manually driven replicas whose links are all up. Frames stay in transit until the test lets them arrive. */
 class ManualCluster {
   readonly replicas: ManualReplica[];
   #underWay: Frame[] = [];
@@ -34,7 +34,10 @@ class ManualCluster {
     }
   }
 
-  /** Runs until the condition holds. `arrives` decides which frames arrive in the meantime. */
+  /**
+   * Runs the replicas until `until` returns true. Meanwhile, a frame is delivered only if `arrives` returns true for its sender
+   * and its receiver.
+   */
   run(arrives: (from: number, to: number) => boolean, until: () => boolean): void {
     for (let step = 0; !until(); step++) {
       if (step > 5000) throw new Error("the condition does not come true");

@@ -10,7 +10,7 @@ const fail = (): never => {
 const adapterWith = (hooks: Partial<MachineHooks<Reply>>): MachineAdapter<Reply> =>
   new MachineAdapter(createMachine({ store: new MemoryStore() }), { now: () => 0, ...hooks });
 
-/** Copies the state after one commit to the adapter. */
+/** Restores the state machine behind `target` from a snapshot of a state with one commit. Returns whether the restore succeeded. */
 function restore(target: MachineAdapter<Reply>): boolean {
   const source = adapterWith({});
   source.apply({ index: 1, time: 1, digest: "00", endsEpoch: false, blocks: [] });

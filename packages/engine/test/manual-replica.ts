@@ -9,9 +9,12 @@ import { createRuntime } from "../src/runtime.ts";
 import type { Runtime, Start } from "../src/runtime-interface.ts";
 import { committeeOf } from "./committee.ts";
 
-/** One replica whose iterations, syncs and frames happen when the test says so. */
+/**
+ * A replica that the test drives by hand: the test decides when the replica's pending work runs, when its disk syncs finish, and
+ * when frames arrive.
+ */
 export class ManualReplica {
-  /** The commands that are applied, in order. */
+  /** The commands that the replica has applied, in order. */
   readonly applied: string[] = [];
   readonly machine = adaptMachine(createMachine({ modules: [redisModule], store: new MemoryStore() }), {
     committed: ({ blocks }) => {
@@ -56,7 +59,7 @@ export class ManualReplica {
     this.runtime.start({ records: this.records.slice(), lostDisk });
   }
 
-  /** Does what is due a millisecond later. */
+  /** Advances the clock by one millisecond, and runs the work that is due. */
   iterate(): void {
     this.#now += 1;
     const { run, time } = this.#wake;

@@ -17,7 +17,11 @@ export interface OracleCommit {
 
 type Decision = "commit" | "skip" | "undecided";
 
-/** `careful` replicas pass a slot only after its decision; `bold` ones pass an empty slot if it cannot order anything. */
+/**
+ * The rule by which the reference implementation of the ordering decides that it may go on to the next slot. With `careful`, it
+ * waits until the slot is committed or skipped. With `bold`, it also goes past an undecided slot whose block is empty, if
+ * committing that slot could not add any block to the log.
+ */
 export type Passing = "careful" | "bold";
 
 export class Oracle {
@@ -26,7 +30,10 @@ export class Oracle {
   readonly #histories = new Map<BlockSpec, ReadonlySet<BlockSpec>>();
   readonly #blocks = new Map<number, BlockSpec>();
 
-  /** All blocks that exist, parents before children. */
+  /**
+   * Creates the oracle, a simple reference implementation of the rules that derive commits from a DAG. `blocks` lists all blocks
+   * of the DAG, parents before children.
+   */
   constructor(committee: Committee, rules: Rules, blocks: readonly BlockSpec[]) {
     this.#committee = committee;
     this.#rules = rules;
@@ -42,7 +49,7 @@ export class Oracle {
     return this.#histories.get(block)!;
   }
 
-  /** The log of a replica that holds these blocks. */
+  /** Returns the commits of a replica that holds the blocks in `view`. */
   log(view: ReadonlySet<BlockSpec>, passing: Passing): OracleCommit[] {
     const { members } = this.#committee;
     const { gcDepth } = this.#rules;
@@ -98,7 +105,10 @@ export class Oracle {
     return block !== undefined && view.has(block) ? block : undefined;
   }
 
-  /** The decision on every slot under one list of owners. */
+  /**
+   * Returns a function that tells for any slot whether it is committed, skipped or still undecided. The function considers only
+   * the blocks in `view`, and assumes that the members in `owners` own the slots of all rounds.
+   */
   #decider(view: ReadonlySet<BlockSpec>, owners: readonly number[]): (round: number, author: number) => Decision {
     const { stakes, thresholds } = this.#committee;
     const known = new Map<number, Decision>();

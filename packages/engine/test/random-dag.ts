@@ -8,7 +8,7 @@ export interface RandomDagOptions {
   readonly weakDepth: number;
 }
 
-/** Parents come before children. */
+/** Returns the blocks of a random valid DAG, parents before children. */
 export function randomDag(rng: Rng, committee: Committee, { rounds, weakDepth }: RandomDagOptions): BlockSpec[] {
   const members = [...committee.members.keys()];
   const isQuorum = (authors: Iterable<number>): boolean =>

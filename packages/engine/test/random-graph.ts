@@ -13,7 +13,10 @@ export interface RandomGraph {
   readonly oracle: Oracle;
 }
 
-/** The stakes or the number of members, and the stake that may crash and that may be Byzantine. */
+/**
+ * The committees from which one is chosen at random for each random DAG. Each entry has the number of members or their stakes,
+ * the stake that may crash, and optionally the stake that may be Byzantine.
+ */
 const COMMITTEES: readonly Parameters<typeof committeeOf>[] = [
   [3, 1],
   [3, 1],
@@ -53,7 +56,10 @@ export class RandomView extends DagLog {
     return this.#waiting.length === 0;
   }
 
-  /** Like a real replica, it takes no block at or below its horizon. */
+  /**
+   * Delivers the next `count` blocks, each with its missing ancestors. As on a real replica, blocks at or below the horizon are
+   * dropped.
+   */
   receive(count = 1): void {
     for (const tip of this.#waiting.splice(0, count))
       for (const block of [...this.#oracle.historyOf(tip)].sort((a, b) => a.round - b.round)) {

@@ -50,7 +50,7 @@ it("a member makes a checkpoint after 64 MiB of blocks", () => {
   expect(Math.floor((first!.point.index * command.length) / 2 ** 20)).toBe(64);
 });
 
-/** Two of three members, which are linked and ready. */
+/** Starts two members of a three-member cluster, and runs them until they are linked and ready. */
 function linkedPair() {
   const [first, second] = [new ManualReplica(0, 3), new ManualReplica(1, 3)];
   const deliver = () => {

@@ -10,7 +10,11 @@ type Rule = Signer["mayFollow"];
 
 const RULE: Rule = (last, block) => Signer.prototype.mayFollow(last, block);
 
-/** Two certified blocks that contradict each other, if the author finds any by showing its blocks in random order. */
+/**
+ * Simulates a Byzantine author that sends its proposals to the other members in random order. Each member uses `rule` to decide
+ * whether it signs a proposal. Returns a description of two contradicting blocks that both get a certificate, or undefined if
+ * there is no such pair.
+ */
 function findConflict(seed: number, rule: Rule): string | undefined {
   const rng = createRng(seed);
   const [members, crash, byzantine] = rng.pick([

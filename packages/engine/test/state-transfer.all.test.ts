@@ -1,10 +1,10 @@
-// What a Byzantine source of a state can cost the member that needs it.
+// Tests how much a Byzantine source of a state transfer can cost the member that copies the state.
 import { createMachine, MemoryStore } from "@quorate/machine";
 import { World } from "@quorate/sim";
 import { expect, it } from "vitest";
 import { committeeOf } from "./committee.ts";
 
-/** An endless snapshot. */
+/** Yields snapshot pieces forever, and calls `sent` for each piece. */
 function* endlessPieces(sent: () => void): Generator<Uint8Array> {
   for (;;) {
     sent();

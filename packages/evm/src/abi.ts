@@ -5,14 +5,14 @@ import { fromBigInt, fromHex, type Hex, keccak, padded, toAddress, toBigInt, toH
 
 export type AbiValue = bigint | number | boolean | string | readonly AbiValue[];
 
-// Node.js and browsers have it, and this package has the types of neither.
+// Node.js and browsers both have `TextDecoder`, but this package includes the type declarations of neither.
 declare const TextDecoder: new () => { decode(bytes: Uint8Array): string };
 
 const WORD = 32;
 const word = (value: AbiValue): Uint8Array => fromBigInt(BigInt(value as string));
 const isDynamic = (type: string): boolean => /\[\]|string|bytes\b/.test(type);
 
-/** The types in a tuple. */
+/** Splits a tuple type into the types of its components. */
 function partsOf(tuple: string): string[] {
   const parts = [""];
   let depth = 0;
@@ -50,7 +50,7 @@ function encodeAll(types: readonly string[], values: readonly AbiValue[]): Uint8
   return concatBytes(...heads, ...tails);
 }
 
-/** Throws a `RangeError` if the bytes end too early. */
+/** Decodes ABI-encoded bytes as a value of `type`. Throws a `RangeError` if the bytes are truncated. */
 export function decodeAbi<Value = AbiValue>(type: string, bytes: Uint8Array): Value {
   return decode(type, bytes) as Value;
 }
@@ -75,10 +75,13 @@ function decodeAll(types: readonly string[], bytes: Uint8Array): AbiValue[] {
   });
 }
 
-/** The first topic of an event. Its first four bytes select a function or an error. */
+/**
+ * Returns the Keccak hash of a Solidity signature. The hash is the first topic of an event, and its first four bytes are the
+ * selector of a function or an error.
+ */
 export const hashSignature = (signature: string): Hex => toHex(keccak(utf8ToBytes(signature)));
 
-/** `signature` is `name(types)`. */
+/** Encodes a contract call: the selector, followed by the arguments. `signature` has the form `name(types)`. */
 export function encodeCall(signature: string, values: readonly AbiValue[] = []): Uint8Array {
   const selector = fromHex(hashSignature(signature)).subarray(0, 4);
   return concatBytes(selector, encodeAbi(signature.slice(signature.indexOf("(")), values));

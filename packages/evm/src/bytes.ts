@@ -2,9 +2,12 @@
 import { keccak_256 } from "@noble/hashes/sha3.js";
 import { bytesToHex, hexToBytes } from "@noble/hashes/utils.js";
 
-/** `0x` and lower-case digits. Maps use such keys, because V8 hashes only the lowest 64 bits of a bigint. */
+/**
+ * A hexadecimal string: `0x` and lower-case digits. Maps use such strings as keys instead of bigints, because V8 hashes only the
+ * lowest 64 bits of a bigint, so many bigint keys could collide.
+ */
 export type Hex = `0x${string}`;
-/** 20 bytes. */
+/** An Ethereum address: 20 bytes in hexadecimal. */
 export type Address = Hex;
 
 export const NO_BYTES: Uint8Array = new Uint8Array(0);
@@ -12,7 +15,10 @@ export const WORD_MAX: bigint = 2n ** 256n - 1n;
 const ADDRESS_MAX = 2n ** 160n - 1n;
 const UINT64_MAX = 2n ** 64n - 1n;
 
-/** Node.js converts natively, and its result is one flat string. Browsers have no such function. */
+/**
+ * The native hex encoder of Node.js, or undefined in browsers. It returns one contiguous string, instead of a chain of
+ * concatenated pieces.
+ */
 const hexSlice = (globalThis as { Buffer?: { prototype: { hexSlice?(this: Uint8Array): string } } }).Buffer?.prototype
   .hexSlice;
 
@@ -24,7 +30,7 @@ export const wordsIn = (bytes: number): number => Math.ceil(bytes / 32);
 export const viewOf = (bytes: Uint8Array): DataView => new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
 export const bitLength = (value: bigint): number => (value === 0n ? 0 : value.toString(2).length);
 
-/** Big-endian. */
+/** Decodes big-endian bytes as an unsigned integer. */
 export function toBigInt(bytes: Uint8Array): bigint {
   if (bytes.length > 6) return BigInt(toHex(bytes));
   let value = 0;
@@ -32,12 +38,14 @@ export function toBigInt(bytes: Uint8Array): bigint {
   return BigInt(value);
 }
 
-/** Big-endian. The value must fit. */
+/** Encodes an unsigned integer as `length` big-endian bytes. The value must fit. */
 export function fromBigInt(value: bigint, length = 32): Uint8Array {
   return length === 0 ? NO_BYTES : hexToBytes(value.toString(16).padStart(2 * length, "0"));
 }
 
-/** Bytes after the end are zero. The result may share its memory with `bytes`. */
+/**
+ * Returns `length` bytes from `start`, padded with zeros beyond the end of `bytes`. The result may share its memory with `bytes`.
+ */
 export function padded(bytes: Uint8Array, start: number, length: number): Uint8Array {
   if (start + length <= bytes.length) return bytes.subarray(start, start + length);
   const result = new Uint8Array(length);

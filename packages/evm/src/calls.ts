@@ -18,7 +18,7 @@ const VALUE_GAS = 9000;
 const STIPEND = 2300;
 const DEPTH_MAX = 1024;
 
-/** Opens an account, and charges for the access (EIP-2929). */
+/** Loads an account, charges the gas for a warm or cold access, and marks the account as warm (EIP-2929). */
 export function access(frame: Frame, address: Address, warmGas: number = WARM_GAS): OpenAccount {
   const { journal, usesCancun } = frame.environment;
   const account = journal.account(address);
@@ -27,7 +27,10 @@ export function access(frame: Frame, address: Address, warmGas: number = WARM_GA
   return account;
 }
 
-/** The caller keeps at least a 64th of its gas (EIP-150). */
+/**
+ * Deducts the gas for a nested contract call from the caller's call frame, and returns the amount. It is less than `wanted` if
+ * necessary, because the caller keeps at least a 64th of its gas (EIP-150).
+ */
 function takeGas(frame: Frame, wanted: number): number {
   const gas = Math.min(wanted, frame.gas - Math.floor(frame.gas / 64));
   frame.gas -= gas;
@@ -114,7 +117,7 @@ export function create(frame: Frame, hasSalt: boolean): Message | undefined {
   return message;
 }
 
-/** The address of the contract that a transaction or CREATE makes. */
+/** Returns the address of the contract that a transaction or CREATE creates. */
 export function createdAddress(creator: Address, nonce: bigint): Address {
   return toHex(keccak(RLP.encode([creator, nonce])).subarray(12));
 }
@@ -123,7 +126,10 @@ function saltedAddress(creator: Address, salt: bigint, code: Uint8Array): Addres
   return toHex(keccak(concatBytes(Uint8Array.of(0xff), fromHex(creator), fromBigInt(salt), keccak(code))).subarray(12));
 }
 
-/** Removes the account only if this transaction has created it (EIP-6780). */
+/**
+ * Executes SELFDESTRUCT, which transfers the balance. It removes the account only if this transaction has created the account
+ * (EIP-6780).
+ */
 export function selfDestruct(frame: Frame): undefined {
   const { journal, tracer } = frame.environment;
   const { self } = frame.message;

@@ -4,14 +4,17 @@ import { type AbiValue, encodeAbi, hashSignature } from "./abi.ts";
 import { type Address, fromHex, type Hex, keccak, toBigInt, toHex } from "./bytes.ts";
 import { type RecoverKey, recoverKey, recoverSigner } from "./signature.ts";
 
-/** What each signature covers besides its message. */
+/** The signing domain: the values that each signature covers in addition to its message. */
 export interface Domain {
-  /** The hash of the genesis. A restored cluster has another one. */
+  /** The hash of the cluster's genesis. A restored cluster has a different hash. */
   readonly cluster: Hex;
   readonly chainId: number;
 }
 
-/** The members whose attestations count in one term. */
+/**
+ * The committee of one term of a ledger: the addresses whose signatures can certify a ledger block in that term, and the stake of
+ * each address.
+ */
 export interface Committee {
   readonly term: number;
   readonly attesters: readonly Address[];
@@ -28,27 +31,33 @@ export interface Certificate {
   readonly committee: Committee;
   readonly number: number;
   readonly blockHash: Hex;
-  /** In the order of the attesters. A missing signature is `0x`. */
+  /** The signatures, in the order of the committee's attesters. A missing signature is `0x`. */
   readonly signatures: readonly Hex[];
 }
 
 export interface CertifiedHeader {
   readonly certificate: Certificate;
-  /** In RLP. */
+  /** The RLP-encoded block header. */
   readonly header: Hex;
 }
 
-/** The header names the next committee. */
+/**
+ * A block header of the ledger that names the next committee, together with the signatures that certify the header, and with that
+ * next committee.
+ */
 export interface Handover extends CertifiedHeader {
   readonly next: Committee;
 }
 
 export interface ReceiptProof extends CertifiedHeader {
-  /** They lead from the term of the request to that of the certificate. */
+  /**
+   * The chain of handovers that leads to the committee that has signed this proof. It starts at the term that the verifier has
+   * named in its request, whose committee the verifier already trusts.
+   */
   readonly handovers: readonly Handover[];
-  /** Of the transaction in its block. */
+  /** The index of the transaction in its block. */
   readonly index: number;
-  /** The nodes of each trie, from its root on. */
+  /** The nodes on the path through the transaction trie, starting at the root. `receiptPath` is the same for the receipt trie. */
   readonly transactionPath: readonly Hex[];
   readonly receiptPath: readonly Hex[];
 }
@@ -56,15 +65,16 @@ export interface ReceiptProof extends CertifiedHeader {
 const hashOf = (type: string, values: readonly AbiValue[]): Uint8Array => keccak(encodeAbi(type, values));
 
 /**
- * The `extraData` of each header is this hash of the committee that attests next. Throws if a number has another type: the text "3"
- * would have the hash of 3, but not its arithmetic.
+ * Returns the hash of a committee. Each block header of the ledger has such a hash in its `extraData`, for the committee that
+ * signs the following blocks. Throws if the term or a stake is not an integer, because the string "3" would hash like 3 but
+ * behave differently in arithmetic.
  */
 export function hashCommittee({ cluster }: Pick<Domain, "cluster">, { attesters, stakes, term }: Committee): Hex {
   if (![term, ...stakes].every(Number.isSafeInteger)) throw new TypeError("a term or a stake is no integer");
   return toHex(hashOf("(bytes32,uint64,address[],uint32[])", [cluster, term, attesters, stakes]));
 }
 
-/** EIP-712. Each field is one word. */
+/** Hashes a struct as EIP-712 defines. Each field must be encodable as one 32-byte word. */
 function hashStruct(type: string, fields: readonly AbiValue[]): Uint8Array {
   return keccak(concatBytes(...[hashSignature(type), ...fields].map((field) => encodeAbi("uint256", field))));
 }
@@ -80,12 +90,19 @@ export function hashAttestation(domain: Domain, { blockHash, number, term }: Att
   return hashMessage(domain, "Attestation(uint64 term,uint64 number,bytes32 blockHash)", [term, number, blockHash]);
 }
 
-/** An attestation key signs it when `account` registers that key with the Ed25519 key `key`. */
+/**
+ * Returns the hash that a validator signs with its attestation key, to prove that it has this key. The attestation key is the key
+ * with which it signs ledger blocks. The proof is needed when `account` registers the attestation key together with the Ed25519
+ * key `key`.
+ */
 export function hashPossession(domain: Domain, account: Address, key: Hex): Uint8Array {
   return hashMessage(domain, "Possession(address account,bytes32 key)", [account, key]);
 }
 
-/** `signature` is r, s, and 27 or 28. Undefined if it is invalid. */
+/**
+ * Returns the address that signed `hash`, or undefined if the signature is invalid. `signature` consists of r, s, and the byte 27
+ * or 28.
+ */
 export function signerOf(hash: Uint8Array, signature: unknown, recover: RecoverKey = recoverKey): Address | undefined {
   if (typeof signature !== "string" || !/^0x[\da-f]{130}$/.test(signature)) return undefined;
   const bytes = fromHex(signature);
@@ -93,12 +110,15 @@ export function signerOf(hash: Uint8Array, signature: unknown, recover: RecoverK
   return recoverSigner(hash, { r, s, parity: bytes[64]! - 27 }, recover);
 }
 
-/** Whether these members have more than two thirds of the stake. */
+/** Whether the members for whose index `counts` returns true have more than two thirds of the total stake. */
 export function isSupermajority(stakes: readonly number[], counts: (at: number) => boolean): boolean {
   return stakes.reduce((lead, stake, at) => lead + (counts(at) ? stake : -2 * stake), 0) > 0;
 }
 
-/** Whether a supermajority of the `trusted` committee has signed, and no signature is invalid. */
+/**
+ * Whether a certificate is valid: its committee has the hash `trusted`, members with more than two thirds of the stake have
+ * signed, and no signature is invalid.
+ */
 export function isCertified(domain: Domain, trusted: Hex, certificate: Certificate): boolean {
   const { committee, signatures } = certificate;
   if (hashCommittee(domain, committee) !== trusted || signatures.length !== committee.attesters.length) return false;

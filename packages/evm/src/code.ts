@@ -9,10 +9,13 @@ export const initCodeBytesMax = ({
 }: {
   readonly codeBytesMax?: number | undefined;
 }): number => 2 * codeBytesMax;
-/** Followed by an address (EIP-7702). */
+/** The prefix of an account's code that delegates to another account. An address follows the prefix (EIP-7702). */
 export const DELEGATION_PREFIX = "0xef0100";
 
-/** For each byte of code: a place in `operands`, and half of the operand of a PUSH1. */
+/**
+ * The bytes of memory that the lookup tables of a `Code` take at most for each byte of bytecode. Each byte has one element in the
+ * cache of decoded PUSH operands, and every second byte can be the operand of a PUSH1, which is cached as a bigint.
+ */
 const TABLE_BYTES = 20;
 
 const JUMPDEST = 0x5b;
@@ -21,7 +24,7 @@ const PUSH32 = 0x7f;
 
 export class Code {
   readonly bytes: Uint8Array;
-  /** The account whose code runs instead of this one. */
+  /** If this code is a delegation (EIP-7702), the address of the account whose code runs instead. Otherwise undefined. */
   readonly delegate: Address | undefined;
   #targets: Uint8Array | undefined;
   #operands: (bigint | undefined)[] | undefined;
@@ -32,12 +35,15 @@ export class Code {
     this.delegate = isDelegation ? toHex(bytes.subarray(3)) : undefined;
   }
 
-  /** The heap that the tables can take. A transaction counts it for each `Code` that it holds, whether or not they are filled. */
+  /**
+   * The maximum heap memory, in bytes, of the tables of jump destinations and PUSH operands that are built for this bytecode on
+   * first use. A transaction is charged this amount for each `Code` that it holds, whether or not the tables are filled yet.
+   */
   get tableBytes(): number {
     return TABLE_BYTES * this.bytes.length;
   }
 
-  /** 1 at each position to which the code may jump. */
+  /** The table of valid jump destinations: 1 at each position to which the code may jump. */
   get targets(): Uint8Array {
     if (this.#targets !== undefined) return this.#targets;
     const { bytes } = this;
@@ -50,7 +56,9 @@ export class Code {
     return (this.#targets = targets);
   }
 
-  /** The values that `decodeOperand` has returned, by position. */
+  /**
+   * The cache of the decoded operands of PUSH instructions, indexed by their position in the bytecode. `decodeOperand` fills it.
+   */
   get operands(): (bigint | undefined)[] {
     return (this.#operands ??= new Array(this.bytes.length + 1));
   }

@@ -11,7 +11,7 @@ import { RECOVER_STEPS } from "./precompiles/index.ts";
 import { recoverKey } from "./signature.ts";
 import { type Authorization, authorityOf, type Transaction } from "./transaction.ts";
 
-/** EIP-7825. */
+/** The gas limit of a single transaction (EIP-7825). */
 export const TRANSACTION_GAS_MAX: number = 2 ** 24;
 const BASE_GAS = 21_000;
 const CREATE_GAS = 32_000;
@@ -59,13 +59,16 @@ export function execute(
   return { kind: "executed", status, gasUsed, gasPrice, output, logs, changes: journal.changes(), steps };
 }
 
-/** Why the transaction is invalid in every state. */
+/**
+ * Runs the checks of a transaction that do not depend on the state. Returns why the transaction is invalid, or undefined if it
+ * passes.
+ */
 export function validate(transaction: Transaction, block: Block): Invalid | undefined {
   return checkFields(transaction, block, leastGas(transaction, false), false);
 }
 
 interface LeastGas {
-  /** Charged before the execution. */
+  /** The gas that is charged before execution starts. */
   readonly intrinsic: number;
   /** The least gas that a transaction with this data uses (EIP-7623). */
   readonly floor: number;
@@ -132,7 +135,10 @@ function warmAccessList({ accessList }: Transaction, journal: Journal): void {
   }
 }
 
-/** An invalid authorization has no effect on the others, or on the transaction (EIP-7702). */
+/**
+ * Applies one authorization of a transaction (EIP-7702). An invalid authorization is skipped, and affects neither the other
+ * authorizations nor the transaction.
+ */
 function authorize(authorization: Authorization, { block, journal, meter, recover }: Environment): void {
   const { chainId, nonce, address } = authorization;
   if ((chainId !== 0n && chainId !== block.chainId) || nonce === NONCE_MAX) return;

@@ -6,7 +6,7 @@ import type { Journal, OpenAccount } from "./journal.ts";
 import { Halted, type Meter } from "./meter.ts";
 import type { RecoverKey } from "./signature.ts";
 
-/** What all frames of a transaction share. */
+/** The context that all call frames of a transaction share. */
 export interface Environment {
   readonly block: Block;
   readonly state: WorldState;
@@ -22,12 +22,12 @@ export interface Environment {
 export interface Message {
   readonly type: CallType;
   readonly caller: OpenAccount;
-  /** The owner of the storage. */
+  /** The account whose storage the code uses. */
   readonly self: OpenAccount;
   /** The account that was called. It differs from `self` in DELEGATECALL and CALLCODE. */
   readonly target: OpenAccount;
   readonly code: Code;
-  /** May be a part of the caller's memory, which does not change during the call. */
+  /** The call data. It may be a view of the caller's memory, which does not change during the call. */
   readonly input: Uint8Array;
   readonly value: bigint;
   readonly movesValue: boolean;
@@ -46,7 +46,7 @@ export function tracedCall(message: Message): TracedCall {
 
 const NO_VIEW = viewOf(NO_BYTES);
 const MEMORY_BYTES_MIN = 1024;
-/** Allocating and clearing. */
+/** The bytes of EVM memory whose allocation and clearing cost one step. */
 const MEMORY_BYTES_PER_STEP = 256;
 
 const memoryGas = (words: number): number => 3 * words + Math.floor((words * words) / 512);
@@ -61,13 +61,13 @@ export class Frame {
   gas: number;
   memory: Uint8Array = NO_BYTES;
   view: DataView = NO_VIEW;
-  /** Bytes of `memory` that are paid for. */
+  /** The number of bytes of `memory` for which gas has been paid. */
   size = 0;
-  /** The output of the last call that this frame made. */
+  /** The output of the last nested contract call that this call frame made. */
   returnData: Uint8Array = NO_BYTES;
-  /** The part of the memory that receives the output of the current call. */
+  /** The part of this call frame's memory that receives the output of the nested contract call that is running. */
   returnArea: Uint8Array = NO_BYTES;
-  /** Undefined while the frame runs. */
+  /** How this call frame ended, or undefined while it runs. */
   status: Status | undefined = undefined;
   output: Uint8Array = NO_BYTES;
 
@@ -86,7 +86,10 @@ export class Frame {
     return this.stack[--this.height]!;
   }
 
-  /** Inexact above 2⁵³, where no gas pays for an offset or a length. */
+  /**
+   * Pops a word from the stack as a number. The result is inexact above 2⁵³, which is harmless because no gas can pay for such an
+   * offset or length.
+   */
   popNumber(): number {
     return Number(this.pop());
   }
@@ -114,7 +117,10 @@ export class Frame {
     this.view = viewOf(memory);
   }
 
-  /** A part of the memory. It is valid until the memory expands again. */
+  /**
+   * Returns a view of a range of the memory, and expands the memory if necessary. The view is valid until the memory expands
+   * again.
+   */
   area(offset: number, length: number): Uint8Array {
     this.expand(offset, length);
     return length === 0 ? NO_BYTES : this.memory.subarray(offset, offset + length);

@@ -1,4 +1,4 @@
-// What the caller of `execute` supplies, and what it gets back.
+// The types of the inputs and results of `execute`.
 import type { Address, Hex } from "./bytes.ts";
 import type { Code } from "./code.ts";
 import type { RecoverKey } from "./signature.ts";
@@ -6,47 +6,62 @@ import type { RecoverKey } from "./signature.ts";
 export interface Account {
   readonly nonce: bigint;
   readonly balance: bigint;
-  /** Undefined: no code. */
+  /** The hash of the account's code, or undefined if the account has no code. */
   readonly codeHash: Hex | undefined;
 }
 
-/** The state before the transaction. Exceptions of these functions pass through `execute`. */
+/**
+ * Read access to the Ethereum state as it was before the transaction. If one of these functions throws, `execute` lets the
+ * exception pass to its caller.
+ */
 export interface WorldState {
   account(address: Address): Account | undefined;
   code(hash: Hex): Code;
   slot(address: Address, key: bigint): bigint;
-  /** Only called for the last 256 blocks. */
+  /** Returns the hash of a block of the ledger. It is called only for the last 256 blocks. */
   blockHash(number: number): bigint;
-  /** Only needed if an account without a nonce and code can have storage (EIP-7610). */
+  /**
+   * Whether the account has any storage. The function is optional. It is needed only if the state can contain an account that has
+   * storage, but neither a nonce nor code, because no contract may be created at such an account (EIP-7610).
+   */
   hasStorage?(address: Address): boolean;
 }
 
 export interface Block {
   readonly chainId: bigint;
   readonly number: number;
-  /** Seconds. */
+  /** The time of the block, in seconds. */
   readonly timestamp: bigint;
   readonly coinbase: Address;
   readonly gasLimit: bigint;
   readonly baseFee: bigint;
   readonly prevRandao: bigint;
-  /** Default: Ethereum's limit. The code of a creation may be twice as large. */
+  /** The maximum size of a contract's code. Default: Ethereum's limit. The init code of a creation may be twice as large. */
   readonly codeBytesMax?: number | undefined;
-  /** Default: Ethereum's limit. */
+  /** The gas limit of a single transaction. Default: Ethereum's limit. */
   readonly transactionGasMax?: number | undefined;
 }
 
 export interface ExecuteOptions {
-  /** Default: `recoverKey`. */
+  /** The function that recovers a public key from a signature. Default: `recoverKey`. */
   readonly recover?: RecoverKey;
-  /** A transaction that needs more steps fails, and uses all its gas. Default: no limit. */
+  /** The step limit. A transaction that needs more steps fails, and uses all its gas. Default: no limit. */
   readonly stepsMax?: number;
-  /** Gets the steps in portions, before long work. It may throw to abandon the transaction. */
+  /**
+   * A callback that is told how many steps the transaction has used since the previous call. It is called at intervals, and
+   * before a long computation starts. It may throw to abandon the transaction.
+   */
   readonly onSteps?: (steps: number) => void;
-  /** For `eth_call`: the nonce is not checked, and the sender may be a contract. */
+  /**
+   * Whether the transaction is only simulated, as for `eth_call`. If so, the nonce is not checked, and the sender may be a
+   * contract.
+   */
   readonly isSimulation?: boolean;
   readonly tracer?: Tracer | undefined;
-  /** For tests only: most of the official state tests have no results for Osaka. */
+  /**
+   * Whether to apply the rules of the Cancun fork instead of Osaka. Only tests use this, because most of the official state tests
+   * have no results for Osaka.
+   */
   readonly usesCancun?: boolean;
 }
 
@@ -56,9 +71,9 @@ export interface Log {
   readonly data: Uint8Array;
 }
 
-/** The writes of a transaction. Each differs from the state before. */
+/** The writes of a transaction. Only values that differ from the previous state are listed. */
 export interface Changes {
-  /** Undefined: the account is removed. */
+  /** The changed accounts. An undefined account means that the account is removed. */
   readonly accounts: readonly (readonly [Address, Account | undefined])[];
   readonly slots: readonly (readonly [Address, key: bigint, value: bigint])[];
   readonly codes: readonly (readonly [hash: Hex, Code])[];
@@ -83,7 +98,7 @@ export type Status = "success" | "revert" | Halt;
 
 export type CallType = "CALL" | "CALLCODE" | "DELEGATECALL" | "STATICCALL" | "CREATE" | "CREATE2" | "SELFDESTRUCT";
 
-/** Why a call or a creation has not begun. Its caller keeps the gas. */
+/** Why a call or a creation did not start. The caller keeps the gas. */
 export type Refusal = "call-depth" | "insufficient-balance" | "nonce-overflow";
 
 export interface TracedCall {
@@ -92,7 +107,7 @@ export interface TracedCall {
   readonly to: Address;
   readonly value: bigint;
   readonly gas: number;
-  /** For a creation, its code. */
+  /** The call data, or the init code if the call creates a contract. */
   readonly input: Uint8Array;
 }
 
@@ -105,23 +120,29 @@ export interface Registers {
   readonly memory: Uint8Array;
   readonly size: number;
   readonly returnData: Uint8Array;
-  /** Of the transaction so far. */
+  /** The gas refund that the transaction has accumulated so far. */
   readonly refund: number;
-  /** Undefined while the call runs. */
+  /** How the call ended, or undefined while it runs. */
   readonly status: Status | undefined;
-  /** `self` owns the storage. */
+  /** The running call: its code, its depth, and the account `self` whose storage it uses. */
   readonly message: { readonly code: Code; readonly depth: number; readonly self: { readonly address: Address } };
 }
 
-/** A tracer changes neither the result nor the steps. Bytes are valid only during a hook. Exceptions pass through `execute`. */
+/**
+ * Hooks that observe the execution of a transaction. A tracer changes neither the result nor the steps. Byte arrays are valid
+ * only during the hook that receives them. Exceptions of a hook pass through `execute`.
+ */
 export interface Tracer {
   enter?(call: TracedCall): void;
-  /** Ends the innermost call. */
+  /** Called when the innermost call ends. */
   exit?(status: Status | Refusal, gasLeft: number, output: Uint8Array): void;
   log?(log: Log): void;
-  /** Before each opcode. */
+  /** Called before each opcode. */
   step?(registers: Registers): void;
-  /** After the last opcode of a call, before a creation pays for its code. */
+  /**
+   * Called after the last opcode of a call. If the call creates a contract, this is before the gas for storing the new contract's
+   * code is charged.
+   */
   stop?(): void;
 }
 
@@ -150,7 +171,10 @@ export type InvalidReason =
   | "insufficient-funds"
   | "sender-has-code";
 
-/** The transaction cannot be part of the block. `have` is the offending value, and `want` its bound. */
+/**
+ * The result for a transaction that cannot be included in the ledger's block. `have` is the offending value, and `want` is the
+ * required value or the limit that it violates.
+ */
 export interface Invalid {
   readonly kind: "invalid";
   readonly reason: InvalidReason;

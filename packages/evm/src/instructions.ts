@@ -13,14 +13,23 @@ const BLOCK_HASHES = 256;
 const KECCAK_BLOCK_BYTES = 136;
 const KECCAK_BLOCK_STEPS = 7;
 const COPIED_BYTES_PER_STEP = 512;
-/** A log is later encoded, hashed and stored. */
+/**
+ * The bytes of data of an EVM event log (LOG0 to LOG4) that cost one step. The cost covers encoding, hashing and storing the
+ * event later.
+ */
 const LOG_BYTES_PER_STEP = 8;
-/** Most of what it takes to read a log. Otherwise a block could have more logs than a query can return. */
+/**
+ * The fixed steps for emitting an EVM event log (LOG0 to LOG4). They include most of what it costs to read the event later.
+ * Otherwise one block of the ledger could contain more events than a query can return within its step limit.
+ */
 const LOG_STEPS = 40;
 const SET_SLOT_GAS = 20_000;
 const RESET_SLOT_GAS = 2900;
 const CLEAR_SLOT_REFUND = 4800;
-/** SSTORE needs more gas than a transfer gives to its recipient (EIP-2200). */
+/**
+ * The free gas that a call with a value transfer gives to its recipient. SSTORE fails unless more gas than this is left
+ * (EIP-2200).
+ */
 const STIPEND = 2300;
 
 const signed = (word: bigint): bigint => BigInt.asIntN(256, word);
@@ -159,7 +168,7 @@ export const INSTRUCTIONS: readonly Instruction[] = Array.from(
 const SCRATCH = new Uint8Array(32);
 const SCRATCH_VIEW = viewOf(SCRATCH);
 
-/** Bytes after the end are zero. */
+/** Reads the 32-byte word at `start`. Bytes beyond the end of `bytes` are read as zero. */
 function wordAt(bytes: Uint8Array, start: number): bigint {
   for (let at = 0; at < 32; at++) SCRATCH[at] = start + at < bytes.length ? bytes[start + at]! : 0;
   return readWord(SCRATCH_VIEW, 0);
@@ -203,7 +212,7 @@ function log(frame: Frame, topicCount: number): undefined {
   tracer?.log?.(made);
 }
 
-/** Gas and refunds follow EIP-2200, EIP-2929 and EIP-3529. */
+/** Executes SSTORE. Gas and refunds follow EIP-2200, EIP-2929 and EIP-3529. */
 function store(frame: Frame): undefined {
   const { journal } = frame.environment;
   frame.checkWritable();

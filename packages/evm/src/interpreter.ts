@@ -6,7 +6,10 @@ import { GAS, HEIGHT_MAX, HEIGHT_MIN, WORK } from "./opcodes.ts";
 
 const WORD_COUNT = WORD_MAX + 1n;
 
-/** Runs until the frame ends, or until it calls a contract: then it returns the message. May throw `Halted`. */
+/**
+ * Runs the bytecode of a call frame until the frame ends or calls another contract. Returns the description of that nested call,
+ * or undefined if the frame has ended. May throw `Halted`.
+ */
 export function interpret(frame: Frame): Message | undefined {
   const { stack } = frame;
   const { meter, tracer } = frame.environment;

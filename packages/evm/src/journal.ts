@@ -6,10 +6,13 @@ import type { Account, Changes, Log, WorldState } from "./host.ts";
 import type { Meter } from "./meter.ts";
 
 const READ_STEPS = 8;
-/** Reading and analysing code, or hashing it. */
+/** The number of bytes of contract code that one step pays for when the code is read and analysed, or when it is hashed. */
 export const CODE_BYTES_PER_STEP = 20;
 
-/** Not only digits: Node.js 20.19 hashes such a string by its value, so a contract could put all its slots into one bucket. */
+/**
+ * Returns the `Map` key for a storage slot. The key must not consist only of digits: Node.js 20.19 hashes such a string by its
+ * numeric value, so a contract could put all its slots into one bucket.
+ */
 const nameOf = (key: bigint): Hex => `0x${key.toString(16)}`;
 
 export interface Slot {
@@ -19,7 +22,10 @@ export interface Slot {
   isWarm: boolean;
 }
 
-/** An account that the transaction has used. Change it only with `Journal.set`. */
+/**
+ * The working copy of an account that the running transaction has accessed. Change it only with `Journal.set`, so that the change
+ * can be undone.
+ */
 export class OpenAccount {
   readonly address: Address;
   readonly original: Account | undefined;
@@ -28,7 +34,7 @@ export class OpenAccount {
   codeHash: Hex | undefined;
   code: Code | undefined = undefined;
   isWarm = false;
-  /** A touched account is removed if it is empty (EIP-161). */
+  /** Whether the transaction has touched the account. A touched account is removed if it is empty (EIP-161). */
   isTouched = false;
   isCreated = false;
   isDestroyed = false;
@@ -44,7 +50,7 @@ export class OpenAccount {
     this.codeHash = original?.codeHash;
   }
 
-  /** The address as a value of the stack. */
+  /** The address as a 256-bit word for the EVM stack. */
   get word(): bigint {
     return (this.#word ??= BigInt(this.address));
   }
@@ -134,7 +140,11 @@ export class Journal {
     return account.nonce > 0n || account.codeHash !== undefined || this.#state.hasStorage?.(account.address) === true;
   }
 
-  /** Only the overrides of a simulation can make a balance wrap. A longer one would reach the stack. */
+  /**
+   * Adds `amount` to the balance, modulo 2²⁵⁶, and marks the account as touched (EIP-161). The sum can overflow only in a
+   * simulated transaction whose caller has overridden balances. Without the modulo, a contract could then load a balance of more
+   * than 256 bits onto the EVM stack.
+   */
   addBalance(account: OpenAccount, amount: bigint): void {
     this.set(account, "balance", (account.balance + amount) & WORD_MAX);
     this.set(account, "isTouched", true);

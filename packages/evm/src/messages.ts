@@ -7,10 +7,13 @@ import { Halted } from "./meter.ts";
 import { precompileAt } from "./precompiles/index.ts";
 
 const CODE_BYTE_GAS = 200;
-/** Reserved by EIP-3541. */
+/** The byte with which new contract code must not begin (EIP-3541). */
 const RESERVED_FIRST_BYTE = 0xef;
 
-/** Returns the ended frame of the message. */
+/**
+ * Runs a contract call or creation, including all nested calls, to completion. Returns its call frame, which has the status, the
+ * output and the remaining gas.
+ */
 export function runMessage(environment: Environment, message: Message): Frame {
   const { tracer } = environment;
   const callers: Frame[] = [];
@@ -72,7 +75,7 @@ function depositCode(frame: Frame): undefined {
 }
 
 function resume(caller: Frame, { status, gas, output, message }: Frame): undefined {
-  // No contract may continue, or its result would depend on the limit.
+  // No calling contract may continue, because its result would depend on the step limit.
   if (status === "out-of-steps") return caller.end(status);
   caller.gas += gas;
   if (isCreation(message) && status === "success") return caller.push(message.self.word);

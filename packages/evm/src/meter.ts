@@ -2,11 +2,17 @@
 // A step takes about half a microsecond. The count depends only on the transaction and the state, never on a cache.
 import type { ExecuteOptions, Halt } from "./host.ts";
 
-/** The unit of `work` is the time of one gas of a simple opcode. */
+/**
+ * The number of work units in one step. The EVM measures the running time of opcodes in work units, which are finer than steps.
+ * One work unit is the time that a simple opcode takes per unit of gas.
+ */
 export const WORK_PER_STEP = 12;
 const PORTION = 256 * WORK_PER_STEP;
 
-/** Ends the current call. It is no `Error`, because a stack trace would take longer than the gas pays for. */
+/**
+ * The exception that ends the current call. It does not extend `Error`, because capturing a stack trace would take longer than
+ * the gas pays for.
+ */
 export class Halted {
   readonly reason: Halt;
 
@@ -16,7 +22,10 @@ export class Halted {
 }
 
 export class Meter {
-  /** The work that is left until `report` is due. The interpreter subtracts from it. */
+  /**
+   * The work units (fractions of a step) that the transaction may still use before the meter must check the step limit and report
+   * the used steps. The interpreter subtracts the work of each opcode from this field.
+   */
   credit: number = PORTION;
   steps = 0;
   readonly #options: ExecuteOptions;
@@ -25,12 +34,15 @@ export class Meter {
     this.#options = options;
   }
 
-  /** Counts steps without a check of the limit. */
+  /** Adds steps to the transaction's cost, without checking the step limit. */
   add(steps: number): void {
     this.credit -= Math.ceil(steps * WORK_PER_STEP);
   }
 
-  /** Call it before the work. */
+  /**
+   * Adds steps to the transaction's cost. Whenever enough steps have accumulated, it also checks the step limit. Call it before
+   * doing the work that the steps pay for.
+   */
   spend(steps: number): void {
     this.add(steps);
     if (this.credit < 0) this.check();

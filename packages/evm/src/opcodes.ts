@@ -1,6 +1,9 @@
 // The opcodes, with their fixed gas and their use of the stack.
 
-/** `work` is the time of an opcode, as the gas of simple opcodes. Default: its gas. */
+/**
+ * A row of the opcode table. It describes the opcodes in `names`, whose codes are consecutive from `first`. `work` is the running
+ * time of each of them, in units of the time that a simple opcode takes per unit of gas. It defaults to `gas`.
+ */
 type Row = readonly [first: number, names: string, gas: number, pops: number, pushes: number, work?: number];
 
 const STACK_MAX = 1024;

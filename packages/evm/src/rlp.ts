@@ -1,18 +1,21 @@
 // Encodes RLP in one pass, from the end to the start. A library allocates a typed array for each item, which takes most of its time.
 import { keccak } from "./bytes.ts";
 
-/** A string has one byte in each character; it is not hexadecimal text. Numbers are whole, and not negative. */
+/**
+ * A value that can be encoded as RLP. A string is binary, with one byte per character; it is not hexadecimal text. Numbers must
+ * be non-negative integers.
+ */
 export type RlpItem = Uint8Array | string | number | bigint | readonly RlpItem[];
 
-/** A prefix, or a number of up to 256 bits with its prefix. */
+/** The maximum encoded sizes of a length prefix, and of a number of up to 256 bits including its prefix. */
 const [PREFIX_BYTES_MAX, NUMBER_BYTES_MAX] = [9, 33];
 const SCRATCH = /* @__PURE__ */ new Uint8Array(16 * 1024);
 
-/** A `type` above 0 adds the envelope of transactions and receipts (EIP-2718). */
+/** Encodes an item as RLP. A `type` above 0 is prepended as the type byte of a transaction or receipt envelope (EIP-2718). */
 export const encodeRlp = (item: RlpItem, type = 0): Uint8Array => rlpView(item, type).slice();
 export const hashRlp = (item: RlpItem, type = 0): Uint8Array => keccak(rlpView(item, type));
 
-/** As `encodeRlp`, but the next encoding overwrites the result. */
+/** Encodes like `encodeRlp`, but may return a view of a shared buffer, which the next encoding overwrites. */
 export function rlpView(item: RlpItem, type = 0): Uint8Array {
   const end = 1 + bytesMaxOf(item);
   const target = end <= SCRATCH.length ? SCRATCH : new Uint8Array(end);
@@ -31,7 +34,7 @@ function bytesMaxOf(item: RlpItem): number {
   return bytes;
 }
 
-/** Writes the item before `end`, and returns its start. */
+/** Writes the encoded item so that it ends at `end`, and returns the offset where it starts. */
 function write(target: Uint8Array, end: number, item: RlpItem): number {
   let start = end;
   if (typeof item === "number") start = writeNumber(target, end, item);

@@ -4,8 +4,9 @@ import { uncounted } from "@quorate/counters";
 import { type Address, fromBigInt, keccak, toHex } from "./bytes.ts";
 
 /**
- * Returns the uncompressed public key (65 bytes), or undefined if there is none. `signature` is r and s; both are above 0 and
- * below the order of the curve. `parity` is 0 or 1. All implementations must give the same results.
+ * A function that recovers the signer's uncompressed public key (65 bytes), or returns undefined if there is no such key.
+ * `signature` is r and s; both are above 0 and below the order of the curve. `parity` is 0 or 1. All implementations must give
+ * the same results.
  */
 export type RecoverKey = (hash: Uint8Array, signature: Uint8Array, parity: number) => Uint8Array | undefined;
 
@@ -18,13 +19,16 @@ export interface Signature {
 const ORDER = secp256k1.Point.Fn.ORDER;
 const HALF_ORDER = ORDER / 2n;
 
-/** In JavaScript. A native library is about 30 times as fast. */
+/** Recovers a public key in pure JavaScript. A native library is about 30 times as fast. */
 export const recoverKey: RecoverKey = (hash, signature, parity) =>
   unlessRefused(() =>
     secp256k1.Signature.fromBytes(signature).addRecoveryBit(parity).recoverPublicKey(hash).toBytes(false),
   );
 
-/** For libraries that throw on invalid input. A stack overflow depends on the process, so it must not become a result. */
+/**
+ * Calls a library that throws on invalid input, and returns undefined if it throws. A stack overflow is rethrown, because it
+ * depends on the process and so must not become a result.
+ */
 export function unlessRefused<T>(run: () => T): T | undefined {
   try {
     return run();
@@ -46,7 +50,10 @@ export function recoverAddress(
   return key === undefined ? undefined : `0x${toHex(keccak(key.subarray(1))).slice(-40)}`;
 }
 
-/** As `recoverAddress`, but s must be low (EIP-2). Otherwise a third party could change the hash of a transaction. */
+/**
+ * Recovers the signer's address like `recoverAddress`, but only if the signature's s is in the lower half of its range (EIP-2).
+ * Otherwise a third party could replace s by its negation, which is also valid, and so change the hash of a signed transaction.
+ */
 export function recoverSigner(hash: Uint8Array, signature: Signature, recover: RecoverKey): Address | undefined {
   return signature.s > HALF_ORDER ? undefined : recoverAddress(hash, signature, recover);
 }

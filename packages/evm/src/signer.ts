@@ -7,7 +7,10 @@ import { type Transaction, typed } from "./transaction.ts";
 
 export type Call = Omit<Transaction, "accessList" | "authorizations">;
 
-/** As a transaction of type 2. Without `sign`, the signature is 0, which is never valid. */
+/**
+ * Encodes a contract call as an Ethereum transaction of type 2 (EIP-1559). Without `sign`, the signature is 0, which is never
+ * valid.
+ */
 export function encodeTransaction(call: Call, sign?: (hash: Uint8Array) => Uint8Array): Uint8Array {
   const { chainId, nonce, maxPriorityFeePerGas, maxFeePerGas, gas, to, value, data } = call;
   const fields = [chainId, nonce, maxPriorityFeePerGas, maxFeePerGas, gas, to, value, data, []];
@@ -22,13 +25,13 @@ export class Signer {
   readonly address: Address;
   readonly #key: Uint8Array;
 
-  /** Throws if the 32 bytes are no private key. */
+  /** Creates a signer from a 32-byte private key. Throws if the bytes are not a valid private key. */
   constructor(key: Uint8Array) {
     this.#key = key;
     this.address = toHex(keccak(secp256k1.getPublicKey(key, false).subarray(1)).subarray(12));
   }
 
-  /** Returns r, s, and 27 or 28. */
+  /** Signs a hash. The signature consists of r, s, and the byte 27 or 28. */
   sign(hash: Uint8Array): Hex {
     return toHex(this.#sign(hash));
   }

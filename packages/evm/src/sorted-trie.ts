@@ -3,7 +3,7 @@ import { hashRlp, type RlpItem } from "./rlp.ts";
 import { path, reference } from "./trie.ts";
 
 interface Branch {
-  /** The number of digits above it. */
+  /** The number of hexadecimal key digits on the path from the root to this branch. */
   readonly depth: number;
   readonly children: RlpItem[];
 }
@@ -11,10 +11,13 @@ interface Branch {
 export class SortedTrie {
   readonly #open: Branch[] = [];
   #key = "";
-  /** The value of the last key, or a finished branch above it. It has no parent yet. */
+  /** The node that is not yet attached to a parent: the value of the last key, or a finished branch above that key. */
   #last: Uint8Array | Branch | undefined;
 
-  /** `key` has hexadecimal digits, without a prefix. It is as long as the earlier keys, and greater. */
+  /**
+   * Adds a key and its value. `key` is in hexadecimal digits, without `0x`. It must be as long as the earlier keys, and greater
+   * than all of them.
+   */
   add(key: string, value: Uint8Array): void {
     if (this.#last !== undefined) {
       let depth = 0;
@@ -27,7 +30,7 @@ export class SortedTrie {
     this.#last = value;
   }
 
-  /** Call it after the last key. */
+  /** Returns the root hash. Call it only after the last key is added. */
   root(): Uint8Array {
     this.#closeBelow(-1);
     return hashRlp(this.#last === undefined ? "" : this.#node(0));

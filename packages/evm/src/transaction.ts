@@ -12,7 +12,7 @@ export interface Access {
   readonly slots: readonly bigint[];
 }
 
-/** Lets an account run the code at `address` (EIP-7702). */
+/** A signed authorization that lets an account run the code at `address` (EIP-7702). */
 export interface Authorization extends Signature {
   readonly chainId: bigint;
   readonly address: Address;
@@ -20,14 +20,14 @@ export interface Authorization extends Signature {
 }
 
 export interface Transaction {
-  /** Undefined: valid on every chain. */
+  /** The chain on which the transaction is valid, or undefined if it is valid on every chain. */
   readonly chainId: bigint | undefined;
   readonly nonce: bigint;
-  /** In the types 0 and 1, both fees are the gas price. */
+  /** The maximum tip per unit of gas. In transactions of type 0 and 1, this field and `maxFeePerGas` both hold the gas price. */
   readonly maxPriorityFeePerGas: bigint;
   readonly maxFeePerGas: bigint;
   readonly gas: number;
-  /** Undefined: `data` creates a contract. */
+  /** The recipient, or undefined if the transaction creates a contract from `data`. */
   readonly to: Address | undefined;
   readonly value: bigint;
   readonly data: Uint8Array;
@@ -38,7 +38,7 @@ export interface Transaction {
 export interface SignedTransaction extends Transaction {
   readonly type: number;
   readonly signature: Signature;
-  /** The items that the signature covers. */
+  /** The RLP items of the transaction that its signature covers. */
   readonly signed: NestedUint8Array;
 }
 
@@ -46,9 +46,9 @@ export type DecodeFailure = "malformed" | "unsupported-type";
 
 type Item = Uint8Array | NestedUint8Array | undefined;
 
-/** Items before the signature, by type. */
+/** The number of RLP items before the signature, by transaction type. */
 const FIELD_COUNTS: Readonly<Record<number, number>> = { 0: 6, 1: 8, 2: 9, 4: 10 };
-/** The transaction, its access list, an entry, and its slots. */
+/** The maximum nesting depth of RLP lists: the transaction, its access list, an entry of that list, and the entry's slots. */
 const DEPTH_MAX = 4;
 const ITEM_TICKS = 128;
 const ITEM_BYTES = 256;
@@ -75,12 +75,16 @@ export function authorityOf(authorization: Authorization, recover: RecoverKey): 
   return recoverSigner(hash, authorization, recover);
 }
 
-/** The envelope of transactions and receipts (EIP-2718). */
+/** Wraps an encoded transaction or receipt in its typed envelope (EIP-2718). Type 0 has no envelope. */
 export function typed(type: number, body: Uint8Array): Uint8Array {
   return concatBytes(type === 0 ? NO_BYTES : Uint8Array.of(type), body);
 }
 
-/** The decoder is recursive, and copies the input at each level. It also makes a typed array for each item, which this function counts. */
+/**
+ * Whether the RLP lists in `bytes` are nested at most `DEPTH_MAX` deep. The check runs before decoding, because the library's
+ * decoder is recursive and copies the input at each level. This function also charges the meter for the typed array that the
+ * decoder will allocate for each item.
+ */
 function isShallow(bytes: Uint8Array): boolean {
   const ends: number[] = [];
   for (let at = 0; at < bytes.length; ) {

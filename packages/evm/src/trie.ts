@@ -3,18 +3,21 @@ import { RLP } from "@ethereumjs/rlp";
 import { fromHex, keccak, NO_BYTES, toHex } from "./bytes.ts";
 import { encodeRlp, hashRlp, type RlpItem, rlpView } from "./rlp.ts";
 
-/** A string has one byte in each character. */
+/** A value in the trie. A string is binary, with one byte per character. */
 type Value = Uint8Array | string;
 
-/** The key is in hexadecimal digits, without a prefix. */
+/** A key and its value. The key is in hexadecimal digits, without `0x`. */
 type Leaf = readonly [key: string, value: Value];
 
-/** Keys must differ, and values must not be empty. The depth of the recursion is at most twice the length of a key. */
+/**
+ * Returns the root hash of the trie with these entries. Keys must be distinct, and values must not be empty. The recursion depth
+ * is at most twice the length of a key.
+ */
 export function trieRoot(entries: readonly (readonly [key: Uint8Array, value: Uint8Array])[]): Uint8Array {
   return hashRlp(node(sorted(entries.map(([key, value]) => [toHex(key).slice(2), value])), 0));
 }
 
-/** The root of a block's transactions or receipts. */
+/** Returns the root hash of the trie of a block's transactions or receipts. */
 export function listRoot(values: readonly Value[]): Uint8Array {
   return hashRlp(node(listLeaves(values), 0));
 }
@@ -23,14 +26,21 @@ const sorted = (leaves: Leaf[]): Leaf[] => leaves.sort(([left], [right]) => (lef
 const listKey = (index: number): string => toHex(rlpView(index)).slice(2);
 const listLeaves = (values: readonly Value[]): Leaf[] => sorted(values.map((value, index) => [listKey(index), value]));
 
-/** The nodes from the root of a list to one item. Each value has at least 32 bytes, so no node is inside its parent. */
+/**
+ * Returns the Merkle proof for the item at `index` in the trie of a list, such as a block's transactions: the encoded trie nodes
+ * from the root to the item. Each value must have at least 32 bytes, so that no node is embedded in its parent.
+ */
 export function listPath(values: readonly Value[], index: number): Uint8Array[] {
   const trail: Trail = { key: listKey(index), nodes: [] };
   const root = node(listLeaves(values), 0, trail);
   return [root, ...trail.nodes.reverse()].map((each) => encodeRlp(each));
 }
 
-/** The item that a path proves; undefined if the path does not lead from this root to this index. Throws for invalid RLP. */
+/**
+ * Verifies a Merkle proof for the item at `index` of a list, such as the transactions of a block. `root` is the root hash of the
+ * list's trie, and `nodes` are the encoded nodes on the path to the item. Returns the item, or undefined if the nodes do not
+ * prove it. Throws if a node is invalid RLP.
+ */
 export function listItem(root: Uint8Array, index: number, nodes: readonly Uint8Array[]): Uint8Array | undefined {
   let [next, key] = [root, listKey(index)];
   for (const [at, encoded] of nodes.entries()) {
@@ -49,7 +59,7 @@ export function listItem(root: Uint8Array, index: number, nodes: readonly Uint8A
   return undefined;
 }
 
-/** Collects the nodes above a key, from its leaf on. */
+/** A collector for the trie nodes on the path to a key, in order from the leaf upwards. */
 interface Trail {
   readonly key: string;
   readonly nodes: RlpItem[];
@@ -62,7 +72,7 @@ function child(leaves: readonly Leaf[], depth: number, trail: Trail | undefined)
   return reference(made);
 }
 
-/** The keys of `leaves` are sorted, and equal in their first `depth` digits. */
+/** Builds the trie node that holds `leaves`. Their keys must be sorted, and equal in the first `depth` digits. */
 function node(leaves: readonly Leaf[], depth: number, trail?: Trail): RlpItem {
   if (leaves.length === 0) return NO_BYTES;
   const [first, value] = leaves[0]!;
@@ -86,7 +96,10 @@ export function path(digits: string, isLeaf: boolean): Uint8Array {
   return fromHex(`0x${(isLeaf ? 2 : 0) + (isOdd ? 1 : 0)}${isOdd ? "" : "0"}${digits}`);
 }
 
-/** A node that is shorter than a hash stays in its parent. */
+/**
+ * Returns the form in which a parent refers to a node: the node's hash, or the node itself if its encoding is shorter than a
+ * hash.
+ */
 export function reference(made: RlpItem): RlpItem {
   const encoded = rlpView(made);
   return encoded.length < 32 ? made : keccak(encoded);

@@ -37,7 +37,7 @@ export class Chance {
     return Array.from({ length: this.below(most + 1) }, make);
   }
 
-  /** Often at a boundary. */
+  /** Returns a random 256-bit word, which is often small or next to a power of two. */
   word(): bigint {
     if (this.once(3)) return BigInt(this.below(40));
     if (this.once(2)) return toBigInt(this.bytes(1 + this.below(32)));

@@ -17,7 +17,7 @@ import {
 
 export class MemoryState implements WorldState {
   readonly accounts = new Map<Address, Account>();
-  /** The keys of the slots are hexadecimal digits. */
+  /** The storage of each account, as a map from the key of a storage slot, in hexadecimal digits, to its value. */
   readonly storage = new Map<Address, Map<string, bigint>>();
   readonly #codes = new Map<Hex, Code>();
 
@@ -46,7 +46,7 @@ export class MemoryState implements WorldState {
     return this.storage.get(address)?.get(key.toString(16)) ?? 0n;
   }
 
-  /** The convention of the official tests. */
+  /** Returns the Keccak hash of the decimal block number, which is the convention of Ethereum's official tests. */
   blockHash(number: number): bigint {
     return toBigInt(keccak(Buffer.from(String(number))));
   }

@@ -22,7 +22,7 @@ const [BN1, BN2, BLS1, BLS2] = [bn254.G1, bn254.G2, bls12_381.G1, bls12_381.G2].
   WeierstrassPoint<Fp2>,
 ];
 
-/** Sometimes the point at infinity. */
+/** Returns a small random multiple of the point `base`, which is sometimes the point at infinity. */
 function multiple<T>(base: WeierstrassPoint<T>, chance: Chance): WeierstrassPoint<T> {
   return Array.from({ length: chance.below(8) }).reduce<WeierstrassPoint<T>>(
     (sum) => sum.add(base),

@@ -9,7 +9,7 @@ const bytes = fc.oneof(
   fc.constantFrom(55, 56, 255, 256, 20_000, 65_536).map((length) => new Uint8Array(length).fill(length % 251)),
 );
 
-/** The same item for this package and for the library. */
+/** Generates an RLP item in two forms: one for this package and one for the reference library. */
 const { pair } = fc.letrec<{ pair: readonly [RlpItem, Input] }>((tie) => ({
   pair: fc.oneof(
     { maxDepth: 3 },

@@ -44,11 +44,19 @@ type Verdict = { readonly kind: "passed" } | { readonly kind: "failed" | "skippe
 const SLOW = /stTimeConsuming|vmPerformance|stQuadraticComplexityTest|50000|Call1MB/;
 const KZG: Address = `0x${"a".padStart(40, "0")}`;
 const BLOB_TYPE = "0x03";
-/** Recovery in JavaScript takes longer than most tests, so only some of them check the sender. */
+/**
+ * Only one in this many test cases checks that the sender recovered from the transaction's signature is right. Recovering a
+ * sender in JavaScript takes longer than most test cases.
+ */
 const RECOVER_EVERY = 16;
-/** The counters of a replica must not change the cost of a transaction within the default limits. These are the figures of the kernel. */
+/**
+ * Copies of four default constants of a replica: the step limit of a command, the bytes that a command may allocate, the units
+ * (ticks) of the work counter in counted code that equal one step, and the fixed steps of a ledger transaction. The tests use
+ * them to check two things about a transaction within the step limit: the counters do not stop it, and it does no more work than
+ * its steps pay for.
+ */
 const [STEPS_MAX, ALLOCATED_BYTES, TICKS_PER_STEP, LEDGER_STEPS] = [5_000_000, 2 ** 30, 128, 300];
-/** The argument of a process that runs files for its parent. */
+/** The command-line flag that makes this script a worker process, which runs test files for its parent. */
 const WORKER = "--worker";
 
 class WatchedState extends MemoryState {
@@ -118,7 +126,7 @@ function runCase(test: StateTest, expected: Expectation, usesCancun: boolean, re
 interface Results {
   passed: number;
   readonly failed: string[];
-  /** The reason of each case. */
+  /** The reason for each skipped case. */
   readonly skipped: string[];
 }
 
@@ -140,7 +148,7 @@ function runFile(path: string): Results {
   return results;
 }
 
-/** Passes one file after the other to a process of its own, until none is left. */
+/** Starts a worker process, and sends it one test file after the other from `paths`, until none is left. Returns the results. */
 async function runInProcess(paths: string[]): Promise<readonly Results[]> {
   const child = fork(fileURLToPath(import.meta.url), [WORKER]);
   const ended = once(child, "exit").then(([code]) => [

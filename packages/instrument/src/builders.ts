@@ -7,7 +7,11 @@ import { childrenOf, declaredBy, isFunction, type Node, namesIn, propertyOf, wal
 
 export interface Builders {
   readonly appends: ReadonlySet<Node>;
-  /** The first values that no other price has counted. */
+  /**
+   * The expressions that give a string builder its first value, and for which the build must insert a charge by length. A string
+   * builder is a local variable that grows with `+=`, and whose characters no loop or inner function reads. Literals and template
+   * literals are not listed, because they need no such charge.
+   */
   readonly starts: ReadonlySet<Node>;
 }
 
@@ -32,7 +36,10 @@ export function buildersIn(root: Node): Builders {
   return { appends, starts };
 }
 
-/** The variables of `a = 1` or `[a, b] = [1, 2]`, with their values. */
+/**
+ * Returns the variables that a declaration such as `a = 1` or `[a, b] = [1, 2]` initializes, each with the expression of its
+ * value.
+ */
 function valuesOf(target?: Node | null, value?: Node | null): (readonly [string, Node])[] {
   if (target?.type === "Identifier" && value) return [[target.name, value]];
   if (target?.type !== "ArrayPattern" || value?.type !== "ArrayExpression") return [];
@@ -40,7 +47,10 @@ function valuesOf(target?: Node | null, value?: Node | null): (readonly [string,
   return target.elements.flatMap((each, at) => valuesOf(each, value.elements[at]));
 }
 
-/** Returns no append if the variable is no builder. */
+/**
+ * Returns the `+=` assignments to the local variable `name` if it is a string builder, and otherwise an empty list. A string
+ * builder is a variable that grows with `+=`, and whose characters no loop or inner function reads.
+ */
 function appendsTo(name: string, declarator: Node, block: Node): readonly Node[] {
   const isUse = (node: Node): boolean => node.type === "Identifier" && node.name === name;
   const appends: Node[] = [];

@@ -1,4 +1,4 @@
-// Counts the module of an application: while the program starts, or in its bundle.
+// Turns an application's module into counted code: either while the program starts, or when it is bundled.
 import { existsSync } from "node:fs";
 import { readFile } from "node:fs/promises";
 import { dirname } from "node:path";
@@ -6,7 +6,10 @@ import { fileURLToPath, pathToFileURL } from "node:url";
 import { type BuildFailure, build, type Plugin } from "esbuild";
 import { instrument, UncountableError, withInlineMap } from "./instrument.ts";
 
-/** A plugin for esbuild that counts the files whose paths match. Installed packages stay as they are. */
+/**
+ * Returns an esbuild plugin that turns the files whose paths match `filter` into counted code. Installed packages stay as they
+ * are.
+ */
 export function countModules(filter: RegExp): Plugin {
   return {
     name: "count-modules",
@@ -20,8 +23,9 @@ export function countModules(filter: RegExp): Plugin {
 }
 
 /**
- * Loads a file of TypeScript or JavaScript as counted code, together with the files that it imports. Returns its exports. Throws an
- * `UncountableError` if the code uses a built-in function without a price, or keeps state between commands.
+ * Loads a file of TypeScript or JavaScript as counted code, together with the files that it imports. Returns its exports. Throws
+ * an `UncountableError` if the code uses a built-in function for which no cost is defined, or keeps state in variables between
+ * commands.
  *
  * @example
  * const { tickets } = await importCounted<typeof import("./tickets.ts")>(new URL("./tickets.ts", import.meta.url));

@@ -8,15 +8,27 @@ import { rewrite } from "./rewriter.ts";
 import type { Node } from "./syntax.ts";
 
 export interface InstrumentOptions {
-  /** The path for messages and for the source map. */
+  /** The path of the source file, for messages and for the source map. */
   readonly file: string;
-  /** The file is the core of an interpreter that counts each operation of its programs itself. Default: false. */
+  /**
+   * Whether the file is the core of an interpreter. Such a file has its own code that charges for each operation of the
+   * interpreted program, so the build inserts fewer counters into it. Default: false.
+   */
   readonly isInterpreter?: boolean;
-  /** All long strings of the file have characters from 0 to 255. Otherwise each character counts as two bytes. Default: false. */
+  /**
+   * Whether all long strings that the file handles have only character codes from 0 to 255. If not, each character is charged as
+   * two bytes of memory. Default: false.
+   */
   readonly hasByteStrings?: boolean;
-  /** Gets the places that the counters cannot follow, if there are any. Default: it throws an `UncountableError`. */
+  /**
+   * Called if the file has code whose work cannot be counted, with one message for each such place. By default, an
+   * `UncountableError` is thrown.
+   */
   readonly onRefusals?: (refusals: readonly string[]) => void;
-  /** Returns the specifier that the counted file imports in place of a relative one. Default: the same. */
+  /**
+   * Maps a relative import path of the source file to the path that the compiled file imports instead. By default, the path is
+   * unchanged.
+   */
   readonly relativeSpecifierOf?: (specifier: string) => string;
 }
 
@@ -26,16 +38,22 @@ export interface Instrumented {
   readonly map: string;
 }
 
-/** The file uses something that the counters cannot follow. The message has one line for each place. */
+/** The error for a file with code whose work cannot be counted. The message has one line for each place. */
 export class UncountableError extends Error {
   override readonly name: string = "UncountableError";
   readonly code = "uncountable";
 }
 
-/** The functions of these packages count themselves, or the kernel charges for them. */
+/**
+ * Matches the names of the packages whose functions counted code may call without the build inserting a charge at the call. These
+ * functions are counted code themselves, or the kernel charges for them.
+ */
 const COUNTED_PACKAGE = /^(quorate|@quorate\/(?!core$).*)$/;
 
-/** Throws an `UncountableError` if the file uses a built-in function without a price, or keeps state between commands. */
+/**
+ * Compiles one source file to counted code. Throws an `UncountableError` if the file uses a built-in function for which no cost
+ * is defined, or keeps state in variables between commands.
+ */
 export function instrument(source: string, options: InstrumentOptions): Instrumented {
   const {
     file,
@@ -48,7 +66,8 @@ export function instrument(source: string, options: InstrumentOptions): Instrume
     sourcefile: file,
     sourcemap: "external",
     target: "node20",
-    // A price around a part of `a?.b.join()` would end the chain, so the compiler writes the tests out.
+    // Wrapping a part of `a?.b.join()` in a price function would break the optional chain, so the compiler expands it into
+    // explicit tests.
     supported: { "optional-chain": false },
   });
   const program = parse(plain.code, { ecmaVersion: "latest", sourceType: "module" });

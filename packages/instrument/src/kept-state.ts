@@ -6,7 +6,10 @@ import type { Program } from "acorn";
 import { childrenOf, declaredBy, declaredIn, isFunction, type Node, namesIn, propertyOf, rootOf } from "./syntax.ts";
 import { CHANGING_METHODS } from "./table.ts";
 
-/** Calls `found` with each place that changes state of the top level, and the name of that state. */
+/**
+ * Finds each place where a function changes a top-level variable of the file, or a collection in such a variable. Calls `found`
+ * with the place and the variable's name.
+ */
 export function findKeptState(program: Program, found: (node: Node, name: string) => void): void {
   const [kept, containers] = [new Set<string>(), new Set<string>()];
   for (const statement of program.body) {
@@ -40,11 +43,18 @@ function localsOf(node: Node): ReadonlySet<string> {
   return names;
 }
 
-/** A typed array has a fixed size. Code writes it before each use, to avoid an allocation. */
+/**
+ * Whether a top-level variable is initialized with a new typed array. Such an array is allowed, because it counts as a scratch
+ * buffer and not as state that outlives a command: it has a fixed size, and code overwrites it before each use.
+ */
 const isScratch = (init: Node | null | undefined): boolean =>
   init?.type === "NewExpression" && /^\w+\dArray$/.test(rootOf(init.callee) ?? "");
 
-/** An object of another class can have a method `set` or `add` that changes something else, such as a record. */
+/**
+ * Whether the initializer of a variable is a `new` expression for a class other than an array, map or set. The check for state
+ * that is kept between commands does not treat a call of `set` or `add` on such an object as a change of the variable. That
+ * method may change something else, such as a record in the store.
+ */
 const isOwnObject = (init: Node | null | undefined): boolean =>
   init?.type === "NewExpression" && !/(Array|Map|Set)$/.test(rootOf(init.callee) ?? "");
 

@@ -42,17 +42,23 @@ import {
 
 export interface RewriteOptions {
   /**
-   * The file is the core of an interpreter, which counts each operation of its programs itself. So its calls, comparisons and
-   * assignments get no price. Its loops, allocations and built-in functions do.
+   * Whether the file is the core of an interpreter, which charges for each operation of the interpreted program itself. If so,
+   * the build inserts no charges for the file's calls, comparisons and assignments. It still inserts them for loops, allocations
+   * and built-in functions.
    */
   readonly isInterpreter: boolean;
-  /** Whether the file computes with `BigInt`. Otherwise its arithmetic needs no price. */
+  /**
+   * Whether the file computes with `BigInt`. If not, its arithmetic takes constant time, and the build inserts no charges for it.
+   */
   readonly hasBigInts: boolean;
   /** Whether each character of the file's strings fits into a byte. */
   readonly hasByteStrings: boolean;
-  /** Whether the functions of an imported file are not counted. A call then pays for the size of its arguments and its result. */
+  /**
+   * Whether an imported name comes from a library that is not counted code. A call of such a function is charged by the size of
+   * its arguments and of its result.
+   */
   isLibrary(specifier: string, name: string): boolean;
-  /** The specifier that the counted file imports in place of this one. */
+  /** Returns the import path that the rewritten file uses in place of `specifier`. */
   specifierOf(specifier: string): string;
   refuse(node: Node, why: string): void;
 }
@@ -62,7 +68,10 @@ const TICK = "(--$left.ticks | $left.bytes) < 0 && $prices.empty()";
 const LOOP = /^(For|ForIn|ForOf|While|DoWhile)Statement$/;
 const COMPARISON = /^([=!]==?|[<>]=?)$/;
 
-/** V8 also creates a prototype for each generator function. */
+/**
+ * Returns the memory to charge for creating a function, as a number of closures. A generator function costs more than one,
+ * because V8 also creates a prototype for it.
+ */
 const closuresIn = ({ generator }: FunctionNode): number => (generator ? 8 : 1);
 const isNumeral = (node: Node): boolean => node.type === "Literal" && typeof node.value === "number";
 
@@ -74,15 +83,22 @@ class Rewriter {
   readonly output: MagicString;
   readonly #code: string;
   readonly #options: RewriteOptions;
-  /** Each other name is a global. */
+  /** The names that the file declares. Every other name is a global. */
   readonly #declared: ReadonlySet<string>;
   readonly #builders: Builders;
   readonly #libraries = new Set<string>();
-  /** The variables of the current statement of the top level that never hold a string. */
+  /**
+   * The names of the variables that can never hold a string, in the top-level statement of the source file that is being
+   * rewritten.
+   */
   #numbers: ReadonlySet<string> = new Set();
-  /** The functions around the current node. */
+  /** The number of functions that enclose the current node. */
   #depth = 0;
-  /** The closures that the current function or loop creates. Its tick pays for them, because a wrapper would hide their names. */
+  /**
+   * The number of closures that are created in the function or loop that is being rewritten. Their memory is charged at the start
+   * of that function, or of each iteration of that loop. It cannot be charged where a closure is created: that would wrap the
+   * closure in another expression, and JavaScript would then no longer infer the closure's name.
+   */
   #closures = 0;
 
   constructor(code: string, program: Program, options: RewriteOptions) {
@@ -108,7 +124,10 @@ class Rewriter {
       if (this.#options.isLibrary(specifier, local.name)) this.#libraries.add(local.name);
   }
 
-  /** Visits the children first, so that the wrapper of a node encloses theirs. */
+  /**
+   * Inserts the code that counts work and memory for a syntax node and its descendants. It visits the children first, so that the
+   * code that is wrapped around a node encloses the code that is wrapped around its children.
+   */
   #visit(node: Node, parent: Node, grandparent: Node): void {
     const [isCode, isLoop] = [isFunction(node), LOOP.test(node.type)];
     const outerClosures = this.#closures;
@@ -131,7 +150,10 @@ class Rewriter {
     this.output.prependRight(start, before).appendLeft(end, after);
   }
 
-  /** Passes the value of an expression through a price. */
+  /**
+   * Rewrites the expression `node` to `$prices.NAME(node)`, where `price` is the name. Such a function charges for the value, and
+   * returns it. `more` is a second argument.
+   */
   #pass(node: Node | null | undefined, price: string, more?: string | number): void {
     if (node === undefined || node === null || node.type === "SpreadElement") return;
     const [open, close] = node.type === "SequenceExpression" ? ["(", ")"] : ["", ""];
@@ -142,7 +164,10 @@ class Rewriter {
     if (this.#depth > 0 && bytes > 0) this.#wrap(node, `($left.bytes -= ${bytes}, `, ")");
   }
 
-  /** What the start of a function or of a pass counts. `patterns` have just received their values. */
+  /**
+   * Returns the statements that charge for one function call or loop iteration, to be inserted at its start. `patterns` are the
+   * parameters or loop variables; a rest element among them is charged as a copy. `bytes` is further memory to charge.
+   */
   #entry(patterns: readonly Node[], bytes: number): string[] {
     const counts = bytes > 0 ? [`$left.bytes -= ${bytes}`] : [];
     for (const pattern of patterns)
@@ -259,7 +284,10 @@ class Rewriter {
     return isNoString(node, this.#numbers);
   }
 
-  /** Whether the length of a value has a bound in the source. By convention, a name in capitals is a constant. */
+  /**
+   * Whether the source text alone shows that an expression cannot be a long string or collection. A name in capitals is assumed
+   * to be a short constant.
+   */
   #isShort(node: Node): boolean {
     if (node.type === "Literal" || node.type === "UnaryExpression" || isFunction(node)) return true;
     return this.#isNumber(node) || (node.type === "Identifier" && /^([A-Z][A-Z0-9_]+|undefined)$/.test(node.name));
@@ -283,7 +311,7 @@ class Rewriter {
     } else this.#arithmetic(operator, node, left, right);
   }
 
-  /** Prices an operator for the case that its operands are large integers. */
+  /** Inserts the charges for an arithmetic operator. They apply at run time only if the operands are BigInts. */
   #arithmetic(operator: string, result: Node, dividend: Node, right: Node): void {
     if (operator === "<<" || operator === ">>") this.#pass(right, "distance");
     if (operator === "/" || operator === "%") this.#pass(dividend, "big");
@@ -291,7 +319,11 @@ class Rewriter {
     else if (/^[-+&|^]$/.test(operator)) this.#pass(result, "bigSum");
   }
 
-  /** Only a variable can be evaluated twice without an effect. */
+  /**
+   * Inserts the charge for a comparison that may involve long strings. The cost depends on the shorter string, so the inserted
+   * call needs both operands. Passing both makes the code evaluate one of them twice, which is safe only if that operand is a
+   * variable. If neither operand is a variable, the charge therefore depends on the left one alone.
+   */
   #comparison(left: Node, right: Node): void {
     if (this.#isShort(left) || this.#isShort(right)) return;
     if (right.type === "Identifier") this.#pass(left, "compared", right.name);

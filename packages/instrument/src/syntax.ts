@@ -1,4 +1,4 @@
-// Questions about the syntax tree of a file.
+// Helper functions that inspect the syntax tree of a file.
 import type { AnyNode, Expression, Function as FunctionNode, Program } from "acorn";
 
 export type Node = AnyNode;
@@ -20,7 +20,7 @@ export function walk(node: Node, visit: (node: Node) => void): void {
 export const isFunction = (node: Node): node is Node & FunctionNode =>
   node.type === "ArrowFunctionExpression" || node.type === "FunctionExpression" || node.type === "FunctionDeclaration";
 
-/** The names that a pattern declares or assigns. */
+/** Returns the names of the variables that an identifier or a destructuring pattern declares or assigns. */
 export function namesIn(pattern: Node | null | undefined): string[] {
   switch (pattern?.type) {
     case "Identifier":
@@ -38,7 +38,10 @@ export function namesIn(pattern: Node | null | undefined): string[] {
   }
 }
 
-/** The names that this node itself declares. */
+/**
+ * Returns the variable names that a syntax node declares directly, such as a function's name and parameters. Declarations in the
+ * node's body are not included.
+ */
 export function declaredBy(node: Node): string[] {
   if (isFunction(node)) return [...namesIn(node.id), ...node.params.flatMap(namesIn)];
   if (node.type === "VariableDeclarator" || node.type === "ClassDeclaration") return namesIn(node.id);
@@ -70,13 +73,16 @@ export function isReference(node: Node, parent: Node): boolean {
   }
 }
 
-/** The variable at the start of `a.b[c].d`. */
+/** Returns the name of the variable at the start of a chain of property accesses: `a` for `a.b[c].d`. */
 export function rootOf(node: Node): string | undefined {
   if (node.type === "MemberExpression") return rootOf(node.object);
   return node.type === "Identifier" ? node.name : undefined;
 }
 
-/** Whether an expression is a variable or a chain of properties such as `this.a.b`, which a price may evaluate a second time. */
+/**
+ * Whether an expression is a variable or a chain of properties such as `this.a.b`. The inserted counting code may safely evaluate
+ * such an expression a second time.
+ */
 export function isPure(node: Node): boolean {
   if (node.type === "MemberExpression") return !node.computed && isPure(node.object);
   return node.type === "Identifier" || node.type === "ThisExpression";
@@ -90,7 +96,7 @@ export function propertyOf(node: Node): string | undefined {
   return property.type === "Identifier" ? property.name : undefined;
 }
 
-/** Whether the value of an expression is certainly no string. `variables` are known to hold none. */
+/** Whether the value of an expression is certainly not a string. `variables` are known to hold no string. */
 export function isNoString(node: Node, variables: ReadonlySet<string>): boolean {
   const both = (one: Node, other: Node): boolean => isNoString(one, variables) && isNoString(other, variables);
   switch (node.type) {
@@ -115,7 +121,10 @@ export function isNoString(node: Node, variables: ReadonlySet<string>): boolean 
   }
 }
 
-/** The variables inside a statement that never hold a string, such as the counters of loops. Their operators need no price. */
+/**
+ * Returns the variables inside a statement that never hold a string, such as loop counters. Operators on them need no charge for
+ * the length of a string.
+ */
 export function variablesWithoutStrings(statement: Program["body"][number]): ReadonlySet<string> {
   const values = new Map<string, (Expression | undefined)[]>();
   const note = (names: readonly string[], value?: Expression | null): void => {

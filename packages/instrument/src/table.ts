@@ -1,19 +1,32 @@
 // The prices of all built-in functions. Each name on the right is a function of `@quorate/counters/prices`. Counted code cannot use a
 // global that is missing here, nor a method of `REFUSED_METHODS`.
 
-/** How a call of a method is counted. The build knows no types, so the name of the method decides. */
+/**
+ * Describes the charges that the build inserts for a call of a built-in method. The build knows no types, so it selects the
+ * description by the name of the method alone.
+ */
 export interface MethodPrice {
-  /** This function replaces the method, and gets the receiver first. */
+  /**
+   * The name of the function of `@quorate/counters/prices` that is called instead of the method, and that charges for the work.
+   * For `value.method(…)`, it gets `value` as its first argument.
+   */
   readonly replacement?: string;
-  /** These functions count the receiver, the first argument, each argument, or the result. */
+  /**
+   * The name of the function of `@quorate/counters/prices` that charges for `value` in a call `value.method(…)`. Likewise,
+   * `first`, `each` and `result` name the functions that charge for the first argument, for each argument, and for the result.
+   */
   readonly receiver?: string;
   readonly first?: readonly string[];
   readonly each?: string;
   readonly result?: string;
-  /** Bytes for the call, and for each of its arguments. */
+  /** The memory to charge for the call, in bytes. `bytesForEach` is added for each argument. */
   readonly bytes?: number;
   readonly bytesForEach?: number;
-  /** The method calls its argument for each element, and may end early. A counted function pays for that with its own ticks. */
+  /**
+   * Whether the built-in method calls a callback for each element, and may stop before the last element. If the callback is
+   * written inline, it is counted code, so each of its calls charges for itself. Otherwise the build inserts a charge for all
+   * elements.
+   */
   readonly hasCallback?: boolean;
 }
 
@@ -49,13 +62,20 @@ export const METHODS: ReadonlyMap<string, MethodPrice> = byName<MethodPrice>([
   ...words(REPLACED).map((name) => [name, { replacement: name }] as const),
 ]);
 
-/** These depend on the locale or on the version of Unicode, or their result can be far larger than their input. */
+/**
+ * The methods that counted code must not call. They depend on the locale or on the version of Unicode, or their result can be far
+ * larger than their input.
+ */
 export const REFUSED_METHODS: ReadonlySet<string> = new Set(
   words(`isWellFormed localeCompare normalize substr toLocaleLowerCase toLocaleString toLocaleUpperCase toWellFormed trimLeft
     trimRight`),
 );
 
-/** Functions of these globals, and the functions that replace them. An empty name: the function takes constant time. */
+/**
+ * The global functions and constants that counted code may use. Each maps to the name of the function of
+ * `@quorate/counters/prices` that replaces it and charges for its work. The name is empty if the global takes constant time, and
+ * needs no replacement.
+ */
 export const FUNCTIONS: ReadonlyMap<string, string> = byName([
   ["Infinity NaN undefined Boolean Symbol Symbol.iterator Array.isArray ArrayBuffer.isView", ""],
   ["Object.is Object.hasOwn Object.getPrototypeOf BigInt.asIntN BigInt.asUintN", ""],
@@ -86,7 +106,7 @@ export const FUNCTIONS: ReadonlyMap<string, string> = byName([
   ["JSON.stringify", "printJson"],
 ]);
 
-/** The bytes of one element of a new collection, for `new` and for `from`. */
+/** For each collection class, the memory to charge per element when `new` or `from` creates a collection, in bytes. */
 export const ELEMENT_BYTES: ReadonlyMap<string, number> = byName([
   ["ArrayBuffer Int8Array Uint8Array", 1],
   ["Int16Array Uint16Array", 2],
@@ -95,18 +115,21 @@ export const ELEMENT_BYTES: ReadonlyMap<string, number> = byName([
   ["Map Set WeakMap WeakSet", 88],
 ]);
 
-/** Other classes that counted code may create. `Function` also pays for its text. */
+/**
+ * The built-in classes, other than collections, that counted code may instantiate. `new Function` is also charged for compiling
+ * its source text.
+ */
 export const CLASSES: ReadonlySet<string> = new Set(
   words("DataView Error Function RangeError SyntaxError TextDecoder TextEncoder TypeError"),
 );
 
-/** Code at the top level of a file runs once, and without input. It may also use these. */
+/** The additional globals that code at the top level of a file may use, because such code runs once, and without input. */
 export const TOP_LEVEL_GLOBALS: ReadonlySet<string> = new Set(["globalThis", "RegExp"]);
 
-/** The bytes of what an expression creates. */
+/** The estimated bytes of each kind of object that an expression creates. */
 export const BYTES = {
   array: 48,
-  /** The first `push` reserves room for 17 elements. */
+  /** The bytes of an array that may grow later. They include room for 17 elements, which V8 reserves at the first `push`. */
   growingArray: 176,
   element: 8,
   object: 24,
@@ -117,7 +140,7 @@ export const BYTES = {
   generator: 192,
 } as const;
 
-/** Methods that change their receiver. */
+/** The built-in methods that change the object on which they are called. */
 export const CHANGING_METHODS: ReadonlySet<string> = new Set(
   words("add clear copyWithin delete fill pop push reverse set shift sort splice unshift"),
 );

@@ -5,7 +5,10 @@ import { instrument } from "../src/index.ts";
 
 export type Run = (...args: unknown[]) => unknown;
 
-/** `source` is the text of a function. */
+/**
+ * Instruments a function so that it counts its work, and returns the instrumented function. `source` is the source text of the
+ * function.
+ */
 export function countedFunction(source: string): Run {
   const { code } = instrument(`const run = ${source};`, { file: "piece.js" });
   return new Function("$prices", `${code.replace(/^import .*?;/, "")} return run;`)(prices);
@@ -20,7 +23,10 @@ export interface Counts extends Readonly<Record<Counter, number>> {
   readonly exceeded: Counter | undefined;
 }
 
-/** Runs a function within these limits. */
+/**
+ * Runs a function of counted code, with limits on its work (in ticks of the work counter) and on the bytes that it allocates.
+ * Returns its result, both counts, and which limit it exceeded, if any.
+ */
 export function count(run: () => unknown, ticksMax = 2 ** 40, bytesMax = 2 ** 30): Counts {
   const tally = new Tally({ exceeded: () => new Exceeded(), long() {} }, ticksMax, bytesMax);
   let result: unknown;

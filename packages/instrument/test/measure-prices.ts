@@ -5,24 +5,46 @@ import { Tally } from "@quorate/counters";
 type Run = (input?: unknown, at?: number) => unknown;
 
 export interface Measured {
-  /** The processor time of a tick, in passes of the calibration loop. */
+  /**
+   * The measured CPU time of a piece of counted code, divided by the units of work (ticks) that its counters have recorded. The
+   * time is given in iterations of a reference loop, so that it does not depend on the speed of the CPU.
+   */
   readonly time: number;
-  /** The live memory for each counted byte. */
+  /**
+   * The bytes of memory that a piece of counted code really keeps alive, divided by the bytes that its allocation counter has
+   * recorded.
+   */
   readonly memory: number;
 }
 
-/** A case repeats until it has used this many ticks or bytes. */
+/**
+ * The minimum work in one measurement of an expression. The expression is repeated until its counters have recorded this many
+ * units of work (ticks), or `BYTES_MIN` allocated bytes.
+ */
 const TICKS_MIN = 200_000;
 const BYTES_MIN = 2 * 2 ** 20;
 const PASSES = 1_000_000;
-/** To call a case, and to keep its result. */
+/**
+ * The overhead of the measuring loop for each run of the measured expression, in ticks, the unit of the work counter. The loop
+ * calls the expression and keeps its result. `DRIVER_BYTES` is the corresponding overhead in allocated bytes.
+ */
 const DRIVER_TICKS = 8;
 const DRIVER_BYTES = 20;
-/** V8's own objects, such as compiled code, change the heap by less. */
+/**
+ * The allowance for noise in a measurement of memory. V8's own objects, such as compiled code, change the heap by less than this.
+ */
 const NOISE_BYTES = 2 ** 18;
-/** The collector copies the results that stay alive. The limit of bytes bounds that time. */
+/**
+ * The allowance for garbage collection when this measurement compares CPU time with counted work. For each this many allocated
+ * bytes, it adds one tick (the unit of the work counter) to the counted work. That covers the time in which the garbage collector
+ * copies the results that stay alive. A replica does not count that time as work, but its limit on a command's allocations bounds
+ * it.
+ */
 const COLLECTED_BYTES_PER_TICK = 32;
-/** A case with a higher ratio runs again. */
+/**
+ * The measured CPU time per counted unit of work (`Measured.time`) that is accepted without a second measurement. A higher result
+ * may be caused by noise, so the expression is then measured again.
+ */
 const TIME_ENOUGH = 6;
 const ATTEMPTS_MAX = 6;
 
@@ -34,7 +56,10 @@ function microseconds(run: () => void): number {
 }
 
 let state = 1;
-/** A pass stands for a tick: twelve cycles, each of which waits for the one before it. */
+/**
+ * Runs the reference loop with which the CPU times of counted code are compared. One iteration takes as long as one unit of
+ * counted work (a tick) should take: twelve CPU cycles, which cannot overlap because each operation depends on the previous one.
+ */
 function calibrationLoop(): void {
   let value = state;
   for (let pass = 0; pass < PASSES; pass++)
@@ -52,7 +77,7 @@ function liveBytes(): number {
   return heapUsed + arrayBuffers;
 }
 
-/** V8 joins the parts of a text at its first read. */
+/** Forces V8 to flatten a concatenated string, which V8 otherwise delays until the string is first read. */
 function flatten(value: unknown): void {
   if (typeof value === "string") value.charCodeAt(0);
 }
@@ -66,7 +91,11 @@ function repeat(run: Run, input: unknown, results: unknown[]): { bytes: number; 
   return { bytes: tally.bytes, ticks: tally.ticks, used };
 }
 
-/** V8 compiles during the first attempts, so the fastest attempt counts. Returns its ratio, and the number of its runs. */
+/**
+ * Measures the CPU time of the counted function `run` per unit of work (tick) that its counters record. Returns that time, and
+ * how often one attempt called the function. It makes several attempts and uses the fastest, because V8 still compiles the
+ * function during the first ones.
+ */
 function timeOf(run: Run, input: unknown, pass: number): readonly [time: number, runs: number] {
   let [runs, best] = [1, Number.POSITIVE_INFINITY];
   for (let attempts = 0; attempts < ATTEMPTS_MAX && best > TIME_ENOUGH; ) {

@@ -13,9 +13,12 @@ const BYTES = `new Uint8Array(${N}).map((_, at) => at * 31)`;
 const MAP = `new Map(Array.from({ length: ${N} }, (_, at) => ["k" + at, at]))`;
 const OBJECT = 'Object.fromEntries(Array.from({ length: 10000 }, (_, at) => ["k" + at, at]))';
 const LARGE = "(1n << 32000n) - 1n";
-/** V8 prints it with large integers. */
+/** A number that is slow to format, because V8 needs big-integer arithmetic to print it. */
 const FRACTION = "2.2250738585072014e-308";
-/** Two equal texts that share no memory. */
+/**
+ * The source text of an array with two long strings that are equal but separate in memory, so that V8 must compare them character
+ * by character.
+ */
 const TWINS = `[${TEXT}, ${TEXT}]`;
 const NEEDLE = `[${TEXT}, "a".repeat(4000) + "b" + "a".repeat(4000)]`;
 

@@ -12,9 +12,17 @@ import { CLASSES, ELEMENT_BYTES, FUNCTIONS, METHODS } from "../src/table.ts";
 import type { Measured } from "./measure-prices.ts";
 import { PRICE_CASES, sourceOf } from "./price-cases.ts";
 
-/** The worst cases take about a third of this time. A missing price is wrong by a factor of hundreds. */
+/**
+ * The highest CPU time that the test allows for a built-in function per unit of work (tick) that is counted for it. The time is
+ * given in iterations of a reference loop. The worst known inputs take about a third of this limit, whereas a function whose work
+ * is not counted is off by a factor of hundreds.
+ */
 const TIME_MAX = 24;
-/** The heap has 1.25 bytes for each counted byte, and 192 MiB besides. */
+/**
+ * The highest ratio that the test allows between the real memory of a built-in function's result and the bytes that the
+ * allocation counter charges for it. For comparison, a replica's heap has 1.25 bytes for each byte that a command may allocate,
+ * plus 192 MiB.
+ */
 const MEMORY_MAX = 1.5;
 
 it("each entry of the table and each price has a case", () => {

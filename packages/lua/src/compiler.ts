@@ -16,33 +16,47 @@ import {
   VARIABLE_BYTES,
 } from "./stack.ts";
 
-/** A compiled script: JavaScript text and the places in the source that it refers to. */
+/**
+ * A Lua script that was compiled to JavaScript. `code` is the JavaScript text. `sites` lists the places in the Lua source at
+ * which that code can raise an error.
+ */
 export interface Compiled {
   readonly code: string;
   readonly sites: readonly Site[];
-  /** Strings that the code takes from a list, because V8's parser would hash them without a seed. */
+  /**
+   * The string literals that the generated code reads from this list instead of containing them. They begin with a digit, so they
+   * may look like array indexes. V8's parser hashes such strings without a secret seed, which would let a script cause hash
+   * collisions.
+   */
   readonly texts: readonly string[];
-  /** Stack that V8 may need at any call: it compiles a function at its first call, and again after a time without calls. */
+  /**
+   * The bytes of stack that must stay free at every call of the script, so that V8 can compile and start the called function. V8
+   * compiles a function at its first call, and again after a time without calls.
+   */
   readonly reservedBytes: number;
 }
 
 interface Expression {
   readonly code: string;
-  /** `multi`: gives any number of values. `boolean`: gives true or false. */
+  /** The kind of the expression's result: one `value`, any number of values (`multi`), or true or false (`boolean`). */
   readonly kind: "value" | "multi" | "boolean";
   readonly depth: number;
-  /** JavaScript condition that is equal to the expression's truth, if it is simpler. */
+  /**
+   * A JavaScript condition that tests whether the Lua expression is true. It is set only if it is simpler than computing the
+   * expression's value with `code` and testing that value.
+   */
   readonly test?: string;
   /** The expression as error messages name it: `local 'x'`. */
   readonly name?: string | undefined;
   /**
-   * Lua 5.1 finds that name by a walk through its bytecode, which takes every conditional jump. This is the truth that the
-   * walk gives the expression. It decides whether `a and b` and `a or b` have the name of `b`.
+   * Whether this expression counts as true or false when a variable is named in an error message. If this expression is `a`, the
+   * value decides whether an error about `a and b` or `a or b` names `b`. The value imitates the reference implementation of Lua
+   * 5.1, which finds the name by walking through its bytecode and taking every conditional jump.
    */
   readonly assumed?: boolean | undefined;
-  /** The value, if Lua 5.1 computes it at compile time. */
+  /** The numeric value of the expression, if Lua 5.1 computes it at compile time. */
   readonly number?: number | undefined;
-  /** What an assignment to the expression needs. */
+  /** The local variable or table field that an assignment to the expression writes, if the expression is assignable. */
   readonly target?: Target;
   readonly isCall?: boolean;
 }
@@ -52,22 +66,22 @@ type Target =
   | { readonly kind: "field"; readonly object: string; readonly key: string; readonly site: string };
 
 interface Local {
-  /** Its name in JavaScript. */
+  /** The name of the local variable in the generated JavaScript. */
   readonly local: string;
   readonly owner: FunctionState;
-  /** An inner function uses it. */
+  /** Whether an inner function uses the local variable. */
   isCaptured: boolean;
 }
 
 interface FunctionState {
   readonly isVariadic: boolean;
-  /** Names of the locals of each open block. */
+  /** The names of the local variables in each Lua block that the parser is currently inside, innermost last. */
   readonly scopes: string[][];
-  /** Variables of the JavaScript function: all locals ever declared, and intermediate values. */
+  /** The number of variables of the JavaScript function: all locals ever declared, and intermediate values. */
   variables: number;
-  /** Depth of the deepest expression. */
+  /** The greatest nesting depth of any expression in the function. */
   deepest: number;
-  /** Locals in scope. */
+  /** The number of locals in scope. */
   active: number;
   loops: number;
 }
@@ -76,12 +90,12 @@ const LEVELS_MAX = 190;
 const DEPTH_MAX = 400;
 const LOCALS_MAX = 200;
 const FRAME_BYTES_MAX = 64 * 1024;
-/** Variables of a loop besides its locals. */
+/** The number of hidden variables that a `for` loop needs in addition to its locals. */
 const LOOP_VARIABLES = 8;
 const TOKENS_PER_STEP = 8;
 const TOO_COMPLEX = "function or expression too complex";
 
-/** Left and right priority. */
+/** The left and right priority of each binary operator. */
 const BINARY: Readonly<Record<string, readonly [left: number, right: number]>> = {
   or: [1, 1],
   and: [2, 2],
@@ -110,11 +124,14 @@ const HELPERS: Readonly<Record<string, string>> = {
   "..": "concat",
 };
 
-/** Names that the code of every script takes from the runtime. */
+/** The start of every compiled script, which takes the helper functions from the runtime. */
 const PRELUDE =
   '"use strict";const{add,assign,call,call0,call1,call2,call3,concat,div,enter,eq,ge,globals,gt,index,le,len,loopNumber,lt,made,method,mod,mul,neg,pow,spread,sub,table,tick}=R;';
 
-/** `stackBytes` is the stack that this compiler, and then V8, may use. */
+/**
+ * Compiles Lua source text to JavaScript. `chunk` names the source in error messages. `stackBytes` is the stack that this
+ * compiler, and then V8, may use.
+ */
 export function compile(source: string, chunk: string, stackBytes: number = STACK_BYTES): Compiled {
   return new Compiler(source, chunk, stackBytes).compile();
 }
@@ -127,7 +144,7 @@ class Compiler {
   readonly #functions: FunctionState[] = [];
   /** The locals in scope by name, innermost last. */
   readonly #locals = new Map<string, Local[]>();
-  /** Tokens whose steps the output counts already. */
+  /** The number of source tokens whose cost the generated code already charges to the script's step limit. */
   #meteredTokens = 0;
   #names = 0;
   #level = 0;
@@ -149,7 +166,10 @@ class Compiler {
     return { code: `${PRELUDE}return ${code}`, sites: this.#sites, texts: this.#texts, reservedBytes };
   }
 
-  /** Begins a nested block, expression or function. */
+  /**
+   * Increases the nesting level when the parser enters a block, an expression or a function. Throws if the source is nested too
+   * deeply.
+   */
   #descend(): void {
     if (++this.#level > LEVELS_MAX || this.#level * SYNTAX_LEVEL_BYTES > this.#stackBytes)
       throw this.#lexer.error("chunk has too many syntax levels");
@@ -223,7 +243,10 @@ class Compiler {
     return code;
   }
 
-  /** Ends the innermost scope. Returns its code, which counts the memory of the captured locals first. */
+  /**
+   * Ends the innermost scope, and returns `code`, the JavaScript of that scope. If closures capture local variables of the scope,
+   * it prepends a call that charges their memory to the script.
+   */
   #closeScope(code: string): string {
     const names = this.#current.scopes.pop()!;
     let captured = 0;
@@ -233,8 +256,9 @@ class Compiler {
   }
 
   /**
-   * Parses statements that count steps for their tokens each time they begin. Inner blocks count their own tokens. Tokens that make
-   * no whole step count for the outer block.
+   * Parses statements, and returns their JavaScript, preceded by a call that charges the script one step for every
+   * `TOKENS_PER_STEP` source tokens each time the statements run. Nested Lua blocks charge for their own tokens. Leftover tokens
+   * that amount to less than a step are charged by the enclosing block.
    */
   #metered(parse: () => string): string {
     const before = this.#lexer.count - this.#meteredTokens;
@@ -244,13 +268,19 @@ class Compiler {
     return steps === 0 ? code : `R.work(${steps});${code}`;
   }
 
-  /** Refuses an expression that is too deep, and reserves stack for any other. */
+  /**
+   * Throws if an expression is nested too deeply. Otherwise records its depth, from which the stack size of the current function
+   * is estimated.
+   */
   #checkDepth({ depth }: Expression): void {
     if (depth > DEPTH_MAX) throw this.#lexer.error(TOO_COMPLEX);
     this.#current.deepest = Math.max(this.#current.deepest, depth);
   }
 
-  /** Registers a place that may fail. Returns the code that refers to it. */
+  /**
+   * Registers a place in the Lua source at which a runtime error can occur. Returns the JavaScript expression by which the
+   * generated code refers to that place.
+   */
   #site(line: number, name?: string): string {
     const last = this.#sites.at(-1);
     if (last === undefined || last.line !== line || last.name !== name)
@@ -260,7 +290,7 @@ class Compiler {
 
   // Statements
 
-  /** The statements up to the end of a block, in the present scope. */
+  /** Compiles the statements up to the end of a block, in the current scope. */
   #block(): string {
     let code = "";
     while (!this.#isBlockEnd()) {
@@ -453,7 +483,10 @@ class Compiler {
     return assignmentTo(target!, value);
   }
 
-  /** Evaluates expressions in order and gives exactly `count` values names. */
+  /**
+   * Returns code that evaluates the expressions in order, and the JavaScript names of their values, padded with `undefined` to
+   * `count` values.
+   */
   #adjusted(
     expressions: readonly Expression[],
     count: number,
@@ -574,7 +607,7 @@ class Compiler {
     return slotOfText(text) === text ? JSON.stringify(text) : `T[${this.#texts.push(text) - 1}]`;
   }
 
-  /** A variable or an expression in parentheses, with fields, indexes and calls behind it. */
+  /** Compiles a variable or an expression in parentheses, with the fields, indexes and calls that follow it. */
   #suffixed(): Expression {
     const { line } = this.#lexer;
     let expression: Expression;
@@ -673,6 +706,8 @@ class Compiler {
       if (key === undefined) list.push(value);
       else {
         parts.push(key);
+        // Lua evaluates the fields in the order of the source, and only the last field gives several values.
+        for (const earlier of list.splice(0)) pairs.push("null", single(earlier));
         pairs.push(single(key), single(value));
       }
       if (!this.#accept(",") && !this.#accept(";")) break;
@@ -682,7 +717,7 @@ class Compiler {
     return { code, kind: "value", depth: depthOf(parts) };
   }
 
-  /** The key in front of a value, if there is one. */
+  /** Parses the key before a value in a table constructor. Returns undefined if there is none. */
   #tableKey(): Expression | undefined {
     if (this.#accept("[")) {
       const key = this.#expression();
@@ -715,7 +750,10 @@ class Compiler {
   }
 }
 
-/** The stack that V8 needs for the deepest nesting of brackets and braces outside of string literals. */
+/**
+ * Estimates the bytes of stack that V8 needs to parse the JavaScript `code`, from the deepest nesting of brackets and braces
+ * outside of string literals.
+ */
 function parserBytes(code: string): number {
   let [bytes, most] = [0, 0];
   for (let at = 0; at < code.length; at++) {
@@ -737,7 +775,10 @@ function test(expression: Expression): string {
   return expression.test ?? (expression.kind === "boolean" ? expression.code : `isTrue(${single(expression)})`);
 }
 
-/** An array of all values, where the last expression may give several. */
+/**
+ * Returns JavaScript code that builds an array of the values of the Lua expressions. The last expression may yield several
+ * values, such as the results of a call.
+ */
 function listOf(expressions: readonly Expression[]): string {
   const last = expressions.at(-1);
   if (last?.kind !== "multi") return `[${expressions.map(single).join(",")}]`;
@@ -758,13 +799,18 @@ function depthOf(expressions: readonly Expression[]): number {
   return expressions.reduce((depth, expression) => Math.max(depth, expression.depth), 0) + 1;
 }
 
-/** `and` continues with its right operand if the left one is true, `or` if it is false. */
+/**
+ * Derives the fields `name`, `assumed` and `number` of an `and` or `or` expression from its operands, so that error messages name
+ * the same variable as in Lua 5.1 (see `Expression.assumed`). `continuesIf` is the truth value of the left operand at which the
+ * right operand is evaluated: true for `and`, false for `or`. If the left operand is assumed to have this value, the expression
+ * gets the fields of the right operand. Otherwise it has no name and no number.
+ */
 function walked(left: Expression, right: Expression, continuesIf: boolean): Partial<Expression> {
   if (left.assumed !== continuesIf) return { assumed: !continuesIf };
   return { name: right.name, assumed: right.assumed, number: right.number };
 }
 
-/** Arithmetic on two constants is a constant, unless it divides by zero or gives NaN. */
+/** Folds arithmetic on two constants into a constant, unless it divides by zero or gives NaN. */
 function folded(operator: string, a: number | undefined, b: number | undefined): Partial<Expression> {
   if (a === undefined || b === undefined || operator === "..") return {};
   const number = (OPERATIONS[`__${HELPERS[operator]}`] ?? power)(a, b);

@@ -18,24 +18,27 @@ import { isTrue, type LuaFunction, type LuaResult, type LuaValue, many, NO_VALUE
 export interface Script {
   readonly chunk: string;
   readonly main: LuaFunction;
-  /** Stack that calls must leave free while the script runs. */
+  /** The bytes of stack that must stay free while the script runs. A call that would leave less fails with a stack overflow. */
   readonly reservedBytes: number;
 }
 
 export interface RunOptions {
   readonly limits: Limits;
-  /** The seed of `math.random`. Called when the script needs its first random number. */
+  /** Returns the seed of `math.random`. Called when the script needs its first random number. */
   readonly seed: () => number;
-  /** Globals of this run, besides the libraries. */
+  /** The global variables of this run, in addition to the libraries. */
   readonly globals: Readonly<Record<string, LuaValue>>;
-  /** The script sees no libraries. */
+  /** Whether the script runs without Lua's built-in functions and libraries, so that it sees only `globals`. */
   readonly isBare?: boolean;
 }
 
-/** Generates the numbers of `math.random`: a 32-bit generator that is the same on every engine. */
+/** The 32-bit pseudorandom generator behind Lua's `math.random`. It gives the same numbers on every JavaScript engine. */
 class Generator32 {
   #state = 0;
-  /** Gives the seed for the next number, if the generator has none yet. */
+  /**
+   * A function that supplies the seed of the generator. It is called only when the next random number is needed, so a script that
+   * uses none never computes the seed. Undefined once the generator is seeded.
+   */
   pendingSeed: (() => number) | undefined;
 
   seed(value: number): void {
@@ -88,7 +91,7 @@ export class LuaEngine {
     protect(globals);
   }
 
-  /** Compiles a script. Throws a `LuaSyntaxError`. */
+  /** Compiles a script. Throws a `LuaSyntaxError` if the source is not valid Lua. */
   compile(source: string, chunk: string): Script {
     return this.#compile(source, chunk, STACK_BYTES);
   }
@@ -133,7 +136,7 @@ export class LuaEngine {
     return hidden;
   }
 
-  /** Sets a global that the running script was given. */
+  /** Changes one of the globals that the running script was given in its `RunOptions`. */
   setGlobal(name: string, value: LuaValue): void {
     uncounted(() => this.#library.set(name, value));
   }
@@ -143,7 +146,7 @@ export class LuaEngine {
     return this.#runtime.callback(callee, args);
   }
 
-  /** An error at the place that the running script executes. */
+  /** Creates a `LuaError` whose message begins with the current source position of the running script. */
   error(message: string): LuaError {
     return this.#runtime.error(message);
   }
@@ -160,7 +163,7 @@ export class LuaEngine {
   }
 }
 
-/** Makes a table readonly, and access to what it does not have an error. */
+/** Makes a table read-only, and makes it an error to access a key that the table lacks. */
 export function protect(table: LuaTable): void {
   table.metatable = new LuaTable();
   table.metatable.isReadonly = true;

@@ -1,7 +1,10 @@
-// What ends a script early.
+// The errors that end a script early.
 import type { LuaValue } from "./value.ts";
 
-/** An error inside the script. `pcall` catches it. Not an `Error` of JavaScript: those record the stack, which takes long. */
+/**
+ * An error inside the script, which `pcall` can catch. It does not extend JavaScript's `Error`, because that records the stack,
+ * which takes long.
+ */
 export class LuaError implements Error {
   readonly name: string = "LuaError";
   readonly value: LuaValue;
@@ -15,18 +18,18 @@ export class LuaError implements Error {
   }
 }
 
-/** The script exceeded a limit. The script cannot catch this error. */
+/** The error for a script that has exceeded its step or memory limit. The script cannot catch this error. */
 export class LimitError extends Error {
   override readonly name: string = "LimitError";
   readonly limit: "steps" | "memory";
 
   constructor(limit: "steps" | "memory") {
-    super(`the script exceeded its limit of ${limit}`);
+    super(`the script exceeded a limit: ${limit}`);
     this.limit = limit;
   }
 }
 
-/** The source text is not valid Lua. */
+/** The error for source text that is not valid Lua. */
 export class LuaSyntaxError extends Error {
   override readonly name: string = "LuaSyntaxError";
 }

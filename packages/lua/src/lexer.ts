@@ -31,18 +31,18 @@ export class Lexer {
   #at = 0;
   #tokenAt = 0;
   kind: TokenKind = "end";
-  /** The token as it stands in the source; for strings, their content. */
+  /** The text of the current token as it appears in the source; for a string, its content. */
   text = "";
   number = 0;
-  /** Line of the token. */
+  /** The line of the source on which the current token starts. */
   line = 1;
   /** Line on which the token before this one ended. */
   previousLine = 1;
   #nextLine = 1;
-  /** Tokens so far. */
+  /** The number of tokens read so far. */
   count = 0;
 
-  /** `chunk` names the source in error messages. */
+  /** Creates a lexer, and reads the first token. `chunk` names the source in error messages. */
   constructor(source: string, chunk: string) {
     this.#source = source;
     this.#chunk = chunk;
@@ -99,7 +99,7 @@ export class Lexer {
     this.text = symbol;
   }
 
-  /** Whether the next token is `=`: then the present name is a key of a table constructor. */
+  /** Whether the next token is `=`. In a table constructor, the current name is then a key. */
   get isBeforeAssignment(): boolean {
     const [at, line] = [this.#at, this.#nextLine];
     this.#skipSpace();
@@ -119,7 +119,10 @@ export class Lexer {
     return found;
   }
 
-  /** In a loop, because a regular expression that repeats a group uses the stack for each character. */
+  /**
+   * Reads a numeral, if one starts here. It uses a loop, because a regular expression that repeats a group uses the stack for
+   * each character.
+   */
   #readNumeral(): string | undefined {
     const [source, start] = [this.#source, this.#at];
     if (this.#match(NUMBER_START) === undefined) return undefined;
@@ -141,14 +144,14 @@ export class Lexer {
     }
   }
 
-  /** \r\n and \n\r are one line break. */
+  /** Skips one line break. \r\n and \n\r each count as one. */
   #skipNewline(): void {
     const [first, second] = [this.#source[this.#at], this.#source[this.#at + 1]];
     this.#at += (second === "\n" || second === "\r") && second !== first ? 2 : 1;
     this.#nextLine++;
   }
 
-  /** Text in long brackets, `[==[ … ]==]`. */
+  /** Reads a string or comment in long brackets, `[==[ … ]==]`, and returns its text. Returns undefined if none starts here. */
   #readLong(what: "string" | "comment"): string | undefined {
     LONG_OPEN.lastIndex = this.#at;
     const found = LONG_OPEN.exec(this.#source);

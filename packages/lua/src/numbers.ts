@@ -1,6 +1,6 @@
 // Numbers as text and back, as C's printf and strtod do it. JavaScript rounds ties away from zero, C rounds them to even.
 
-/** Digits of |x| rounded to a number of significant digits, and the decimal exponent of the first one. */
+/** Returns the digits of |x| rounded to `significant` digits, and the decimal exponent of the first digit. */
 function roundedDigits(x: number, significant: number): { readonly digits: string; readonly exponent: number } {
   const [mantissa = "", exponent = ""] = x.toExponential(significant - 1).split("e");
   const digits = mantissa.replace(".", "");
@@ -17,7 +17,7 @@ function isTie(x: number, significant: number): boolean {
   return /^50*$/.test(rest);
 }
 
-/** `%.Nf` of a number that is not negative. */
+/** Formats a non-negative number like `%.Nf` in C. */
 export function formatFixed(x: number, precision: number): string {
   if (x === 0) return precision === 0 ? "0" : `0.${"0".repeat(precision)}`;
   const scaled = exactScaled(x, precision);
@@ -25,7 +25,7 @@ export function formatFixed(x: number, precision: number): string {
   return precision === 0 ? digits : `${digits.slice(0, -precision)}.${digits.slice(-precision)}`;
 }
 
-/** x · 10^precision, rounded to an integer, ties to even. */
+/** Returns x · 10^precision, rounded to an integer with ties to even. */
 function exactScaled(x: number, precision: number): bigint {
   const bits = new DataView(new ArrayBuffer(8));
   bits.setFloat64(0, x);
@@ -42,7 +42,7 @@ function exactScaled(x: number, precision: number): bigint {
   return rest > divisor || (rest === divisor && quotient % 2n === 1n) ? quotient + 1n : quotient;
 }
 
-/** `%.Ne` of a number that is not negative. */
+/** Formats a non-negative number like `%.Ne` in C. */
 export function formatExponent(x: number, precision: number): string {
   if (x === 0) return `${precision === 0 ? "0" : `0.${"0".repeat(precision)}`}e+00`;
   const { digits, exponent } = roundedDigits(x, Math.min(precision, 99) + 1);
@@ -54,7 +54,7 @@ function exponentText(exponent: number): string {
   return `${exponent < 0 ? "-" : "+"}${String(Math.abs(exponent)).padStart(2, "0")}`;
 }
 
-/** `%.Ng` of a number that is not negative. `keepZeros` is the flag `#`. */
+/** Formats a non-negative number like `%.Ng` in C. `keepZeros` corresponds to the flag `#`. */
 export function formatGeneral(x: number, precision: number, keepZeros = false): string {
   const significant = Math.max(1, Math.min(precision, 100));
   const trim = (text: string) => (keepZeros || !text.includes(".") ? text : text.replace(/\.?0{1,104}$/, ""));
@@ -71,7 +71,7 @@ export function formatGeneral(x: number, precision: number, keepZeros = false): 
 
 export const isPrintedWhole = (x: number): boolean => Number.isInteger(x) && Math.abs(x) < 1e14;
 
-/** A number as Lua prints it: `%.14g`. */
+/** Formats a number as Lua prints it, with `%.14g`. */
 export function numberText(x: number, precision = 14): string {
   if (isPrintedWhole(x)) return Object.is(x, -0) ? "-0" : String(x);
   if (Number.isNaN(x)) return "-nan";
@@ -79,11 +79,14 @@ export function numberText(x: number, precision = 14): string {
   return x < 0 ? `-${text}` : text;
 }
 
-/** Each digit matches only one part of the pattern. Otherwise a long text would take quadratic time. */
+/**
+ * The syntax of a number in a string. Each digit can match only one part of the pattern, because backtracking would otherwise
+ * take quadratic time on a long text.
+ */
 const NUMBER =
   /^[ \t\n\v\f\r]*([-+]?)(?:(0[xX][0-9a-fA-F]+)|(\d+(?:\.\d*)?(?:[eE][-+]?\d+)?|\.\d+(?:[eE][-+]?\d+)?)|(inf(?:inity)?)|(nan))[ \t\n\v\f\r]*$/i;
 
-/** The number that a text stands for; undefined if it is not a number. */
+/** Parses a string as a Lua number. Returns undefined if the string is not a number. */
 export function parseNumber(text: string): number | undefined {
   const match = NUMBER.exec(text);
   if (match === null) return undefined;

@@ -11,50 +11,77 @@ import { ELEMENT_BYTES, type Entry, LuaTable } from "./table.ts";
 import { isTrue, type LuaFunction, type LuaResult, type LuaValue, many, one, typeName } from "./value.ts";
 
 export interface Limits {
-  /** Function calls, loop passes, a few tokens of executed source, and comparable work of library functions. */
+  /**
+   * The step limit of a script. A step is a function call, a loop iteration, a few tokens of executed source, or comparable work
+   * in a library function.
+   */
   readonly steps: number;
-  /** Called once if the script uses many steps in a row. */
+  /** A function that is called once, when the script has used `LONG_STEPS` steps and therefore counts as long-running. */
   readonly onLong?: () => void;
-  /** Bytes of strings and tables that the script creates in total. */
+  /** The limit on the total bytes of strings and tables that the script creates. */
   readonly memoryBytes: number;
 }
 
-/** A place in the source that may fail: its line, and the name of the value that it uses, if it has one. */
+/**
+ * A place in the script's source where an error can occur: its line, and the name of the value that is used there, if the value
+ * has a name.
+ */
 export interface Site {
   readonly line: number;
   readonly name?: string;
 }
 
-/** Errors of functions that a library function calls have no position. */
+/**
+ * A placeholder for a missing source position. It is used when a library function calls a function, because errors of such a call
+ * have no line in the script.
+ */
 const NOWHERE: Site = { line: 0 };
-/** Largest number of arguments and results. */
+/** The maximum number of arguments or results of a call. */
 const VALUES_MAX = 8100;
-/** The steps of a call's tokens cover fewer arguments than this. */
+/**
+ * A call with at least this many arguments costs one extra step per argument. A call with fewer arguments pays only the steps
+ * that all executed source text costs.
+ */
 const FREE_ARGUMENTS = 16;
-/** A table, with the room that V8 reserves at its first entry. */
+/**
+ * The bytes that are charged to a script's memory limit for a new table. They include the space that V8 reserves when the first
+ * entry is added.
+ */
 export const TABLE_BYTES = 256;
 const FUNCTION_BYTES = 128;
-/** The captured locals of a block, and each of them. */
+/**
+ * The bytes that are charged to a script's memory limit for a Lua block whose local variables are captured by closures.
+ * `CAPTURED_BYTES` is added for each captured variable.
+ */
 const CAPTURES_BYTES = 32;
 const CAPTURED_BYTES = 16;
-/** New objects take time too: first to make them, then to find those that are still in use. */
+/**
+ * A script is charged one step for every 2^N bytes that it allocates, where N is this value. Allocation costs steps because
+ * creating objects and collecting garbage take time.
+ */
 const BYTES_PER_STEP_LOG2 = 3;
-/** Strings of a few hundred bytes are compared in a step. */
+/** A script is charged one step for every 2^N bytes of a string comparison, where N is this value. */
 const COMPARED_PER_STEP_LOG2 = 8;
-/** About 50 ms. */
+/** The number of steps after which a script counts as long-running: about 50 ms. */
 const LONG_STEPS = 1_000_000;
 const PARSE_STEPS = 3;
 const FAILURE_STEPS = 80;
-/** A value that a library encodes or decodes. */
+/** The steps that a script is charged for each value that a library, such as `cjson`, encodes or decodes. */
 export const CODED_STEPS = 8;
-/** An error that ends many calls takes longer. */
+/**
+ * When a script catches an error, it is charged one step for every 2^N bytes of stack that the error has unwound, where N is this
+ * value. The reason is that unwinding many calls takes longer.
+ */
 const UNWOUND_BYTES_PER_STEP_LOG2 = 5;
 
-/** Bytes that a loop or a regular expression reads in a step. */
+/**
+ * A script is charged one step for every 2^N bytes of a string that a loop or a regular expression of the runtime reads, where N
+ * is this value.
+ */
 const SCANNED_PER_STEP_LOG2 = 2;
-/** To print a fraction with the rounding of C. */
+/** The steps for formatting a fractional number with the same rounding as C. */
 export const FRACTION_STEPS = 64;
-/** A power, a logarithm or a trigonometric function. */
+/** The steps for computing a power, a logarithm or a trigonometric function. */
 export const SERIES_STEPS = 8;
 
 type Arithmetic = (left: number, right: number) => number;
@@ -69,17 +96,20 @@ export const OPERATIONS: Readonly<Record<string, Arithmetic>> = {
 
 export class Runtime {
   steps = 0;
-  /** With fewer steps left, the runtime calls `onLong`. From then on 0. */
+  /**
+   * When fewer than this many steps are left, the script counts as long-running. The runtime then calls the `onLong` callback of
+   * the script's limits, and sets this threshold to 0, so that it calls the callback only once.
+   */
   #longAt = 0;
   #onLong: Limits["onLong"];
   memory = 0;
   /** The number of times that a library function or an operator has called a function of the script. */
   callbacks = 0;
-  /** Bytes of stack that no call uses. */
+  /** The bytes of stack that are still free. */
   stack: number = STACK_BYTES;
-  /** The part of `stack` that calls must leave free. */
+  /** The bytes of stack that must stay free. A call that would leave less fails with a stack overflow. */
   #reserved = 0;
-  /** Where the script called the function that runs now. */
+  /** The source location from which the script called the function that is now running. */
   site: Site = NOWHERE;
   chunk = "";
   /** Metatable of all strings. */
@@ -103,7 +133,7 @@ export class Runtime {
 
   // Limits
 
-  /** Sets the steps that are left. */
+  /** Sets the number of steps that the running script may still use. */
   grant(steps: number): void {
     this.steps = steps;
     this.#longAt = Math.max(0, steps - LONG_STEPS);
@@ -128,17 +158,20 @@ export class Runtime {
     this.work(bytes >> BYTES_PER_STEP_LOG2);
   }
 
-  /** Counts locals that functions capture. V8 keeps all of a block's captured locals while one such function exists. */
+  /**
+   * Charges the script for the memory of `locals` local variables that are declared in one Lua block and are used by closures. V8
+   * keeps all these variables in memory as long as any one of the closures exists.
+   */
   capture(locals: number): void {
     const bytes = CAPTURES_BYTES + CAPTURED_BYTES * locals;
     if ((this.memory -= bytes) < 0) throw new LimitError("memory");
     allocate(bytes);
   }
 
-  /** Counts a new function of the script, and returns it. */
+  /** Charges the script for the memory of a closure that it has created, and returns the closure. */
   readonly made = (created: LuaFunction): LuaFunction => {
     this.allocate(FUNCTION_BYTES);
-    // The build does not see the generated code, which has made the closure.
+    // The generated code has created the closure, and the build does not instrument generated code.
     allocate(FUNCTION_BYTES);
     return created;
   };
@@ -148,19 +181,24 @@ export class Runtime {
       this.work(Math.min(a.length, b.length) >> COMPARED_PER_STEP_LOG2);
   }
 
-  /** Counts the search for a key in a table. A long key is hashed again in each search. */
+  /**
+   * Charges the script the steps for looking up `key` in a table. A long string costs more, because each lookup hashes it again.
+   */
   countKey(key: LuaValue): void {
     if (typeof key === "string")
       this.work(key.length > HASHED_LENGTH_MAX ? key.length : key.length >> COMPARED_PER_STEP_LOG2);
   }
 
-  /** Counts a pass over the bytes of a string, and returns it. */
+  /** Charges the script the steps for reading all bytes of a string once, and returns the string. */
   scanned(text: string): string {
     this.work(text.length >> SCANNED_PER_STEP_LOG2);
     return text;
   }
 
-  /** Counts values that are copied, and returns them. Each takes a step, as its memory does: a frame can keep the copy. */
+  /**
+   * Charges the script for copying a list of values, and returns the list. Each value costs one step, which is the price of
+   * allocating its 8 bytes. That price applies because a stack frame can keep the copy in memory.
+   */
   copied<Values extends readonly LuaValue[]>(values: Values): Values {
     this.work(values.length);
     return values;
@@ -185,13 +223,16 @@ export class Runtime {
     return numberText(value, precision);
   }
 
-  /** Counts a new string, and returns it. */
+  /** Charges the script for the memory of a new string, and returns the string. */
   string(text: string): string {
     this.allocate(text.length);
     return text;
   }
 
-  /** Enters a function of the script. Returns what `stack` must be again when it ends. */
+  /**
+   * Charges the script one step and `bytes` of stack for entering one of its functions. Returns the free stack from before the
+   * call, to which the field `stack` must be restored when the function returns.
+   */
   readonly enter = (bytes: number): number => {
     if (--this.steps < this.#longAt) this.#passed();
     return this.#descend(bytes);
@@ -204,19 +245,25 @@ export class Runtime {
     return before;
   }
 
-  /** Keeps stack free for the rest of the script. V8 needs it to compile and begin a function, before `enter` can count. */
+  /**
+   * Keeps `bytes` of stack free for the rest of the script's run. V8 needs this space to compile and start a function of the
+   * script. That happens before the function can check whether the stack has room for it.
+   */
   reserve(bytes: number): void {
     this.#reserved = Math.max(this.#reserved, bytes);
   }
 
-  /** Whether a library function may recurse to this depth. It must not call a function of the script from there. */
+  /**
+   * Whether the stack has room for a library function to recurse `levels` deep. The library function must not call a function of
+   * the script during that recursion.
+   */
   hasStack(levels: number, levelBytes: number): boolean {
     return levels * levelBytes <= this.stack;
   }
 
   // Errors
 
-  /** An error at the place that the script executes now. */
+  /** Creates an error whose message begins with a source position, by default the current position of the script. */
   error(message: string, site: Site = this.site): LuaError {
     return new LuaError(`${this.where(site)}${message}`);
   }
@@ -308,24 +355,30 @@ export class Runtime {
     this.allocate(table.set(key, value));
   }
 
-  /** The entry after a key; undefined at the end. */
+  /** Returns the entry that follows `key` in the table, or undefined after the last entry. */
   next(table: LuaTable, key: LuaValue): Entry | undefined {
     this.countKey(key);
     return table.next(key, this.tick);
   }
 
-  /** A new table from a constructor: pairs of keys and values, then the values without keys. */
-  readonly table = (pairs: readonly LuaValue[], list: readonly LuaValue[], site: Site): LuaTable => {
+  /**
+   * Creates the table of a Lua table constructor. `pairs` holds the fields up to the last one that has a key, as alternating keys
+   * and values. There, the key `null` marks a field without a key. `rest` holds the values of the remaining fields.
+   */
+  readonly table = (pairs: readonly (LuaValue | null)[], rest: readonly LuaValue[], site: Site): LuaTable => {
     const table = new LuaTable();
+    const list = pairs.includes(null)
+      ? (pairs.filter((_, at) => pairs[at - 1] === null) as LuaValue[]).concat(rest)
+      : rest;
     this.allocate(TABLE_BYTES + ELEMENT_BYTES * list.length);
-    // From the end, so that a list with gaps keeps its length.
+    // Drop only the trailing nils, so that a list with gaps keeps its length.
     let length = list.length;
     while (length > 0 && list[length - 1] === undefined) length--;
     for (let at = 0; at < length; at++) table.array.push(list[at]);
     for (let at = 0; at < pairs.length; at += 2) {
       const key = pairs[at];
-      if (typeof key === "number" && key >= 1 && key <= length && Number.isInteger(key)) continue;
-      this.rawSet(table, key, pairs[at + 1], site);
+      if (key === null || (typeof key === "number" && key >= 1 && key <= length && Number.isInteger(key))) continue;
+      this.rawSet(table, key, pairs[at + 1] as LuaValue, site);
     }
     return table;
   };
@@ -396,7 +449,7 @@ export class Runtime {
     return result;
   }
 
-  /** Arguments of which the last expression may give several values. */
+  /** Builds an argument list from `values` and the results of the last expression, which may yield several values. */
   readonly spread = (values: readonly LuaValue[], last: LuaResult): readonly LuaValue[] => {
     const rest = many(last);
     if (values.length === 0) return rest;
@@ -485,7 +538,7 @@ export class Runtime {
   readonly le = (a: LuaValue, b: LuaValue, site: Site): boolean =>
     typeof a === "number" && typeof b === "number" ? a <= b : this.#compare("__le", a, b, site);
 
-  // The left operand is evaluated first, so these cannot be written as lt and le with exchanged operands.
+  // The generated code cannot use lt and le with swapped operands instead, because the left operand must be evaluated first.
   readonly gt = (a: LuaValue, b: LuaValue, site: Site): boolean => this.lt(b, a, site);
   readonly ge = (a: LuaValue, b: LuaValue, site: Site): boolean => this.le(b, a, site);
 
@@ -509,7 +562,7 @@ export class Runtime {
     return handler === b.metatable?.get(event) ? handler : undefined;
   }
 
-  /** Start, limit or step of a numeric loop. */
+  /** Converts the start, limit or step of a numeric `for` loop to a number. Throws if the value is not numeric. */
   readonly loopNumber = (value: LuaValue, what: string, site: Site): number => {
     const number = this.toNumber(value);
     if (number === undefined) throw this.error(`'for' ${what} must be a number`, site);
@@ -532,7 +585,10 @@ export class Runtime {
   }
 }
 
-/** Binary operators name both operands, separated by a line break. */
+/**
+ * Returns the name that one operand of a binary operator has in the Lua source, or undefined if it has none. The `Site`, which
+ * describes the operator's place in the source, holds the names of both operands, separated by a line break.
+ */
 function nameOf({ name }: Site, operand: 0 | 1): { name: string } | undefined {
   const found = name?.split("\n")[operand];
   return found ? { name: found } : undefined;

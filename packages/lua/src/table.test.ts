@@ -6,7 +6,10 @@ import type { LuaValue } from "./value.ts";
 
 const long = (length: number, end: string): string => "k".repeat(length - end.length) + end;
 
-/** No small positive integers: those move to the array, which has its own order. */
+/**
+ * The keys that the tests put into Lua tables. There are no small positive integers, because a table moves such keys into its
+ * array part, which it iterates in a different order than its other keys.
+ */
 const KEYS: readonly LuaValue[] = [
   ...[0, -0, -1, 0.5, 1000, 2 ** 31, 2 ** 53, 5e-324, Infinity, -Infinity],
   ...["", "0", "1000", "1000.0", "1".repeat(16), "1".repeat(17), "a", "\xff"],

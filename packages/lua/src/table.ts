@@ -4,16 +4,17 @@ import { LuaError } from "./errors.ts";
 import { HASHED_LENGTH_MAX, keyOf, LongKey, type Slot, slotOfNumber, slotOfText } from "./slots.ts";
 import type { LuaValue } from "./value.ts";
 
-/** Memory of an element of the array. */
+/** The bytes that are charged to a script's memory limit for each element in the array part of a Lua table. */
 export const ELEMENT_BYTES = 16;
-/** Memory of a key and its value in the map. */
+/** The bytes that are charged to a script's memory limit for each key and its value in the map part of a Lua table. */
 export const ENTRY_BYTES = 64;
 
 export type Entry = readonly [key: LuaValue, value: LuaValue];
 
 /**
- * In the map, for a key that has moved to the array. The key is not deleted: V8 keeps deleted entries in their bucket, so a large
- * map gets slower each time that the same key is deleted and added.
+ * The value that marks a key in the map part of a Lua table when the key has moved to the array part. The key is not deleted from
+ * the map, because V8 keeps deleted entries in their hash bucket. A large map would get slower each time that the same key is
+ * deleted and added.
  */
 const MOVED = null;
 
@@ -24,13 +25,19 @@ export class LuaTable {
   readonly array: LuaValue[] = [];
   #map: Entries | undefined;
   #longKeys: LongKey | undefined;
-  /** Keys in the map without a value. */
+  /** The number of keys that are still in the map part of the table, but have no value there any more. */
   #emptyKeys = 0;
   metatable: LuaTable | undefined;
   isReadonly = false;
-  /** Reading a missing key is an error. Such a table needs a metatable. */
+  /**
+   * Whether reading a missing key raises the error for an undefined global variable, instead of giving nil. The flag takes effect
+   * only if the table also has a metatable.
+   */
   isStrict = false;
-  /** Continues the iteration whose last key was `#key`. */
+  /**
+   * The iterator over the map part of the table that the latest call of `next` used. It stands after `#key`, the key that this
+   * call returned, so the following call can continue without searching for that key.
+   */
   #entries: IterableIterator<[Slot, LuaValue | typeof MOVED]> | undefined;
   #key: LuaValue;
 
@@ -74,7 +81,7 @@ export class LuaTable {
       this.#emptyKeys--;
       map.set(slot, value);
     } else {
-      // No iteration survives a new key, so this is the time to remove empty ones.
+      // Adding a key invalidates any traversal, so empty keys can safely be removed now.
       if (this.#emptyKeys > 8 && this.#emptyKeys * 2 > map.size) this.#dropEmptyKeys(map);
       map.set(slot, value);
       return ENTRY_BYTES;
@@ -82,18 +89,21 @@ export class LuaTable {
     return 0;
   }
 
-  /** Removes a key. Unlike a key that is set to nil, it keeps no place in the order. */
+  /** Removes a key. Unlike setting the key to nil, this also drops its position in the iteration order. */
   delete(key: string): void {
     this.set(key, undefined);
     if (this.#map?.delete(this.#slotOf(key)) === true) this.#emptyKeys--;
   }
 
-  /** A border: n such that t[n] is not nil and t[n + 1] is nil. */
+  /** The result of Lua's `#` operator: a number n such that t[n] is not nil and t[n + 1] is nil. */
   get length(): number {
     return this.array.length;
   }
 
-  /** The next key that has a value; undefined at the end. Throws a `LuaError` if `key` is not in the table. */
+  /**
+   * Returns the next entry after `key` that has a value, or undefined at the end. Throws a `LuaError` if `key` is not in the
+   * table.
+   */
   next(key: LuaValue, count: () => void): Entry | undefined {
     const { array } = this;
     let at = 0;
@@ -118,14 +128,14 @@ export class LuaTable {
   #nextInMap(key: LuaValue, count: () => void): Entry | undefined {
     const map = this.#map;
     if (map === undefined) return undefined;
-    // Readonly tables outlive a script. Its steps must not depend on where an earlier script left the iteration.
+    // Readonly tables outlive a script, and a script's steps must not depend on where an earlier script left the iteration.
     if (key === undefined) this.#entries = map.entries();
     else if (this.#entries === undefined || this.#key !== key || this.isReadonly) {
       const slot = this.#slotOf(key);
       const entries = (this.#entries = map.entries());
       this.#key = undefined;
       if (map.has(slot) && map.get(slot) !== MOVED) while (entries.next().value![0] !== slot) count();
-      // The array ends before an index if the iteration has removed its last elements.
+      // A positive integer key is valid even beyond the array, because the traversal may have removed the last elements.
       else if (!Number.isInteger(key) || (key as number) < 1) throw new LuaError("invalid key to 'next'");
     }
     const entries = this.#entries!;
@@ -145,7 +155,7 @@ export class LuaTable {
   #slotOf(key: LuaValue, adds = false): Slot {
     if (typeof key !== "string") return typeof key === "number" ? slotOfNumber(key) : key;
     if (key.length <= HASHED_LENGTH_MAX) return slotOfText(key);
-    // A read must not change the table. Readonly tables outlive a script, and the next one would allocate less.
+    // A read must not change the table, because readonly tables outlive a script, and the next script would allocate less.
     const root = this.#longKeys ?? new LongKey();
     if (adds) this.#longKeys = root;
     return root.find(key, adds);
@@ -162,10 +172,17 @@ export class LuaTable {
     while (array.length > 0 && array[array.length - 1] === undefined) array.pop();
   }
 
-  /** The array has grown: the keys that follow may be in the map. */
+  /**
+   * Moves the entries whose integer keys directly follow the end of the table's array part from the map part to the array part.
+   * It is called after the array part has grown.
+   */
   #moveToArray(): void {
     const { array } = this;
     const map = this.#map!;
+    // The key of the new element may have an empty entry in the map. A traversal that removes the element must not continue there.
+    this.#entries = undefined;
+    const own = this.#emptyKeys > 0 ? slotOfNumber(array.length) : undefined;
+    if (own !== undefined && map.has(own)) map.set(own, MOVED);
     for (;;) {
       const slot = slotOfNumber(array.length + 1);
       const value = map.get(slot) ?? undefined;

@@ -36,7 +36,7 @@ export function typeName(value: LuaValue): string {
   }
 }
 
-/** The only value of a result, or the first one; nil if there is none. */
+/** Returns the first value of a function's result, or nil if the result has no values. */
 export function one(result: LuaResult): LuaValue {
   return Array.isArray(result) ? result[0] : (result as LuaValue);
 }

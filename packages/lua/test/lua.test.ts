@@ -17,7 +17,7 @@ function run(source: string, globals: Readonly<Record<string, LuaValue>> = {}, l
   return engine.run(engine.compile(source, "lua"), { limits, seed: () => 1, globals });
 }
 
-/** The result of a snippet, or its error. */
+/** Runs a Lua snippet, and returns its result or its error as text. */
 function outcome(source: string): string {
   try {
     return String(run(`${SHOW}return all((function() ${source}\nend)())`));
@@ -102,6 +102,7 @@ describe("Lua", () => {
   it("packs and unpacks JSON, MessagePack and structs", () => {
     const json = 'local t=cjson.decode(\'{"a":[1,2.5,null],"b":"\\\\u20ac"}\') return cjson.encode(t)';
     expect(run(json)).toBe('{"a":[1,2.5,null],"b":"\xe2\x82\xac"}');
+    expect(run("local t=cmsgpack.unpack(cmsgpack.pack({1,nil,3,n=4})) return t[3]..t.n")).toBe("34");
     expect(run("local a,b=cmsgpack.unpack(cmsgpack.pack({1,{x='y'}},-5.5)) return a[2].x..b")).toBe("y-5.5");
     expect(run("return struct.pack('>I2c0', 258, 'ab')")).toBe("\x01\x02ab");
     expect(run("return table.concat({struct.unpack('<i2Bc0', '\\255\\255\\2abc')}, ' ')")).toBe("-1 ab 6");
@@ -157,7 +158,7 @@ describe("limits of a script", () => {
       passes++;
       return undefined;
     };
-    expect(() => run(`${setup} while true do count() ${body} end`, { count })).toThrow("limit of steps");
+    expect(() => run(`${setup} while true do count() ${body} end`, { count })).toThrow("a limit: steps");
     expect(passes).toBeGreaterThan(0);
     expect(passes).toBeLessThan(5000);
   });
@@ -169,7 +170,7 @@ describe("limits of a script", () => {
   ])("counts %s", (_, setup, body, passesMax) => {
     let passes = 0;
     const count = (): undefined => void passes++;
-    expect(() => run(`${setup} while true do count() ${body} end`, { count })).toThrow("limit of steps");
+    expect(() => run(`${setup} while true do count() ${body} end`, { count })).toThrow("a limit: steps");
     expect(passes).toBeLessThan(passesMax);
   });
 

@@ -1,6 +1,6 @@
 // Programs with the results that Lua 5.1.5 gives. Each result is printed by `SHOW`.
 
-/** Prints values with their types, so that "1" and 1 differ. */
+/** Lua source code that prints values with their types, so that "1" and 1 differ. */
 export const SHOW = `
 local function show(v)
   local t = type(v)
@@ -124,6 +124,11 @@ export const SNIPPETS: readonly (readonly [source: string, result: string])[] = 
   ],
   ["local function v(...) local a,b=... return select('#',...),a,b,... end return v(1,nil,3)", "3 1 n:nil 1 n:nil 3"],
   ["local t={(function() return 1,2,3 end)(),(function() return 1,2,3 end)()} return #t", "4"],
+  ['return #{string.find("abc","b"), tag="x"}, #{tag="x", string.find("abc","b")}', "1 2"],
+  [
+    "local n=0 local function f() n=n+1 return n,0 end local t={f(), x=f(), f(), [f()]=f(), f()} return t.x,t[2],t[3],t[4],t[1]",
+    "2 3 6 0 1",
+  ],
   ["local t={1,2,nil,4} return #t, unpack({1,2,3}), unpack({1,2,3},2), unpack({1,2,3},2,3)", "4 1 2 2 3"],
   ["local a={} a.x,a.y=1,2 local i=1 i,a[i]=i+1,20 return a.x,a.y,i,a[1],a[2]", "1 2 2 20 n:nil"],
   ["local x=1 do local x=2 end local x=x+1 return x", "2"],

@@ -7,16 +7,15 @@ import { auditCommands } from "./features/audit/commands.ts";
 import { changeCommands } from "./features/changes/commands.ts";
 import { limitCommands } from "./features/limits/commands.ts";
 import { leaseCommands } from "./features/locks/commands.ts";
-import { leaseEnds } from "./features/locks/leases.ts";
+import { awaitedLeaseEnds, leaseEnds } from "./features/locks/leases.ts";
 import { memberCommands } from "./features/members/commands.ts";
 import { levelCommands } from "./features/members/level-commands.ts";
 import { partCommands } from "./features/parts/commands.ts";
 import { PARTS, partEnds } from "./features/parts/parts.ts";
 import { receiptCommands } from "./features/receipts/commands.ts";
 import { repliesModule } from "./features/replies/module.ts";
+import { settingCommands } from "./features/settings/commands.ts";
 import { evictionCommands } from "./features/settings/eviction.ts";
-import { rateLimitCommands } from "./features/settings/rate-limit.ts";
-import { stepLimitCommands } from "./features/settings/step-limit.ts";
 import { timerCommands } from "./features/timers/commands.ts";
 import { TIMERS, timerRuns } from "./features/timers/timers.ts";
 import { transactionCommands } from "./features/transactions/commands.ts";
@@ -45,7 +44,7 @@ const keysModule: BuiltInModule = {
 
 export const BUILT_IN_MODULES: readonly BuiltInModule[] = [
   { name: "transactions", families: [transactionCommands] },
-  { name: "locks", families: [leaseCommands], deadlines: [leaseEnds] },
+  { name: "locks", families: [leaseCommands], deadlines: [leaseEnds, awaitedLeaseEnds] },
   { name: "timers", families: [timerCommands], records: [TIMERS], deadlines: [timerRuns] },
   votesModule,
   { name: "receipts", families: [receiptCommands] },
@@ -57,7 +56,7 @@ export const BUILT_IN_MODULES: readonly BuiltInModule[] = [
   { name: "members", families: [memberCommands, levelCommands] },
   { name: "parts", families: [partCommands], records: [PARTS], deadlines: [partEnds] },
   { name: "scripts", families: [] },
-  { name: "kernel", families: [stepLimitCommands, rateLimitCommands, workCommands] },
+  { name: "kernel", families: [settingCommands, workCommands] },
 ];
 
 /** The commands of these modules and of the built-in ones, at a feature level. */

@@ -18,7 +18,10 @@ import { MemoryStore } from "./store/memory-store.ts";
 const FIRST_USERS_MAX = 64;
 const CACHE_BYTES = 1024 * 1024;
 
-/** Creates the users in an empty state. Throws a `ConfigurationError` if that fails. The error contains no secret. */
+/**
+ * Validates the initial users of a genesis, by creating them in a temporary, empty state. Throws a `ConfigurationError` if that
+ * fails. The error contains no secret.
+ */
 export function checkFirstUsers(cluster: Cluster, modules: readonly Module[]): void {
   const { level, users } = cluster;
   if (users === undefined) return;

@@ -8,7 +8,7 @@ import { Batch } from "./store/batch.ts";
 import { type Entry, STORE_KEY_BYTES_MAX, type Store, type StoreReader } from "./store/store.ts";
 
 export interface StoreSubject {
-  /** A new, empty store. */
+  /** Opens a new, empty store. */
   open(): Store | Promise<Store>;
   /** Closes a store and opens it again. Undefined for stores without persistence. */
   reopen?(store: Store): Store | Promise<Store>;
@@ -42,7 +42,9 @@ type Check = (store: Store, reopen: () => Promise<Store>) => void | Promise<void
 
 const all = (reader: StoreReader): Entry[] => reader.range({ from: "", limit: 1_000_000 });
 
-/** Keys with a difficult order: bytes above 0x7f, prefixes, zero bytes. */
+/**
+ * Keys that a store can easily sort in the wrong order: they have bytes above 0x7f or zero bytes, or are prefixes of each other.
+ */
 const TRICKY: readonly ByteString[] = [
   "a",
   "a\x00",
@@ -371,7 +373,7 @@ function compareRanges(
   same(reader.get(one), model.get(one), "a value");
 }
 
-/** JSON is sufficient to distinguish all values in these tests. */
+/** Throws unless two values are equal. It compares their JSON, which is sufficient to distinguish all values in these tests. */
 function same(actual: unknown, expected: unknown, what: string): void {
   const [left, right] = [JSON.stringify(actual), JSON.stringify(expected)];
   if (left !== right) throw new Error(`${what}: expected ${right}, got ${left}`);

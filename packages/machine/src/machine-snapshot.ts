@@ -22,14 +22,25 @@ import {
 } from "./store/store.ts";
 
 const PIECE_BYTES = 64 * 1024;
-/** More fencing tokens than a cluster grants in a millisecond. */
+/**
+ * The rate at which a cluster that is restored from a backup converts the current time into its first fencing token: this many
+ * tokens for each millisecond since `TOKENS_SINCE`. No cluster grants tokens this fast, so the first token is above all that the
+ * old cluster has granted.
+ */
 const TOKENS_PER_MS = 100;
-/** 1 January 2026. A later origin than 1970 keeps the tokens short. */
+/**
+ * 1 January 2026. A cluster that is restored from a backup derives its first fencing token from the time that has passed since
+ * this date. Counting from 1970 would make the tokens longer.
+ */
 const TOKENS_SINCE: Millis = 1_767_225_600_000;
-/** Used if the clock of a restore is too far behind. */
+/**
+ * The number that is added to the last fencing token of a backup to get the first token of the restored cluster. Normally that
+ * first token is derived from the clock instead. This number is used only if the clock is so far behind that its token would not
+ * exceed the backup's.
+ */
 const TOKENS_SKIPPED = 1_000_000_000;
 
-/** The snapshot is corrupt or does not match the expected digest. */
+/** The error for a snapshot that is corrupt or does not match the expected digest. */
 export class SnapshotError extends Error {
   override readonly name: string = "SnapshotError";
   readonly code: string;
@@ -52,7 +63,10 @@ export function snapshotOf(store: Store, digest: Digest, level: Level): MachineS
   };
 }
 
-/** Verifies a snapshot of the store against its content hash, page by page. Does not block writers. */
+/**
+ * Checks the integrity of a snapshot of the store: hashes all its entries, and returns whether the result equals the hash that is
+ * stored with them. It yields after each page, and does not block writers.
+ */
 export function* verify(snapshot: StoreSnapshot, digesters: Digesters): Generator<undefined, boolean> {
   const digests = readDigests(snapshot.get(DIGESTS_KEY), digesters);
   const content = contentOf(digesters, digests);
@@ -65,8 +79,9 @@ export function* verify(snapshot: StoreSnapshot, digesters: Digesters): Generato
 }
 
 /**
- * Joins the entries from a key on until a piece is full. An entry is never split, so a large value makes a large piece. A peer may
- * choose the key: one that is too long for a store gives no piece.
+ * Yields the store's entries from the key `from` on, encoded and joined into the pieces of a snapshot. An entry is never split,
+ * so a large value makes a large piece. `from` may come from a peer; if it is too long to be a key of a store, nothing is
+ * yielded.
  */
 export function* piecesFrom(reader: StoreReader, from: Uint8Array): Generator<Uint8Array> {
   if (from.length > STORE_KEY_BYTES_MAX) return;
@@ -82,7 +97,9 @@ export function* piecesFrom(reader: StoreReader, from: Uint8Array): Generator<Ui
   if (piece !== "") yield bytesOf(piece);
 }
 
-/** Takes the pieces of a snapshot, one after the other. The store does not change before `finish`. */
+/**
+ * Restores a store from the pieces of a snapshot, which it takes one after the other. The store does not change before `finish`.
+ */
 export class Restoration {
   readonly #digesters: Digesters;
   #content: ContentHash;
@@ -126,18 +143,21 @@ export class Restoration {
         `the snapshot of commit ${index} does not match the digest ${digest}; fetch it from another replica`,
       );
     }
-    // Only now, because a false snapshot must not stop the replica.
+    // Check the level only after the digest, because a false snapshot must not stop the replica.
     this.#checkLevel(levelIn(this.#levels) ?? 0);
     this.#replacement.finish(index);
   }
 
-  /** Call it instead of `finish`, or when that has failed. */
+  /** Discards the received pieces. Call it instead of `finish`, or when `finish` has failed. */
   abort(): void {
     this.#replacement.abort();
   }
 }
 
-/** A new member must not inherit the debt of the old member with its number. */
+/**
+ * The keys of the records that are left out when a backup is restored as a new cluster. They include the records of how much of
+ * its rate limit each member has used. Otherwise a new member would inherit the usage of the old member with the same number.
+ */
 const OF_OLD_CLUSTER: ReadonlySet<string> = new Set([
   DIGESTS_KEY,
   MEMBERS_KEY,
@@ -147,22 +167,23 @@ const OF_OLD_CLUSTER: ReadonlySet<string> = new Set([
 ]);
 
 /**
- * The old cluster, and earlier restores of any of its snapshots, may have granted further fencing tokens. Other systems refuse all
- * tokens below those. So the tokens of a restore follow from its time.
+ * Returns the fencing token from which a restored cluster continues. It is derived from the time of the restore, and not just
+ * from `last`, the last token in the backup. The old cluster, or an earlier restore, may have granted tokens above `last`, and
+ * external systems that have seen such a token refuse all lower ones.
  */
 function firstFence(last: number, restoredAt: Millis): number {
   const ofClock = TOKENS_PER_MS * (restoredAt - TOKENS_SINCE);
   return ofClock > last ? ofClock : last + TOKENS_SKIPPED;
 }
 
-/** Runs all steps of `restoreInSteps` at once. */
+/** Restores a snapshot as the first state of a new cluster, by running `restoreInSteps` to its end without pausing. */
 export function restoreAsNew(...args: Parameters<typeof restoreInSteps>): void {
   for (const _ of restoreInSteps(...args));
 }
 
 /**
- * Makes the content of a snapshot the first state of a new cluster, and yields after each piece. Its log time and its members begin
- * anew; its genesis has the level.
+ * Makes the content of a snapshot the first state of a new cluster, and yields after each piece. Log time and the members begin
+ * anew, and the feature level comes from the new genesis.
  */
 export function* restoreInSteps(
   store: Store,
@@ -205,13 +226,13 @@ export function* restoreInSteps(
 class EntryReader {
   #last = "";
   #rest = "";
-  /** The next entry is not complete before `#rest` has this size. */
+  /** The number of bytes that the buffer of unparsed input (`#rest`) must hold before the next entry can be complete. */
   #neededBytes = 0;
 
-  /** The entries that are complete with this piece. */
+  /** Takes the next piece of a snapshot's bytes, and returns the store entries that are now complete. */
   read(piece: Uint8Array): readonly Entry[] {
     this.#rest += byteString(piece);
-    // To read a character would copy all pieces of a large entry again.
+    // Reading a character would copy all pieces of a large entry again.
     if (this.#rest.length < this.#neededBytes) return [];
     const { entries, end, nextEnd } = completeEntries(this.#rest);
     this.#rest = this.#rest.slice(end);
@@ -233,7 +254,10 @@ class EntryReader {
   }
 }
 
-/** The complete entries, their end, and the earliest end of the next one. */
+/**
+ * Decodes the store entries in a piece of a snapshot, up to the first entry that `bytes` does not contain completely. In the
+ * result, `end` is the offset of that incomplete entry, and `nextEnd` is a lower bound for the offset at which it ends.
+ */
 function completeEntries(bytes: ByteString): {
   readonly entries: Entry[];
   readonly end: number;
@@ -250,7 +274,10 @@ function completeEntries(bytes: ByteString): {
   }
 }
 
-/** The earliest end of the string at this position. If the string is incomplete, this is beyond the end of `bytes`. */
+/**
+ * Returns the earliest offset at which the length-prefixed string at `from` can end. If the string is incomplete, this is beyond
+ * the end of `bytes`.
+ */
 function sizedEnd(bytes: ByteString, from: number): number {
   let length = 0;
   for (let at = from, scale = 1; at < bytes.length; at++, scale *= 0x80) {
@@ -263,7 +290,11 @@ function sizedEnd(bytes: ByteString, from: number): number {
   return Math.max(from, bytes.length) + 1;
 }
 
-/** In the store, a truncated record is an internal error. In a snapshot, the sender may have caused it. */
+/**
+ * Runs a function that decodes a record of a received snapshot, and converts its exception to a `SnapshotError`. The decoder
+ * treats a truncated record as an internal error, which is right for the replica's own store, but in a snapshot the sender may
+ * have caused it.
+ */
 function parseOrThrow<T>(unpack: () => T): T {
   try {
     return unpack();

@@ -52,7 +52,7 @@ import { Receipts } from "./features/receipts/receipts.ts";
 import { takeReport } from "./features/settings/eviction.ts";
 import { createFirstUsers } from "./features/users/first-users.ts";
 import { lacksKeyAdministrator } from "./features/users/trust.ts";
-import { foundFirstOperators } from "./features/votes/operators.ts";
+import { createFirstOperators } from "./features/votes/operators.ts";
 import { type PollStats, pollStats } from "./features/votes/polls.ts";
 import { dataBytes } from "./keys/databases.ts";
 import { type DerivedIndexStats, isCapture } from "./keys/derived-indexes.ts";
@@ -71,7 +71,7 @@ import {
 import { nextDeadline, runDueDeadlines } from "./run/due-deadlines.ts";
 import type { CommandTable } from "./run/kernel-context.ts";
 import type { CaptureCounts, Module } from "./run/module.ts";
-import { causedItems, Pace, pacedAt } from "./run/pace.ts";
+import { CAUSED_ITEMS_MAX, CAUSED_STEPS_MAX, causedItems, Pace, pacedAt } from "./run/pace.ts";
 import { type OpenParts, openParts } from "./run/parts.ts";
 import { isStackOverflow } from "./run/pipeline.ts";
 import { Runner, type WorkObserver } from "./run/runner.ts";
@@ -84,72 +84,106 @@ import { type Store, StoreFailure } from "./store/store.ts";
 export interface MachineOptions {
   readonly store: Store;
   readonly config?: Partial<MachineConfig>;
-  /** Default: the fast digester, for crash mode. */
+  /**
+   * The hash functions for the digests of the state, in the mode (crash or Byzantine) that the genesis sets. Default: the fast,
+   * non-cryptographic functions, which are for crash mode.
+   */
   readonly digester?: Digester;
-  /** The digester of the other fault model. Crash mode also uses it for the removal of a key. Default: the fast one. */
+  /**
+   * The hash functions for the digests of the state in the other mode: Byzantine mode if the genesis sets crash mode, and vice
+   * versa. They are used if the cluster changes its mode. A cluster in crash mode also uses them when it removes a member's key,
+   * because that needs a cryptographic digest. Default: the fast, non-cryptographic functions.
+   */
   readonly otherDigester?: Digester;
-  /** Default: one member, and no signature is valid. */
+  /** The first members and the other facts of the genesis. Default: a cluster of one member, in which no signature is valid. */
   readonly cluster?: Cluster;
-  /** Memory for the keys in use, roughly. */
+  /** The approximate memory limit for the cache of keys and records. */
   readonly cacheBytes?: number;
-  /** All replicas of a cluster need the same modules, in the same order. Default: none. */
+  /**
+   * The modules that add commands to the built-in ones. All replicas of a cluster need the same modules, in the same order.
+   * Default: none.
+   */
   readonly modules?: readonly Module[];
-  /** The highest feature level, for simulations of other builds. Default: that of this build. */
+  /** The highest feature level that the machine supports, for simulations of other builds. Default: that of this build. */
   readonly levelMax?: Level;
   /**
-   * Work that is left out, because it stops replicas: `COMMIT/PLACE` names one unit, and `COMMIT` all commands of a commit. All
-   * replicas of a cluster need the same names.
+   * The units of work that the machine skips, because running them makes replicas crash or hang. An item of the form
+   * `COMMIT/PLACE` names one unit by its commit and its position there. An item `COMMIT` names all commands of that commit. All
+   * replicas of a cluster need the same list.
    */
   readonly skip?: readonly string[] | undefined;
   /**
-   * For tests: the digest also covers the ticks and the allocations of each commit. A count that depends on a cache then shows at
-   * once, and not only near a limit. All replicas of a cluster need the same setting.
+   * For tests: whether the digest also covers how much work and allocation the counted code has counted in each commit. If a
+   * count differs between replicas, for example because it depends on a cache, the digests then differ immediately, and not only
+   * when a command is close to a limit. All replicas of a cluster need the same setting.
    */
   readonly digestsCounts?: boolean | undefined;
 }
 
-/** Memory for records that the store also has. */
+/** The default memory limit for the cache of the store's keys and records. */
 const CACHE_BYTES = 128 * 1024 * 1024;
-/** Above this number, more commands in a commit do not increase its background work: deadlines and deleted collections. */
+/**
+ * Each command in a commit increases the amount of background work (running deadlines and removing deleted collections) that the
+ * commit may do. This is the maximum number of commands that count for that increase.
+ */
 const BACKGROUND_COMMANDS_MAX = 2000;
 /**
- * Changes go to the store after each so many commits, so a restart applies no more of them again. By default these commits are
- * also the checkpoints, whose digests would otherwise write the changes without a pause.
+ * The maximum number of commits between two flushes to the store. It bounds the number of commits that a restart must apply
+ * again.
+ *
+ * It equals the default interval between checkpoints, so that a regular flush comes just before each checkpoint. A checkpoint
+ * needs the digest of the state, which requires all changes to be flushed. Without the regular flush, reading the digest would
+ * flush them all at once, and block other work meanwhile.
  */
 const COMMITS_MAX = DEFAULT_LIMITS.checkpointCommits;
-/** Characters of an exception in the reply to a failed query. */
+/** The maximum number of characters of an exception that the reply to a failed query shows. */
 const CAUSE_LENGTH_MAX = 500;
 
-/** Counts for monitoring. */
+/** Statistics about the state of the machine, for monitoring. */
 export interface Stats {
   readonly keys: number;
-  /** The size of keys and values, its limit (0: none), and the keys that the cluster has removed because of the limit. */
+  /**
+   * The total size of all keys and values (`bytes`), the limit on that size (`bytesMax`, 0 for no limit), and the number of keys
+   * that the cluster has evicted because of the limit (`evicted`).
+   */
   readonly data: { readonly bytes: number; readonly bytesMax: number; readonly evicted: number };
-  /** Since this machine was opened. */
+  /** The key hits, misses and expiries since this machine was opened. */
   readonly keyCounts: Readonly<KeyCounts>;
-  /** Locks, semaphores and elections with holders or waiters. They are also counted as keys. */
+  /** The number of locks, semaphores and elections with holders or waiters. They are also counted as keys. */
   readonly leases: number;
   readonly sessions: number;
   readonly scripts: number;
-  /** Units of work that have failed, and wait for an administrator. */
+  /**
+   * The number of units of work that are suspended because they have failed. They do not run again until an administrator retries
+   * them.
+   */
   readonly suspended: number;
-  /** Outside of tenants. */
+  /** The number of panels and the number of votes in the state, not counting those that belong to tenants. */
   readonly polls: PollStats;
   readonly tenants: readonly (Usage & { readonly name: string })[];
-  /** An upgrade is open, so the counters stop no command of the log. */
+  /**
+   * Whether an upgrade is in progress. Replicas may then run different builds, which count work and memory differently. So that
+   * all replicas still get the same results, the counters in counted code do not stop any command of the log during that time.
+   */
   readonly isUpgrading: boolean;
-  /** Clients need not sign in, although there are other users than `default`. */
-  readonly isOpenBesideUsers: boolean;
-  /** Undefined unless the cluster is guarded. The commands that this process has refused, by their author. */
+  /** Whether clients need not sign in, although there are users other than `default`. */
+  readonly isOpenDespiteUsers: boolean;
+  /**
+   * The number of commands that this process has refused under the rules of signed-command mode, by the member whose block
+   * contained them. Undefined unless the cluster is in that mode.
+   */
   readonly refusedCommands?: ReadonlyMap<string, number> | undefined;
-  /** Empty in crash mode. By member: the log time until its rate limits let a command start. */
+  /** How long each member must wait, in log time, until its rate limits let a command start. Empty in crash mode. */
   readonly rateLimitWaitMs?: ReadonlyMap<string, Millis>;
   readonly audit: AuditStats;
   readonly derivedIndexes: DerivedIndexStats;
   readonly captures?: readonly CaptureCounts[];
 }
 
-/** Opens the machine with the state in `store`. Throws a `LevelError` if the build lacks the level of the state. */
+/**
+ * Opens the state machine with the state in `store`. Throws a `LevelError` if this build does not support the feature level of
+ * that state.
+ */
 export function createMachine(options: MachineOptions): Machine {
   return new Machine(options);
 }
@@ -164,20 +198,32 @@ export class Machine {
   #index: CommitIndex;
   #parts: OpenParts;
   #runner: Runner;
-  /** For queries, which may run between two commands of a commit. */
+  /**
+   * The object that runs queries. It is separate from the one that runs commits, because a query may run between two commands of
+   * a commit.
+   */
   #reader: Runner;
   #queries = 0;
-  /** The last commit has done enough background work that a gap follows. */
+  /** Whether the last commit has done so much background work that a pause in that work follows (see run/pace.ts). */
   #hasGap = false;
-  /** Its functions are called on this replica only. */
+  /**
+   * The callbacks through which the machine tells its replica about running work, for example that a unit of work has begun or
+   * has exceeded a limit. They are local to this replica, and not part of the replicated state.
+   */
   readonly observer: WorkObserver = {};
   /** Called inside a command or query that may take seconds, on this replica only. It must not use the machine. */
   onLongCommand: (() => void) | undefined;
-  /** A commit is partly applied. Stays true after an internal error: an incomplete state must not reach the store. */
+  /**
+   * Whether a commit is partly applied. While it is true, nothing is flushed to the store. It stays true after an internal error,
+   * so that an incomplete state never reaches the store.
+   */
   isApplying = false;
-  /** Messages of the last commit for subscribers. */
+  /** The messages that the last commit has published, for subscribers. */
   messages: readonly Message[] = [];
-  /** Number of commands in the last commit that may have changed keys, and of timers and hooks that did. */
+  /**
+   * The number of units of work in the last commit that may have changed keys. A command counts if it is of a kind that can
+   * change keys. A timer or a hook counts only if it has actually changed a key.
+   */
   commandCount = 0;
 
   constructor(options: MachineOptions) {
@@ -225,24 +271,34 @@ export class Machine {
     ({ index: this.#index, parts: this.#parts, runner: this.#runner, reader: this.#reader } = this.#open());
   }
 
-  /** Whether the state lacks the digester that its fault model, or a change that it prepares, needs. */
+  /**
+   * Whether the digests of the state are being switched to another hash function, or such a switch is due. Crash mode and
+   * Byzantine mode use different functions, so a change of the mode needs a switch. A cluster in crash mode also switches to the
+   * cryptographic function of Byzantine mode before it removes a member's key.
+   */
   get #isChangingDigester(): boolean {
     const { digests, members, meta } = this.#parts;
     return digests.isMoving || digests.digester !== members.digesterAt(meta.time);
   }
 
-  /** The observer must not change anything: it is called on this replica only. */
+  /**
+   * Sets the function that is called with each command of a script. It must not change anything, because it is called on this
+   * replica only.
+   */
   observeScripts(observer: ScriptObserver): void {
     this.observer.script = observer;
   }
 
-  /** The unit of work that a commit has begun last: its name for `skip`, its kind, and the database of its tenant or 0. */
+  /**
+   * The unit of work that the machine has started most recently while applying a commit. `name` is the name by which an operator
+   * can skip this unit (`MachineOptions.skip`). `tenant` is the number of its tenant's database, or 0 if it has no tenant.
+   */
   get lastWork(): { readonly name: string; readonly kind: string; readonly tenant: number } {
     const { workKind, workName, workTenant } = this.#runner;
     return { name: workName, kind: workKind, tenant: workTenant };
   }
 
-  /** The commands of the present feature level, by lower-case name. */
+  /** The commands of the current feature level, by lower-case name. */
   get commands(): CommandTable {
     return this.#runner.commands;
   }
@@ -252,37 +308,51 @@ export class Machine {
     return this.#runner.level;
   }
 
-  /** After the last commit. */
+  /** The feature level and the members' reports of their levels, after the last commit. */
   get levels(): LevelRecord {
     return this.#parts.levels.sealed;
   }
 
-  /** Whether members may run builds with different counts. The counters then decide in no commit. */
+  /**
+   * Whether an upgrade is in progress, so that members may run different builds. Builds count the work and memory of counted code
+   * differently, so during an upgrade, those counters neither stop a unit of work nor raise its cost.
+   */
   get isUpgrading(): boolean {
     const { levels, members } = this.#parts;
     return isUpgrading(levels.sealed, members.roster.members, members.isByzantine);
   }
 
   /**
-   * Whether the counters of an earlier build decide in the next commit. Each level has the counts of the build whose highest level it
-   * is. This build applies such a commit without counters, which gives the same result only if no counter has decided in it.
+   * Whether the next commit follows the rules of an earlier build, whose counters of work and memory this build cannot reproduce.
+   * That is the case if the cluster's feature level is below this build's highest one, and no upgrade is in progress.
+   *
+   * This build applies such a commit without enforcing the limits of its counters. It gets the same result as the earlier build
+   * only if, on that build, no counter has stopped a unit of work of the commit or raised its cost.
    */
   get lacksCounts(): boolean {
     return this.level < this.levelMax && !this.isUpgrading;
   }
 
-  /** The last commit in which a counter has stopped a unit or raised its cost; 0 if there is none. */
+  /**
+   * The last commit in which the automatic counters of counted code, for work or for allocated memory, have stopped a unit of
+   * work or raised its cost; 0 if there is none.
+   */
   get counterDecidedAt(): CommitIndex {
     return this.levels.counterDecidedAt;
   }
 
-  /** The report of this build's level, if the state has another level for the member or observer. */
+  /**
+   * Returns the data that the member or observer `replica` must submit to tell the cluster the highest feature level that this
+   * build supports. Returns undefined if the state already records that level for the replica.
+   */
   levelToReport(replica: MemberNumber): LevelSupport | undefined {
     const { levelMax, levels } = this;
     return supportOf(levels, replica) === levelMax ? undefined : nextSupport(levels, replica, levelMax);
   }
 
-  /** The feature level with which the present epoch began, or the epoch that the last commit has ended. */
+  /**
+   * Returns the feature level with which an epoch began. It must be the current epoch, or the one that the last commit has ended.
+   */
   levelOfEpoch(epoch: number): Level {
     return levelOfEpoch(this.levels, epoch);
   }
@@ -291,7 +361,7 @@ export class Machine {
     checkLevel(level, this.levelMax);
   }
 
-  /** The last commit. The store can be behind it. */
+  /** The index of the last applied commit. The store can be behind it. */
   get index(): CommitIndex {
     return this.#index;
   }
@@ -301,14 +371,21 @@ export class Machine {
     return this.#parts.meta.time;
   }
 
-  /** The digest after the last commit. Writes all changes to the store, because it covers their content. */
+  /**
+   * The digest of the state after the last commit. The digest covers the content of the store, so this getter first writes all
+   * pending changes to the store.
+   */
   get digest(): Digest {
     invariant(!this.isApplying, "a digest in the middle of a commit");
     this.flush();
     return this.#parts.digests.digest(this.#index);
   }
 
-  /** Log time at which deadlines, garbage, keys over the limit, another digester or the first users need a commit. If that time has come: the end of the gap between two shares of background work. */
+  /**
+   * The log time at which the machine next needs a commit, even without commands; undefined if no work waits. Such work is:
+   * deadlines, the deletion of garbage, eviction, switching the digests to another hash function, and creating the users of the
+   * genesis. If work is already due but background work is pausing, the result is the end of that pause.
+   */
   get nextDeadline(): Millis | undefined {
     const { garbage, meta, derivedIndexes, suspensions } = this.#parts;
     if (this.#index === 0 && this.#modules.some(({ begin }) => begin)) return meta.time + 1;
@@ -341,7 +418,7 @@ export class Machine {
       polls: pollStats(this.#reader),
       tenants: tenants.list().map(({ database, name }) => ({ name, ...tenants.usageOf(database) })),
       isUpgrading: this.isUpgrading,
-      isOpenBesideUsers: users.isOpenBesideOthers,
+      isOpenDespiteUsers: users.isOpenDespiteOthers,
       refusedCommands: guard.isOn ? guard.refused : undefined,
       rateLimitWaitMs: new Map(isByzantine ? members.roster.members.map(waitOf) : []),
       audit: auditStats(this.#reader),
@@ -357,28 +434,31 @@ export class Machine {
     return new Receipts(this.#reader);
   }
 
-  /** The rate limit of bytes of all members together; undefined if the cluster has none. */
+  /** The bytes that all members together may write in a second; undefined in crash mode, which has no such limit. */
   get bytesPerSecond(): number | undefined {
     const { rateLimits, isByzantine } = this.#reader;
     return isByzantine ? rateLimits.bytesPerSecondInForce : undefined;
   }
 
-  /** The genesis has users, and the commit that creates them is not complete. No client can sign in to cause that commit. */
+  /**
+   * Whether the genesis has users, and the first commit, which creates them, is not complete. Until then no client can sign in
+   * and send a command, so the replicas must make that commit by themselves.
+   */
   get awaitsFirstUsers(): boolean {
     return this.#index === 0 && this.#options.cluster?.users !== undefined;
   }
 
-  /** The state has users, and none of them could administer a cluster in Byzantine mode. */
+  /** Whether the state has users, but no administrator with a signing key, which a cluster with users needs in Byzantine mode. */
   get lacksKeyAdministrator(): boolean {
     return lacksKeyAdministrator(this.#reader);
   }
 
-  /** Number of changes of users. */
+  /** The number of times that any user was created, changed or removed. */
   get usersRevision(): number {
     return this.#parts.users.revision;
   }
 
-  /** It tells a user from an earlier one of the same name. */
+  /** Returns the id of a user, which distinguishes it from an earlier user of the same name; undefined if there is no such user. */
   userId(name: string): number | undefined {
     return this.#parts.users.idOf(name);
   }
@@ -387,12 +467,18 @@ export class Machine {
     return this.#parts.guard.isBarredFromAdministration(user);
   }
 
-  /** Whether a command with this stamp would run now. */
+  /**
+   * Whether a client's sign-in as `user` is still valid, so that its commands would run now. `stamp` records which version of the
+   * users the client was authenticated against.
+   */
   holdsSignIn(user: string, stamp: SignInStamp): boolean {
     return this.#parts.guard.holdsSignIn(principalOf(user), stamp);
   }
 
-  /** The same object until it changes. During a commit, it includes the commands that have run. */
+  /**
+   * The current members, learners, invitations and observers. It is the same object until they change. During a commit, it
+   * reflects the commands that have run.
+   */
   get membership(): Roster {
     return this.#parts.members.roster;
   }
@@ -402,8 +488,8 @@ export class Machine {
   }
 
   /**
-   * Applies a commit with a pause after each command, so that a long commit does not stop the replica. Until the end, queries
-   * see the commands that have run, and the next commit must wait.
+   * Applies a commit as a generator that yields after each command, so that the replica can do other work during a long commit.
+   * Until the generator ends, queries see the commands that have run so far, and the next commit must wait.
    */
   *applyInSteps(context: ApplyContext, groups: readonly CommandGroup[]): Generator<undefined, AppliedCommit<Reply>> {
     invariant(context.index === this.index + 1, () => `commit ${context.index} does not follow ${this.index}`);
@@ -412,13 +498,13 @@ export class Machine {
     invariant(context.time >= parts.meta.time, "log time went back");
     invariant(!this.isApplying, "a commit follows one that is not complete");
     this.isApplying = true;
-    // The digest would write the changes without a pause.
+    // Flush before a digest is due, because reading the digest would write the changes without a pause.
     const isFlushDue = context.index % COMMITS_MAX === 0 || isDigestDue(parts.meta.time, context.time);
     parts.meta.time = context.time;
     const wasUpgrading = this.isUpgrading;
     runner.beginCommit(context, groups.at(-1)?.aheadMs ?? 0, !wasUpgrading && !this.lacksCounts);
     if (context.index === 1) {
-      foundFirstOperators(runner);
+      createFirstOperators(runner);
       createFirstUsers(runner);
       for (const module of this.#modules) if (module.begin) runHook(runner, module, "begin");
     }
@@ -428,19 +514,21 @@ export class Machine {
     const { counts, hasCounterDecided } = parts.budget;
     if (hasCounterDecided) parts.levels.noteCounterDecision(context.index);
     const level = parts.levels.seal();
-    // Without the level, the commit stays incomplete: no query sees its state, and the store does not get it.
+    // If this build lacks the new level, the commit stays incomplete: no query sees its state, and the store does not get it.
     const isRaised = level !== runner.level;
     if (isRaised) this.checkLevel(level);
     parts.log.seal(context.index, context.time);
     parts.derivedIndexes.seal();
     parts.rateLimits.seal();
-    // The End of this commit must prove the state against the thief of the removed key.
+    // If the commit removes a key, its epoch certificate needs a cryptographic digest, so that a thief of that key cannot forge
+    // the state.
     const removesKey = parts.members.seal();
     const digester = removesKey ? parts.members.digesterOf(true) : parts.members.digesterAt(context.time);
     const coversCounts = this.#options.digestsCounts === true && !wasUpgrading;
     parts.digests.add(context, replies, coversCounts ? `${counts.ticks} ${counts.bytes}` : "");
     const isChangingDigester = parts.digests.isMoving || parts.digests.digester !== digester;
-    // After a restart with a newer build, the replica cannot apply these commits again by itself.
+    // Such a commit must reach the store now, because after a restart with a newer build, the replica cannot apply it again by
+    // itself.
     const needsCounts = hasCounterDecided || this.isUpgrading !== wasUpgrading;
     // Small flushes keep the commits short that follow a share of background work.
     const isFull = this.#hasGap ? parts.flusher.isFilling : parts.flusher.isFull;
@@ -488,7 +576,8 @@ export class Machine {
         yield;
       }
     }
-    // Large timers and large commands take turns. Otherwise a timer that sets itself again would stop a replica's writes for good.
+    // Large timers and large commands take turns. Otherwise a timer that sets itself again would stop a replica's writes
+    // permanently.
     if (areTimersLast) {
       const hadBudget = !budget.isSpent;
       yield* runDueDeadlines(runner, { ...share, count: 0 });
@@ -514,10 +603,12 @@ export class Machine {
     }
     if (runner.reads.size > 0) yield* countUses(runner);
     if (meta.dataBytesMax > 0) {
-      // As many keys as the commit changed, so that the removal keeps up with any load.
       const changed = log.savepoint;
-      const [keys, keysMax] = [pace.shareOf(deadlinesPerCommit) + changed, deadlinesPerCommit + changed];
-      const evicted = yield* evict(runner, `${chainDigest}/eviction`, { bytesBefore, indexSteps, keys, keysMax });
+      const evicted = yield* evict(runner, `${chainDigest}/eviction`, {
+        bytesBefore,
+        caused: { keys: CAUSED_ITEMS_MAX + changed, indexSteps: CAUSED_STEPS_MAX + indexWork },
+        share: { keys: pace.shareOf(deadlinesPerCommit) + changed, indexSteps },
+      });
       pace.count(Math.max(0, evicted - changed), deadlinesPerCommit);
     }
     if (derivedIndexes.changeRecordCount > 0) yield* deliverChangeRecords(runner);
@@ -530,11 +621,14 @@ export class Machine {
   }
 
   /**
-   * Runs a read with the permissions of `user`; the empty name stands for `SYSTEM`. A read changes nothing, so the machine turns
-   * an exception into an error reply. Only a store that cannot be read throws.
+   * Runs a read with the permissions of `user`; the empty name stands for `SYSTEM`. An exception during the read is turned into
+   * an error reply, which is safe because a read changes nothing. Only a failure to read the store is thrown.
    *
-   * `wall` is the log time that a commit would have now. If a deadline has passed by `wall` but not by log time, the result is that
-   * deadline: repeat the query once log time has passed it. `aheadMs` is as in `CommandGroup`.
+   * `wall` is the log time that a commit would have if it were made now. If the read finds something, such as a key, that expires
+   * between the last commit and `wall`, the method returns that expiry time (`deadline`) instead of a reply. Repeat the query
+   * once log time has passed it.
+   *
+   * `aheadMs` is how far log time is ahead of Unix time, as in `CommandGroup`.
    */
   query(
     words: readonly Uint8Array[],
@@ -567,12 +661,15 @@ export class Machine {
     }
   }
 
-  /** Whether queries have read keys that the eviction policy should keep. */
+  /** Whether queries have read keys, and these reads are not yet reported for the eviction policies `lru` and `lfu`. */
   get hasUnreportedReads(): boolean {
     return this.#reader.reads.size > 0;
   }
 
-  /** The command that reports a limited number of those reads to all replicas. */
+  /**
+   * Returns a command that tells all replicas which keys this replica's queries have read, for the eviction policies `lru` and
+   * `lfu`. The command covers some of the unreported reads, which then count as reported. Returns undefined if there are none.
+   */
   takeReadReport(): readonly Uint8Array[] | undefined {
     return this.hasUnreportedReads ? takeReport(this.#reader.reads).map(bytesOf) : undefined;
   }
@@ -583,7 +680,10 @@ export class Machine {
     if (this.#store.index < this.#index || this.#parts.flusher.isFull) runSteps(this.#parts.flusher.flush(this.#index));
   }
 
-  /** Verifies the whole state against its content hash, in steps. False means that the store is corrupt. */
+  /**
+   * Checks the integrity of the store: hashes the whole state, and compares the result with the stored hash. It yields between
+   * pages. Returns false if the store is corrupt.
+   */
   *verify(): Generator<undefined, boolean> {
     this.flush();
     const snapshot = this.#store.snapshot();
@@ -594,12 +694,14 @@ export class Machine {
     }
   }
 
-  /** The same in one step. */
+  /**
+   * Verifies the whole state against its content hash like `verify`, but without pausing. False means that the store is corrupt.
+   */
   scrub(): boolean {
     return runSteps(this.verify());
   }
 
-  /** The present state, in pieces. Later commits do not change them. */
+  /** Returns a snapshot of the current state, in pieces. Later commits do not change it. */
   snapshot(): MachineSnapshot {
     return snapshotOf(this.#store, this.digest, this.level);
   }
@@ -616,7 +718,7 @@ export class Machine {
     }
   }
 
-  /** For a state whose pieces arrive over time. The present state stays in use until `finishRestore`. */
+  /** Begins to restore a snapshot whose pieces arrive over time. The current state stays in use until `finishRestore`. */
   beginRestore(): Restoration {
     return new Restoration(this.#store, this.#digesters, (level) => this.checkLevel(level));
   }

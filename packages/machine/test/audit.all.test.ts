@@ -34,7 +34,10 @@ const summaries = (driver: Driver, trail: string): string[] =>
     [user || "-", via, database, command, ...args, outcome].join(" "),
   );
 
-/** root may do everything, and ann everything but administration. */
+/**
+ * Returns a test driver for a state machine with two users. The driver sends its commands as `root`, who may run all commands.
+ * The user `ann` may run all commands except those for administration.
+ */
 function withUsers(options: DriveOptions = {}): Driver {
   const driver = new Driver({ cluster: clusterOf(3), ...options });
   driver.cli(`USER.SET root HASH ${HASH} +@all`);
@@ -60,11 +63,11 @@ describe("the audit log", () => {
     runAs(
       driver,
       "root",
-      "STEPS.SET 0",
-      `EVAL "return redis.call('EVICTION.SET', 0, 'allkeys-lru')" 0`,
-      "TIMER.SET later 10 EVICTION.SET 0 noeviction",
-      "TXN THEN 3 EVICTION.SET 5 noeviction 2 INCRBY a",
-      "TXN THEN 3 EVICTION.SET 5 noeviction 3 INCRBY a b",
+      "SETTING.SET step-limit 0",
+      `EVAL "return redis.call('SETTING.SET', 'memory-limit', 0, 'allkeys-lru')" 0`,
+      "TIMER.SET later 10 SETTING.SET memory-limit 0 noeviction",
+      "TXN THEN 4 SETTING.SET memory-limit 5 noeviction 2 INCRBY a",
+      "TXN THEN 4 SETTING.SET memory-limit 5 noeviction 3 INCRBY a b",
       "PANEL.SET ops VOTERS ann",
       "PANEL.GRANT ops 1 THRESHOLD ALL OPENER root +@write",
       "MEMBER.SET r3 STAKE 2 FORCE",
@@ -78,15 +81,17 @@ describe("the audit log", () => {
     expect(summaries(driver, "admin")).toEqual([
       "- client 0 USER.SET root HASH (hidden) +@all ok",
       "- client 0 USER.SET ann TOKENHASH (hidden) +@all -@admin ok",
-      "root client 0 STEPS.SET 0 ok",
+      "root client 0 SETTING.SET step-limit 0 ok",
       "root client 0 PANEL.GRANT ops 1 THRESHOLD ALL OPENER root +@write ok",
       "root client 0 MEMBER.SET r3 STAKE 2 FORCE ok",
       `- cluster 0 MEMBERS - member r3 stake 1 key ${key} + member r3 stake 2 key ${key} ok`,
-      "root timer 0 EVICTION.SET 0 noeviction ok",
+      "root timer 0 SETTING.SET memory-limit 0 noeviction ok",
       "root vote 0 AUDIT.RULE ADD é* ok",
       "root vote 0 PANEL.SET ops VOTERS ann root ok",
     ]);
-    expect(summaries(driver, "refused")).toContainEqual(expect.stringMatching(/^root script 0 EVICTION.SET 0 ERR/));
+    expect(summaries(driver, "refused")).toContainEqual(
+      expect.stringMatching(/^root script 0 SETTING.SET memory-limit ERR/),
+    );
     const entries = entriesOf(driver, "admin");
     expect(entries[2]).toMatchObject({ trail: "admin", number: 3, member: "r2", time: 1_000_000, commit: 3 });
     expect(entries.at(-1)).toMatchObject({ panel: "ops", member: "", time: 1_000_010 });
@@ -182,8 +187,12 @@ describe("the audit log", () => {
       "USER.DROP root",
       "AUDIT.REFUSED ann 0 SET",
     );
-    runAs(driver, "ann", `USER.SET ann HASH ${HASH} +@admin`, "TIMER.SET t 1 EVICTION.SET 1 noeviction");
-    runAs(driver, "ann", `EVAL "redis.call('SET', 'p:1', 1) redis.call('EVICTION.SET', 1, 'noeviction')" 0`);
+    runAs(driver, "ann", `USER.SET ann HASH ${HASH} +@admin`, "TIMER.SET t 1 SETTING.SET memory-limit 1 noeviction");
+    runAs(
+      driver,
+      "ann",
+      `EVAL "redis.call('SET', 'p:1', 1) redis.call('SETTING.SET', 'memory-limit', 1, 'noeviction')" 0`,
+    );
     runAs(driver, "bob", "SET p:2 SECRET", "SET other SECRET", `EVAL "redis.call('SET', 'p:3', 1)" 0`);
     expect(summaries(driver, "refused").map((line) => line.replace(/ \w+\.\w+$/, ""))).toEqual([
       "root client 0 USER.SET bob ERR",
@@ -191,8 +200,8 @@ describe("the audit log", () => {
       "root client 0 USER.DROP root ERR",
       "root client 0 AUDIT.REFUSED ann NOPERM",
       "ann client 0 USER.SET ann NOPERM",
-      "ann client 0 EVICTION.SET 1 NOPERM",
-      "ann script 0 EVICTION.SET 1 ERR",
+      "ann client 0 SETTING.SET memory-limit NOPERM",
+      "ann script 0 SETTING.SET memory-limit ERR",
       "bob client 0 SET p:2 NOPERM",
       "bob script 0 SET p:3 ERR",
     ]);
@@ -211,7 +220,7 @@ describe("the audit log", () => {
         Array(10)
           .fill([
             ["INCR", "n"],
-            ["STEPS.SET", "0"],
+            ["SETTING.SET", "step-limit", "0"],
           ])
           .flat(),
       );
@@ -223,7 +232,7 @@ describe("the audit log", () => {
     });
     expect(driver.recordsOf("audit").filter((key) => key.startsWith("ek"))).toHaveLength(30);
     driver.time += 60_000;
-    runAs(driver, "ann", "STEPS.SET 0");
+    runAs(driver, "ann", "SETTING.SET step-limit 0");
     expect(driver.machine.stats.audit.refused.last).toBe(22);
 
     driver.user = "root";

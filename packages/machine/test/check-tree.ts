@@ -9,7 +9,10 @@ interface Checked {
   readonly entries: number;
 }
 
-/** Checks a node and everything below it. Returns the keys of its records and the number of entries. */
+/**
+ * Checks the structure of a B-tree that is kept in the store, from the node `root` downwards. Returns the store keys under which
+ * the nodes are kept, and the number of entries in the tree.
+ */
 export function checkTree(
   reader: StoreReader,
   prefix: string,

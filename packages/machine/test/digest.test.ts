@@ -35,7 +35,7 @@ describe.each<[string, Digester, number]>([
     );
   });
 
-  it("returns different hashes for different contents, also if bytes move from the key to the value", () => {
+  it("returns different hashes for different contents, even if bytes move from the key to the value", () => {
     fc.assert(
       fc.property(entries, entries, (one, other) => {
         const same = JSON.stringify([...one].sort()) === JSON.stringify([...other].sort());

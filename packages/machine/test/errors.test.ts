@@ -34,7 +34,10 @@ const modules = [
   defineModule({ name: "agent", commands: { buy: (_, __, { call }) => call("BUY", "opera") } }),
 ];
 
-/** Runs as a version with other words. Undefined: that version does not know the error. */
+/**
+ * Calls `run` while the texts of all error messages are replaced, to imitate another version of the software. `reword` returns
+ * the new text for each message, or undefined to imitate a version that does not know this error.
+ */
 function withWords<T>(reword: (words: string) => string | undefined, run: () => T): T {
   const before = new Map(errorWords);
   try {
@@ -51,7 +54,10 @@ function withWords<T>(reword: (words: string) => string | undefined, run: () => 
 
 const longer = (words: string): string => `${words}${" (reworded)".repeat(500)}`;
 
-/** Opens a session. Returns its name, and a function that runs a numbered command and acknowledges nothing. */
+/**
+ * Opens a session. Returns its id, and a function that runs a command in this session under a given sequence number. The function
+ * never acknowledges a reply, so the session keeps all replies.
+ */
 function openSession(driver: Driver): [id: string, send: (sequence: number, line: string) => string] {
   const id = driver.cli("SESSION.OPEN").slice(1, -1);
   const send = (sequence: number, line: string): string =>
@@ -64,9 +70,12 @@ const failures = (count: number): string => `TXN.EXEC 0 2 INCR n${" 2 BUY opera"
 
 interface Path {
   readonly config?: Partial<MachineConfig>;
-  /** Returns the replies. */
+  /** Runs commands that make errors pass through one particular path of the state machine, and returns their replies. */
   run(driver: Driver): readonly string[];
-  /** Shows that the commands took the path. */
+  /**
+   * The pattern that the replies of this test case must match. It proves that its commands reached the part of the state machine
+   * that the case is meant to cover.
+   */
   readonly replies: RegExp;
 }
 
@@ -118,7 +127,7 @@ const PATHS: Readonly<Record<string, Path>> = {
     },
     replies: /SOLDOUT.*not acknowledged/s,
   },
-  "the limit of steps": {
+  "the step limit": {
     config: { stepsPerCommand: 1000 },
     run: (driver) => COUNTS.map((count) => driver.cli(failures(count))),
     replies: /SOLDOUT.*limit of 1000 steps/s,

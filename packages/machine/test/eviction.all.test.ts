@@ -9,7 +9,7 @@ import { printReply } from "../src/base/print-reply.ts";
 import { EVICTION_POLICIES } from "../src/keys/key-uses.ts";
 
 function sizeOf(driver: Driver): number {
-  return Number(/3\) \(integer\) (\d+)/.exec(driver.cli("EVICTION.GET"))![1]);
+  return Number(/3\) \(integer\) (\d+)/.exec(driver.cli("SETTING.GET memory-limit"))![1]);
 }
 
 const fill = (driver: Driver, from: number, to: number, ...options: string[]): void => {
@@ -68,7 +68,7 @@ describe("the size of keys and values", () => {
 describe("a limit for keys and values", () => {
   it("keeps a cache below it, with the keys that were written last", () => {
     const driver = new Driver();
-    driver.run("EVICTION.SET", "100000", "allkeys-lru");
+    driver.run("SETTING.SET", "memory-limit", "100000", "allkeys-lru");
     fill(driver, 10_000, 20_000);
     expect(sizeOf(driver)).toBeLessThanOrEqual(100_000);
     expect(sizeOf(driver)).toBeGreaterThan(99_000);
@@ -85,39 +85,39 @@ describe("a limit for keys and values", () => {
     const driver = new Driver();
     driver.run("LOCK.TRY", "lock", "ann", "100000000");
     fill(driver, 1000, 2000);
-    driver.run("EVICTION.SET", "150000", "volatile-ttl");
+    driver.run("SETTING.SET", "memory-limit", "150000", "volatile-ttl");
     fill(driver, 2000, 4000, "PX", "5000000");
     expect(sizeOf(driver)).toBeLessThanOrEqual(150_000);
     const keys = driver.run("KEYS", "key 1*");
     expect(keys.kind === "array" && keys.items.length).toBe(1000);
     // Samples find hardly any key that may be removed.
-    driver.run("EVICTION.SET", "50000", "volatile-ttl");
+    driver.run("SETTING.SET", "memory-limit", "50000", "volatile-ttl");
     for (let commit = 0; commit < 5; commit++, driver.passDeadlines(100)) driver.run("PING");
     expect(Number(/\d+/.exec(driver.cli("DBSIZE")))).toBeLessThan(1010);
     expect(driver.cli("SET a 1")).toMatch(/^\(error\) OOM/);
     expect(driver.cli("TXN THEN 3 SET a 1")).toMatch(/OOM/);
     expect(driver.cli('DEL "key 1000"')).toBe("(integer) 1");
-    driver.run("EVICTION.SET", "1", "allkeys-random");
+    driver.run("SETTING.SET", "memory-limit", "1", "allkeys-random");
     for (let commit = 0; commit < 5; commit++, driver.passDeadlines(100)) driver.run("PING");
     expect(driver.cli("KEYS *")).toBe('1) "lock"');
-    driver.run("EVICTION.SET", "0", "noeviction");
+    driver.run("SETTING.SET", "memory-limit", "0", "noeviction");
     expect(driver.cli("SET a 1")).toBe("OK");
   });
 
   it("can be too small for any key", () => {
     const driver = new Driver();
     driver.run("SET", "a", "1");
-    driver.run("EVICTION.SET", "1", "allkeys-lru");
+    driver.run("SETTING.SET", "memory-limit", "1", "allkeys-lru");
     for (let commit = 0; commit < 3; commit++) driver.run("PING");
     expect(driver.cli("DBSIZE")).toBe("(integer) 0");
     expect(driver.cli("SET a 1")).toMatch(/^\(error\) OOM/);
-    driver.run("EVICTION.SET", "0", "allkeys-lru");
+    driver.run("SETTING.SET", "memory-limit", "0", "allkeys-lru");
     expect(driver.cli("SET a 1")).toBe("OK");
   });
 
   it("with noeviction refuses commands that add data until there is room", () => {
     const driver = new Driver();
-    driver.run("EVICTION.SET", "1000", "noeviction");
+    driver.run("SETTING.SET", "memory-limit", "1000", "noeviction");
     driver.run("SET", "large", "x".repeat(2000));
     expect(driver.cli("SET a 1")).toMatch(/^\(error\) OOM/);
     expect(driver.cli("GET large")).toContain("xxx");
@@ -128,7 +128,7 @@ describe("a limit for keys and values", () => {
   it("is reached in the background when it is lowered", () => {
     const driver = new Driver();
     fill(driver, 10_000, 16_000);
-    driver.run("EVICTION.SET", "50000", "allkeys-random");
+    driver.run("SETTING.SET", "memory-limit", "50000", "allkeys-random");
     let commits = 0;
     for (; driver.nextDeadline !== undefined && commits < 100; commits++) {
       driver.time = driver.nextDeadline;
@@ -148,7 +148,7 @@ describe("a limit for keys and values", () => {
         driver.commit(commands);
       }
     };
-    run(["EVICTION.SET", "30000", policy]);
+    run(["SETTING.SET", "memory-limit", "30000", policy]);
     for (let at = 0; at < scaled({ small: 500, all: 500, long: 1500 }); at++) {
       run(
         ["SET", `s${at}`, "x".repeat(at % 300), "PX", String(500 + ((at * 7919) % 3000))],
@@ -168,7 +168,7 @@ describe("a limit for keys and values", () => {
     }
     expect(new Set(drivers.map(({ machine }) => machine.digest)).size).toBe(1);
     expect(sizeOf(drivers[0]!)).toBeLessThanOrEqual(30_000);
-    expect(drivers[0]!.cli("EVICTION.GET")).not.toMatch(/4\) \(integer\) 0$/);
+    expect(drivers[0]!.cli("SETTING.GET memory-limit")).not.toMatch(/4\) \(integer\) 0$/);
   });
 });
 
@@ -187,7 +187,7 @@ describe("reads", () => {
     "through %s decide whether old keys stay (%s)",
     (way, policy) => {
       const driver = new Driver();
-      driver.run("EVICTION.SET", "20000", policy);
+      driver.run("SETTING.SET", "memory-limit", "20000", policy);
       for (let from = 0; from < 800; from += 50) {
         fill(driver, from, from + 50);
         READS[way]!(driver);
@@ -198,7 +198,7 @@ describe("reads", () => {
 
   it("keep keys under lfu through a flood of new keys, until their count has decayed", () => {
     const driver = new Driver();
-    driver.run("EVICTION.SET", "20000", "allkeys-lfu");
+    driver.run("SETTING.SET", "memory-limit", "20000", "allkeys-lfu");
     fill(driver, 0, 50);
     for (let round = 0; round < 20; round++) driver.run("MGET", ...HOT);
     expect(driver.cli('OBJECT FREQ "key 0"')).toBe("(integer) 7");
@@ -211,7 +211,7 @@ describe("reads", () => {
 
   it("change no revision, and reset the idle time", () => {
     const driver = new Driver();
-    driver.run("EVICTION.SET", "0", "allkeys-lru");
+    driver.run("SETTING.SET", "memory-limit", "0", "allkeys-lru");
     driver.run("SET", "a", "1");
     driver.time += 5000;
     expect(driver.cli("OBJECT IDLETIME a")).toBe("(integer) 5");
@@ -225,7 +225,7 @@ describe("reads", () => {
     for (let from = 0; from < keys.length; from += 3000)
       driver.run("MSET", ...keys.slice(from, from + 3000).flatMap((key) => [key, "1"]));
     driver.query(["GET", "key 0"]);
-    driver.run("EVICTION.SET", "0", "volatile-lfu");
+    driver.run("SETTING.SET", "memory-limit", "0", "volatile-lfu");
     for (const words of [
       ["GET", "missing"],
       ["TTL", "key 0"],

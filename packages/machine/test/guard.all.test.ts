@@ -41,13 +41,13 @@ const USERS = [
   `ann HASH ${HASH} MEMBER r1 +@all`,
   `eve HASH ${HASH} MEMBER r4 +@read +@write +@scripting -@dangerous`,
 ];
-const GUARDED: Cluster = { ...OPEN, users: USERS.map(splitLine) };
+const SIGNED: Cluster = { ...OPEN, users: USERS.map(splitLine) };
 
 class Members extends VoteDriver {
   readonly #cluster: string;
   #signatures = 0;
 
-  constructor(cluster = GUARDED, options: DriveOptions = {}) {
+  constructor(cluster = SIGNED, options: DriveOptions = {}) {
     super({ cluster, ...options });
     this.#cluster = cluster.id;
   }
@@ -81,7 +81,10 @@ class Members extends VoteDriver {
     return this.log(R2, encodeCommand(this.signed("admin", ADMIN_KEY, line)));
   }
 
-  /** Returns the state of the vote, or the error. */
+  /**
+   * Opens a vote of the operators on the commands in `lines`, and casts an operator's ballot for it. `run` sends these two
+   * commands. Returns the state of the vote after the ballot, or the error of the command that failed.
+   */
   vote(run: (line: string) => string, ...lines: string[]): string {
     const commands = lines.map((line) => `${splitLine(line).length} ${line}`).join(" ");
     const opened = run(`VOTE.OPEN system:operators change 60000 THEN ${commands}`);
@@ -103,9 +106,12 @@ class Members extends VoteDriver {
   }
 }
 
-/** The records besides counters, digests and rate limits. */
+/** Returns the entries of the store, except for the kernel's bookkeeping: its counters, digests and rate limits. */
 const records = (driver: Driver) => driver.entries().filter(([key]) => !/^[!mw]/.test(key));
-/** Also without the refusals in the audit log. */
+/**
+ * Returns the entries of the store that a refused command must not change. It omits the kernel's counters, digests and rate
+ * limits, and the entries of the audit log that record refusals.
+ */
 const content = (driver: Driver): unknown =>
   records(driver).filter(([key]) => !/^(u..audit([et]r|q)|qn.audit)/s.test(key));
 
@@ -150,7 +156,7 @@ describe("a Byzantine member", () => {
   });
 
   it("cannot hide a command in parts, change the parts of another member, or take their space", () => {
-    const driver = new Members(GUARDED, { config: { partBytesMax: 2000 } });
+    const driver = new Members(SIGNED, { config: { partBytesMax: 2000 } });
     const part = (author: number, id: string, at: number, count: number, bytes: string): string =>
       driver.log(author, encoded(["PART", id, String(at), String(count), bytes]));
     const inner = (user: string, value: string): string => byteString(encoded(["SET", "a", value], { user }));
@@ -167,15 +173,15 @@ describe("a Byzantine member", () => {
 });
 
 describe("a signed command", () => {
-  it("counts once, through any member, also if it has failed, after a restart, and for a new user of the name", () => {
+  it("counts once, through any member, even if it has failed, after a restart, and for a new user of the name", () => {
     const store = new MemoryStore();
-    const first = new Members(GUARDED, { store });
+    const first = new Members(SIGNED, { store });
     const [incr, failing] = ["INCR n", "RENAME missing other"].map((line) =>
       encodeCommand(first.signed("app", APP_KEY, line)),
     );
     expect(first.log(EVIL, incr!, failing!)).toMatch(/^\(integer\) 1\n\(error\) ERR no such key/);
     first.machine.flush();
-    const driver = new Members(GUARDED, { store, time: first.time + 1000 });
+    const driver = new Members(SIGNED, { store, time: first.time + 1000 });
     for (const line of ["SET missing 1", "USER.DROP app", `USER.SET ${USERS[1]}`])
       expect(driver.admin(line)).not.toMatch(/error/);
     expect(driver.log(R1, incr!, failing!)).toBe("(integer) 1\n(error) ERR no such key");
@@ -207,7 +213,7 @@ describe("a signed command", () => {
       { user: "twin" },
       { clientSignature: undefined },
       driver.signed("app", ADMIN_KEY, "INCR n", { session }),
-      new Members({ ...GUARDED, id: "c2" }).signed("app", APP_KEY, "INCR n", { session }),
+      new Members({ ...SIGNED, id: "c2" }).signed("app", APP_KEY, "INCR n", { session }),
     ];
     for (const change of changes)
       expect(driver.log(EVIL, encodeCommand({ ...command, ...change }))).toMatch(/no valid signature/);
@@ -230,10 +236,13 @@ describe("a signed command", () => {
 
 describe("an operator", () => {
   const [OPERATORS, OPERATOR_KEY] = ["system:operators", 103];
-  /** The first operator signs the ballots, and the second one the commands. */
+  /**
+   * Sets up a cluster with two operators, and returns helpers that run commands and votes. The first operator signs the ballots,
+   * and the second operator signs the commands.
+   */
   function open() {
     const operators = { keys: [OPERATOR, hex(OPERATOR_KEY)], threshold: 1 };
-    const members = new Members({ ...GUARDED, operators }, { config: { sessionsMax: 1 } });
+    const members = new Members({ ...SIGNED, operators }, { config: { sessionsMax: 1 } });
     const run = (line: string, key = OPERATOR_KEY): string =>
       members.log(R1, encodeCommand(members.signed(OPERATORS, key, line)));
     const vote = (line: string): string => {
@@ -248,7 +257,13 @@ describe("an operator", () => {
   it("replaces a stolen key after the thief has disabled all users and filled the limits", () => {
     const { members, run, vote } = open();
     const others = ["app", "ann", "eve"].map((name) => `USER.SET ${name} OFF`);
-    for (const line of [...others, "SESSION.OPEN", "SET a 1", "STEPS.SET 20000", "EVICTION.SET 1 noeviction"])
+    for (const line of [
+      ...others,
+      "SESSION.OPEN",
+      "SET a 1",
+      "SETTING.SET step-limit 20000",
+      "SETTING.SET memory-limit 1 noeviction",
+    ])
       expect(members.admin(line)).not.toContain("error");
     for (const line of [`USER.SET ${OPERATORS} OFF`, `USER.RULES ${OPERATORS} off`])
       expect(members.admin(line)).toContain("error");
@@ -258,7 +273,7 @@ describe("an operator", () => {
     expect(members.admin("USER.LIST")).toContain("NOPERM");
   });
 
-  it("does nothing but vote, and only with a present key of the panel", () => {
+  it("does nothing but vote, and only with a current key of the panel", () => {
     const { members, run, vote } = open();
     const opening = `VOTE.OPEN ${OPERATORS} s 60000`;
     members.admin("PANEL.SET p VOTERS app");
@@ -316,7 +331,7 @@ it("the first administrator of a restored cluster replaces a tenant's user of it
   const store = new MemoryStore();
   restoreAsNew(store, fastDigester, source.snapshot().pieces);
   const driver = new Members({ ...OPEN, users: [splitLine(`admin RESET KEY ${hex(ADMIN_KEY)} +@all`)] }, { store });
-  expect([driver.admin("USER.SET root MEMBER r1"), driver.read("USER.GUARDED")]).toEqual(["OK", "(integer) 1"]);
+  expect([driver.admin("USER.SET root MEMBER r1"), driver.read("USER.SIGNED")]).toEqual(["OK", "(integer) 1"]);
 });
 
 describe("the guard", () => {
@@ -348,10 +363,10 @@ describe("the guard", () => {
       expect(open.by(EVIL, user, `TIMER.SET t${user} 1000 SET planted 1`)).not.toMatch(/error/);
       expect(open.by(EVIL, user, "VOTE.OPEN p s 1000 ELSE 3 SET planted 1")).toMatch(/integer/);
     }
-    const driver = restored(open, GUARDED);
+    const driver = restored(open, SIGNED);
     driver.admin("TIMER.SET own 1000 SET signed 1");
     driver.pass(2000);
-    expect(["USER.GUARDED", "EXISTS planted", "EXISTS signed"].map((line) => driver.read(line))).toEqual([
+    expect(["USER.SIGNED", "EXISTS planted", "EXISTS signed"].map((line) => driver.read(line))).toEqual([
       "(integer) 1",
       "(integer) 0",
       "(integer) 1",
@@ -374,7 +389,7 @@ describe("the guard", () => {
     source.cli(`USER.SET root HASH ${HASH} +@all`);
     expect(source.machine.lacksKeyAdministrator).toBe(true);
     expect(restored(source, OPEN).by(R1, "root", "SET a 1")).toMatch(/not bound/);
-    const driver = restored(source, GUARDED);
+    const driver = restored(source, SIGNED);
     expect([driver.admin("USER.SET root MEMBER r1"), driver.machine.lacksKeyAdministrator]).toEqual(["OK", false]);
     expect([R1, EVIL].map((member) => driver.by(member, "root", "SET a 1"))).toEqual([
       "OK",
@@ -388,19 +403,22 @@ describe("the guard", () => {
     driver.cli(`USER.SET root HASH ${HASH} +@all`);
     expect(enter()).toMatch(/an administrator needs a key/);
     driver.cli(FIRST);
-    expect(enter()).toMatch(/root could sign in nowhere/);
+    expect(enter()).toMatch(/root could not sign in/);
     driver.cli("USER.SET root MEMBER r1");
     const early = encodeCommand(driver.signed("admin", ADMIN_KEY, "INCR n"));
     expect([driver.log(R1, early), driver.by(EVIL, "root", "INCR n")]).toEqual(["(integer) 1", "(integer) 2"]);
     while (enter() === "PREPARING") driver.time++;
-    expect([driver.read("USER.GUARDED"), driver.log(EVIL, early)]).toEqual(["(integer) 1", "(integer) 1"]);
+    expect([driver.read("USER.SIGNED"), driver.log(EVIL, early)]).toEqual(["(integer) 1", "(integer) 1"]);
   });
 });
 
-describe("the rate limit of bytes", () => {
+describe("the byte rate limit", () => {
   const config = { bytesPerSecond: 400_000, commandBytesMax: 10_000 };
 
-  /** r4 sends the command every 40 ms for ten seconds, and r1 a plain one. Returns how often that of r4 ran. */
+  /**
+   * Every 40 ms for ten seconds, member r4 sends the command from `lineAt`, and member r1 sends an ordinary command. Returns how
+   * often the command of r4 ran.
+   */
   function flood(driver: Members, lineAt: (at: number) => string): number {
     let runs = 0;
     for (let at = 0; at < 250; at++, driver.time += 40) {
@@ -419,18 +437,18 @@ describe("the rate limit of bytes", () => {
     ["the log", () => `EXISTS ${"k ".repeat(10)}${"x".repeat(1000).concat(" ").repeat(50)}`],
     ["the state", (at: number) => `SETRANGE k${at} 50000 x`],
   ])("limits what one member adds to %s to its share, and one saved second", (_, lineAt) => {
-    expect(flood(new Members(GUARDED, { config }), lineAt)).toBe(22);
+    expect(flood(new Members(SIGNED, { config }), lineAt)).toBe(22);
   });
 
-  it("follows ALLOWANCE.SET", () => {
-    const driver = new Members(GUARDED, { config });
+  it("follows SETTING.SET rate-limit", () => {
+    const driver = new Members(SIGNED, { config });
     driver.by(EVIL, "eve", "SETRANGE k 900000 x");
-    expect([driver.admin("ALLOWANCE.SET 40000000"), driver.by(EVIL, "eve", "SET a 1")]).toEqual(["OK", "OK"]);
+    expect([driver.admin("SETTING.SET rate-limit 40000000"), driver.by(EVIL, "eve", "SET a 1")]).toEqual(["OK", "OK"]);
   });
 
   it("lets no command make the replicas check many signatures for a waiting member", () => {
-    const verify = vi.fn(GUARDED.verify);
-    const driver = new Members({ ...GUARDED, verify }, { config });
+    const verify = vi.fn(SIGNED.verify);
+    const driver = new Members({ ...SIGNED, verify }, { config });
     const id = JSON.parse(driver.by(EVIL, "eve", `SESSION.OPEN KEY ${"k".repeat(32)}`));
     driver.by(EVIL, "eve", "SETRANGE k 900000 x");
     const clientSignature = new Uint8Array(64);
@@ -446,7 +464,7 @@ describe("the rate limit of bytes", () => {
   });
 
   it("lets only a few reports of a waiting member overtake", () => {
-    const driver = new Members(GUARDED, { config });
+    const driver = new Members(SIGNED, { config });
     driver.by(EVIL, "eve", "SETRANGE k 900000 x");
     const replies = driver.apply(new Array(100).fill(encoded(["LEVEL.SUPPORT", "2", "00".repeat(64)])));
     expect(replies.filter((reply) => reply !== POSTPONED)).toHaveLength(8);
@@ -507,7 +525,7 @@ describe("the audit log", () => {
       const signed = ["AUDIT.RULE ADD *", "TIMER.AT t 0 SET b 1"].map((line) =>
         driver.signed("admin", ADMIN_KEY, line),
       );
-      const own = ["SET a 1", "STEPS.SET 0"].map((line) => encoded(splitLine(line), { user: "eve" }));
+      const own = ["SET a 1", "SETTING.SET step-limit 0"].map((line) => encoded(splitLine(line), { user: "eve" }));
       driver.apply([...signed.map(encodeCommand), ...own], driver.time - lie);
       driver.apply([]);
       return ["admin", "keys", "refused", "flushes"].flatMap((trail) => entries(driver, trail));

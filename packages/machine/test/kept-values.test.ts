@@ -29,7 +29,10 @@ function driverWith(run: CommandDefinition["run"]): Driver {
   });
 }
 
-/** The replies to a numbered command and to its repetition. */
+/**
+ * Opens a session, applies the command twice with the same sequence number, as if the client had retried it, and returns both
+ * replies as text.
+ */
 function repeated(driver: Driver, ...words: readonly string[]): readonly string[] {
   const id = JSON.parse(driver.cli("SESSION.OPEN"));
   const command = encoded(words, { session: { id, sequence: 1, acknowledgedUpTo: 0 } });
@@ -59,12 +62,12 @@ it("a negative size of the data reaches the store and comes back", () => {
     return OK;
   });
   driver.run("FAULTY.RUN");
-  expect(new Driver({ store: driver.store }).cli("EVICTION.GET")).toContain("-1000");
+  expect(new Driver({ store: driver.store }).cli("SETTING.GET memory-limit")).toContain("-1000");
 });
 
 describe("long errors have the limits of replies", () => {
   const LIMITS = { replyBytesMax: 400_000, replyBytesPerCommit: 200_000 };
-  /** Its error quotes the name. */
+  /** Returns a command that fails with a long error message. The message quotes a name that has `bytes` bytes. */
   const failing = (bytes: number): string[] => [
     "FUNCTION",
     "LOAD",

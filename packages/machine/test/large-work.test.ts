@@ -6,7 +6,7 @@ import { byteString, integer, OK, POSTPONED, printReply, type Reply } from "../s
 type Words = readonly string[];
 
 const config = { stepsPerCommand: 30_000, stepsPerCommit: 2000 };
-/** Uses about so many steps, and counts its runs. */
+/** Returns a script command that uses about this many steps, and counts its runs in the key `runs`. */
 const work = (steps: number): Words => [
   "EVAL",
   `for i = 1, ${10 * steps} do end return redis.call('INCR', 'runs')`,
@@ -15,7 +15,7 @@ const work = (steps: number): Words => [
 const LARGE = work(5000);
 const HASH = "scrypt$15$8$1$c2FsdHNhbHRzYWx0$aGFzaGhhc2hoYXNo";
 
-/** Applies a commit with a block of each author. */
+/** Applies one commit that has one block for each list of commands, each from a different author. Returns the replies by block. */
 function commitOf({ machine, time }: Driver, ...blocks: readonly (readonly Words[])[]): readonly (readonly Reply[])[] {
   const groups = blocks.map((block, author) => ({
     author,
@@ -121,25 +121,25 @@ describe("a commit", () => {
   });
 });
 
-describe("the limit of steps", () => {
+describe("the step limit", () => {
   it("is what a rate limit allows in four seconds in Byzantine mode, until an administrator sets it", () => {
-    const limits = (driver: Driver): string => driver.cli("STEPS.GET").replace(/\D+\(integer\)|\n2/g, "");
+    const limits = (driver: Driver): string => driver.cli("SETTING.GET step-limit").replace(/\D+\(integer\)|\n2/g, "");
     expect(limits(new Driver())).toBe("1 5000000 0");
     expect(limits(new Driver({ cluster: clusterOf(4, 1) }))).toBe("1 2000000 0");
     const driver = new Driver({ cluster: clusterOf(50, 1) });
     expect(limits(driver)).toBe("1 200000 0");
-    driver.run("STEPS.SET", "300000");
+    driver.run("SETTING.SET", "step-limit", "300000");
     expect(driver.run(...work(250_000))).toEqual(integer(1));
     driver.time += 10_000;
     const restarted = new Driver({ cluster: clusterOf(50, 1), store: driver.store, time: driver.time });
     expect(limits(restarted)).toBe("1 300000 300000");
-    expect(driver.cli("STEPS.SET 10")).toContain("from 20000 to 20000000");
+    expect(driver.cli("SETTING.SET step-limit 10")).toContain("from 20000 to 20000000");
   });
 
   it("of a user holds for commands, reads and timers, and never exceeds that of the cluster", () => {
     const driver = new Driver();
     const endless = ["EVAL_RO", "while true do end", "0"];
-    driver.run("STEPS.SET", "50000");
+    driver.run("SETTING.SET", "step-limit", "50000");
     driver.run("USER.SET", "root", "HASH", HASH, "+@all", "STEPS", "90000");
     driver.run("USER.SET", "ann", "+@all", "STEPS", "20000");
     driver.user = "ann";
@@ -150,7 +150,7 @@ describe("the limit of steps", () => {
     expect(driver.cli("GET runs")).toBe("(nil)");
     driver.run("USER.SET", "ann", "STEPS", "0");
     for (driver.user of ["ann", "root"])
-      expect(printReply(driver.run(...endless))).toMatch(/limit of 50000 steps.*STEPS\.SET/);
+      expect(printReply(driver.run(...endless))).toMatch(/limit of 50000 steps.*SETTING\.SET/);
   });
 });
 

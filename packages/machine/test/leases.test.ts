@@ -177,7 +177,10 @@ describe("fencing", () => {
       fc.assert(
         fc.property(fc.array(step, { maxLength: 120 }), (steps) => {
           const driver = new Driver({ time: 1000 });
-          /** All tokens that were granted. Owners continue to use them after their leases have ended. */
+          /**
+           * The fencing token that each owner of a lock or lease was last granted. In this test, owners keep using their tokens
+           * after their leases have expired.
+           */
           const tokens = new Map<string, number>();
           let highest = 0;
           let lastWriter = 0;
@@ -268,7 +271,7 @@ describe("the names of owners", () => {
     "ELECTION.STAND k NAME 100",
     "SEMAPHORE.TRY k 2 NAME 100",
     "SEMAPHORE.WAIT k 2 NAME 100 100",
-  ])("have the limit of keys in %s", (line) => {
+  ])("have the key limit in %s", (line) => {
     const driver = new Driver();
     const { keyBytesMax } = driver.machine.config;
     const run = (bytes: number): string => driver.cli(line.replace("NAME", "x".repeat(bytes)));

@@ -61,7 +61,7 @@ describe("a raise", () => {
     expect([RAISE, RAISE, `LEVEL.RAISE ${OLD}`].map((line) => driver.cli(line))).toEqual([
       "OK",
       "OK",
-      expect.stringContaining("never falls"),
+      expect.stringContaining("cannot be lowered"),
     ]);
   });
 
@@ -72,7 +72,7 @@ describe("a raise", () => {
     expect(driver.machine.levels.reports.size).toBe(0);
   });
 
-  it("ignores an earlier report that a client repeats, also when the member has that level again", () => {
+  it("ignores an earlier report that a client repeats, even when the member has that level again", () => {
     const sign = (key: Uint8Array, message: Uint8Array) => createHash("sha512").update(key).update(message).digest();
     const verify = (key: Uint8Array, message: Uint8Array, given: Uint8Array) => equalBytes(sign(key, message), given);
     const cluster = { ...clusterOf(1), level: OLD, verify };

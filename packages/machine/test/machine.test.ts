@@ -31,7 +31,7 @@ import {
 import { DeadlinePassed } from "../src/keys/keyspace.ts";
 import type { KernelContext } from "../src/run/kernel-context.ts";
 
-/** A store with an independent implementation: a sorted array. */
+/** A second, independent implementation of the store, which keeps its entries in a sorted array. */
 class ArrayStore extends MemoryStore {
   #entries: (readonly [string, string])[] = [];
 
@@ -53,7 +53,7 @@ class ArrayStore extends MemoryStore {
   }
 }
 
-/** Random commands that do not exist in Redis. */
+/** Generates random commands that are specific to Quorate and do not exist in Redis. */
 const own: Generator = (chance) => {
   const [key, owner, ms] = [chance.key(), `o${chance.below(3)}`, String(chance.between(1, 3000))];
   return [
@@ -526,7 +526,7 @@ describe("digests", () => {
     );
   });
 
-  it("are equal if the stats read a large user during a commit that reaches its limit of reads", () => {
+  it("are equal if the stats read a large user during a commit that reaches its read limit", () => {
     const limit = 1024 * 1024;
     const outcomes = [false, true].map((readsStats) => {
       const driver = new Driver({ config: { readBytesPerCommit: limit } });

@@ -235,7 +235,7 @@ it("no invitation or learner of crash mode gets a seat in Byzantine mode", () =>
   expect(driver.machine.membership).toMatchObject({ fault: { byzantine: 1 }, invitations: [], learners: [] });
 });
 
-it("a member records only its own directory, also while its commands are postponed", () => {
+it("a member records only its own directory, even while its commands are postponed", () => {
   const before = three({ config: { stepsPerCommand: 30_000, stepsPerCommit: 2_000 } });
   before.author = 1;
   const large = ["EVAL", "for i = 1, 50000 do end", "0"];
@@ -319,7 +319,10 @@ describe("the removal of a key in crash mode", () => {
     while (driver.machine.nextDeadline === driver.machine.time + 1) driver.commit([]);
   };
 
-  /** Each one prepares a change, and returns a function that attempts it and returns the reply. */
+  /**
+   * The kinds of membership change. Each entry prepares its change, and returns a function that attempts the change and returns
+   * the reply.
+   */
   const CHANGES: Readonly<Record<string, (driver: Driver) => () => string>> = {
     removal: (driver) => () => driver.cli("MEMBER.REMOVE r4"),
     rotation: (driver) => () => driver.cli(`MEMBER.SET r4 KEY ${key(9)} ${signature(9)}`),
@@ -402,7 +405,10 @@ describe("in Byzantine mode", () => {
     ...(keys.length > 0 && { operators: { keys: keys.map(({ voter }) => voter.slice(4)), threshold: keys.length } }),
   });
 
-  /** Returns the state of the vote after the last ballot. */
+  /**
+   * Opens a vote on the command `line`, and casts a signed "yes" ballot with each key. Returns the state of the vote after the
+   * last ballot.
+   */
   function vote(driver: VoteDriver, panel: string, line: string, ...keys: readonly Key[]): string {
     const opened = driver.cli(`VOTE.OPEN ${panel} change 60000 THEN ${line.split(" ").length} ${line}`);
     const id = Number(opened.replace("(integer) ", ""));

@@ -9,7 +9,10 @@ const invite = (driver: Driver, name: string, rest: string): string =>
 const join = (driver: Driver, name: string, byte: number): string =>
   driver.cli(`MEMBER.JOIN ${name} ${key(byte)} host:9000 ${key(TOKEN).repeat(2)} ${key(byte).repeat(2)}`);
 
-/** The observers a and b feed c. */
+/**
+ * Returns a test driver for a state machine whose cluster has three members and three observers. The observers a and b get their
+ * commits from the members, and the observer c gets them from a and b.
+ */
 function twoTiers(): Driver {
   const driver = new Driver({ cluster: clusterOf(3) });
   for (const [at, name] of ["a", "b", "c"].entries()) {

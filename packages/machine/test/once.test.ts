@@ -7,7 +7,10 @@ const HASH = "scrypt$15$8$1$c2FsdHNhbHRzYWx0$aGFzaGhhc2hoYXNo";
 const ONE = "(integer) 1";
 const TWO = "(integer) 2";
 
-/** `ann` and `bob` share their keys. `cat` belongs to a tenant. */
+/**
+ * Returns a test driver for a state machine with three users, and a function that runs a command as one of them. `ann` and `bob`
+ * access the same keys, whereas `cat` belongs to a tenant.
+ */
 function withUsers(options: DriveOptions = {}): { driver: Driver; as: (user: string, line: string) => string } {
   const driver = new Driver(options);
   const as = (user: string, line: string): string => {
@@ -117,7 +120,7 @@ describe("ONCE", () => {
   it("repeats replies and removes keys at maxmemory", () => {
     const driver = new Driver();
     driver.cli("ONCE a INCR n");
-    driver.cli("EVICTION.SET 1 noeviction");
+    driver.cli("SETTING.SET memory-limit 1 noeviction");
     expect(driver.cli("ONCE b INCR n")).toContain("OOM");
     expect([driver.cli("ONCE a INCR n"), driver.cli("ONCE c DEL n")]).toEqual([ONE, ONE]);
   });
@@ -149,7 +152,7 @@ describe("ONCE", () => {
     }
   });
 
-  it("repeats a reply also if the user has too few steps for the retry", () => {
+  it("repeats a reply even if the user has too few steps for the retry", () => {
     const { as } = withUsers();
     const line = `ONCE a SET k ${"x".repeat(1_000_000)}`;
     expect(as("ann", line)).toBe("OK");

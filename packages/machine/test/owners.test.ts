@@ -163,9 +163,9 @@ describe("a function that an administrator calls", () => {
 
   it.each([1, 8, 9, 10, 12])("cannot store an administrative command behind %i timers", (depth) => {
     const driver = withUsers();
-    expect(call(driver, `${"'TIMER.SET', 'job', 1, ".repeat(depth)} 'EVICTION.SET', 1, 'noeviction'`)).toContain(
-      "(error)",
-    );
+    expect(
+      call(driver, `${"'TIMER.SET', 'job', 1, ".repeat(depth)} 'SETTING.SET', 'memory-limit', 1, 'noeviction'`),
+    ).toContain("(error)");
     driver.passDeadlines(100);
     expect(driver.machine.isFull).toBe(false);
   });

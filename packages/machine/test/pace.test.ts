@@ -11,7 +11,7 @@ const setKeys = (prefix: string, count: number, options = ""): string[] => [
 ];
 const recordCount = ({ store }: Driver): number => store.range({ from: "", limit: 1e6 }).length;
 
-/** Each begins its work, and returns a function for the number of items that are left. */
+/** The kinds of background work. Each entry starts its work, and returns a function that counts the items that are left. */
 const WORK: Readonly<Record<string, (driver: Driver) => () => number>> = {
   expiry(driver) {
     driver.commit([setKeys("k", KEYS, ", 'PX', 100")]);
@@ -20,7 +20,7 @@ const WORK: Readonly<Record<string, (driver: Driver) => () => number>> = {
   },
   eviction(driver) {
     driver.commit([setKeys("k", KEYS)]);
-    driver.cli("EVICTION.SET 1000 allkeys-random");
+    driver.cli("SETTING.SET memory-limit 1000 allkeys-random");
     return () => driver.machine.stats.keys;
   },
   garbage(driver) {
@@ -66,6 +66,17 @@ it("a lock passes to its waiter on time while many keys expire", () => {
   expect(driver.machine.stats.keys).toBeGreaterThan(KEYS / 2);
 });
 
+it("a lock passes to its waiter on time while many abandoned locks end", () => {
+  const driver = new Driver();
+  driver.commit(Array.from({ length: 2000 }, (_, nth) => ["LOCK.TRY", `abandoned:${nth}`, "owner", "100"]));
+  driver.cli("LOCK.WAIT l first 105 60000");
+  driver.cli("LOCK.WAIT l second 1000 60000");
+  driver.time += 100;
+  for (let commit = 0; commit <= 5; commit++, driver.time++) driver.commit([]);
+  expect(JSON.stringify(driver.query(["LOCK.HOLDER", "l"]))).toContain("second");
+  expect(driver.machine.stats.keys).toBeGreaterThan(1000);
+});
+
 it.each([
   ["expiry", (commit: number) => [setKeys(`k${commit}`, 1500, ", 'PX', 1")]],
   ["garbage", (commit: number) => [setKeys(`k${commit}`, 1500), ["FLUSHALL"]]],
@@ -79,11 +90,14 @@ it.each([
   expect(counts[1]).toBeLessThan(counts[0]! + 500);
 });
 
-it("eviction keeps up with large values that displace many small keys", () => {
+it.each([
+  [8, 20_000],
+  [2, 150_000],
+])("eviction keeps up with %i values of %i bytes that displace many small keys", (count, valueBytes) => {
   const driver = new Driver();
   driver.commit([setKeys("k", KEYS)]);
   const { bytes } = driver.machine.stats.data;
-  expect(driver.cli(`EVICTION.SET ${bytes + 100} allkeys-random`)).toBe("OK");
-  for (let commit = 0; commit < 8; commit++) driver.run("SET", `large:${commit}`, "v".repeat(20_000));
+  expect(driver.cli(`SETTING.SET memory-limit ${bytes + 100} allkeys-random`)).toBe("OK");
+  for (let commit = 0; commit < count; commit++) driver.run("SET", `large:${commit}`, "v".repeat(valueBytes));
   expect(driver.machine.stats.data.bytes).toBeLessThan(bytes + 100);
 });

@@ -40,7 +40,7 @@ function approve(driver: VoteDriver, line: string): void {
   expect(driver.cli(operator.ballot(driver, Number(opened.replace("(integer) ", "")), "yes"))).toBe("approved");
 }
 
-/** Sends the command every 10 ms for ten seconds. Returns how often it ran. */
+/** Sends a command that costs `steps` from the member `author` every 10 ms for ten seconds. Returns how often it ran. */
 function flood(driver: Driver, author: number, steps: number): number {
   driver.author = author;
   let runs = 0;
@@ -48,7 +48,7 @@ function flood(driver: Driver, author: number, steps: number): number {
   return runs;
 }
 
-it("a member with the least stake does not lower the limit of steps of the other members", () => {
+it("a member with the least stake does not lower the step limit of the other members", () => {
   const stakes = members.map((member, at) => ({ ...member, stake: at === 3 ? 1 : 250_000 }));
   const driver = new Driver({ modules, cluster: { ...four, first: { ...four.first, members: stakes } } });
   const replies = [0, 3].map((author) => {
@@ -143,7 +143,10 @@ it.runIf(atScale("all"))("a member pays for a script that a replica may have to 
     driver.time += 10_000;
     return JSON.parse(printReply(driver.run("SCRIPT", "LOAD", `return ${number} --${"x".repeat(700_000)}`)));
   });
-  /** Whether the member has used more than it can save. */
+  /**
+   * Runs the large script with the index `at`, and returns whether the next command of the same member is postponed. That happens
+   * if the script has cost more than the allowance that the member can save up under its rate limit.
+   */
   const pays = (at: number): boolean => {
     driver.time += 10_000;
     expect(driver.commit([["RESUME"], ["EVALSHA", shas[at], "0"]])[1]).toEqual(integer(at + 1));

@@ -5,7 +5,7 @@ import { SMALL_RECORD_BYTES } from "../src/base/layout.ts";
 import { MemoryStore } from "../src/store/memory-store.ts";
 import { RecordCache } from "../src/store/record-cache.ts";
 
-/** A cache, and a store that counts its reads. */
+/** Creates a record cache of this size over a store that counts its reads. */
 function openCache(bytesMax: number) {
   const store = new MemoryStore();
   let reads = 0;
@@ -72,7 +72,10 @@ it("reads of missing records do not push other records out of a cache", () => {
 
 const [LARGE_COUNT, LARGE_BYTES] = [8, 100_000];
 
-/** Has `count` large values, of which a commit may read `LARGE_COUNT`. */
+/**
+ * Sets up a state machine with `count` large values. Its limit on the bytes that one commit reads is enough for `LARGE_COUNT` of
+ * them.
+ */
 function withLargeValues(count: number) {
   let readBytes = 0;
   class CountingStore extends MemoryStore {

@@ -10,7 +10,10 @@ import type { CommandDefinition } from "../src/run/module.ts";
 
 type Hooks = Pick<Module, "deadlines" | "endCommit">;
 
-/** A module whose commands are the methods of its records. */
+/**
+ * Creates a test module that exposes the kernel's interface for records as commands, such as `NAME.put`: one command for each
+ * method of that interface.
+ */
 function notes(name: string, hooks: Hooks = {}): Module {
   const command = (word: string, flag: "write" | "readonly", run: CommandDefinition["run"]): CommandDefinition => {
     return {
@@ -42,7 +45,10 @@ function notes(name: string, hooks: Hooks = {}): Module {
   return { name, families: [{ name, title: name, commands }], ...hooks };
 }
 
-/** A machine at log time 1000 whose module `a` lists its deadlines in `due`. */
+/**
+ * Creates a state machine at log time 1000, with a test module `a` whose commands can set deadlines. The returned `advance` moves
+ * log time forward, and returns the ids of the deadlines that ran.
+ */
 function withDeadlines(onDeadline?: (context: CommandContext, id: string) => void, store = new MemoryStore()) {
   const due: string[] = [];
   const run = (context: CommandContext, { id }: { readonly id: string }): void => {
@@ -167,7 +173,10 @@ describe("the hook endCommit", () => {
 });
 
 describe("a command that a hook calls", () => {
-  /** Returns the replies that `endCommit` gets after these commands of a client. */
+  /**
+   * Applies a commit with a client's `commands`. At the end of that commit, a module's hook `endCommit` runs the commands in
+   * `calls`. Returns the replies that the hook gets.
+   */
   function repliesOf(calls: readonly string[][], commands: readonly string[][] = [], config = {}): readonly string[] {
     let replies: string[] = [];
     const endCommit = (context: CommandContext): void => {

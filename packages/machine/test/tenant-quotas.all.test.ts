@@ -4,7 +4,10 @@ import { describe, expect, it } from "vitest";
 import { tenantPrefix } from "../src/index.ts";
 import { Key } from "./polls/fixtures.ts";
 
-/** The commands come from `ann` of the tenant `shop`. */
+/**
+ * Creates the tenant `shop` with these quotas in a new state machine, and returns a test driver that sends its commands as `ann`,
+ * a user of that tenant.
+ */
 function withTenant(quotas: string, options?: DriveOptions): Driver {
   const driver = new Driver(options);
   for (const line of [`TENANT.SET shop ${quotas}`, "USER.RULES root", "USER.SET ann +@all TENANT shop"])
@@ -52,7 +55,7 @@ describe("a quota of bytes", () => {
 });
 
 describe("a quota of steps", () => {
-  /** Takes the steps of several seconds. */
+  /** A script that uses as many steps as the tenant's quota allows in several seconds. */
   const LOOP = "for i = 1, 100000 do end";
 
   it("serves a tenant whose clients repeat their refused commands", () => {

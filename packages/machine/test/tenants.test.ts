@@ -4,7 +4,10 @@ import { tenantPrefix } from "../src/index.ts";
 
 const HASH = "scrypt$15$8$1$c2FsdHNhbHRzYWx0$aGFzaGhhc2hoYXNo";
 
-/** The commands come from `ann` of the tenant `shop`. */
+/**
+ * Creates the tenant `shop` with these quotas in a new state machine, and returns a test driver that sends its commands as `ann`,
+ * a user of that tenant.
+ */
 function withTenant(quotas = ""): Driver {
   const driver = new Driver();
   for (const line of [
@@ -45,7 +48,13 @@ describe("a tenant", () => {
 
   it("never administers, and its user cannot move", () => {
     const driver = withTenant();
-    for (const line of ["USER.LIST", "TENANT.SET shop KEYS 0", "STEPS.SET 0", "SESSION.LIST", "EVICTION.GET"])
+    for (const line of [
+      "USER.LIST",
+      "TENANT.SET shop KEYS 0",
+      "SETTING.SET step-limit 0",
+      "SESSION.LIST",
+      "SETTING.GET memory-limit",
+    ])
       expect(driver.cli(line)).toContain("NOPERM");
     expect(asRoot(driver, "USER.SET root TENANT shop")).toContain("cannot change its tenant");
     asRoot(driver, "USER.SET ann RESET +@all");
@@ -157,7 +166,7 @@ describe("a quota", () => {
   it("of steps refuses commands and reads until time has paid for the earlier ones", () => {
     const driver = withTenant("STEPS 1000");
     expect(driver.run("EVAL", LOOP, "0").kind).toBe("null");
-    expect(driver.cli("SET a 1")).toContain("QUOTA the tenant has used its 1000 steps a second");
+    expect(driver.cli("SET a 1")).toContain("QUOTA the tenant has used its 1000 steps per second");
     expect(asRoot(driver, "SET a 1")).toBe("OK");
     expect([0, 1].map(() => (driver.query(["EVAL_RO", LOOP, "0"]) as { kind: string }).kind)).toEqual([
       "null",

@@ -1,3 +1,4 @@
+import { printReply } from "@quorate/machine";
 import { scaled } from "@quorate/test-kit";
 import { Driver, moduleOf } from "@quorate/test-kit/driver";
 import fc from "fast-check";
@@ -279,4 +280,11 @@ it("the name of a change tells the database and the key, whichever bytes the key
       expect([databaseOf(name), keyOfName(name)]).toEqual([database, key]);
     }),
   );
+});
+
+it.each([3, 7, 60, 120, 701])("RATE.TAKE grants a whole limit of %i, which does not divide its window", (limit) => {
+  const driver = new Driver();
+  expect(driver.cli(`RATE.TAKE all ${limit} 1000 COUNT ${limit}`)).toMatch(/^1\) \(integer\) 1\n/);
+  const takes = driver.commit(Array.from({ length: limit + 1 }, () => ["RATE.TAKE", "each", String(limit), "1000"]));
+  expect(takes.findIndex((reply) => printReply(reply).startsWith("1) (integer) 0"))).toBe(limit);
 });

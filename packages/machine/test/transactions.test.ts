@@ -67,7 +67,10 @@ describe("TXN", () => {
 });
 
 describe("finding keys and nested commands", () => {
-  /** Counts the words that are copied from this array and from its copies. */
+  /**
+   * An array for the words of a command that counts how many of its elements are copied by `slice` or read by iteration. Its
+   * slices count in the same way.
+   */
   class CountedWords extends Array<string> {
     static copied = 0;
 

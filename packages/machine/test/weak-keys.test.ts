@@ -8,7 +8,10 @@ import { byteString } from "../src/index.ts";
 const GENERATOR = Point.fromHex("26e8958fc2b227b045c3f489f2ef98f0d5dfac05d3c63339b13802886d53fc05");
 const { p: PRIME } = Point.CURVE();
 
-/** With both signs of x, and with y + p where that fits. */
+/**
+ * Returns all byte encodings of a point's y coordinate: with both signs of x, and also with the non-canonical y + p where that
+ * fits.
+ */
 function encodingsOf({ y }: Point): readonly Uint8Array[] {
   return [y, y + PRIME]
     .filter((each) => each < 2n ** 255n)

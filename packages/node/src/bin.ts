@@ -5,7 +5,7 @@ import { setFlagsFromString } from "node:v8";
 import type { HostEvent } from "./cli/base/io.ts";
 import { runCommand } from "./cli/program.ts";
 
-// Few young objects survive in a replica. To share their collection among threads takes more CPU time than it saves.
+// Few young objects survive in a replica, so collecting them on several threads takes more CPU time than it saves.
 setFlagsFromString("--no-parallel-scavenge");
 
 // A reader may close the pipe early, as in `quorate plan | head -1`.

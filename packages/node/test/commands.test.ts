@@ -10,7 +10,7 @@ import { allModules, EXAMPLE_GENESIS } from "../src/services/services.ts";
 const MODULES = await allModules(EXAMPLE_GENESIS);
 const FAMILIES = [...MODULES, ...BUILT_IN_MODULES].flatMap(({ families }) => families);
 const commands = FAMILIES.flatMap((family) => family.commands);
-/** The driver loads the module of Redis by itself. */
+/** The modules to pass to the test driver. The Redis module is left out, because the driver loads it by itself. */
 const modules = MODULES.filter((module) => module !== redisModule);
 
 describe("the command reference", () => {

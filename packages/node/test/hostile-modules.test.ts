@@ -1,4 +1,4 @@
-// Hostile commands of all services stop no replica, also if modules and hooks call them. The guard, queries during a commit and
+// Hostile commands of all services stop no replica, even if modules and hooks call them. The guard, queries during a commit and
 // restarts change nothing.
 import {
   type CommandContext,
@@ -21,14 +21,17 @@ import { allModules, EXAMPLE_GENESIS } from "../src/services/services.ts";
 
 const MODULES = await allModules(EXAMPLE_GENESIS);
 const COMMITS = 60;
-/** Small limits, so that commands reach them. */
+/** Low limits on steps and on the size of replies, so that the test's commands often reach them. */
 const config = { stepsPerCommand: 400, stepsPerCommit: 1500, replyBytesMax: 2000 };
 
 const command = (name: string, run: CommandDefinition["run"]): CommandDefinition => {
   return { name, arity: -1, flags: ["write"], keys: NO_KEYS, summary: "", syntax: "", examples: [], run };
 };
 
-/** Runs the stored command, and keeps its reply and a random number in the state. */
+/**
+ * Runs the command that the test module has stored in its record `id`, if there is one. It writes the reply and a random number
+ * to the state, so that any difference between replicas shows in their digests.
+ */
 function runStored(context: CommandContext, id: string): void {
   const records = context.records(relay);
   const words = records.get(id);

@@ -1,15 +1,19 @@
-// Submits commands that are larger than a block, in parts. The machine runs the command when it has the last one.
+// Submits commands that are larger than a block, in parts. The machine runs the command when it has the last part.
 //
-// Only a few parts are on their way at a time, so that other commands find room in the blocks between them. The last part
-// leaves when all others are in the state: until then the command was certainly not applied.
+// Only a few parts are in flight at a time, so that other commands find room in the blocks between them. The last part is sent
+// when all others are in the state: until then the command was certainly not applied.
 import { randomBytes } from "node:crypto";
 import { checkCommand, commandBytesMax, encodeCommand } from "@quorate/core";
 import { bytesOf, type MachineConfig, PART, PARTS_MAX } from "@quorate/machine";
 import { extended, type Outcome, type RunningReplica, type Submission } from "@quorate/server";
+import { SEEN_BY_OTHERS } from "./ports/client-command.ts";
 
 const ID_BYTES = 16;
 const OPEN_PARTS = 4;
-/** Bytes of a part besides those of the command. */
+/**
+ * A command that is too large for a block is split into parts. This is the number of bytes that each part needs in addition to
+ * its share of the command.
+ */
 const PART_OVERHEAD = 256;
 const PART_BYTES_MIN = 64;
 
@@ -17,7 +21,7 @@ type Submit = RunningReplica["submit"];
 type Answer = (outcome: Outcome) => void;
 
 export interface LargeCommandOptions {
-  /** Writes a command that fits into a block. */
+  /** Submits a command that fits into a block. */
   readonly submit: Submit;
   readonly pausedMs: RunningReplica["pausedMs"];
   readonly payloadBytesMax: number;
@@ -43,7 +47,7 @@ export function submitInParts(options: LargeCommandOptions, submission: Submissi
   const bytes = encodeCommand(command);
   const bytesMax = Math.min(options.config.commandBytesMax, PARTS_MAX * partBytesOf(options));
   if (bytes.length > bytesMax) answer({ kind: "refused", reason: "too-large" });
-  else new LargeCommand(options, bytes, submission, answer).sendNext();
+  else new LargeCommand(options, bytes, submission, answer).start();
 }
 
 const partBytesOf = ({ payloadBytesMax }: LargeCommandOptions): number =>
@@ -54,11 +58,17 @@ class LargeCommand {
   readonly #bytes: Uint8Array;
   readonly #partBytes: number;
   readonly #count: number;
-  /** The fields of each part besides its words. */
+  /** The fields, other than `words`, with which each part of the large command is submitted. */
   readonly #fields: Omit<Submission, "words">;
   readonly #startedAt = performance.now();
   readonly #answer: Answer;
   readonly #id = new Uint8Array(randomBytes(ID_BYTES));
+  readonly #isSigned: boolean;
+  /**
+   * Whether the command is signed, and its parts have begun to be sent. A Byzantine member may then have seen enough parts to
+   * submit a copy of the command, so a refusal no longer proves that the command is not applied.
+   */
+  #canBeCopied = false;
   #sent = 0;
   #accepted = 0;
   #isOver = false;
@@ -66,7 +76,7 @@ class LargeCommand {
   constructor(
     options: LargeCommandOptions,
     bytes: Uint8Array,
-    { notAfter, origin, pauseMsMax = 0 }: Submission,
+    { clientSignature, notAfter, origin, pauseMsMax = 0 }: Submission,
     answer: Answer,
   ) {
     this.#options = options;
@@ -75,9 +85,15 @@ class LargeCommand {
     this.#count = Math.ceil(bytes.length / this.#partBytes);
     this.#fields = { user: "", notAfter, origin, pauseMsMax };
     this.#answer = answer;
+    this.#isSigned = clientSignature !== undefined;
   }
 
-  sendNext(): void {
+  start(): void {
+    this.#sendNext();
+    this.#canBeCopied = this.#isSigned;
+  }
+
+  #sendNext(): void {
     const last = this.#count - 1;
     while (this.#sent < last && this.#sent - this.#accepted < OPEN_PARTS)
       this.#send(this.#sent, (outcome) => this.#receive(outcome));
@@ -98,7 +114,7 @@ class LargeCommand {
     if (this.#isOver) return;
     if (outcome.kind === "reply" && outcome.reply.kind !== "error") {
       this.#accepted += 1;
-      this.sendNext();
+      this.#sendNext();
     } else if (outcome.kind === "indeterminate") this.#end({ kind: "refused", reason: "recovering" });
     else this.#end(outcome);
   }
@@ -106,6 +122,7 @@ class LargeCommand {
   #end(outcome: Outcome): void {
     if (this.#isOver) return;
     this.#isOver = true;
-    this.#answer(outcome);
+    // A refusal promises that the command will never be applied, and this replica cannot promise that for a copy.
+    this.#answer(outcome.kind === "refused" && this.#canBeCopied ? SEEN_BY_OTHERS : outcome);
   }
 }

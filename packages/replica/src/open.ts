@@ -1,4 +1,4 @@
-// Opens a replica. These modules and their libraries load slowly, so the verbs that run no replica do not import them.
+// Opens a replica. These modules and their libraries load slowly, so the CLI commands that run no replica do not import them.
 
 export { type Certified, issueCertificate, makeAuthority, type Subject } from "./crypto/authority.ts";
 export { fetchCertificates, keepCertificates } from "./members/first-certificates.ts";

@@ -15,11 +15,14 @@ interface InitialState {
 
 export class ReplicaEncryption {
   keys: EncryptionKeys;
-  /** A member reads this file again after it has lost its disk. */
+  /**
+   * The backup file with which the cluster began, if any. It is kept encrypted, because a member reads it again after it has lost
+   * its disk.
+   */
   readonly #initialState: InitialState | undefined;
   readonly #logger: Logger;
   #isInitialStateBehind = false;
-  /** Changes of files run one after the other. */
+  /** The promise of the last queued change of files. The next change waits for it, so that the changes run one after the other. */
   #working: Promise<unknown> = Promise.resolve();
 
   constructor(keys: EncryptionKeys, initialState: InitialState | undefined, logger: Logger) {
@@ -28,12 +31,20 @@ export class ReplicaEncryption {
     this.#logger = logger;
   }
 
-  /** Call it when the data directory is open, which proves the keys. */
+  /**
+   * Encrypts the backup file from which the cluster was restored, if there is one, unless that file already uses the current
+   * encryption key (the first in the list). Call it only after the data directory has been opened, because a successful open
+   * shows that the configured keys are the right ones.
+   */
   begin(): Promise<void> {
     return this.#inTurn(() => this.#encryptInitialState(this.keys));
   }
 
-  /** The directory comes last, so its key shows that the rotation is complete. */
+  /**
+   * Rotates the encryption at rest to the first key in `keys`. It first re-encrypts the backup from which the cluster was
+   * started, and then rotates the key of the data directory. Because the directory comes last, the whole rotation is complete if
+   * the directory uses the new key.
+   */
   rotate(keys: EncryptionKeys, data: DataDirectory, directory: string): Promise<void> {
     return this.#inTurn(async () => {
       const before = findKey(keys, data.keyId!, directory).id;
@@ -56,7 +67,10 @@ export class ReplicaEncryption {
     return done;
   }
 
-  /** The replica runs without this file, so a failure only shows in the status. */
+  /**
+   * Re-encrypts the backup with which the cluster began, using the first of these keys. The replica can run without this file, so
+   * a failure is only logged and shown in the status.
+   */
   async #encryptInitialState(keys: EncryptionKeys): Promise<void> {
     const { hash, path } = this.#initialState ?? {};
     try {

@@ -91,83 +91,121 @@ import type { Transport } from "./transport/transport.ts";
 
 export interface ReplicaOptions {
   readonly genesis: Genesis;
-  /** Name of the member. */
+  /** The name of this replica in the cluster. */
   readonly member: string;
-  /** A replica whose key no epoch names is a learner. */
+  /** This replica's private key. If no epoch lists the key as that of a member, the replica is a learner. */
   readonly privateKey: KeyObject;
-  /** Needed to rotate the key. */
+  /** The source of the new private key for a key rotation. Without it, the key cannot be rotated. */
   readonly nextKey?: NextKey | undefined;
-  /** Without it, new replicas cannot ask this one for the genesis. */
+  /**
+   * The genesis file and the peer addresses that this replica gives to joining replicas. Without it, new replicas cannot ask this
+   * replica for the genesis.
+   */
   readonly description?: Description;
-  /** Created by `newDataDirectory` or `quorate init`. A replica with an empty directory recovers from the others. */
+  /**
+   * The data directory, as created by `newDataDirectory` or `quorate init`. A replica with an empty directory recovers from the
+   * other members.
+   */
   readonly directory: string;
   readonly durability?: Durability;
-  /** The first key encrypts the data directory and backups. A directory without encryption gets it during the start. */
+  /**
+   * The keys for encryption at rest. The first key encrypts the data directory and backups. An unencrypted directory is encrypted
+   * during the start.
+   */
   readonly encryptionKeys?: EncryptionKeys | undefined;
-  /** The backup whose content the cluster starts with, if the genesis has one. */
+  /**
+   * The path of the backup file with the cluster's initial data. It is used only if the genesis says that the cluster starts from
+   * a backup.
+   */
   readonly initialState?: string | undefined;
-  /** If the log is corrupt or the state has diverged, recover from the other members instead of throwing. */
+  /** Whether to recover from the other members, instead of throwing, if the log is corrupt or the state has diverged. */
   readonly rebuild?: boolean;
-  /** Start even if the heap is too small for the limits of the cluster. A large command can then end this replica. */
+  /** Whether to start even if the heap is too small for the limits of the cluster. A large command can then crash this replica. */
   readonly allowsSmallHeap?: boolean | undefined;
-  /** Limits the bytes of snapshots that this replica sends to all others together. Default: 128 MiB. */
+  /** The maximum rate at which this replica sends snapshots, to all other replicas together. Default: 128 MiB per second. */
   readonly snapshotBytesPerSecond?: number | undefined;
-  /** The replica takes no part in an epoch that tolerates less Byzantine stake, and takes no data under its rule. Default: 0. */
+  /**
+   * The lowest value of f, the stake that may be Byzantine, that this replica accepts. It takes no part in an epoch with a lower
+   * f, and accepts no data that only the members of such an epoch have attested. Default: 0.
+   */
   readonly byzantineMin?: number | undefined;
   readonly createTransport: (boot: number) => Transport;
-  /** All replicas of a cluster need the same modules, in the same order. */
+  /**
+   * The modules that implement the state machine's commands. All replicas of a cluster need the same modules, in the same order.
+   */
   readonly modules: readonly Module[];
-  /** What the services add to every connection. */
+  /** The extensions that the services add to every client connection. */
   readonly extensions?: readonly ConnectionExtension[];
-  /** Work that is left out, because it stops the process: `COMMIT/PLACE`, or `COMMIT` for all its commands. The same for all members. */
+  /**
+   * The units of work to skip because they crash the process. Each entry is `COMMIT/PLACE`, which names a commit and one unit of
+   * work in it, or `COMMIT` for all commands of that commit. The list must be the same on all members.
+   */
   readonly skip?: readonly string[] | undefined;
-  /** Opens the servers, which are closed before anything else. */
+  /** Opens the servers for clients. At shutdown, they are closed before anything else. */
   readonly openServers?: (replica: RunningReplica) => Promise<readonly ClientServer[]>;
   readonly logger?: Logger;
   readonly observer?: ReplicaObserver;
-  /** Called at the end of each step of a start. */
+  /** Called at the end of each phase of the startup, such as reading the block log. */
   readonly onStep?: ((step: StartStep) => void) | undefined;
-  /** Reasons for missing links, by member name. */
+  /** Returns the reason for each missing link, by member name. */
   readonly linkProblems?: () => Readonly<Record<string, string>>;
   readonly clock?: Clock;
   /** The file system under the block log, for tests. */
   readonly files?: Files;
-  /** Id of the start of the operating system, for tests. */
+  /** The boot id of the operating system, which tests can override. */
   readonly bootId?: string;
 }
 
 export interface OpenedReplica extends RunningReplica {
-  /** Moves to the first key. The present key must be among the others; afterwards only older backups need it. */
+  /**
+   * Rotates the encryption at rest to the first of these keys. The current key must also be in the list; afterwards only older
+   * backups need it.
+   */
   rotateEncryptionKey(keys: EncryptionKeys): Promise<void>;
-  /** Stops without closing anything, as if the process was killed. The files must be killed first. */
+  /**
+   * Stops the replica without a clean shutdown, as if its process were killed. First call `KillableFiles.kill`, which blocks the
+   * replica's further file operations.
+   */
   abandon(): Promise<void>;
 }
 
-/** Resolves when the replica takes part in consensus. It may not be ready to serve yet. */
+/** Opens and starts a replica. Resolves when the replica takes part in consensus; it may not be ready to serve yet. */
 export async function openReplica(options: ReplicaOptions): Promise<OpenedReplica> {
   const replica = new OpenReplica(options);
   await replica.begin();
   return replica;
 }
 
-/** Time that `close` waits for pending commands. */
+/** The maximum time that `close` waits for pending commands. */
 const DRAIN_MS = 2_000;
-/** Time that `close` keeps the links of observers. Their commands get a refusal meanwhile, and go to another replica. */
+/**
+ * How long `close` keeps the links to observers open. Commands that they forward in this time are refused, so the observers know
+ * that these were not applied, and send them to another replica.
+ */
 const REDIRECT_MS = 500;
-/** After a failure, the replica counts as stopped after this time, even if a file or a server has not closed. */
+/** The time after a failure at which the replica counts as stopped, even if a file or a server has not closed. */
 const FAILURE_CLOSE_MS = 5_000;
 const CONFIRM_RETRY_MS = 20;
-/** A replica that is not ready logs the reason after this time, and then repeats it at the interval. */
+/** The time after which a replica that is not ready logs the reason. It repeats the message every `ADVICE_EVERY_MS`. */
 const ADVICE_AFTER_MS = 3_000;
 const ADVICE_EVERY_MS = 60_000;
 
-/** To encode more words takes as long as a long command. */
+/**
+ * The number of words (name and arguments) above which submitting a command is treated as long work that blocks the replica.
+ * Encoding that many words takes as long as running a slow command.
+ */
 const LONG_WORDS = 50_000;
 
-/** Each one holds a reader of the store, and keeps replaced entries on the disk. */
+/**
+ * The maximum number of backups that may be open for reading at the same time. Each one holds a reader of the store, which keeps
+ * the store from freeing the disk space of entries that have since been replaced.
+ */
 const OPEN_BACKUPS_MAX = 8;
 
-/** With a heap that is too small, one legal command would end the process. */
+/**
+ * Throws a `ConfigurationError` if the heap is too small for the cluster's limits, because one legal command could then crash the
+ * process.
+ */
 function checkHeap(limits: Limits): void {
   const [needed, heap] = [Math.ceil(heapBytesFor(limits) / 2 ** 20), Math.floor(heapLimitBytes() / 2 ** 20)];
   if (heap >= needed) return;
@@ -181,8 +219,9 @@ function checkHeap(limits: Limits): void {
 }
 
 /**
- * The number of words of each command that the listeners of blocks get. A view of each word of a long command would cost more than
- * the rate limit charges for the command.
+ * The number of words at the start of each command, including its name, that are passed to the listeners registered with
+ * `onBlock`. The other words are not decoded, because decoding all words of a long command would take more work than its member
+ * is charged for in the rate limit.
  */
 const LEADING_WORDS = 2;
 const leadingWord = (bytes: Uint8Array, start: number, end: number, position: number): Uint8Array =>
@@ -214,19 +253,25 @@ class OpenReplica implements OpenedReplica {
   readonly #messageListeners = new Set<(messages: readonly Message[]) => void>();
   readonly #memberListeners = new Set<() => void>();
   #place: Place;
-  /** The epoch and the role that the log has reported. */
+  /** The epoch and the role that were last announced in the replica's log messages. */
   #announced = "";
   #instance: Instance | undefined;
-  /** Settles when the instance is open, or failed to open. Until then, it may use the directory. */
+  /**
+   * A promise that settles when the replica's data directory is open and consensus has started, or when that has failed. Until
+   * then, the startup may still be using the directory.
+   */
   #beginning: Promise<void> = Promise.resolve();
   #servers: readonly ClientServer[] = [];
   #areServersOpened = false;
   #isStarted = false;
-  /** The instance whose state the cluster has confirmed. */
+  /** The `Instance` (one run of the replica on its data directory) whose state a linearizable read has confirmed as up to date. */
   #confirmed: Instance | undefined;
-  /** The instance began without its log, or without its newest state. */
+  /** Whether the replica's current run began without its block log, or without its newest state. */
   #hasLostData = false;
-  /** The commit at which the instance was ready for the first time. */
+  /**
+   * The last applied commit at the moment when the replica first became ready, since it last opened its data directory. After a
+   * recovery, the data from before the recovery are removed only when the state is durable up to this commit.
+   */
   #readyIndex: CommitIndex | undefined;
   #advisedAt: Millis = Number.NEGATIVE_INFINITY;
   #statusHistory: StatusHistory | undefined;
@@ -287,7 +332,7 @@ class OpenReplica implements OpenedReplica {
     this.#announceSoon();
   }
 
-  /** The servers are open while a large state is read, so that health checks are answered. */
+  /** Opens the client servers, once. They are opened before a large state is read, so that health checks are answered meanwhile. */
   async #openServers(): Promise<void> {
     if (this.#areServersOpened) return;
     this.#areServersOpened = true;
@@ -337,7 +382,10 @@ class OpenReplica implements OpenedReplica {
     return () => this.#memberListeners.delete(listener);
   }
 
-  /** Not during the iteration of the engine: pending commands get their answers first, and listeners may submit commands. */
+  /**
+   * Notifies listeners of a change of the members or of this replica's role, but only after the engine's current iteration has
+   * ended. Pending commands then get their answers first, and listeners may submit commands.
+   */
   #announceSoon(): void {
     setImmediate(() => {
       if (this.#isStarted && this.#closing === undefined) this.#announce();
@@ -353,7 +401,7 @@ class OpenReplica implements OpenedReplica {
     if (epoch > 0 || role !== "member")
       this.#logger.info({ epoch, role, members: members.map(({ name }) => name) }, "members");
     if (role === "leaving") for (const server of this.#servers) server.dismiss?.();
-    // `stopped` settles also if the files cannot be closed.
+    // `stopped` settles even if the files cannot be closed.
     if (role === "retired")
       this.close().catch((cause: unknown) => this.#logger.warn({ cause }, "cannot close the replica"));
   }
@@ -442,14 +490,20 @@ class OpenReplica implements OpenedReplica {
     }
   }
 
-  /** A replica that lost its disk or its state passes through old states, from before the first user or with revoked secrets. */
+  /**
+   * Whether the state is recent enough to authenticate users. While a replica rebuilds a lost disk or state, it passes through
+   * old states. These may have no users yet, or may still accept secrets that have since been revoked.
+   */
   get #knowsUsers(): boolean {
     const instance = this.#instance;
     if (instance === undefined || instance.machine.awaitsFirstUsers) return false;
     return instance === this.#confirmed || (instance.machine.index > 0 && !this.#hasLostData);
   }
 
-  /** Repeats a linearizable read until the users are known. */
+  /**
+   * Repeats a linearizable read until one succeeds. Success confirms that this replica's state is recent enough to authenticate
+   * users. Does nothing if that is already confirmed, or if `instance` is no longer running.
+   */
   #confirmState(instance: Instance): void {
     if (this.#instance !== instance || this.#state !== "running" || this.#knowsUsers) return;
     const answer = (outcome: Outcome): void => {
@@ -529,7 +583,7 @@ class OpenReplica implements OpenedReplica {
   }
 
   stats(): Stats | undefined {
-    // It reads the store, which a stopping replica closes.
+    // The stats read the store, which a stopping replica closes.
     if (this.#state !== "running") return undefined;
     try {
       return this.#instance?.machine.stats;
@@ -582,7 +636,7 @@ class OpenReplica implements OpenedReplica {
       recovering: this.#instance?.consensus.status().recovering ?? [],
       epochStart: this.epoch.start,
       isOpening: this.#instance === undefined,
-      isOpenBesideUsers: this.stats()?.isOpenBesideUsers === true,
+      isOpenDespiteUsers: this.stats()?.isOpenDespiteUsers === true,
       suspendedWork: this.stats()?.suspended ?? 0,
       stoppedFeeds: this.stats()?.captures?.filter(({ isStopped }) => isStopped).length ?? 0,
       since: this.#statusHistory?.durations() ?? {},
@@ -608,7 +662,7 @@ class OpenReplica implements OpenedReplica {
   ready(): { readonly ready: boolean; readonly why: string } {
     if (this.#state !== "running") return { ready: false, why: "the replica is stopping" };
     if (this.#pressure === "hard") return { ready: false, why: "its disk is full" };
-    const readiness = this.#instance?.consensus.ready() ?? { ready: false, why: "it reads its data" };
+    const readiness = this.#instance?.consensus.ready() ?? { ready: false, why: "it is reading its data" };
     if (this.role === "member" && this.#instance?.machine.lacksCounts === true) {
       const awaited =
         this.epoch.fault.byzantine > 0
@@ -617,10 +671,11 @@ class OpenReplica implements OpenedReplica {
       return { ready: false, why: `its version is newer than the cluster's, and ${awaited}` };
     }
     if (!readiness.ready) return readiness;
-    if (!this.#knowsUsers) return { ready: false, why: "it asks the other members whether its state is up to date" };
+    if (!this.#knowsUsers)
+      return { ready: false, why: "it is asking the other members whether its state is up to date" };
     // After a rollback, the state still has this replica's higher level. Until the replica corrects it, a raise would succeed.
     const isReported = this.#instance!.machine.levelToReport(this.number!) === undefined;
-    if (!isReported) return { ready: false, why: "it reports the feature level of its version" };
+    if (!isReported) return { ready: false, why: "it is reporting the feature level of its version" };
     const missing = this.#firstLinks.missing(this.epoch, this.number);
     if (missing.length === 0) return readiness;
     return { ready: false, why: `it has no link to ${missing.join(", ")} yet, but other members have one` };
@@ -694,7 +749,10 @@ class OpenReplica implements OpenedReplica {
     return error instanceof Error ? error : new Error(String(error));
   }
 
-  /** Opens an instance, and ends it if the replica was closed in the meantime. */
+  /**
+   * Opens the data directory and starts consensus on it, as a new `Instance`. Closes it again if the replica was closed in the
+   * meantime.
+   */
   async #startInstance(distrust: Distrust | undefined): Promise<void> {
     if (this.#closing !== undefined) return;
     const instance = await openInstance(this.#instanceOptions(distrust));
@@ -714,7 +772,10 @@ class OpenReplica implements OpenedReplica {
     this.#confirmState(instance);
   }
 
-  /** Ends an instance whose data is not used again, so errors are only logged. */
+  /**
+   * Closes an `Instance` (the open data directory and its consensus) that will not be used again. Errors are therefore only
+   * logged.
+   */
   async #discard(instance: Instance): Promise<void> {
     await instance.end().catch((cause: unknown) => this.#logger.warn({ cause }, "cannot close the failed instance"));
   }
@@ -768,7 +829,10 @@ class OpenReplica implements OpenedReplica {
     };
   }
 
-  /** Handles the failure of an instance. Corruption leads to a recovery, any other failure stops the replica. */
+  /**
+   * Handles a failure of the running replica. After corruption, the replica reopens its data directory and rebuilds the corrupt
+   * data. Any other failure stops it.
+   */
   #failed(failure: Error): void {
     this.#logger.error({ error: failure.message, code: (failure as { code?: unknown }).code }, "replica failed");
     const isCorruption = failure instanceof StorageError && failure.code === "corruption";
@@ -793,8 +857,9 @@ class OpenReplica implements OpenedReplica {
     if (notReadyMs < ADVICE_AFTER_MS) this.#advisedAt = Number.NEGATIVE_INFINITY;
     else if (now >= this.#advisedAt + ADVICE_EVERY_MS) {
       this.#advisedAt = now;
-      const [finding] = this.#explain(true).findings;
-      if (finding?.severity !== "note") this.#logger.warn({ why: finding?.what, todo: finding?.todo }, "not ready");
+      const [diagnostic] = this.#explain(true).diagnostics;
+      if (diagnostic?.severity !== "note")
+        this.#logger.warn({ why: diagnostic?.what, todo: diagnostic?.todo }, "not ready");
     }
   }
 

@@ -22,21 +22,32 @@ export interface SurvivorOptions extends Cluster {
 }
 
 interface ReplayedLog extends Replayed {
-  /** The replica has found that its state differs from that of other members. */
+  /** Whether the replica had found that its state differs from that of other members. */
   readonly isDiverged: boolean;
 }
 
-/** Close its store. */
+/**
+ * The newest data of a stopped replica: its state, with the commands of its log applied in memory. The caller must close its
+ * store.
+ */
 export interface Survivor extends OpenedState, Pick<ReplayedLog, "decided" | "isDiverged" | "undecided"> {
-  /** The newest epoch that a certificate proves. */
+  /**
+   * The epoch that the replica's last stored epoch certificate begins, or the first epoch if the replica has no such certificate.
+   */
   readonly epoch: Epoch;
-  /** The replica has not begun a recovery since it wrote these data. */
+  /**
+   * Whether this state and its block log are the ones that the replica last used. False if the replica has since abandoned them,
+   * and has begun a recovery with a new block log.
+   */
   readonly isCurrent: boolean;
-  /** The parts of the directory that cannot be read. They may have newer data. */
+  /** Descriptions of the parts of the directory that cannot be read. These parts may have newer data. */
   readonly problems: readonly string[];
 }
 
-/** Throws a `StorageError` if the directory has no data. */
+/**
+ * Opens the newest usable state in the directory of a stopped replica, and replays its log in memory. Throws a `StorageError` if
+ * the directory has no usable data.
+ */
 export async function openSurvivor(options: SurvivorOptions): Promise<Survivor> {
   const { directory, genesis, genesisHash } = options;
   checkLevelFile(directory);
@@ -74,7 +85,10 @@ export async function openSurvivor(options: SurvivorOptions): Promise<Survivor> 
   return { ...best, epoch, isCurrent: best.incarnation === meta?.incarnation, problems };
 }
 
-/** Applies the log of this incarnation to the machine. Adds to `problems` what it cannot read. */
+/**
+ * Replays the block log of a stopped replica: applies its commands to `machine`. The log is in the folder `log-<incarnation>` of
+ * the replica's data directory. Adds a message to `problems` for each part of the log that cannot be read.
+ */
 export async function replayStopped(
   machine: Machine,
   incarnation: number,
@@ -111,7 +125,7 @@ export async function replayStopped(
   }
 }
 
-/** The records up to the first damage. */
+/** Reads the records of a block log up to the first damage, which it adds to `problems`. */
 async function readLog(
   path: string,
   incarnation: number,

@@ -1,4 +1,4 @@
-// A status to test with: five members that are as they should be, and what a test wants to be different.
+// Builds status reports for tests: five healthy members, plus the changes that a test asks for.
 import type { MemberReport, StatusReport } from "@quorate/client/api";
 
 type Changes = Partial<Omit<StatusReport, "members">> & {
@@ -6,7 +6,7 @@ type Changes = Partial<Omit<StatusReport, "members">> & {
   readonly count?: number;
 };
 
-/** Five members, `a` reports, everything as it should be; and what is different. */
+/** Returns the status report of member `a` in a healthy cluster of five members, with the given changes applied. */
 export function statusReport({ members = [], count = 5, ...rest }: Changes = {}): StatusReport {
   const all = Array.from({ length: count }, (_, index): MemberReport => {
     const self = index === 0;

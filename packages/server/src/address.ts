@@ -1,7 +1,7 @@
 // Network addresses as text: `127.0.0.1:7001`, `node-3.example:9001`, `[::1]:8001`.
 import { isIP, isIPv4 } from "node:net";
 
-/** A listener with port 0 takes any free port. */
+/** A host and a port. A listener with port 0 takes any free port. */
 export interface Address {
   readonly host: string;
   readonly port: number;
@@ -20,7 +20,7 @@ export function printAddress({ host, port }: Address): string {
   return host.includes(":") ? `[${host}]:${port}` : `${host}:${port}`;
 }
 
-/** Whether only this machine can reach the host. Names other than localhost are not resolved and count as remote. */
+/** Whether `host` is a loopback address or `localhost`. Other names are not resolved, and count as remote. */
 export function isLoopback(host: string): boolean {
   if (isIPv4(host)) return host.startsWith("127.");
   return host === "localhost" || host === "::1";

@@ -11,8 +11,8 @@ import type { RunningReplica } from "./running-replica.ts";
 export type Word = string | number | bigint | Uint8Array;
 
 /**
- * A reply. Stored bytes are a string if they are valid UTF-8, else a `Uint8Array`. Integers are bigints if a number
- * would not be exact. In the reply of a transaction, a `CallError` stands for a refused command.
+ * The reply of a command as a JavaScript value. Stored bytes are a string if they are valid UTF-8, else a `Uint8Array`. Integers
+ * are bigints if a number would not be exact. In the reply of a transaction, a `CallError` stands for a refused command.
  */
 export type Value =
   | string
@@ -30,8 +30,8 @@ export class CallError extends Error {
   /** First word of the error: `WRONGTYPE`, `NOQUORUM`, `REFUSED`, …; `INDETERMINATE` for an unknown outcome. */
   readonly code: string;
   /**
-   * `rejected`: the command was not applied and never will be. `indeterminate`: it may have been applied, or may be
-   * later.
+   * What happened to the command. `rejected`: it was not applied and never will be. `indeterminate`: it may have been applied, or
+   * may be applied later.
    */
   readonly outcome: "rejected" | "indeterminate";
 
@@ -45,25 +45,29 @@ export class CallError extends Error {
 export interface TryCallOptions {
   /** Time limit for an outcome; default 10 s. */
   readonly timeoutMs?: number;
-  /** Reads the own state of the replica, without a quorum. It may be out of date. */
+  /** Whether to read the replica's local state, without a quorum. That state may be out of date. */
   readonly stale?: boolean;
   /** Returns stored values as bytes, even if they are text. */
   readonly bytes?: boolean;
   /**
-   * User name for the log and for modules. In a cluster with users, the command has this user's permissions. Default: no
-   * user, and all permissions. In a guarded cluster, a write needs a user that is bound to this member.
+   * The user as which the command runs. The name is written to the log, and modules can read it. In a cluster with users, the
+   * command has this user's permissions. Default: no user, and all permissions. In signed-command mode, a write needs a user that
+   * is bound to this member.
    */
   readonly user?: string;
-  /** Applies the command once, however often it is sent. `SESSION.OPEN` creates a session. */
+  /**
+   * The session and sequence number of the command. With them, the command is applied once, however often it is sent.
+   * `SESSION.OPEN` creates a session.
+   */
   readonly session?: NonNullable<Submission["session"]>;
 }
 
 export type CallOutcome<T extends Value = Value> =
-  /** `index` is the commit of the state that the value reflects. */
+  /** The command has succeeded. `index` is the commit of the state that the value reflects. */
   | { readonly kind: "committed"; readonly value: T; readonly index: number }
-  /** Not applied. */
+  /** The command was not applied. */
   | { readonly kind: "rejected"; readonly error: CallError }
-  /** Outcome not known. With a session, it is safe to send the command again. */
+  /** The outcome is not known. With a session, it is safe to send the command again. */
   | { readonly kind: "indeterminate"; readonly error: CallError };
 
 /**
@@ -83,7 +87,7 @@ export async function call<T extends Value = Value>(
   throw outcome.error;
 }
 
-/** Like `call`, with options, and without throwing. */
+/** Runs a command like `call`, but takes options, and returns the outcome instead of throwing. */
 export function tryCall<T extends Value = Value>(
   replica: RunningReplica,
   words: readonly [name: string, ...Word[]],
@@ -106,7 +110,7 @@ export function tryCall<T extends Value = Value>(
     connection.run(
       words.map(bytesOfWord),
       (reply, ending, index) => {
-        // The connection is still processing this answer.
+        // Close the connection later, because it is still processing this answer.
         queueMicrotask(() => connection.close());
         if (reply.kind !== "error") {
           resolve({ kind: "committed", value: toValue(reply, bytes) as T, index });
@@ -128,7 +132,7 @@ function bytesOfWord(word: Word): Uint8Array {
   return word instanceof Uint8Array ? word : bytesOf(utf8(String(word)));
 }
 
-/** `asBytes` returns stored values as bytes, even if they are text. */
+/** Converts a reply to a `Value`. With `asBytes`, stored values are returned as bytes, even if they are text. */
 function toValue(reply: Reply, asBytes: boolean): Value {
   const of = (each: Reply): Value => toValue(each, asBytes);
   switch (reply.kind) {

@@ -8,7 +8,7 @@ import { createSecureContext, type SecureContextOptions, type TlsOptions, Server
 export interface ServerTls {
   readonly cert: string | Buffer;
   readonly key: string | Buffer;
-  /** The authorities whose client certificates sign in, as PEM. */
+  /** The certificate authorities, as PEM. A client can sign in with a certificate that one of them has issued. */
   readonly ca?: string | Buffer | undefined;
 }
 
@@ -21,14 +21,17 @@ export function certificateProblem({ cert, key }: ServerTls): string | undefined
   });
 }
 
-/** Why this is no list of certificates; undefined if it is one. Node.js would ignore the invalid ones. */
+/**
+ * Returns the reason why `ca` is not a valid list of certificates, or undefined if it is valid. Node.js itself would ignore
+ * invalid certificates.
+ */
 export function authorityProblem(ca: string | Buffer): string | undefined {
   const certificates = certificatesIn(ca);
   if (certificates.length === 0) return "no certificate";
   return problemOf(() => certificates.map((text) => new X509Certificate(text)));
 }
 
-/** Including an incomplete one. */
+/** Returns the certificates in a PEM text, including an incomplete one. */
 function certificatesIn(pem: string | Buffer): readonly string[] {
   return String(pem).match(/-----BEGIN CERTIFICATE-----[^-]*(-----END CERTIFICATE-----)?/g) ?? [];
 }
@@ -43,24 +46,32 @@ function problemOf(check: () => unknown): string | undefined {
   }
 }
 
-/** Returns a test of whether a client that checks the certificate accepts it for a host name or an IP address. */
+/**
+ * Returns a function that reports whether the certificate is valid for a host name or an IP address, as a client would check it.
+ */
 export function hostTestOf({ cert }: ServerTls): (host: string) => boolean {
   const certificate = new X509Certificate(cert);
   return (host) => (isIP(host) === 0 ? certificate.checkHost(host) : certificate.checkIP(host)) !== undefined;
 }
 
-/** When the first certificate of the chain expires. */
+/** Returns the expiry date of the first certificate of the chain. */
 export function validUntil({ cert }: ServerTls): string {
   return new X509Certificate(cert).validTo;
 }
 
-/** Clients without a valid certificate connect too, and sign in with a secret. */
+/**
+ * Returns the options of a TLS server. If `ca` is given, the server asks clients for a certificate. Clients without a valid
+ * certificate can still connect, and can then sign in with a password or a token.
+ */
 export function tlsOptions({ ca, ...others }: ServerTls): TlsOptions {
   // Without a list, Node.js trusts the public authorities.
   return { ...others, ca: ca === undefined ? [] : [ca], requestCert: ca !== undefined, rejectUnauthorized: false };
 }
 
-/** Uses the certificate for new connections. Throws if it is invalid; the server then keeps its certificate. */
+/**
+ * Makes the server use the certificate in `tls` for new connections. Throws if the certificate is invalid; the server then keeps
+ * its current one.
+ */
 export function showCertificate(server: Server, before: SecureContextOptions, tls: ServerTls): void {
   if (!(server instanceof TlsServer)) {
     throw new TypeError("the server has no TLS; configure a certificate before it starts");

@@ -1,4 +1,5 @@
-// The certificates that clients show. One counts if the configured authority has issued it for clients; its common name is the user.
+// The TLS certificates that clients present. A certificate is valid if the configured authority has issued it for clients. Its
+// common name is the user.
 import type { Server, Socket } from "node:net";
 import type { TLSSocket } from "node:tls";
 
@@ -8,7 +9,7 @@ export type ClientCertificate =
 
 const shown = new WeakMap<Socket, ClientCertificate>();
 
-/** Call it before the server listens. */
+/** Makes the server record the certificate of each new client, for `clientCertificate`. Call it before the server listens. */
 export function readClientCertificates(server: Server): void {
   // Node.js verifies only the first handshake. A renegotiation could replace the certificate, so it is read once.
   server.prependListener("secureConnection", (socket: TLSSocket) => {
@@ -17,7 +18,7 @@ export function readClientCertificates(server: Server): void {
   });
 }
 
-/** Undefined if the client has shown none. */
+/** Returns the certificate that the client has presented, or undefined if it has presented none. */
 export const clientCertificate = (socket: Socket): ClientCertificate | undefined => shown.get(socket);
 
 function certificateOf(socket: TLSSocket): ClientCertificate | undefined {

@@ -1,16 +1,19 @@
 // Bounds the memory that all clients of a server hold together.
 import { getHeapStatistics } from "node:v8";
 
-/** Memory for the requests and replies of all connections of a server. A small heap needs the rest for the state machine. */
+/**
+ * The memory limit for the requests and replies of all connections of a server. It is at most a quarter of the JavaScript heap,
+ * so that even a small heap leaves enough memory for the state machine.
+ */
 export const HELD_BYTES_MAX: number = Math.min(512 * 1024 * 1024, getHeapStatistics().heap_size_limit / 4);
 
 /** A client or request with buffers in memory. */
 export interface MemoryUser {
-  /** Called at the memory limit, for the user with the largest buffers. */
+  /** Disconnects this client or request. Called at the memory limit, for the `MemoryUser` with the largest buffers. */
   disconnect(): void;
 }
 
-/** Counts the buffers of all clients, and disconnects the largest ones when they exceed the limit together. */
+/** Counts the buffers of all clients. If the total exceeds the limit, it disconnects the clients with the largest buffers. */
 export class ClientMemory {
   bytes = 0;
   readonly #bytesMax: number;
@@ -20,12 +23,15 @@ export class ClientMemory {
     this.#bytesMax = bytesMax;
   }
 
-  /** From 0 to 1. */
+  /** The used fraction of the memory limit, from 0 to 1. */
   get fill(): number {
     return this.bytes / this.#bytesMax;
   }
 
-  /** Sets how many bytes `user` holds now. */
+  /**
+   * Records that `user`, which stands for one client, now holds `bytes` of buffers instead of its earlier amount. If the total of
+   * all clients then exceeds the limit, it disconnects the clients with the largest buffers.
+   */
   reserve(user: MemoryUser, bytes: number): void {
     this.bytes += bytes - (this.#users.get(user) ?? 0);
     if (bytes === 0) this.#users.delete(user);

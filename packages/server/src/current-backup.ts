@@ -1,19 +1,26 @@
-// A replica that is cut off or behind has an old state. So a backup begins with a linearizable read.
+// Opens backups that are up to date. A replica that is cut off or behind has an old state, so a backup begins with a linearizable
+// read.
 import { type CallError, tryCall } from "./call.ts";
 import type { OpenBackup } from "./replica-api.ts";
 import type { RunningReplica } from "./running-replica.ts";
 
 type BackupOutcome =
   | { readonly kind: "open"; readonly backup: OpenBackup }
-  /** The read has failed. */
+  /** The linearizable read that precedes a backup has failed, so the replica's state may be out of date. */
   | { readonly kind: "unconfirmed"; readonly error: CallError }
-  /** See `RunningReplica.backup`. */
+  /** The replica cannot open a backup now. `RunningReplica.backup` lists the reasons. */
   | { readonly kind: "unavailable" };
 
 interface BackupOptions {
-  /** Skips the read, so the backup can lack acknowledged writes. */
+  /**
+   * Whether to skip the linearizable read that ensures that the replica is up to date. The backup can then lack acknowledged
+   * writes.
+   */
   readonly stale?: boolean;
-  /** Runs after the read, which may have ended a sign-in. If it throws, no backup is opened. */
+  /**
+   * Checks that the client may still take a backup. It is called after the replica has caught up with the cluster, because the
+   * new commits may have ended the client's sign-in. If it throws, no backup is opened.
+   */
   check(): void;
 }
 

@@ -2,7 +2,10 @@
 import { request as httpsRequest, type RequestOptions } from "node:https";
 import { Readable } from "node:stream";
 
-/** The `fetch` of Node.js takes no certificates. This one follows no redirects. */
+/**
+ * Returns a `fetch` function that uses these TLS certificates, which the `fetch` of Node.js does not accept. It follows no
+ * redirects for HTTPS.
+ */
 export function fetchWith(tls: Pick<RequestOptions, "ca" | "cert" | "key">): typeof fetch {
   return async (input, init) => {
     const request = new Request(input, init);

@@ -1,9 +1,9 @@
 export { type Access, createAccess } from "./access/access.ts";
-export { forwardingRefusal, isGuarded, userOfSignIn } from "./access/guarded.ts";
 export type { Need } from "./access/need.ts";
 export { sealRules } from "./access/seal-rules.ts";
 export { hashPassword, hashSecrets, tokenHash } from "./access/secrets.ts";
 export { NO_SIGN_IN, type SignIn } from "./access/sign-in.ts";
+export { forwardingRefusal, hasSignedCommands, userOfSignIn } from "./access/signed-command-mode.ts";
 export { type Address, isLoopback, parseAddress, printAddress } from "./address.ts";
 export { type Audit, auditTo } from "./audit.ts";
 export { CallError, type CallOutcome, call, type TryCallOptions, tryCall, type Value, type Word } from "./call.ts";
@@ -83,7 +83,7 @@ export {
   ServerError,
   type Tunnel,
 } from "./server.ts";
-export type { Founder, GenesisSection, RouteHost, ServerDefinition, ServerHost, Service } from "./service.ts";
+export type { GenesisSection, InitialMember, RouteHost, ServerDefinition, ServerHost, Service } from "./service.ts";
 export { addressSchema, commaList, listenSchema, MEMBER_ADDRESSES, type Setting } from "./settings.ts";
 export { SiteGuard } from "./site-guard.ts";
 export { onInput } from "./socket-input.ts";

@@ -3,7 +3,7 @@ import type { FiguresReport } from "@quorate/client/api";
 
 export type Labels = Readonly<Record<string, string>>;
 
-/** Sets the value for these labels. */
+/** A function that sets a metric's value for these labels. */
 export type SetValue = (value: number, labels?: Labels) => void;
 
 export interface Counter {
@@ -16,20 +16,23 @@ export interface Histogram {
 
 export interface Instruments {
   /**
-   * Returns the same counter for the same name. Each label has at most `valuesMax` distinct values, by default 64. Further values
-   * count as `other`.
+   * Creates a counter, or returns the existing counter of this name. Each label has at most `valuesMax` distinct values, by
+   * default 64. Further values count as `other`.
    */
   counter(name: string, help: string, labels?: readonly string[], valuesMax?: number): Counter;
   histogram(name: string, help: string, buckets: readonly number[]): Histogram;
-  /** `read` is called at every scrape. */
+  /** Registers a gauge. `read` is called at every scrape to set its value. */
   gauge(name: string, help: string, read: (set: SetValue) => void, labels?: readonly string[]): void;
-  /** A counter whose total is read at every scrape. */
+  /** Registers a counter whose total is kept elsewhere. `read` is called at every scrape to set the total. */
   counterOf(name: string, help: string, read: (set: SetValue) => void, labels?: readonly string[]): void;
-  /** All metrics in the format of Prometheus. */
+  /** Returns all metrics in the Prometheus text format. */
   scrape(): Promise<{ readonly contentType: string; readonly text: string }>;
-  /** The samples of the last hour that are newer than a Unix time; undefined while the replica starts. */
+  /** Returns the metric samples of the last hour that are newer than the Unix time `after`; undefined while the replica starts. */
   figures(after: number): FiguresReport | undefined;
-  /** A backup of this Unix time exists. The figures name the newest one. */
+  /**
+   * Records that a backup exists that was taken at the Unix time `time`. The result of `figures` includes the time of the newest
+   * such backup.
+   */
   noteBackup(time: number): void;
 }
 

@@ -4,24 +4,27 @@ import { decodeEpochCertificate, epochEndStatement } from "@quorate/core";
 import { type Address, parseAddress, printAddress } from "./address.ts";
 
 export interface JoinToken {
-  /** The seed of the invitation's Ed25519 key. */
+  /**
+   * The random bytes from which the Ed25519 key of this token is derived. The new replica proves with that key that it was
+   * invited.
+   */
   readonly seed: Uint8Array;
   readonly genesisHash: Uint8Array;
-  /** The epoch in which the token was made, and `hashOfCertificates` of the certificates that lead to it. */
+  /** The epoch in which the token was made. `certificatesHash` is the hash of the epoch certificates that lead to this epoch. */
   readonly epoch: number;
   readonly certificatesHash: Uint8Array;
   /** The name of the new member. */
   readonly name: string;
-  /** Addresses for peers of some members. */
+  /** The peer addresses of some members, which the new replica contacts to join. */
   readonly addresses: readonly Address[];
 }
 
-/** Names the format, and keeps a token from looking like a flag. */
+/** The start of every join token. It names the format, and keeps a token from looking like a command-line flag. */
 const PREFIX = "qj1";
 const SEED_BYTES = 32;
 const HASH_BYTES = 32;
 const CHECK_BYTES = 3;
-/** What precedes the seed in PKCS#8 (RFC 8410). */
+/** The bytes that precede the seed in an Ed25519 private key in PKCS#8 format (RFC 8410). */
 const PKCS8_HEAD = Buffer.from("302e020100300506032b657004220420", "hex");
 
 export function newSeed(): Uint8Array {
@@ -32,14 +35,17 @@ export function keyOfSeed(seed: Uint8Array): KeyObject {
   return createPrivateKey({ key: Buffer.concat([PKCS8_HEAD, seed]), format: "der", type: "pkcs8" });
 }
 
-/** The public key of the invitation, in hex. */
+/** Returns the public key, in hex, that belongs to the secret `seed` of a join token. */
 export function tokenKeyOf(seed: Uint8Array): string {
   return Buffer.from(createPublicKey(keyOfSeed(seed)).export({ format: "jwk" }).x!, "base64url").toString("hex");
 }
 
-/** Covers no signatures, because each member may have those of another quorum. */
-export function hashOfCertificates(ends: readonly Uint8Array[]): Uint8Array {
-  return ends
+/**
+ * Hashes a list of epoch certificates. The hash excludes their signatures, because each member may have the signatures of a
+ * different quorum.
+ */
+export function hashOfCertificates(certificates: readonly Uint8Array[]): Uint8Array {
+  return certificates
     .reduce((hash, end) => hash.update(epochEndStatement("", decodeEpochCertificate(end)!)), createHash("sha256"))
     .digest();
 }
@@ -50,7 +56,7 @@ export function printJoinToken({ addresses, certificatesHash, epoch, genesisHash
   return PREFIX + Buffer.concat([checkOf(body), body]).toString("base64url");
 }
 
-/** Undefined if the text is not a complete token. */
+/** Parses a join token. Returns undefined if the text is not a complete token. */
 export function parseJoinToken(text: string): JoinToken | undefined {
   const bytes = Buffer.from(text.slice(PREFIX.length), "base64url");
   const body = bytes.subarray(CHECK_BYTES);
@@ -63,7 +69,7 @@ export function parseJoinToken(text: string): JoinToken | undefined {
   return { seed, genesisHash, epoch: Number(epoch), certificatesHash, name, addresses };
 }
 
-/** Finds mistakes of copying; it is no protection. */
+/** Returns the checksum of a token. It detects copying mistakes, and does not protect against tampering. */
 function checkOf(body: Uint8Array): Buffer {
   return createHash("sha256").update(body).digest().subarray(0, CHECK_BYTES);
 }

@@ -6,11 +6,18 @@ import { z } from "zod";
 import { listOf } from "./list-of.ts";
 
 const ROOT = fileURLToPath(new URL("../../..", import.meta.url));
-/** These modules read configuration files, and must report all problems of a file at once. */
+/**
+ * Matches the source files that may use Zod's own collection schemas. Those schemas report an error for every invalid item, so
+ * schemas for untrusted JSON must use `listOf` instead. The matched files are exempt because they read configuration files, and
+ * must report all problems of a file together.
+ */
 const OF_OWN_FILES = /^packages\/node\/src\/(config|cli\/recover)\/|\/src\/(index|settings|genesis)\.ts$/;
 const REPORTS_EACH_ITEM = /\.(array|record|partialRecord|looseRecord|catchall|rest)\(|\bz\s*\.(json|map|set)\(/;
 
-/** These schemas only describe responses in /openapi.json. */
+/**
+ * Matches the Zod schemas that may use Zod's own collection types. Other schemas must use `listOf` instead, because they validate
+ * untrusted JSON. The matched ones validate no input, and only describe responses in /openapi.json.
+ */
 const OF_RESPONSES = /^ {2}(tunnels|AnyObject): z\.record\(.*$/gm;
 
 const MANY = 10_000;

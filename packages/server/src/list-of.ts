@@ -20,8 +20,9 @@ const List = z.core.$constructor<z.ZodArray>("List", (list, definition) => {
 });
 
 /**
- * The schema of an array in JSON from a client, a peer or a stranger. It stops at the first invalid item. The array of Zod reports
- * each one, which takes a hundred times as long as parsing the JSON. The schema of the item must not be asynchronous.
+ * Returns the schema of a JSON array from an untrusted source, such as a client or a peer. Validation stops at the first invalid
+ * item. Zod's own array schema reports every invalid item, which takes a hundred times as long as parsing the JSON. The schema of
+ * the item must not be asynchronous.
  */
 export function listOf<Item extends z.ZodType>(element: Item): z.ZodArray<Item> {
   return new List({ type: "array", element }) as z.ZodArray<Item>;

@@ -6,7 +6,10 @@ export const JOIN_TOKEN_MS = 3_600_000;
 type Word = string | number;
 type Joining = Extract<MemberChangeRequest, { readonly kind: "add" | "observe" | "replace" }>;
 
-/** An invitation needs `tokenKey`. A new member gets `usualStake` unless the request has a stake. */
+/**
+ * Returns the words of the `MEMBER.*` command for a requested change of the members. A request that adds a replica must have
+ * `tokenKey`, the public key of the replica's join token. A new member gets `usualStake` unless the request has a stake.
+ */
 export function memberCommand(request: MemberChangeRequest, usualStake: number): readonly string[] {
   return [...wordsOf(request, usualStake), ...(request.force === true ? ["FORCE"] : [])].map(String);
 }

@@ -4,7 +4,7 @@
 // that may learn its secret. If members may be Byzantine, a member may name only its own host.
 import type { EpochMember, MemberNumber } from "@quorate/core";
 import { z } from "zod";
-import { trustedMembers } from "./access/guarded.ts";
+import { trustedMembers } from "./access/signed-command-mode.ts";
 import { type Address, isLoopback, parseAddress, printAddress } from "./address.ts";
 import type { RunningReplica } from "./running-replica.ts";
 
@@ -12,17 +12,20 @@ const urlSchema = z.string().regex(/^https?:\/\/[\w.:[\]-]{1,300}$/);
 
 export interface MemberUrlsOptions {
   readonly replica: RunningReplica;
-  /** The name of the service. */
+  /** The name of the service whose server URLs are exchanged between the members. It identifies the requests for these URLs. */
   readonly service: string;
   readonly scheme: "http" | "https";
-  /** The first of the setting `hosts`. */
+  /** The first name in the server's `hosts` setting, if any. */
   readonly hostName: string | undefined;
   readonly others: ReadonlyMap<string, Address>;
 }
 
 export class MemberUrls {
   readonly #options: MemberUrlsOptions;
-  /** The last answer of each member. It is current while the link lasts. */
+  /**
+   * The URL that each member has last reported. `isCurrent` becomes false when the link to that member goes down, so that the
+   * member is asked again.
+   */
   readonly #answers = new Map<MemberNumber, { readonly url: Promise<string | undefined>; isCurrent: boolean }>();
   #listen: Address | undefined;
   #close: (() => void) | undefined;
@@ -35,7 +38,7 @@ export class MemberUrls {
     this.#listen = listen;
     const { replica, service } = this.#options;
     this.#close = replica.peers.serve(service, {
-      // Later, the member may hang, and a client would wait for its answer.
+      // Ask as soon as the link is up. Later, the member may hang, and a client would wait for its answer.
       up: (member) => void this.#ask(member),
       down: (member) => {
         const answer = this.#answers.get(member);
@@ -50,7 +53,12 @@ export class MemberUrls {
     this.#close?.();
   }
 
-  /** Undefined if the member has no such server that is reachable from here, has not told it, or must not get the user's secret. */
+  /**
+   * Returns the URL at which `member` offers the same service as this server, so that a client of `user` can be sent there.
+   * Returns undefined if the member has no such server that is reachable from here, or has not reported its URL. In
+   * signed-command mode, it also returns undefined if `user` has no signing key and is not bound to that member, because the
+   * client would reveal its password or token to the member.
+   */
   async of(member: EpochMember, user: string): Promise<string | undefined> {
     const { others, replica, scheme } = this.#options;
     if (trustedMembers(replica, user)?.includes(member.name) === false) return undefined;

@@ -1,5 +1,5 @@
-// The interface of a running replica for servers, the command and embedding applications. Every `answer` is called
-// exactly once, also if the replica stops.
+// The interface of a running replica for servers, the `quorate` command and embedding applications. Every `answer` is called
+// exactly once, even if the replica stops.
 
 import type { ExplainReport, GraphRound, StatusReport } from "@quorate/client/api";
 import type {
@@ -27,23 +27,35 @@ import type { Address } from "./address.ts";
 
 export type Words = readonly Uint8Array[];
 
-/** A command for the log. */
+/** A command that a server submits to its replica to be ordered in the log, together with its options. */
 export interface Submission {
   readonly words: Words;
   /** Log time after which the command must not be applied. */
   readonly notAfter: Millis;
-  /** By how much the replica may extend `notAfter` while the command waits for large commands. Default: 0. */
+  /**
+   * The most by which the replica may extend the command's expiry time, `notAfter`, to make up for time in which the replica was
+   * busy with large commands. Default: 0.
+   */
   readonly pauseMsMax?: Millis;
-  /** Usually the connection. Commands of different origins may overtake each other after one was postponed. */
+  /**
+   * An object that identifies the sender of the command, usually its connection. If the state machine postpones commands, those
+   * of the same origin keep their order, but those of different origins may overtake each other.
+   */
   readonly origin?: object | undefined;
   readonly user: string;
   readonly session?: { readonly id: string; readonly sequence: number; readonly acknowledgedUpTo: number };
   readonly clientSignature?: Uint8Array;
-  /** Each command of a client needs it. */
+  /**
+   * The stamp that says against which version of the user database the server has authenticated the client, so that the state
+   * machine can check that the sign-in is still valid. Each command of a client needs a stamp.
+   */
   readonly stamp?: SignInStamp | undefined;
 }
 
-/** Time-outs do not count the time that a replica spends on large commands, up to this much. */
+/**
+ * The most by which a time-out is extended while the replica is busy with large commands. Up to this limit, that busy time does
+ * not count towards time-outs.
+ */
 export const PAUSE_MS_MAX: Millis = 60_000;
 
 /** Why a command or read was not executed. */
@@ -59,8 +71,8 @@ export type RefusalReason =
 
 export type Outcome =
   /**
-   * `index` is the commit of the state that the reply reflects; `block` is the own block with the command, if there is
-   * one.
+   * The outcome of a command that has a reply. `index` is the last commit of the state that the reply reflects. `block` is this
+   * replica's block that contains the command, if there is one.
    */
   | {
       readonly kind: "reply";
@@ -68,24 +80,33 @@ export type Outcome =
       readonly index: CommitIndex;
       readonly block: BlockRef | undefined;
     }
-  /** Not applied. */
+  /** The replica has refused the command for `reason`, so the command was not applied. */
   | { readonly kind: "refused"; readonly reason: RefusalReason }
-  /** The outcome is not known. */
+  /** It is not known whether the command was applied. `why` gives the reason. */
   | { readonly kind: "indeterminate"; readonly why: string };
 
-/** `commandCount` is the number of commands in the commit that may have changed keys. */
+/**
+ * A function that is called after each applied commit. `commandCount` is the number of commands in the commit that may have
+ * changed keys.
+ */
 export type CommitListener = (index: CommitIndex, commandCount: number) => void;
 
-/** A larger request or answer arrives as undefined. */
+/** The maximum size of a request or answer between the servers of two members. A larger one arrives as undefined. */
 export const PEER_BYTES_MAX: number = 256 * 1024;
 
 /** Requests to the servers of the other members. Requests and answers are JSON values, which the receiver must validate. */
 export interface Peers {
   /** The members whose link is up. */
   readonly linked: readonly MemberNumber[];
-  /** Sets the server that answers the requests for a service. Returns a function that removes it. */
+  /**
+   * Registers `server` to answer the requests that other members send to `service` on this replica. Returns a function that
+   * unregisters it.
+   */
   serve(service: string, server: PeerServer): () => void;
-  /** Resolves with undefined if the member has no link or no server. Without `waitsIfSlow`, also if it is silent for a second. */
+  /**
+   * Sends a request to a service's server on another member, and resolves with the answer. Resolves with undefined if the member
+   * has no link or no such server. Without `waitsIfSlow`, it also does so if the member is silent for a second.
+   */
   request(
     service: string,
     member: MemberNumber,
@@ -101,13 +122,13 @@ export interface PeerServer {
 }
 
 /**
- * `soft`: only the reserved segments are left, or little free space. `hard`: no segment is left, and the replica
- * stops.
+ * How short of disk space the replica is. `soft`: little space is free, or the block log has only its reserved segments left.
+ * `hard`: the block log has no segment left, and the replica stops.
  */
 export type SpacePressure = "none" | "soft" | "hard";
 
 export interface OpenBackup {
-  /** The last commit that the state reflects. */
+  /** The last commit that the backup includes. */
   readonly index: CommitIndex;
   /** The content of a backup file, which is read from the state piece by piece. */
   readonly bytes: Iterable<Uint8Array>;
@@ -116,122 +137,186 @@ export interface OpenBackup {
 
 export type Role = StatusReport["role"];
 
-/** With it, a service speaks for its replica. */
+/** The replica's identifier, secret and signing function, with which a service acts on behalf of its replica. */
 export interface Identity {
-  /** The id of the block log. */
+  /**
+   * The id of this replica's block log, also called the directory id. It changes when the replica starts a new log after losing
+   * its data.
+   */
   readonly directory: string;
-  /** 32 bytes that follow from the private key, and do not reveal it. The same object until the key changes. */
+  /**
+   * A 32-byte secret that is derived from the replica's private key, and does not reveal that key. The property returns the same
+   * object until the key changes.
+   */
   readonly secret: Uint8Array;
-  /** Signs `memberStatement` of these words. Returns hex. */
+  /**
+   * Signs the words of a command with this replica's private key, and returns the signature in hex. `memberStatement` defines the
+   * bytes that are signed.
+   */
   sign(words: readonly string[]): string;
 }
 
 export interface ReplicaApi {
   readonly name: string;
-  /** Its members and fault bounds are those of epoch 0. */
+  /** The genesis of the cluster. Its members, and its values of f and c, are those of epoch 0, so they may be out of date. */
   readonly genesis: Genesis;
   readonly genesisHash: Uint8Array;
   /** The newest epoch that the replica knows. */
   readonly epoch: Epoch;
-  /** Identifies this replica in all epochs. Undefined until a new replica has learned it. */
+  /** The member number, which identifies this replica in all epochs. Undefined until a new replica has learned it. */
   readonly number: MemberNumber | undefined;
   readonly role: Role;
-  /** A module selects the members, so no command changes them. */
+  /** Whether a module of the state machine selects the members, as in proof of stake. If so, no command changes the members. */
   readonly areMembersSelected?: boolean;
-  /** Undefined until the replica has read its data and knows its number. */
+  /**
+   * The id, secret and signing function with which a service acts on behalf of this replica. Undefined until the replica has read
+   * its data and knows its member number.
+   */
   readonly identity?: Identity | undefined;
   /** On an observer: the time since its state was last known to be up to date. */
   readonly ageMs?: Millis | undefined;
   readonly machineConfig: MachineConfig;
-  /** Built-in commands and those of modules, by lower-case name. A raise of the feature level replaces the table. */
+  /**
+   * The table of built-in commands and commands of modules, by lower-case name. The table is replaced when the feature level is
+   * raised.
+   */
   readonly commands: CommandTable;
   readonly peers: Peers;
   readonly changes: ChangeReader;
 
   submit(submission: Submission, answer: (outcome: Outcome) => void): void;
   /**
-   * Runs a read-only command on a state that includes every write acknowledged before this call. Reads for
-   * a client need its `user`; without one, the command has all permissions. Origins with slow reads take turns.
+   * Runs a read-only command on a state that includes every write acknowledged before this call. A read for a client needs the
+   * client's `user`; without one, the command has all permissions. `origin` identifies the sender, usually a connection; senders
+   * with slow reads are served round-robin.
    */
   read(words: Words, answer: (outcome: Outcome) => void, user?: string, origin?: ReadOrigin): void;
-  /** Runs a read-only command on the own state of the replica, which may be out of date. */
+  /** Runs a read-only command on the replica's local state, which may be out of date. */
   readStale(words: Words, user?: string): Outcome;
 
-  /** The log time that a commit would have now. Deadlines of clients start here. */
+  /** Returns the log time that a commit would have now. The expiry times of clients' commands are counted from this time. */
   now(): Millis;
-  /** The time of the members' clocks. It differs from `now` after a jump of log time. */
+  /**
+   * Returns the Unix time according to the members' wall clocks. It differs from the log time that `now` returns if log time has
+   * jumped ahead of these clocks.
+   */
   unixTime(): Millis;
-  /** Call it before work that takes as long as a large command. Links and time-outs then allow for it. */
+  /**
+   * Announces that the replica is about to block its event loop, for as long as a large command can take. Peers then keep their
+   * links to the silent replica open, and time-outs are extended.
+   */
   beginPause?(): void;
-  /** How much of the last `withinMs` the replica has spent on large commands. */
+  /** Returns how much of the last `withinMs` milliseconds the replica has spent on large commands. */
   pausedMs(withinMs: Millis): Millis;
-  /** The data have been read. */
+  /** Whether the replica has finished reading its stored data. */
   readonly isStarted: boolean;
   readonly appliedIndex: CommitIndex;
-  /** The time that the last read has run. In the answer to a read, it is that of this read. */
+  /** How long the last read took to run. Inside the `answer` callback of a read, it is the duration of that read. */
   readonly lastReadMs: number;
-  /** Number of changes of users in the state; undefined while the users are not known. */
+  /**
+   * The number of times that any user was created, changed or removed, as of the local state. Undefined while the replica does
+   * not know its users.
+   */
   readonly usersRevision: number | undefined;
-  /** The revision of the users just before this one was created; undefined if it is not known. */
+  /**
+   * Returns the id of a user, or undefined if it is not known. The id is the number of changes of users (`usersRevision`) just
+   * before this user was created.
+   */
   userId(name: string): number | undefined;
-  /** Whether the machine refuses this user the category `admin`, also if its rules permit it. True while the users are not known. */
+  /**
+   * Whether the state machine refuses this user all commands of the category `admin`, even if the user's rules permit them. In
+   * signed-command mode, it does so for every user without a signing key. The result is also true while the replica does not know
+   * the users of the cluster, for example because it has not yet replaced lost data.
+   */
   isBarredFromAdministration(user: string): boolean;
-  /** False if the state shows that the sign-in with this stamp has ended. */
+  /**
+   * Whether a client's sign-in as `user` is still valid. `stamp` records which version of the users the client was authenticated
+   * against. Returns false only if the local state shows that the sign-in has ended.
+   */
   holdsSignIn(user: string, stamp: SignInStamp): boolean;
-  /** Number of other members whose newest block has this own block in its history. The commit `index` has ordered the block. */
+  /**
+   * Returns the number of other members that are known to have `block`, because it is in the history of their newest block.
+   * `block` is a block of this replica, and `index` is the commit that contains it.
+   */
   witnesses(block: BlockRef, index: CommitIndex): number;
-  /** The address of a member for its peers: that of the epoch, or else the configured one. */
+  /**
+   * Returns the address at which a member listens for its peers: the one that the committee records for it, or else the one in
+   * this replica's configuration.
+   */
   addressOf(member: EpochMember): Address | undefined;
-  /** Called soon after the epoch, the role or the learners may have changed. Returns a function that removes the listener. */
+  /**
+   * Adds a listener that is called soon after the epoch, the role or the learners may have changed. Returns a function that
+   * removes the listener.
+   */
   onMembers(listener: () => void): () => void;
-  /** Called after each applied commit. Listeners must be fast. Returns a function that removes the listener. */
+  /**
+   * Adds a listener that is called after each applied commit. Listeners must be fast. Returns a function that removes the
+   * listener.
+   */
   onCommit(listener: CommitListener): () => void;
   /**
-   * Called on a member with the name and the first argument of each command of a block, before a commit orders them. The commands
-   * are unchecked, and may never run. Listeners must be fast. Returns a function that removes the listener.
+   * Adds a listener that is called on a member for each block, before a commit orders it. The listener gets the name and the
+   * first argument of each command. The commands are unchecked, and may never run. Listeners must be fast. Returns a function
+   * that removes the listener.
    */
   onBlock?(listener: (commands: readonly Words[]) => void): () => void;
-  /** Called with the messages of PUBLISH of each applied commit. Returns a function that removes the listener. */
+  /**
+   * Adds a listener that is called with the PUBLISH messages of each applied commit. Returns a function that removes the
+   * listener.
+   */
   onMessages(listener: (messages: readonly Message[]) => void): () => void;
   /**
-   * Called with each command of the scripts that this replica runs, whichever member has taken them. The script of an observer's
-   * client has the member that forwarded it as its author. Returns a function that removes the listener.
+   * Adds a listener that is called for each command that a script calls on this replica, no matter which member received the
+   * script from its client. If an observer received the script, `run` names the member that forwarded it as its author. Returns a
+   * function that removes the listener.
    */
   onScriptCall(listener: (words: readonly ByteString[], run: ScriptRun) => void): () => void;
-  /** At `soft`, servers refuse commands that grow the state. */
+  /**
+   * The level of the replica's shortage of disk space. At the level `soft`, little space is left, and servers refuse commands
+   * that grow the state.
+   */
   readonly pressure: SpacePressure;
-  /** The data of the cluster exceed `maxmemory`, and nothing can be evicted. */
+  /** Whether the data of the cluster exceed `maxmemory`, and nothing can be evicted. */
   readonly isFull: boolean;
-  /** Sizes of the state; undefined while there is none. */
+  /** Returns statistics on the size of the replicated state, or undefined while the replica has no state. */
   stats(): Stats | undefined;
 
-  /** The End certificates of this epoch and later ones. They prove themselves, so any client may get them. */
+  /**
+   * Returns the epoch certificates of `epoch` and of all later epochs. Any client may get them, and can verify them by their
+   * signatures.
+   */
   certificatesFrom(epoch: number): readonly Uint8Array[];
-  /** Asks a quorum to certify an entry of the chain of receipts. Resolves with undefined if that fails, or takes seconds. */
+  /**
+   * Asks a quorum to sign an entry of the hash chain on which receipts are based, and resolves with the resulting proof. Resolves
+   * with undefined if that fails or times out, which takes a few seconds.
+   */
   prove(entry: number, fromEpoch: number): Promise<Proof | undefined>;
 
   /** The last rounds of the block graph. */
   graph(): readonly GraphRound[];
   /**
-   * A consistent copy of the own state, which may be old: see `currentBackup`. Undefined while the state is empty, recovers or
-   * differs from others, or eight are open. Close it.
+   * Opens a consistent copy of the local state, which may be out of date: see `currentBackup`. The caller must close it. Returns
+   * undefined while the state is empty, is being recovered or has diverged, or while eight backups are open.
    */
   backup(): OpenBackup | undefined;
 
   status(): StatusReport;
   explain(): ExplainReport;
-  /** Whether the disk accepts writes. Independent of a quorum. */
+  /** Resolves with whether the disk accepts writes. The result does not depend on a quorum. */
   alive(): Promise<boolean>;
   /** Whether the replica serves linearizable operations, and if not, why. All interfaces report this value. */
   ready(): { readonly ready: boolean; readonly why: string };
 
-  /** Resolves when the replica has stopped. `failure` is set if it stopped because of an error. A retired replica stops by itself. */
+  /**
+   * Resolves when the replica has stopped. `failure` is set if it stopped because of an error. A replica that was removed from
+   * the cluster stops by itself.
+   */
   readonly stopped: Promise<{ readonly failure: Error | undefined }>;
   /** Refuses new commands, answers pending ones, and closes everything. May be called twice. */
   close(): Promise<void>;
 }
 
-/** The source of a series of reads, usually a connection. Once it is closed, its waiting reads are refused. */
+/** The sender of a series of reads, usually a connection. Once it is closed, its waiting reads are refused. */
 export interface ReadOrigin {
   readonly isClosed: boolean;
 }

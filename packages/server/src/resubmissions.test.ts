@@ -9,7 +9,7 @@ import { Resubmissions } from "./resubmissions.ts";
 
 const SCRIPT = "for i = 1, tonumber(ARGV[2]) do end return redis.call('RPUSH', KEYS[1], ARGV[1])";
 
-/** A replica whose log takes up to `room` commands, and commits when the test says so. */
+/** Creates a fake replica that accepts up to `room` uncommitted commands, and commits them when the test calls `commit`. */
 function replicaWith(room: number) {
   const driver = new Driver({ config: { stepsPerCommit: 2000 } });
   const log: { submission: Submission; answer(outcome: Outcome): void }[] = [];
@@ -20,7 +20,10 @@ function replicaWith(room: number) {
     now: () => clock.now,
     pausedMs: () => 4000,
   });
-  /** The commands for which `isLate` holds expire. */
+  /**
+   * Commits the first `count` waiting commands and answers them. Commands for which `isLate` returns true expire instead of
+   * running.
+   */
   const commit = (count: number, isLate = (_: Submission): boolean => false): void => {
     const { machine, time } = driver;
     const block = log.splice(0, count);
@@ -177,7 +180,7 @@ it("a full queue refuses a command after 5 s without large commands, and later o
   expect(kindsAt(9002)).toEqual(["reply", "refused", "reply"]);
 });
 
-it("the commands that wait for a full queue have a limit of memory, and a stop refuses each of them once", () => {
+it("the commands that wait for a full queue have a memory limit, and a stop refuses each of them once", () => {
   const { resubmissions } = replicaWith(0);
   const submission = { words: [new Uint8Array(Math.ceil(HELD_BYTES_MAX / 40))], user: "", notAfter: 0 };
   const reasons: unknown[] = [];

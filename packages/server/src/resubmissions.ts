@@ -4,14 +4,14 @@
 // A waiting command is unanswered, so its connection soon stops reading from the client. That is the backpressure. The replica
 // refuses a command as overloaded only if it has waited too long, or if too many commands wait.
 //
-// After the first postponed command, the machine postpones all commands of this replica until its `RESUME`. So the replica submits
-// `RESUME`, and holds new commands back. When `RESUME` has its reply, all earlier commands have theirs, and the replica submits
-// the postponed commands and the new ones. Origins that have caused a postponement come last, so that they do not delay the others
-// by one large command after the other.
+// After the first postponed command, the machine postpones all commands of this replica until its `RESUME`. So the replica
+// submits `RESUME`, and holds new commands back. When `RESUME` has its reply, all earlier commands have theirs, and the replica
+// submits the postponed commands and the new ones. Origins that have caused a postponement come last, so that they cannot delay
+// the other origins with a series of large commands.
 //
-// A command in the log can expire while the replica runs a large command, although its client still waits. It is submitted again in
-// the same way, with more time. The machine does not hold later commands back for it. So it keeps its error if a later command of
-// its origin has gone through.
+// A command in the log can expire while the replica runs a large command, although its client still waits. The expired command is
+// submitted again in the same way, with more time. But the machine does not hold later commands back for it. So if a later
+// command of its origin has gone through, the expired command is answered with its error instead.
 import type { Millis } from "@quorate/core";
 import { bytesOf, heldBytes, RESUME } from "@quorate/machine";
 import { HELD_BYTES_MAX } from "./client-memory.ts";
@@ -20,7 +20,10 @@ import type { Outcome, RefusalReason, Submission } from "./replica-api.ts";
 type Answer = (outcome: Outcome) => void;
 
 export interface ResubmissionOptions {
-  /** Writes a command to the log. The caller reports the result to `postponed`, `expired` or `ended`. */
+  /**
+   * Submits a command to the log. The implementation must report what became of the command by calling `postponed`, `expired` or
+   * `ended` of `Resubmissions`.
+   */
   send(submission: Submission, answer: Answer): void;
   /** Monotonic time. */
   now(): Millis;
@@ -30,17 +33,24 @@ export interface ResubmissionOptions {
 interface Waiting {
   readonly submission: Submission;
   readonly answer: Answer;
-  /** When the command was submitted last. */
+  /** The monotonic time at which the command was last submitted. */
   readonly since: Millis;
-  /** From this time on, a full queue refuses the command. */
+  /** The time from which the command is refused as overloaded if the engine's queue is still full. */
   readonly refusedAt: Millis;
 }
 
-/** Size of the commands that wait. They outlast their connections, so the limits of the servers do not bound them. */
+/**
+ * The maximum total size of the commands that the server holds until it can submit them to the replica. A separate limit is
+ * needed because such a command can keep waiting after its connection has closed, and the servers' memory limits for clients then
+ * no longer cover it.
+ */
 const WAITING_BYTES_MAX = HELD_BYTES_MAX / 4;
-/** Half of the time-out of a command, so that a refusal arrives before the outcome counts as unknown. */
+/**
+ * The longest time that a command waits for room in the engine's queue before it is refused. It is half of a command's time-out,
+ * so that the client gets a definite refusal before the time-out would report an unknown outcome.
+ */
 const WAITING_MS_MAX = 5000;
-/** Memory of a waiting command besides its words. */
+/** The memory of a waiting command, not counting its words. */
 const WAITING_BYTES = 256;
 const OVERLOADED_MS = 20;
 const OVERLOADED: Outcome = { kind: "refused", reason: "overloaded" };
@@ -51,17 +61,34 @@ const bytesHeldBy = ({ words }: Submission): number => WAITING_BYTES + heldBytes
 
 export class Resubmissions {
   readonly #options: ResubmissionOptions;
-  /** `postponing`: `RESUME` is not submitted yet. `resuming`: it has no reply yet. `sending`: waiting commands are left. */
+  /**
+   * The phase of resubmitting postponed commands. Once the state machine has postponed a command, it postpones all commands of
+   * this replica until the replica submits the command `RESUME`.
+   *
+   * - `idle`: no command waits for resubmission.
+   * - `postponing`: commands wait, and `RESUME` is not submitted yet.
+   * - `resuming`: `RESUME` is submitted, and has no reply yet.
+   * - `sending`: the waiting commands are being submitted.
+   */
   #state: "idle" | "postponing" | "resuming" | "sending" = "idle";
   #postponed: Waiting[] = [];
-  /** By origin: the postponed commands that have expired, with the outcome that says so. */
+  /**
+   * The commands that were committed only after their expiry time, and so were not applied. They wait in `#postponed` to be
+   * submitted again. They are grouped by their sender (`origin`), and each command maps to the outcome that reported its expiry.
+   */
   readonly #expired = new Map<object, Map<Waiting, Outcome>>();
-  /** They follow the postponed commands. */
+  /**
+   * The commands that wait to be submitted. They are sent after the commands that the state machine has postponed (`#postponed`).
+   */
   #held: Waiting[] = [];
-  /** So many at the start of `#held` have left already. */
+  /** The number of commands at the start of the waiting list `#held` that were already sent or refused. */
   #sentCount = 0;
   #heldBytes = 0;
-  /** By origin: the number of the last postponement that it has caused. */
+  /**
+   * Records which senders (`origin`) have caused the state machine to start postponing commands. These occasions are numbered,
+   * and the map has the number of each sender's last one. The waiting commands are submitted again in the order of their senders'
+   * numbers, so the sender that caused the latest postponement goes last.
+   */
   readonly #causes = new WeakMap<object, number>();
   #postponements = 0;
   #timer: NodeJS.Timeout | undefined;
@@ -93,7 +120,11 @@ export class Resubmissions {
     this.#collect({ submission, answer, since, refusedAt: Infinity });
   }
 
-  /** Submits an expired command again if large commands have used some of its time. Otherwise `outcome` is its answer. */
+  /**
+   * Handles a command that expired before the state machine could apply it. If the replica was busy with large commands
+   * meanwhile, and the command's expiry time may still be extended, the command is submitted again. Otherwise it is answered with
+   * `outcome`.
+   */
   expired(submission: Submission, answer: Answer, since: Millis, outcome: Outcome): void {
     const waiting = { submission, answer, since, refusedAt: Infinity };
     if (this.#extended(waiting).notAfter === submission.notAfter) {
@@ -105,7 +136,11 @@ export class Resubmissions {
     this.#collect(waiting);
   }
 
-  /** A command may have been applied. So the expired commands that its origin has sent before it must not follow. */
+  /**
+   * Reports that a submitted command has been applied, or may have been. Earlier commands of the same sender (`origin`) may have
+   * expired and be waiting for resubmission. They must not be applied after this command, so they are now answered with their
+   * errors instead.
+   */
   ended({ origin = this }: Submission): void {
     const overtaken = this.#expired.size === 0 ? undefined : this.#expired.get(origin);
     if (overtaken === undefined) return;
@@ -114,7 +149,10 @@ export class Resubmissions {
     for (const [{ answer }, outcome] of overtaken) answer(outcome);
   }
 
-  /** Holds new commands back until those in the log have their replies. Call it when the latter may have expired. */
+  /**
+   * Holds new commands back until all commands that this replica has already submitted have their replies. Call it when those
+   * commands may have expired, so that new commands do not overtake them before they are submitted again.
+   */
   awaitSent(): void {
     if (this.#isCollecting) return;
     this.#state = "postponing";
@@ -130,7 +168,7 @@ export class Resubmissions {
     this.awaitSent();
   }
 
-  /** Refuses the commands that wait. None of them was applied. */
+  /** Refuses all commands that wait to be submitted. None of them was applied. */
   refuse(reason: RefusalReason): void {
     clearTimeout(this.#timer);
     this.#state = "idle";
@@ -200,7 +238,7 @@ export class Resubmissions {
     return extended(submission, pausedMs(now() - since));
   }
 
-  /** Returns false, and does not answer, if the replica is overloaded. */
+  /** Submits a command. If the replica refuses it immediately because of an overload, returns false and does not call `answer`. */
   #trySend(submission: Submission, answer: Answer): boolean {
     let isSending = true;
     let isOverloaded = false;
@@ -213,7 +251,10 @@ export class Resubmissions {
   }
 }
 
-/** The submission after it has waited for large commands. */
+/**
+ * Returns a copy of the submission with a later expiry time (`notAfter`). It makes up for `pausedMs`, the time for which the
+ * command was delayed because the replica was running large commands. The extension is at most the submission's `pauseMsMax`.
+ */
 export function extended(submission: Submission, pausedMs: Millis): Submission {
   const { notAfter, pauseMsMax = 0 } = submission;
   const ms = Math.min(pauseMsMax, Math.ceil(pausedMs));

@@ -5,28 +5,34 @@ import type { SignIn } from "./access/sign-in.ts";
 
 export interface Route {
   readonly path: string;
-  /** The server checks a WebSocket only when it opens, so a route cannot be for administrators. */
+  /**
+   * The level of access that a client needs for this route. The levels for administrators are not available: the server checks
+   * the level only when a WebSocket opens, so a user that stops being an administrator would keep its access.
+   */
   readonly need: Extract<Need, "sign-in" | "rules">;
-  /** Called for each POST, and for each WebSocket. */
+  /** Creates the object that answers one client's messages. Called for each POST, and for each WebSocket. */
   open(signIn: SignIn, socket: RouteSocket | undefined): RouteSession;
 }
 
-/** A path that a service does not serve in this cluster. */
+/** An HTTP path that a service could serve, but does not serve in this cluster. */
 export interface MissingRoute {
   readonly path: string;
-  /** With what to do about it. */
+  /** Why the path is not served, and what to do about it. */
   readonly why: string;
 }
 
 export interface RouteSocket {
-  /** The server disconnects a client that does not read its messages. */
+  /** Sends a message to the client. The server disconnects a client that does not read its messages. */
   send(message: string): void;
   close(reason: string): void;
 }
 
 export interface RouteSession {
-  /** Undefined: the message has no answer. A WebSocket does not wait for an answer before it passes the next message. */
+  /**
+   * Resolves with the answer to a message, or with undefined if the message has none. A WebSocket does not wait for an answer
+   * before it passes the next message.
+   */
   answer(message: string): Promise<string | undefined>;
-  /** The client has its answer, or is gone. */
+  /** Called when the session ends, because the client has its answer or has disconnected. */
   close(): void;
 }

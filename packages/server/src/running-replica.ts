@@ -8,5 +8,8 @@ export interface RunningReplica extends ReplicaApi {
   readonly connections: SharedByConnections;
 }
 
-/** Extends the connections of a replica for the commands of a service. It is called once for each replica. */
+/**
+ * A function with which a service intercepts commands on the connections of a replica. It is called once for each replica, and
+ * returns a factory that creates one handler for each connection.
+ */
 export type ConnectionExtension = (replica: RunningReplica) => HandlerFactory;

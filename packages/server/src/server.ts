@@ -8,45 +8,58 @@ import type { ServerTls } from "./certificates.ts";
 import type { RunningReplica } from "./running-replica.ts";
 
 export interface ClientServer {
-  /** The name of the service. */
+  /** The name of the service to which this server belongs. */
   readonly name: string;
-  /** `127.0.0.1:7001` */
+  /** The address on which the server listens, such as `127.0.0.1:7001`. */
   readonly address: string;
-  /** Open connections. */
+  /** The number of open connections. */
   readonly connections: number;
-  /** Set if administrators can list and disconnect the clients. */
+  /** The controls with which administrators list and disconnect clients, if the server supports that. */
   readonly clients?: ClientControls;
-  /** Set if clients can reach the server through a WebSocket of the HTTP server. */
+  /** The entry point for clients that reach this server through a WebSocket of the HTTP server, if the server supports that. */
   readonly tunnel?: Tunnel;
   /** Uses this certificate for new connections. Throws if it is invalid, or if the server has no TLS. */
   renewCertificate(tls: ServerTls): void;
-  /** Gives running commands a moment to finish, then closes the present connections. Called when the replica is removed. */
+  /** Gives running commands a moment to finish, then closes the current connections. Called when the replica is removed. */
   dismiss?(): void;
   /** Accepts no new clients, gives running commands a moment to finish, then closes. May be called twice. */
   close(): Promise<void>;
 }
 
-/** Takes connections that another server carries. They are clients like those of the server's own port. */
+/**
+ * An entry point through which a server accepts clients that have connected to the port of another server. It treats them like
+ * the clients on its own port.
+ */
 export interface Tunnel {
-  /** The commands that the server answers itself. */
+  /** The commands that the server behind this tunnel answers itself, without the state machine. */
   readonly commands: readonly CommandSummary[];
-  /** `carrier` has the client's address and certificate. Returns undefined if the server refuses the client, and ends the stream. */
+  /**
+   * Serves a stream as a new client. `carrier` is the underlying socket, with the client's address and certificate. In the
+   * result, `isAllowedIn` says whether the client has signed in, or does not need to. If the server refuses the client, it closes
+   * the stream and returns undefined.
+   */
   accept(stream: Duplex, carrier: Socket): { readonly isAllowedIn: boolean } | undefined;
 }
 
-/** What administrators see of a server's clients. */
+/** The operations with which administrators list and disconnect a server's clients. */
 export interface ClientControls {
   report(): ClientsReport;
-  /** Returns false if there is no such client. */
+  /** Disconnects the client with this id. Returns false if there is no such client. */
   disconnect(id: number): boolean;
 }
 
-/** The remainder of a client's id names its member. Remainder 0 is that of replicas that do not know their number yet. */
+/**
+ * The remainder of a client id divided by this number identifies the member to which the client is connected. Replicas that do
+ * not know their member number yet use remainder 0.
+ */
 const ID_MODULUS = 10_000;
 const remainderOf = (member: MemberNumber | undefined): number =>
   member === undefined ? ID_MODULUS : (member % (ID_MODULUS - 1)) + 1;
 
-/** Returns a function that numbers the clients of one replica, so that ids increase and differ between members. */
+/**
+ * Returns a function that assigns ids to the clients of this replica. The ids increase, and differ from those that other members
+ * assign.
+ */
 export function clientIds(replica: RunningReplica): () => number {
   let count = 0;
   return () => count++ * ID_MODULUS + remainderOf(replica.number);
@@ -58,11 +71,11 @@ export function mayHaveClient(member: MemberNumber | undefined, id: number): boo
 
 export interface Listen {
   readonly host: string;
-  /** 0 selects a free port. */
+  /** The TCP port; 0 selects a free port. */
   readonly port: number;
 }
 
-/** A server cannot listen on its address. */
+/** The error when a server cannot listen on its address. */
 export class ServerError extends Error {
   override readonly name: string = "ServerError";
   readonly code = "listen-failed";
@@ -73,7 +86,7 @@ export class ServerError extends Error {
   }
 }
 
-/** Resolves when the server listens. Rejects with a `ServerError`. */
+/** Makes a server listen on an address. Resolves when it listens, or rejects with a `ServerError`. */
 export function listenAt(
   where: Listen & { readonly backlog?: number },
   server: Server,

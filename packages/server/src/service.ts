@@ -11,37 +11,54 @@ import type { ClientServer, Listen } from "./server.ts";
 import type { Setting } from "./settings.ts";
 
 export interface Service<Name extends string = string, Settings extends object = object> {
-  /** In quorate.yaml, logs, metrics and the status. */
+  /** The name of the service in quorate.yaml, logs, metrics and the status. */
   readonly name: Name;
-  /** Every replica loads it, also if the server is off. */
+  /** The service's module for the state machine. Every replica loads it, even if the server is off. */
   readonly module?: Module;
-  /** For commands that need state in a connection. The connections of all servers have it, also if this server is off. */
+  /**
+   * Code that intercepts the service's commands if they need to keep state in the client's connection. It applies to the
+   * connections of all servers, even if this service's own server is off.
+   */
   readonly extension?: ConnectionExtension;
   readonly server?: ServerDefinition<Settings>;
   readonly genesis?: GenesisSection;
   /** Begins work that does not depend on a server, and that ends with the replica. Called once, before the servers start. */
   start?(host: RouteHost): Promise<void>;
-  /** Paths on the port of the HTTP server. Called once, if that server is on. */
+  /** Returns the paths that the service answers on the port of the HTTP server. Called once, if that server is on. */
   routes?(host: RouteHost): Promise<readonly (Route | MissingRoute)[]>;
 }
 
-/** For a service that a cluster turns on with data in `services.NAME` of its genesis. */
+/**
+ * Describes a service's section `services.NAME` of the genesis. A service with such a section is on only in clusters whose
+ * genesis contains the section.
+ */
 export interface GenesisSection {
-  /** The data with which the examples of the commands run. */
+  /**
+   * Example data for the service's section of the genesis. The documented examples of the service's commands run with this data.
+   */
   readonly example: unknown;
-  /** Throws a `ConfigurationError` if the data are invalid. */
+  /** Validates `data`, the content of the service's section of the genesis. Throws a `ConfigurationError` if it is invalid. */
   check(data: unknown): void;
-  /** Returns the data for a new genesis, from those of its author or of a backup. `check` follows. */
-  complete?(data: unknown, founders: readonly Founder[]): Promise<unknown>;
-  /** Returns the module that replaces `Service.module` in such a cluster. It has the same name and commands. */
+  /**
+   * Returns the service's section for a new genesis, with any values added that the service generates itself. `data` is the
+   * section as the author of the genesis wrote it, or as a backup contains it. The result is validated with `check`.
+   */
+  complete?(data: unknown, initialMembers: readonly InitialMember[]): Promise<unknown>;
+  /**
+   * Returns the module that a cluster runs if its genesis has a section for this service. `data` is the content of that section.
+   * The returned module replaces the service's default module, `Service.module`, and has the same name and commands.
+   */
   loadModule(data: unknown): Promise<Module>;
 }
 
-/** A replica whose key is made with the genesis. The members come first, in their order. */
-export interface Founder extends Pick<Identity, "secret"> {
+/**
+ * One of the replicas that are set up together with the genesis, which is when their keys are generated. Such a replica need not
+ * be a member: see `isMember`. In a list of such replicas, the members come first, in their order.
+ */
+export interface InitialMember extends Pick<Identity, "secret"> {
   readonly name: string;
   readonly publicKey: Uint8Array;
-  /** For the other replicas. Empty if it may differ at each start. */
+  /** The address at which other replicas reach this one. Empty if it may differ at each start. */
   readonly address: string;
   readonly isMember: boolean;
 }
@@ -49,36 +66,39 @@ export interface Founder extends Pick<Identity, "secret"> {
 export type RouteHost = Pick<ServerHost, "replica" | "access" | "logger" | "instruments">;
 
 export interface ServerDefinition<Settings extends object = object> {
-  /** For help texts: `Redis`. */
+  /** The name of the server in help texts, such as `Redis`. */
   readonly title: string;
-  /** For help texts: what connects to the server. */
+  /** A description, for help texts, of the clients that connect to the server. */
   readonly clients: string;
-  /** Replica i of `quorate local` listens at this port plus i. */
+  /** The base port for `quorate local`: replica i listens at this port plus i. */
   readonly localPort: number;
-  /** `quorate local` and `quorate init` turn the server on only with the flag `--NAME`. */
+  /** Whether `quorate local` and `quorate init` turn the server on only with the flag `--NAME`. */
   readonly isOptional?: boolean;
-  /** Set if people use the address as a URL: `http`. */
+  /** The URL scheme, such as `http`. Set only if people use the address as a URL. */
   readonly scheme?: string;
-  /** Besides `listen` and `tls`. Keys have no dot: `hosts` is `NAME.hosts` in the configuration, and `settings.hosts` of the host. */
+  /**
+   * The server's settings other than `listen` and `tls`. Their keys omit the name of the service: the setting with the key
+   * `hosts` is `NAME.hosts` in the configuration file, and the server gets it as `settings.hosts`.
+   */
   readonly settings?: readonly Setting[];
-  /** Resolves when the server listens. Rejects with a `ServerError` if it cannot. */
+  /** Starts the server. Resolves when it listens, or rejects with a `ServerError` if it cannot listen. */
   start(host: ServerHost<Settings>): Promise<ClientServer>;
 }
 
-/** What a replica gives to each of its servers. */
+/** The objects and settings that a replica gives to each of its servers. */
 export interface ServerHost<Settings extends object = object> {
   readonly replica: RunningReplica;
   readonly access: Access;
   readonly listen: Listen;
-  /** Undefined: the server uses no TLS. */
+  /** The server's certificate and key, or undefined if it uses no TLS. */
   readonly tls: ServerTls | undefined;
-  /** Only the settings that have a value. */
+  /** The values of the server's own settings. Settings without a value are absent. */
   readonly settings: Settings;
   readonly logger: Logger;
   readonly instruments: Instruments;
   /** The open servers of the replica. The list grows while the replica starts. */
   readonly servers: readonly ClientServer[];
-  /** Opens the routes of all services, for the HTTP server. */
+  /** Opens the HTTP routes that the services define, and returns them for the HTTP server to serve. */
   readonly openRoutes: () => Promise<readonly (Route | MissingRoute)[]>;
   /** Returns an id that no other client of any server in the cluster has. */
   readonly nextClientId: () => number;

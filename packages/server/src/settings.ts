@@ -3,23 +3,35 @@ import { z } from "zod";
 import { type Address, parseAddress } from "./address.ts";
 
 export interface Setting {
-  /** `redis.tls.key`: the path in the file; QUORATE_REDIS_TLS_KEY in the environment; --redis-tls-key as a flag. */
+  /**
+   * The setting's path in the configuration file. For example, `redis.tls.key` is QUORATE_REDIS_TLS_KEY in the environment, and
+   * --redis-tls-key as a flag.
+   */
   readonly key: string;
   readonly help: string;
   /** Placeholder of the value in the help; undefined for a switch. */
   readonly value?: string;
-  /** Converts the text of a variable or a flag to the value that a file would hold. */
+  /** Converts the text of an environment variable or a command-line flag to the value that the configuration file would hold. */
   readonly fromText?: (text: string) => unknown;
   readonly schema: z.ZodType;
   readonly default?: string;
   readonly required?: true;
-  /** Whether the value is a path. A relative path in a file starts at the file, others at the working directory. */
+  /**
+   * Whether the value is a path. A relative path in a configuration file is resolved from that file; other relative paths, from
+   * the working directory.
+   */
   readonly path?: true;
-  /** `quorate local` sets it to the addresses of this server on all members. */
+  /**
+   * Whether `quorate local` fills this setting automatically, with the address at which each member runs the server that the
+   * setting belongs to.
+   */
   readonly listsServers?: true;
 }
 
-/** The fields of a setting that gives an address for each member. Its value is a map by name. */
+/**
+ * The common part of the definitions of settings that give an address for each member. The value of such a setting is a map from
+ * member name to address.
+ */
 export const MEMBER_ADDRESSES: Pick<Setting, "value" | "fromText" | "schema"> = {
   value: "a=HOST:PORT,…",
   fromText: pairs,
@@ -32,7 +44,7 @@ export function addressSchema(portMin: number): z.ZodType<Address, string> {
   return addressText((input) => read(input, portMin)).transform((input) => parseAddress(input)!);
 }
 
-/** Undefined for `off`. */
+/** Returns the schema of a `listen` setting. It parses `host:port` to an address, and `off` to undefined. */
 export function listenSchema(): z.ZodType<Address | undefined, string> {
   return addressText((input) => input === "off" || read(input, 0), "host:port, or off").transform(parseAddress);
 }
@@ -48,12 +60,12 @@ function read(input: string, portMin: number): boolean {
   return (parseAddress(input)?.port ?? -1) >= portMin;
 }
 
-/** Reads `a,b`. */
+/** Splits a comma-separated list such as `a,b` into trimmed words. */
 export function commaList(input: string): readonly string[] {
   return input.split(",").map((word) => word.trim());
 }
 
-/** Reads `a=1,b=2`. A word without `=` becomes a key with an empty value, which the schema refuses. */
+/** Parses `a=1,b=2` into an object. A word without `=` becomes a key with an empty value, which the schema refuses. */
 function pairs(input: string): Readonly<Record<string, string>> {
   return Object.fromEntries(
     commaList(input).map((word) => {

@@ -12,13 +12,15 @@ export interface SiteRefusal {
 }
 
 export interface SiteGuardOptions {
-  /** The name of the service, whose settings the refusals name. */
+  /**
+   * The name of the service. The error messages for refused requests use it to name the setting to change, such as `NAME.hosts`.
+   */
   readonly service: string;
   /** The address on which the server listens. */
   readonly host: string;
-  /** Further names of this replica: `db.example.com`. */
+  /** Further host names of this replica, such as `db.example.com`. */
   readonly hosts: readonly string[];
-  /** Allowed origins of web pages: `https://app.example.com`. Undefined if the service has no such setting. */
+  /** The allowed origins of web pages, such as `https://app.example.com`. Undefined if the service has no such setting. */
   readonly origins?: readonly string[];
 }
 
@@ -57,7 +59,7 @@ export class SiteGuard {
     return undefined;
   }
 
-  /** Whether the origin is a configured one. */
+  /** Whether this web origin is one of the allowed origins in the configuration. */
   allows(origin: string): boolean {
     return this.#origins.has(origin.toLowerCase());
   }
@@ -77,7 +79,10 @@ function nameOf(host: string): string | undefined {
   return (address ?? name)?.toLowerCase().replace(/\.$/, "");
 }
 
-/** Whether the page was loaded from this Host. Behind a proxy, the replica does not know the scheme. */
+/**
+ * Whether the page with this origin was loaded from this Host. The scheme is not compared, because behind a proxy the replica
+ * does not know it.
+ */
 function isSame(origin: string, host: string): boolean {
   if (!/^https?:\/\/[^/]+$/i.test(origin)) return false;
   const port = /^https:/i.test(origin) ? ":443" : ":80";

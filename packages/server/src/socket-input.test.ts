@@ -17,7 +17,7 @@ async function socketPair(): Promise<readonly [Socket, Socket]> {
   return [sender, receiver];
 }
 
-/** A shared key takes the place of a certificate. */
+/** Returns the two ends of a local TLS connection. It uses a pre-shared key instead of a certificate. */
 async function tlsSocketPair(): Promise<readonly [Socket, Socket]> {
   const psk = randomBytes(32);
   const server = createTlsServer({ pskCallback: () => psk }).listen(0, "127.0.0.1");

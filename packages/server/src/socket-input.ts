@@ -14,7 +14,11 @@ const shared = Buffer.allocUnsafeSlow(64 * 1024);
 const fields = Object.getOwnPropertySymbols(new Socket());
 const [BUFFER, CALLBACK] = ["kBuffer", "kBufferCb"].map((name) => fields.find((field) => field.description === name));
 
-/** As `socket.on("data", listener)`. Other listeners of this event do not get all data. With `borrows`, the bytes are valid only during the call. */
+/**
+ * Passes a socket's input to a listener, like `socket.on("data", listener)`. To avoid allocations, the input is read into one
+ * buffer that all sockets share. Other listeners of the `data` event do not get all data. With `borrows`, the listener gets no
+ * copy, so the bytes are valid only during the call.
+ */
 export function onInput(
   socket: Duplex,
   listener: (bytes: Buffer) => void,
@@ -23,7 +27,8 @@ export function onInput(
   socket.on("data", listener);
   const internals = socket as unknown as SocketInternals;
   if (BUFFER === undefined || CALLBACK === undefined || internals._handle?.useUserBuffer === undefined) return;
-  // With `onread`, a paused socket stops reading at once. As a stream, it still notices the end of the connection.
+  // With `onread`, a paused socket stops reading immediately. With the methods of a stream, it still notices when the connection
+  // closes.
   const { pause, read, resume } = Readable.prototype;
   Object.assign(socket, { pause, read, resume });
   internals[BUFFER] = shared;

@@ -6,10 +6,13 @@ const READY_CHECK_MS = 10;
 const PAUSE_MS_MIN = 10;
 const PAUSE_MS_MAX = 250;
 
-/** The default for `Opening.begin`. It is less than the time-outs of client libraries. */
+/**
+ * The default for how long a server that has just started lets clients wait for its replica to become ready. It is less than the
+ * time-outs of client libraries.
+ */
 export const OPENING_MS = 3000;
 
-/** The time from the start of a server until its replica is ready for the first time. */
+/** Tracks the period from the start of a server until its replica is ready for the first time. */
 export class Opening {
   isOver = false;
   #resolve = (): void => {};
@@ -18,7 +21,10 @@ export class Opening {
   });
   #checking: NodeJS.Timeout | undefined;
 
-  /** Call it when the server listens. After `msMax`, the opening ends even if the replica is not ready. */
+  /**
+   * Starts polling whether the replica is ready. Call it when the server listens. The promise `over` resolves when the replica is
+   * ready, or after `msMax` milliseconds at the latest.
+   */
   begin(replica: Pick<ReplicaApi, "ready">, msMax: number): void {
     const until = performance.now() + msMax;
     const check = (): void => {
@@ -35,13 +41,16 @@ export class Opening {
   }
 }
 
-/** Whether a command was certainly not applied, and may succeed a moment later. A script can return such an error after a write. */
+/**
+ * Whether a reply is a temporary refusal: the command was certainly not applied, and may succeed a moment later. Do not use this
+ * test on the reply of a script, because a script can return such an error after it has written data.
+ */
 export const isPassingRefusal = (reply: Reply): boolean =>
   reply.kind === "error" && /^(NOQUORUM|LOADING|OVERLOADED) /.test(reply.text);
 
 /**
- * Repeats a refused command with growing pauses, for clients that never repeat one. Resolves with the first reply that is no passing
- * refusal, or with the last refusal when `mayWait` returns false. The command must not run a script.
+ * Retries a refused command with growing pauses, for clients that never retry. Resolves with the first reply that is not a
+ * temporary refusal, or with the last refusal when `mayWait` returns false. The command must not run a script.
  */
 export async function repeatRefused(
   refusal: Reply,

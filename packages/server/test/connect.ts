@@ -23,7 +23,10 @@ interface TextAnswer {
   readonly ending: Ending;
 }
 
-/** A connection with its answers, and the reasons for which it closed. */
+/**
+ * Creates a `Connection`, the object that runs one client's commands on a replica, without a socket. Returns it with helpers that
+ * send commands as text, a list that collects its answers, and a list that collects the reasons for which it broke.
+ */
 export function connect(replica: RunningReplica, options: Partial<ConnectionOptions> = {}) {
   const answers: TextAnswer[] = [];
   const broken: string[] = [];
@@ -49,7 +52,9 @@ export function connect(replica: RunningReplica, options: Partial<ConnectionOpti
   return { connection, answers, broken, answer, send, texts };
 }
 
-/** Records the commands and reads of a connection. The test answers them in any order. */
+/**
+ * A fake replica that records the commands and reads which a connection sends to it. The test answers them by hand, in any order.
+ */
 export class ManualReplica {
   readonly sent: {
     readonly way: "log" | "read";

@@ -1,5 +1,5 @@
-// The generator is the ground that every simulated run stands on: these tests hold it to a stream written down once, to
-// fairness that a broken one would miss by far, and to the independence of forks.
+// Every simulated run depends on the random generator. These tests check it against a recorded stream of values, check that its
+// distribution is uniform, and check that its forks are independent.
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { createRng } from "./rng.ts";
@@ -9,7 +9,7 @@ function draws(seed: number | string, count: number): number[] {
   return Array.from({ length: count }, () => rng.bits());
 }
 
-/** Pearson's statistic against equal frequencies. */
+/** Returns Pearson's chi-squared statistic of the counts, compared with equal frequencies. */
 function chiSquare(counts: readonly number[]): number {
   const total = counts.reduce((sum, count) => sum + count, 0);
   const expected = total / counts.length;

@@ -8,7 +8,9 @@ export interface Rng {
   next(): number;
   /** An integer in [0, below), every one equally likely. `below` is an integer in [1, 2^32]. */
   integer(below: number): number;
-  /** True with this probability: 0 is never, 1 is always. Draws once in either case. */
+  /**
+   * Returns true with the given probability: never for 0, always for 1. Every call consumes one random number, even for 0 and 1.
+   */
   chance(probability: number): boolean;
   /** An element of the list, which must not be empty. */
   pick<T>(list: readonly T[]): T;
@@ -16,18 +18,18 @@ export interface Rng {
   shuffle<T>(list: readonly T[]): T[];
   /** An exponentially distributed number with this mean. */
   exponential(mean: number): number;
-  /** An independent stream. The same label always gives the same stream. */
+  /** Returns an independent random number generator. The same label always gives the same sequence of numbers. */
   fork(label: string): Rng;
 }
 
-/** A number and its decimal text are the same seed. */
+/** Creates a deterministic random number generator from a seed. A number and its decimal text are the same seed. */
 export function createRng(seed: number | string): Rng {
   return new Xoshiro128(scramble([], String(seed)));
 }
 
 const TWO_POW_32 = 0x1_0000_0000;
 
-/** xoshiro128** by Blackman and Vigna: 16 bytes of state, period 2^128 - 1. */
+/** The random number generator xoshiro128** by Blackman and Vigna. It has 16 bytes of state and a period of 2^128 - 1. */
 class Xoshiro128 implements Rng {
   readonly #origin: readonly number[];
   #a: number;
@@ -100,7 +102,11 @@ function rotateLeft(word: number, by: number): number {
   return (word << by) | (word >>> (32 - by));
 }
 
-/** Hashes the state of a parent and a text to four words. The length is included, so that words of a parent never equal text. */
+/**
+ * Derives the initial state of a random number generator, four 32-bit words, by hashing the initial state of its parent
+ * (`origin`) and a text. The hash includes the lengths of both, so that the parent's words cannot be confused with characters of
+ * the text.
+ */
 function scramble(origin: readonly number[], text: string): readonly number[] {
   const lanes = [0x9e3779b9, 0x7f4a7c15, 0xf39cc060, 0x5cedc834].map((constant) => {
     let word = constant | 0;

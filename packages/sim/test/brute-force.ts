@@ -1,7 +1,7 @@
 // A simple and slow checker that tries every order. The tests compare the other checkers with it.
 import { type Operation, type Step, type Value, valueText } from "../src/index.ts";
 
-/** Whether an order of the operations explains every answer. */
+/** Whether a history is linearizable, that is, whether some order of its operations explains every answer. It tries all orders. */
 export function bruteForce(operations: readonly Operation[]): boolean {
   const happened = operations.filter(({ outcome }) => outcome !== "fail");
   return explore(happened, new Map());
@@ -46,7 +46,7 @@ function applied({ f, key, value, outcome }: Operation, state: State): State | u
   }
 }
 
-/** An empty list equals a missing one. */
+/** Whether two values are equal. An empty list counts as equal to a missing value. */
 function same(left: Value, right: Value): boolean {
   return valueText(emptied(left)) === valueText(emptied(right));
 }

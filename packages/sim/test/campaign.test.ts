@@ -7,9 +7,12 @@ import { randomMachineScenario, randomScenario, randomWorkerScenario, runScenari
 const RANDOM_SEEDS = scaled({ small: 6, all: 24, long: 300 });
 const MACHINE_SEEDS = scaled({ small: 2, all: 24, long: 40 });
 const WORKER_SEEDS = scaled({ small: 1, all: 2, long: 20 });
-/** Small runs are short. */
+/** The number of rounds in each simulated scenario. It is lower at the small test scale, to keep that run short. */
 const ROUNDS = scaled({ small: 20, all: 100 });
-/** A run of twenty Byzantine-tolerant members takes as long as fifty others. */
+/**
+ * The size of the largest cluster in Byzantine mode that these tests simulate. The size is limited because a run with twenty such
+ * members takes as long as fifty other runs.
+ */
 const BYZANTINE_MEMBERS_MAX = scaled({ small: 10, all: 10, long: 20 });
 
 function seeds(count: number, scenarioOf: typeof randomScenario): number[] {
@@ -19,7 +22,10 @@ function seeds(count: number, scenarioOf: typeof randomScenario): number[] {
   });
 }
 
-/** Large clusters are rare among the first seeds. */
+/**
+ * Returns, for each cluster size, the first seed whose random scenario has that size. Running only the first few seeds would miss
+ * the large clusters, which are rare.
+ */
 function firstSeedOfEachSize(): number[] {
   const sizeOf = (seed: number): number => randomScenario(seed, { rounds: ROUNDS }).stakes.length;
   const searched = seeds(scaled({ small: 0, all: 300 }), randomScenario).toReversed();

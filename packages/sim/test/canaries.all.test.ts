@@ -3,24 +3,38 @@ import { describe, expect, it } from "vitest";
 import { CANARIES, detect, runScenario } from "./in-one-piece.ts";
 
 const SEEDS_MAX = 100;
-/** Seeds before the one that detects the broken rule, which must also hold with the rule intact. */
+/**
+ * Once a seed has detected a canary, the test runs that seed again without the defect, and the run must pass. This is the number
+ * of seeds before it that must also pass without the defect.
+ */
 const EARLIER_SEEDS = scaled({ small: 0, all: 0, long: SEEDS_MAX });
 
-/** Where the search for a seed begins, if the earlier seeds take long and detect nothing. */
+/**
+ * The seed at which the search for a run that detects a canary begins, keyed by the name of the canary. It is set for canaries
+ * whose earlier seeds take long and detect nothing.
+ */
 const FIRST_SEEDS: Readonly<Record<string, number>> = {
-  "chunk-not-checked": 90,
+  "chunk-not-checked": 58,
   "copy-without-limit": 52,
-  "false-previous-digest": 51,
-  "link-threshold": 27,
+  "false-previous-digest": 64,
+  "flush-without-sync": 17,
+  "group-forgets": 13,
+  "link-threshold": 52,
+  "move-copies": 13,
   "no-window": 97,
   "not-woken": 56,
   "old-state-taken": 17,
   "own-blocks-dropped": 12,
   "promotion-without-check": 15,
   "single-offer": 84,
+  "unconfirmed-state": 4,
+  "vote-runs-twice": 13,
 };
 
-/** Canaries that share a scenario need each intact run only once. */
+/**
+ * For each scenario, the seeds that have already passed without any canary's defect. Several canaries can share a scenario, and
+ * this set avoids repeating the same run for each of them.
+ */
 const heldSeeds = new Map(CANARIES.map(({ scenario }) => [scenario, new Set<number>()]));
 
 describe("a canary", () => {

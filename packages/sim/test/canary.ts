@@ -7,19 +7,28 @@ export interface Canary {
   readonly name: string;
   readonly about: string;
   readonly scenario: (seed: number) => Scenario;
-  /** Changes the scenario. */
+  /** The fields of the scenario that are overridden to introduce this canary's defect. */
   readonly broken?: Partial<Scenario>;
-  /** Replaces methods of the engine, until the end of the runs. */
+  /**
+   * A function that introduces this canary's defect by replacing methods of the engine. The replacements last until the search
+   * for a seed that detects the canary ends.
+   */
   readonly sabotage?: () => void;
-  /** Default: safety. */
+  /**
+   * The verdict with which a simulated run must end to count as detecting this canary. Default: "safety", which means that a
+   * safety guarantee was violated.
+   */
   readonly verdict?: Outcome["verdict"];
-  /** What the report of the responsible checker must contain. */
+  /** A pattern that the report of a failed run must match, to prove that the intended checker has detected this canary. */
   readonly report: RegExp;
 }
 
 const replaced: (() => void)[] = [];
 
-/** Replaces a method or a getter until the end of `detect`. */
+/**
+ * Replaces a method or a getter of `owner`, to introduce the defect of a canary. The original is put back when `detect`, which
+ * runs the simulations with that defect, returns.
+ */
 export function replace<Owner extends object, Name extends keyof Owner>(
   owner: Owner,
   name: Name,

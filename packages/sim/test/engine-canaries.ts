@@ -43,7 +43,10 @@ function troubled(parts: Partial<Scenario>): Canary["scenario"] {
 const ofThree = troubled({});
 const ofFive = troubled({ stakes: equalStakes(5), fault: { crash: 2, byzantine: 0 } });
 
-/** Each honest member is away for a while. When it returns, it can at first ask only the Byzantine member for blocks. */
+/**
+ * A scenario with a Byzantine member that forges blocks. Each honest member in turn is cut off for a while. When it returns, it
+ * can at first fetch the blocks that it has missed only from the Byzantine member.
+ */
 const returnToForger: Canary["scenario"] = () => ({
   ...findScenario("byzantine-forge", 1)!,
   rules: {},
@@ -59,7 +62,10 @@ const returnToForger: Canary["scenario"] = () => ({
   chaosMs: [6_500, 30_000],
 });
 
-/** Changes a threshold of all members. */
+/**
+ * Introduces a defect by adding `by` to one of the stake thresholds of all members. `skip` is the stake of blames that skips a
+ * slot. `link` is the stake of votes with which an anchor commits an earlier slot.
+ */
 function change(name: "link" | "skip", by: number): void {
   const { iterate: turn } = EpochCore.prototype;
   const changed = new WeakSet<Thresholds>();

@@ -6,7 +6,11 @@ const everyUpTo = (step: number, last: number): number[] =>
   Array.from({ length: last / step }, (_, at) => step * at + 1);
 
 const HELD = { verdict: "held", reasons: [], undecided: [] };
-/** A member has sent its first block of the next epoch after about 30 actions. */
+/**
+ * The points at which the test crashes a member during a change of epoch. The simulator numbers the actions of a replica, such as
+ * sending a frame or writing to the disk, and each value is the number of the action at which it crashes. After about 30 actions,
+ * a member has sent its first block of the next epoch.
+ */
 const ACTIONS = scaled({ small: [4], all: everyUpTo(10, 40), long: everyUpTo(1, 40) });
 const SEEDS = scaled({ small: 2, all: 3, long: 200 });
 

@@ -1,4 +1,4 @@
-// Broken rules of a guarded cluster.
+// Broken rules of signed-command mode.
 import { PayloadRateLimit } from "@quorate/engine/internals";
 import { Guard, UsedSignatures } from "@quorate/machine/internals";
 import { forgedUsers } from "../src/scenario/named/forged-users.ts";

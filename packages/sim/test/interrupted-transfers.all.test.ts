@@ -4,14 +4,18 @@ import { interruptTransfer, runScenario, SCENARIOS } from "./in-one-piece.ts";
 
 const LOSSES = ["process", "power", "disk"] as const;
 
-/** The replica fails at each of its first `actions`; at size `all`, only at each `every`-th one. */
+/**
+ * The scenarios with a state transfer that the test interrupts. The simulator numbers the actions of a replica, such as sending a
+ * frame or writing to the disk. Each scenario runs once for each of the first `actions` actions of the replica `member` after
+ * `fromMs`, and the replica fails at that action. At the smaller test scales, only the multiples of `every` are tried.
+ */
 const SWEEPS = [
   { name: "false-state-before-end", member: 3, fromMs: 2_000, actions: 30, every: 2 },
   { name: "false-state-after-end", member: 3, fromMs: 2_000, actions: 30, every: 4 },
   { name: "false-state-offered-again", member: 3, fromMs: 2_000, actions: 30, every: 10 },
   { name: "old-snapshots-in-sequence", member: 3, fromMs: 1, actions: 40, every: 20 },
   { name: "stale-learner", member: 3, fromMs: 3_700, actions: 130, every: 20 },
-  { name: "founder-loses-power", member: 2, fromMs: 0, actions: 6, every: 1 },
+  { name: "initial-member-loses-power", member: 2, fromMs: 0, actions: 6, every: 1 },
 ];
 
 function lossesAt(run: number): readonly (typeof LOSSES)[number][] {

@@ -9,7 +9,10 @@ import { type Interval, search } from "../src/checkers/search.ts";
 const BUDGET = 100_000;
 const OPEN = Number.POSITIVE_INFINITY;
 
-/** Places sequential operations at moments 10, 20, …, and extends each in both directions. */
+/**
+ * Turns operations that ran one after another into a history in which they overlap. It places them 10 time units apart. It then
+ * moves the start of each operation earlier, and its end later, by the next two numbers of `widths`.
+ */
 function stretched<T extends object>(served: readonly T[], widths: readonly number[]): (T & Interval)[] {
   return served.map((operation, at) => ({
     ...operation,

@@ -12,7 +12,7 @@ import {
 import { bruteForce } from "./brute-force.ts";
 import { correctHistory, falsified, type HistoryShape } from "./random-history.ts";
 
-/** Without an end, the result is unknown. */
+/** One operation of a test history. If it has no `end`, its result is unknown. */
 type Row = readonly [f: OperationName, value: Value, start: number, end?: number];
 
 function history(rows: readonly Row[]): Operation[] {
@@ -278,13 +278,19 @@ function named(value: Value): Value {
   return Array.isArray(value) ? value.map(named) : `a${value}`;
 }
 
-/** Adds the earlier elements to a read. */
+/**
+ * Adapts an operation on a list so that it can be placed after the operations in `around` in one history. If it is a read, its
+ * result is prefixed with the elements that those operations have appended.
+ */
 function behind(around: readonly Operation[], operation: Operation): Operation {
   if (operation.f !== "read") return operation;
   return { ...operation, value: [...lastList(around), ...(operation.value as readonly Value[])] };
 }
 
-/** The list after all appends: the longest read, then the other elements in order of completion. */
+/**
+ * Returns the content that a list has after the operations in `around`: the result of the longest read, followed by the appended
+ * elements that this read lacks, in the order in which their appends completed.
+ */
 function lastList(around: readonly Operation[]): readonly Value[] {
   const longest = around
     .filter(({ f }) => f === "read")

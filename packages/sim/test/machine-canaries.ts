@@ -29,7 +29,7 @@ type Prepare = (machine: Machine) => void;
 interface Parts extends Pick<Canary, "name" | "about" | "report" | "sabotage" | "verdict"> {
   readonly exercises: readonly ExerciseFactory[];
   readonly prepare?: Prepare;
-  /** Default: random faults. */
+  /** The faults to inject in this canary's scenario. Default: random faults. */
   readonly faults?: readonly TimedFault[];
 }
 
@@ -54,7 +54,10 @@ function canary({ about, exercises: factories, faults, prepare, ...parts }: Part
   };
 }
 
-/** Replaces a command of the machine. */
+/**
+ * Returns a function that replaces the implementation of the command `name` in a state machine, to introduce a deliberate defect.
+ * `change` gets the original definition, and returns the new implementation.
+ */
 function redefine(name: string, change: (definition: TableEntry) => TableEntry["run"]): Prepare {
   return ({ commands }) => {
     const definition = commands.get(name.toLowerCase())!;
@@ -65,7 +68,10 @@ function redefine(name: string, change: (definition: TableEntry) => TableEntry["
   };
 }
 
-/** Changes every command of the log before the machine applies it. */
+/**
+ * Returns a function that introduces a deliberate defect into a state machine: every command of the log passes through `change`
+ * before it is applied.
+ */
 function rewrite(
   change: (command: Parameters<typeof encodeCommand>[0]) => Parameters<typeof encodeCommand>[0],
 ): Prepare {
@@ -84,7 +90,10 @@ function rewrite(
   };
 }
 
-/** Changes the time to live of `SET key value PX ttl`; undefined removes it. */
+/**
+ * Returns a deliberate defect that alters the time to live of each `SET key value PX ttl`. `change` returns the new time to live,
+ * or undefined for no expiry.
+ */
 function setTtl(change: (ttlMs: number) => number | undefined): Prepare {
   return redefine("SET", ({ run }) => (context, args) => {
     if (args[2] !== "PX") return run(context, args);
@@ -93,7 +102,7 @@ function setTtl(change: (ttlMs: number) => number | undefined): Prepare {
   });
 }
 
-/** Ignores the token of a fenced command. */
+/** A deliberate defect that makes `FENCE` run its command without checking the fencing token. */
 export const ignoreFence: Prepare = redefine(
   "FENCE",
   () =>
@@ -101,7 +110,10 @@ export const ignoreFence: Prepare = redefine(
       context.call(words),
 );
 
-/** Makes every second machine store other values. */
+/**
+ * Returns a deliberate defect that makes the replicas diverge: `SET` appends "0" to its value on every second state machine, and
+ * "1" on the others.
+ */
 function storeDifferently(): Prepare {
   let machines = 0;
   return (machine) => {
@@ -115,7 +127,10 @@ function storeDifferently(): Prepare {
   };
 }
 
-/** A ballot that finds its vote approved runs the commands again, although it only repeats an earlier ballot. */
+/**
+ * A deliberate defect: a ballot for a vote that is already approved runs the vote's commands again, although it only repeats an
+ * earlier ballot.
+ */
 const runCommandsAgain: Prepare = redefine("VOTE.CAST", ({ run }) => (context, args) => {
   const before = listOf(context.call(["VOTE.GET", args[0]!]));
   const field = (name: string): unknown => before[before.indexOf(name) + 1];

@@ -31,7 +31,7 @@ describe("a custom module in the simulator", () => {
   });
 });
 
-/** Accepts every bid, but does not store the bids of some commits. */
+/** Plants a defect in `auction.bid`: the command accepts every bid, but does not store the bids of every fifth commit. */
 function forget(command: CommandDefinition): CommandDefinition {
   if (command.name !== "auction.bid") return command;
   return {

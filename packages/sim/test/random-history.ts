@@ -4,19 +4,22 @@ import type { Operation, OperationName, Rng, Step, Value } from "../src/index.ts
 export interface HistoryShape {
   readonly operationCount: number;
   readonly processCount: number;
-  /** With 1, the key is the empty name. */
+  /** The number of different keys. If it is 1, the key is the empty string. */
   readonly keyCount: number;
   readonly names: readonly OperationName[];
-  /** Written values are below this; with 0, they are unique. */
+  /**
+   * The exclusive upper bound of the random values that the generated operations write. If it is 0, every operation writes a
+   * different value instead.
+   */
   readonly valuesBelow: number;
   /** Probability that the result of an operation is unknown. */
   readonly unknown: number;
-  /** Maximum number of steps of a transaction. */
+  /** The maximum number of reads and writes in one generated transaction. */
   readonly stepsMax?: number;
   readonly stepNames?: readonly Step[0][];
 }
 
-/** A linearizable history: each operation is invoked, takes effect and completes at random moments. */
+/** Generates a random linearizable history, in which each operation is invoked, takes effect and completes at random moments. */
 export function correctHistory(rng: Rng, shape: HistoryShape): Operation[] {
   const { operationCount, processCount, keyCount, names, valuesBelow, unknown } = shape;
   const state = new Map<string, Value>();
@@ -101,7 +104,7 @@ function unanswered({ f, value }: Pick<Operation, "f" | "value">): Value {
   return (value as unknown as Step[]).map(([step, of, argument]): Step => [step, of, step === "r" ? null : argument]);
 }
 
-/** The same history with another answer to one read. It may still be correct. */
+/** Returns the history with a different answer to one random read. The result may still be a correct history. */
 export function falsified(rng: Rng, operations: readonly Operation[]): Operation[] {
   const answers = operations.flatMap(({ f, value, outcome }, at) => {
     if (outcome !== "ok") return [];

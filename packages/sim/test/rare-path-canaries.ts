@@ -14,7 +14,11 @@ import { findScenario } from "../src/scenario/registry.ts";
 import type { Scenario } from "../src/scenario/scenario.ts";
 import { type Canary, replace } from "./canary.ts";
 
-/** A restart takes an own block with the flag `recovered` for the end of the recovery. */
+/**
+ * Introduces a deliberate defect. A member's recovery from a lost disk ends with a block of its own that has the flag
+ * `recovered`. With the defect, a member that restarts during a recovery mistakes such a block from an earlier recovery for the
+ * end of the current one.
+ */
 function endRecoveryAtOldBlock(): void {
   const { found, resume } = Recovery.prototype;
   const foundBlock = OwnBlocks.prototype.found;
@@ -33,7 +37,10 @@ function endRecoveryAtOldBlock(): void {
   });
 }
 
-/** A member takes snapshots that it does not need, drops own blocks afterwards, and accepts the next one without them. */
+/**
+ * Introduces a deliberate defect. A member fetches snapshots that it does not need, and drops its own blocks afterwards. It then
+ * adds its next block to the DAG, although its own earlier blocks, which are parents of that block, are missing.
+ */
 function dropOwnBlocks(): void {
   const { durable } = EpochCore.prototype;
   const { lacksAbove } = Answers.prototype;
@@ -71,8 +78,8 @@ function submitWithdrawnAgain(): void {
 
 interface RarePathCanary extends Canary {
   /**
-   * Whether the scenario has the faults that can reveal the broken rule. The campaign saves the time for the others.
-   * Missing if only the named scenario reveals it.
+   * Returns whether a random scenario has the faults that can reveal this canary's defect. The campaign skips the other scenarios
+   * to save time. Absent if only the canary's own hand-written scenario reveals the defect.
    */
   readonly appliesTo?: (scenario: Scenario) => boolean;
 }

@@ -15,7 +15,11 @@ import { World } from "../src/world/world.ts";
 const RULES = { ...DEFAULT_RULES, epochRounds: 12 };
 const SEEDS = scaled({ small: 20, all: 20, long: 2_000 });
 
-/** Clients append to a list through all members, until member 0 crashes. */
+/**
+ * Simulates clients that append to a list through all members, until member 0 crashes at a random moment. Then rebuilds the state
+ * from the disk of member 0 by replaying its block log. Returns the result of that replay, together with the writes that member 0
+ * had acknowledged.
+ */
 function crashAndReplay(seed: number, members: number, byzantine: number) {
   const digests = new Map<number, string>();
   const world = new World({

@@ -68,7 +68,10 @@ describe("histories of twelve transactions", () => {
   });
 });
 
-/** Without an end, the result is unknown. A negative end means that the transaction failed. */
+/**
+ * Builds a history of transactions from rows. If a row has no end, its result is unknown. A negative end means that the
+ * transaction failed.
+ */
 function history(
   ...rows: readonly (readonly [start: number, end: number | undefined, ...steps: Step[]])[]
 ): Operation[] {

@@ -19,7 +19,10 @@ import { Replica } from "../src/world/replica.ts";
 import { CLUSTER, toyKey, toyKeys } from "../src/world/toy-crypto.ts";
 import { type Canary, replace } from "./canary.ts";
 
-/** Each learner treats an empty reply of one source as proof that it has caught up. Members ignore the lag in its request for promotion. */
+/**
+ * Introduces a deliberate defect that lets a learner become a member too early. The learner believes that it has caught up as
+ * soon as one source has no commits to offer. When it then asks to be promoted, the members ignore how far behind it is.
+ */
 function ignoreLag(): void {
   const { receive } = Replica.prototype;
   replace(Replica.prototype, "receive", function (this: Replica, from, bytes, channel) {
@@ -35,7 +38,10 @@ function ignoreLag(): void {
   });
 }
 
-/** The first offer wins if its state is true, as if the honest members confirmed old checkpoints. */
+/**
+ * Introduces a deliberate defect into the choice of a snapshot for a state transfer. The replica accepts the first offered
+ * snapshot that is genuine, even if it is old and only one member offers it, instead of waiting until enough members confirm it.
+ */
 function takeOldState(): void {
   const { received } = TargetSearch.prototype;
   replace(TargetSearch.prototype, "patienceMs", () => 0);
@@ -45,7 +51,10 @@ function takeOldState(): void {
   });
 }
 
-/** The attacker gives its invented states no log time. */
+/**
+ * Whether a claim describes a snapshot that the simulated Byzantine member has invented. The simulator gives such snapshots the
+ * log time 0.
+ */
 const isInvented = (claim: Claim): boolean => pointOf(claim)?.point.time === 0;
 
 export const TRANSFER_CANARIES: readonly Canary[] = [

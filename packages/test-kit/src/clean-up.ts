@@ -1,10 +1,13 @@
-// Clean-ups of what tests start. `setup.ts` opens a scope for each test and ends the outermost one after each file.
+// Cleans up the resources that tests create. `setup.ts` opens a scope for each test and ends the outermost one after each file.
 
 type CleanUp = () => unknown;
 
 const scopes: CleanUp[][] = [[]];
 
-/** Runs `cleanUp` after the current test, also if it fails. Outside a test, in `beforeAll` for instance: after the file. */
+/**
+ * Runs `cleanUp` after the current test, even if the test fails. If it is registered outside a test, for instance in `beforeAll`,
+ * it runs after the test file.
+ */
 export function atEnd(cleanUp: CleanUp): void {
   scopes.at(-1)!.push(cleanUp);
 }
@@ -13,7 +16,10 @@ export function beginScope(): void {
   scopes.push([]);
 }
 
-/** Runs the clean-ups of the innermost scope, last one first. Programs other than tests call it before they end. */
+/**
+ * Runs the clean-up functions that `atEnd` has registered since the last `beginScope`, in reverse order. If no such scope is
+ * open, it runs all remaining ones. Programs other than tests call this before they exit.
+ */
 export async function endScope(): Promise<void> {
   const cleanUps = scopes.length > 1 ? scopes.pop()! : scopes[0]!.splice(0);
   const errors: unknown[] = [];

@@ -1,14 +1,16 @@
-// A clock for tests of time-outs with real sockets. It advances by 10 ms in each turn of the event loop, and so up to ten times
-// as fast as real time. On a busy machine, it slows down together with the code under test.
+// A clock for tests of timeouts with real sockets. It advances by 10 ms in each iteration of the event loop, and so up to ten
+// times as fast as real time. On a busy machine, it slows down together with the code under test.
 import { vi } from "vitest";
 import { atEnd } from "./clean-up.ts";
 
 const STEP_MS = 10;
 
 /**
- * Replaces the global timers and clocks until the test ends. Call it before the code under test sets its first timer.
+ * Replaces the global timers and clocks until the test ends by a fake clock, which runs up to ten times as fast as real time.
+ * Call it before the code under test sets its first timer.
  *
- * Other threads and processes do not keep up with this clock. `fetch` must not be used: it keeps a timer for later tests.
+ * Other threads and processes do not keep up with this clock. The test must not use `fetch`, because `fetch` keeps a timer that
+ * would outlive the fake clock and affect later tests.
  */
 export function useTestClock(): void {
   const turns = setInterval(() => vi.advanceTimersByTime(STEP_MS), 1);
@@ -23,7 +25,7 @@ export function useTestClock(): void {
   });
 }
 
-/** Resolves when the clock has advanced by `ms`. */
+/** Resolves after `ms` on the clock of the global timers, which is the fake clock if the test has called `useTestClock`. */
 export function advance(ms: number): Promise<void> {
   return new Promise((resolve) => setTimeout(resolve, ms));
 }

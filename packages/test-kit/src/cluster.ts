@@ -22,7 +22,10 @@ export interface ClusterOptions extends Omit<LocalClusterOptions, "openServers">
 export interface Cluster extends LocalCluster {
   redisPort(index: number): number;
   httpUrl(index: number): string;
-  /** Resolves when the servers of that replica accept commands: a started replica first reads who its users are. */
+  /**
+   * Resolves when the Redis and HTTP servers of the replica `index` accept commands. After a start, they do so only once the
+   * replica has read the cluster's users from its state.
+   */
   serves(index: number): Promise<void>;
 }
 

@@ -39,7 +39,10 @@ import { countRecord, UsageTable } from "@quorate/machine/internals";
 import { redisModule } from "@quorate/redis/module";
 import { Transaction } from "@quorate/redis/transaction";
 
-/** Rejects characters above 0xff. A disk would store only their low eight bits. */
+/**
+ * An in-memory store that throws if a key or value has a character above 0xff. Keys and values are strings with one byte per
+ * character, and a store on disk would keep only the low eight bits of such a character.
+ */
 class ByteStore extends MemoryStore {
   override commit(index: number, writes: readonly Write[]): void {
     for (const [key, value] of writes) {
@@ -49,13 +52,16 @@ class ByteStore extends MemoryStore {
   }
 }
 
-/** A command as it stands in the log. */
+/** Encodes a command in the form that it has in the log. */
 export function encoded(words: readonly string[], fields: Partial<Command> = {}): Uint8Array {
   const plain = { notAfter: Number.MAX_SAFE_INTEGER, session: undefined, user: "", clientSignature: undefined };
   return encodeCommand({ ...plain, ...fields, words: words.map(bytesOf) });
 }
 
-/** A cluster of members `r1`, `r2`, … with stake 1. A signature is valid if its bytes are those of its key, twice. */
+/**
+ * Returns the description of a test cluster with the members `r1`, `r2`, … and a stake of 1 each. Its signatures are fake: a
+ * signature is valid for any message if it consists of two copies of the signer's public key.
+ */
 export function clusterOf(size: number, byzantine = 0): Cluster {
   const members = Array.from({ length: size }, (_, at) => ({
     name: `r${at + 1}`,
@@ -69,13 +75,19 @@ export function clusterOf(size: number, byzantine = 0): Cluster {
   };
 }
 
-/** A module that consists of one family. */
+/** Returns a module that has only the given family of commands, and the same name as that family. */
 export const moduleOf = (family: CommandFamily): Module => ({ name: family.name, families: [family] });
 
-/** For tests that reach the limit of steps often. At the default, each time takes seconds. */
+/**
+ * A machine configuration with low step limits, for tests that reach the step limit often. With the default limit, reaching it
+ * takes seconds each time.
+ */
 export const FEW_STEPS = { stepsPerCommand: 200_000, stepsPerQuery: 200_000 } as const;
 
-/** The size of a reply that no limit refuses, and of its place in a list. */
+/**
+ * The number of bytes that each reply may always have in the check of the total size of a commit's replies. The state machine
+ * never rejects a reply of up to 1,024 bytes for its size, and 64 bytes are added for the reply's entry in the list of replies.
+ */
 const SHORT_REPLY_BYTES = 1024 + 64;
 
 export interface DriveOptions extends Partial<MachineOptions> {
@@ -88,16 +100,22 @@ export class Driver {
   readonly #store: Store;
   /** Log time of the next commit. */
   time: number;
-  /** Log time minus Unix time. */
+  /** The offset by which log time is ahead of Unix time. */
   aheadMs = 0;
   author = 0;
-  /** Called between the steps of each commit. */
+  /**
+   * If set, this function is called each time that the state machine yields while it applies a commit. A real replica does other
+   * work at these points.
+   */
   paused: (() => void) | undefined;
-  /** The authenticated user. */
+  /** The name of the user as whom the driver runs commands and queries. The empty name stands for the system itself. */
   user = "";
   nextDeadline: number | undefined;
   readonly #transaction: Transaction;
-  /** The last commit has postponed a command. */
+  /**
+   * Whether the last commit postponed a command because it did not fit into the commit budget. The state machine then postpones
+   * all commands of the same author until that author sends `RESUME`, so the next commit must begin with it.
+   */
   #mustResume = false;
 
   constructor({ time = 1_000_000, modules = [], ...options }: DriveOptions = {}) {
@@ -118,7 +136,7 @@ export class Driver {
     return this.#store;
   }
 
-  /** Lets time pass, with an empty commit at each deadline. */
+  /** Advances log time by `ms`, and applies an empty commit at each deadline on the way. */
   passDeadlines(ms: number): void {
     const until = this.time + ms;
     while ((this.nextDeadline ?? Infinity) <= until) {
@@ -136,7 +154,11 @@ export class Driver {
     );
   }
 
-  /** Applies a commit with one block that contains these bytes. After a postponed command, it begins with `RESUME`. */
+  /**
+   * Applies a commit with one block that contains these encoded commands, and returns their replies. If the previous commit
+   * postponed a command for lack of commit budget, `RESUME` is added before the commands, because the state machine would
+   * otherwise postpone them too.
+   */
   apply(payload: readonly Uint8Array[], timestamp = this.time): readonly Reply[] {
     const index = this.machine.index + 1;
     const resumption = this.#mustResume ? [encoded([RESUME])] : [];
@@ -155,7 +177,11 @@ export class Driver {
     }
   }
 
-  /** All replies of a commit are in memory together, also errors. One command may be large, and each one may have a short reply. */
+  /**
+   * Throws if the replies of one commit are larger in total than the state machine's limits should allow. Those limits matter
+   * because all replies of a commit, including errors, are in memory at the same time. The bound that is checked is twice
+   * `replyBytesPerCommit`, which leaves room for one command with a large reply, plus a short reply for every command.
+   */
   #checkSize(replies: readonly Reply[]): void {
     const bytesMax = 2 * this.machine.config.replyBytesPerCommit + SHORT_REPLY_BYTES * (replies.length + 1);
     if (replyBytes(array(replies), bytesMax) > bytesMax) throw new Error(`the replies exceed ${bytesMax} bytes`);
@@ -166,12 +192,15 @@ export class Driver {
     return this.commit([words])[0]!;
   }
 
-  /** Runs a command line and returns the output of redis-cli. */
+  /** Runs a command that is written as a line for redis-cli, and returns the reply as redis-cli would print it. */
   cli(line: string): string {
     return printReply(this.connection(splitLine(line)));
   }
 
-  /** Runs a command of a client connection, which can be inside a transaction. */
+  /**
+   * Runs a command as a Redis client connection would, and returns its reply. Unlike `run`, it supports `WATCH`, `MULTI` and
+   * `EXEC`, whose state it keeps between calls.
+   */
   connection(words: readonly string[]): Reply {
     const step = this.#transaction.take(words);
     if (step.kind === "reply") return step.reply;
@@ -186,18 +215,22 @@ export class Driver {
     return OK;
   }
 
-  /** Reads without a commit. */
+  /**
+   * Runs a read-only command as a query, without a commit, and returns its reply. `wall` is the current time. If a deadline is
+   * due by then but no commit has processed it yet, the result is the time of that deadline instead: repeat the query after a
+   * commit has reached that time.
+   */
   query(words: readonly string[], wall: number = this.time): Reply | { readonly deadline: number } {
     const answer = this.machine.query(words.map(bytesOf), wall, this.user, this.aheadMs);
     return "reply" in answer ? answer.reply : answer;
   }
 
-  /** All records of the state. */
+  /** Returns all entries of the store. */
   entries(): readonly Entry[] {
     return this.store.range({ from: "", limit: 1e9 });
   }
 
-  /** The kinds of the records of modules that the state has, in all tenants. */
+  /** Returns the kinds of the module records in the state, over all tenants. */
   kindsOfRecords(): readonly string[] {
     return [...new Set(this.#records().map(({ kind }) => kind))].sort();
   }
@@ -216,7 +249,10 @@ export class Driver {
     });
   }
 
-  /** The rows of the usage table that differ from a recount of all records. */
+  /**
+   * Checks the usage table, in which the state machine keeps the number and size of the records by owner and kind. Counts all
+   * records again, and returns the rows of the table that differ from this count.
+   */
   miscounted(): readonly Entry[] {
     this.machine.flush();
     const batch = new Batch(new MemoryStore());

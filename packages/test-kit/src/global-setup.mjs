@@ -1,8 +1,8 @@
-// Runs before and after all tests. Before: makes the bundles that tests run. After: fails the run if a process or a temporary
-// file of it is left.
+// Runs before and after all tests. Before the tests, it makes the bundles that they run. After them, it fails the run if the run
+// has left a process or a temporary file behind.
 //
-// Every process of the run inherits a TMPDIR of the run's own. That is how leftovers are found, and told from those of
-// another run. Plain JavaScript: Vitest loads this file with Node's own loader for some projects.
+// Every process of the run inherits a TMPDIR that is unique to the run. That is how leftovers are found, and distinguished from
+// those of another run. This file is plain JavaScript, because Vitest loads it with Node's own loader for some projects.
 import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync } from "node:fs";
 import { tmpdir, userInfo } from "node:os";
 import { join } from "node:path";
@@ -10,10 +10,13 @@ import { setTimeout as pause } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { copyCommand, inOnePiece } from "../../../scripts/bundle.mjs";
 
-/** How long processes that were told to stop may take. */
+/** The time that processes get to exit after the tests, before they count as leftovers. */
 const STOP_MS = 5_000;
 
-/** Returns what runs after the tests. */
+/**
+ * Bundles the simulator and the `quorate` program for the tests, and creates the temporary directory of this test run. Returns
+ * the teardown function, which runs after the tests.
+ */
 export async function setup() {
   // Vitest calls this once per project.
   if (process.env.TEST_COMMAND !== undefined) return undefined;
@@ -23,12 +26,13 @@ export async function setup() {
   process.env.TEST_COMMAND = command.entry;
   const directory = mkdtempSync(join(tmpdir(), "quorate-test-"));
   // tsx keeps translated files here. It ignores a symbolic link to the cache of other runs, and then translates in each process.
-  const cache = `tsx-cache-${userInfo().uid}`;
+  // Since Node.js 22, programs such as npm keep their compiled code here too. Both caches are removed with the directory.
+  const caches = [`tsx-cache-${userInfo().uid}`, "node-compile-cache"];
   process.env.TMPDIR = directory;
   return async () => {
     const processes = await leftProcesses(directory);
     for (const { pid } of processes) process.kill(pid, "SIGKILL");
-    const files = readdirSync(directory).filter((name) => name !== cache);
+    const files = readdirSync(directory).filter((name) => !caches.includes(name));
     const contents = files.map((name) => `${name}: ${contentOf(join(directory, name))}`);
     rmSync(directory, { recursive: true, force: true });
     command.remove();
@@ -38,7 +42,10 @@ export async function setup() {
   };
 }
 
-/** The first paths in a folder. They tell which test has made it. */
+/**
+ * Lists the first few paths in a temporary folder that the tests have left behind. They help to identify the test that created
+ * the folder.
+ */
 function contentOf(path) {
   return statSync(path).isDirectory() ? readdirSync(path, { recursive: true }).slice(0, 8).join(", ") : "a file";
 }
@@ -50,7 +57,10 @@ async function leftProcesses(directory) {
   }
 }
 
-/** Processes with that TMPDIR, except children of this one, which are Vitest's workers. Linux only. */
+/**
+ * Returns the processes whose TMPDIR variable is `directory` or a path below it, which means that this test run has started them.
+ * It leaves out the children of this process, which are Vitest's workers. It finds processes only on Linux.
+ */
 function processesOf(directory) {
   if (!existsSync("/proc/self/environ")) return [];
   return readdirSync("/proc").flatMap((name) => {

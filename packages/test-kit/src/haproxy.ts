@@ -11,7 +11,7 @@ const SERVER = /^ +server r(\d) 127\.0\.0\.1:700\1 port 800\1\n/gm;
 
 export const hasHaproxy: boolean = spawnSync("haproxy", ["-v"]).status === 0;
 
-/** Resolves with the port for clients when HAProxy has found a replica. */
+/** Starts HAProxy in front of the cluster. Resolves with the port for clients once HAProxy has found a replica. */
 export async function startHaproxy(cluster: ProcessCluster, fixedPort?: number): Promise<number> {
   const [, documented = ""] = BLOCK.exec(readFileSync(PAGE, "utf8")) ?? [];
   const port = fixedPort ?? (await freePorts(1))[0]!;

@@ -3,7 +3,10 @@ import { createMetrics } from "@quorate/replica/open";
 import { clientIds, type RunningReplica, type ServerHost, SILENT } from "@quorate/server";
 import { createTestAccess } from "./access.ts";
 
-/** The server listens on a free port of loopback. */
+/**
+ * Creates a `ServerHost`, the object through which a server gets its replica and its settings, for a server under test. By
+ * default, the server listens on a free loopback port. `fields` overrides the defaults.
+ */
 export function testHost(replica: RunningReplica, fields: Partial<ServerHost> = {}): ServerHost {
   return {
     replica,

@@ -1,20 +1,23 @@
-// Free loopback ports for replicas. They lie below the range from which the system takes ports of outgoing connections:
-// one of those could take the port of a replica that is stopped.
+// Finds free loopback ports for replicas. The ports are below the system's range for outgoing connections, because an outgoing
+// connection could otherwise take the port of a stopped replica.
 import { createServer } from "node:net";
 
 const HOST = "127.0.0.1";
 const PORTS_FROM = 14_000;
 const PORTS_TO = 32_000;
-/** Each test worker searches a part of the range: two workers could find the same port free at the same moment. */
+/**
+ * The number of parts into which the port range is divided. Each test worker searches only one part, because otherwise two
+ * workers could find the same port free at the same moment.
+ */
 const PARTS = 6;
 const PEER_PORT = 9_000;
 
-/** Consecutive ports that are free now. Another program may still take one before it is used. */
+/** Returns `count` consecutive ports that are free now. Another program may still take one of them before it is used. */
 export async function freePorts(count: number): Promise<readonly number[]> {
   return await findFree(count, (first) => Array.from({ length: count }, (_, index) => first + index));
 }
 
-/** A `--port-offset` with which `quorate local` finds all ports of that many replicas free. */
+/** Returns a `--port-offset` at which all ports that `quorate local` needs for this many replicas are free. */
 export async function freeOffset(replicas: number): Promise<number> {
   // Loaded here, because most tests need no replica.
   const { SERVICES } = await import("quorate");

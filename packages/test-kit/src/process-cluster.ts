@@ -33,6 +33,7 @@ import { atEnd } from "./clean-up.ts";
 import { redisServes } from "./cluster.ts";
 import { freePorts } from "./ports.ts";
 import { endProcess, environment, spawnGuarded, startProcess } from "./process.ts";
+import { whileStarting } from "./replica-starts.ts";
 import { RespClient } from "./resp.ts";
 import { temporaryDirectory } from "./temporary-directory.ts";
 import { pause, waitUntil } from "./wait.ts";
@@ -40,7 +41,7 @@ import { pause, waitUntil } from "./wait.ts";
 const LOG_LINES = 8;
 const JOIN_AGAIN_MS = 1000;
 const SERVERS = SERVICES.flatMap(({ name, server }) => (server === undefined ? [] : name));
-/** Each replica has a port for its peers, and then one for each server. */
+/** The number of ports of each replica: one for its peers, followed by one for each server. */
 const PORTS = 1 + SERVERS.length;
 
 const HEAP_MIB_MIN = 512;
@@ -49,23 +50,27 @@ export interface ProcessClusterOptions {
   readonly replicas?: number;
   readonly byzantine?: number;
   readonly durability?: "fsync" | "os" | "memory";
-  /** Start with the content of this backup. */
+  /** The path of a backup from which the cluster is restored. Without it, the cluster starts empty. */
   readonly backup?: string;
   /** The settings of a ledger, as for `quorate init --ledger`. */
   readonly ledger?: object;
-  /** Their public keys. */
+  /** The public keys of the cluster's operators, as for `quorate init --operators`. */
   readonly operators?: readonly string[];
-  /** The replicas also run the etcd server. */
+  /** Whether the replicas also run the etcd server. */
   readonly etcd?: boolean;
   /** The file with the keys that encrypt the data of every replica, and the backup. */
   readonly encryptionFile?: string;
-  /** The bundle of another build. */
+  /** The path of another build's bundled `quorate` command, to run instead of this build. */
   readonly entry?: string;
   /** The Redis port of the first replica. Default: a free one. */
   readonly firstRedisPort?: number;
   /** Flags of `quorate start`, for every replica. */
   readonly flags?: readonly string[];
-  /** The digests also cover the counts of ticks and allocations. Every second replica then runs on `QUORATE_OTHER_NODE`, if that is set. */
+  /**
+   * Whether the state digests also cover the amounts of work and memory allocation that counted code has measured, so that
+   * replicas notice if they count differently. If so, every second replica runs on the Node.js binary in `TEST_OTHER_NODE`, if
+   * that variable is set, to show that the counts do not depend on the version of Node.js.
+   */
   readonly digestsCounts?: boolean;
   /** Flags of Node.js, for every replica. */
   readonly nodeFlags?: readonly string[];
@@ -73,7 +78,7 @@ export interface ProcessClusterOptions {
   readonly readyMs?: number;
 }
 
-/** The `quorate` command as users run it: a program and its first argument. */
+/** Returns the start of a command line that runs `quorate` as users do: the Node.js binary and the path of the bundle. */
 export async function quorateCommand(): Promise<readonly string[]> {
   // Vitest makes one copy before the first test.
   const made = process.env["TEST_COMMAND"];
@@ -83,7 +88,7 @@ export async function quorateCommand(): Promise<readonly string[]> {
   return [process.execPath, entry];
 }
 
-/** Resolves when all replicas serve. They end with the test. */
+/** Starts a cluster of replica processes, and resolves when all of them serve. The processes are killed after the test. */
 export async function startProcessCluster({
   replicas = 3,
   backup,
@@ -155,7 +160,10 @@ interface Parts {
 }
 
 export class ProcessCluster {
-  /** Runs the commands that change the members. A cluster with users or operators needs it. */
+  /**
+   * An optional function through which this object sends the commands that change the members. By default they go over a Redis
+   * connection without a sign-in, which a cluster with users or operators would refuse.
+   */
   administer: ((words: readonly string[]) => Promise<void>) | undefined;
   readonly #parts: Parts;
   readonly #running = new Map<number, ChildProcess>();
@@ -168,12 +176,12 @@ export class ProcessCluster {
     atEnd(() => Promise.all(this.#started.map((child) => endProcess(child, "SIGKILL"))));
   }
 
-  /** Number of replicas that were ever made. */
+  /** The number of replicas that were ever created, including stopped and removed ones. */
   get size(): number {
     return this.#parts.ports.length / PORTS;
   }
 
-  /** The indexes of the replicas that have become ready, and have not ended since. */
+  /** The indexes of the replicas that have become ready, and have not exited since. */
   get serving(): readonly number[] {
     return [...this.#serving];
   }
@@ -198,7 +206,11 @@ export class ProcessCluster {
     return `http://127.0.0.1:${this.port(index, "etcd")}`;
   }
 
-  /** The commands that the counters of the build have stopped or made more expensive, since the serving replicas started. */
+  /**
+   * Returns the number of commands on which the counters in counted code had an effect: they stopped the command at a limit, or
+   * found that it used more steps than its module had declared. Each serving replica reports such a number in its metrics,
+   * counted since its start; the result is the highest one.
+   */
   async counterDecisions(): Promise<number> {
     let most = 0;
     for (const index of this.serving) {
@@ -218,7 +230,10 @@ export class ProcessCluster {
     return join(this.#parts.directory, `r${index + 1}`);
   }
 
-  /** The space that the replica's data use, or only their log. Throws `ENOENT` if the replica removes a folder meanwhile. */
+  /**
+   * Returns the disk space in bytes that the replica's data directory uses, or only its block log if `part` is "log-". Throws
+   * `ENOENT` if the replica removes a folder during the scan.
+   */
   diskBytes(index: number, part: "" | "log-" = ""): number {
     const data = join(this.directoryOf(index), "data");
     let blocks = 0;
@@ -234,11 +249,14 @@ export class ProcessCluster {
     return child;
   }
 
-  /** Starts a replica that is not running, with more flags or the bundle of another build if given; resolves when it serves. */
+  /**
+   * Starts a replica that is not running, and resolves when it serves. `more` has additional flags for `quorate start`. `entry`
+   * is the path of another build of the `quorate` program, to run instead of the cluster's usual build.
+   */
   async start(index: number, more: readonly string[] = [], entry?: string): Promise<void> {
     const { digestsCounts, etcd, flags, readyMs } = this.#parts;
     const servers = SERVERS.filter((name) => etcd || name !== "etcd");
-    const otherNode = digestsCounts && index % 2 === 1 ? process.env["QUORATE_OTHER_NODE"] : undefined;
+    const otherNode = digestsCounts && index % 2 === 1 ? process.env["TEST_OTHER_NODE"] : undefined;
     const command = this.#parts.command
       .with(0, otherNode ?? process.execPath)
       .with(-1, entry ?? this.#parts.command.at(-1)!);
@@ -256,7 +274,7 @@ export class ProcessCluster {
     closeSync(log);
     this.#running.set(index, child);
     this.#started.push(child);
-    await new Promise<void>((resolve, reject) => {
+    const ready = new Promise<void>((resolve, reject) => {
       const fail = (problem: string): void => {
         const lines = readFileSync(path, "utf8").split("\n").slice(-LOG_LINES).join("\n");
         reject(new Error(`r${index + 1} ${problem}; the end of its log:\n${lines}`));
@@ -273,11 +291,15 @@ export class ProcessCluster {
         fail(`ended with ${code ?? signal}`);
       });
     });
+    await whileStarting(ready);
     await redisServes(this.redisPort(index));
     this.#serving.add(index);
   }
 
-  /** Makes the files of a new replica, and makes it a learner. `options` are those of `MEMBER.INVITE`. Does not start it. */
+  /**
+   * Creates the files of a new replica, makes it a learner, and resolves with its index. It does not start the replica. `options`
+   * are those of `MEMBER.INVITE`.
+   */
   async invite(...options: readonly string[]): Promise<number> {
     const { durability, ports } = this.#parts;
     const index = this.size;
@@ -306,28 +328,31 @@ export class ProcessCluster {
     return index;
   }
 
-  /** Resolves with the index of the new member when it serves. */
+  /** Invites and starts a new member. Resolves with its index when it serves. */
   async add(...options: readonly string[]): Promise<number> {
     const index = await this.invite(...options);
     await this.start(index);
     return index;
   }
 
-  /** Resolves with the index of the new member when it serves, and the old one has ended. */
+  /** Replaces a member by a new one. Resolves with the index of the new member when it serves and the old member has exited. */
   async replace(index: number): Promise<number> {
     const added = await this.add("REPLACE", `r${index + 1}`);
     await this.retired(index);
     return added;
   }
 
-  /** Resolves when the replica has ended. */
+  /** Removes a member from the cluster, and resolves when its process has exited. */
   async remove(index: number, ...options: readonly string[]): Promise<void> {
     const via = this.serving.findLast((other) => other !== index)!;
     await this.#change(via, "MEMBER.REMOVE", `r${index + 1}`, ...options);
     await this.retired(index);
   }
 
-  /** Resolves when the replica has replaced its key file; at once after the command if it does not run. */
+  /**
+   * Rotates the key of a member. Resolves when the replica has replaced its key file, or immediately after the command if the
+   * replica is not running.
+   */
   async rotateKey(index: number): Promise<void> {
     const { privateKey } = makeKeyPair();
     const path = nextKeyPath(join(this.directoryOf(index), "key.pem"));
@@ -337,7 +362,7 @@ export class ProcessCluster {
     await waitUntil(() => !this.#running.has(index) || !existsSync(path), "the new key", this.#parts.readyMs);
   }
 
-  /** Resolves when a running replica has ended by itself. Rejects unless it exits with 0. */
+  /** Waits until a running replica has exited by itself. Rejects unless its exit code is 0. */
   async retired(index: number): Promise<void> {
     const child = this.#running.get(index);
     if (child === undefined) return;
@@ -363,7 +388,7 @@ export class ProcessCluster {
     return this.serving.at(-1)!;
   }
 
-  /** The ports of a stopped replica are free, but it needs them again. */
+  /** Finds free ports for a new replica. It skips the ports of stopped replicas, which are free now but will be needed again. */
   async #newPorts(): Promise<readonly number[]> {
     for (;;) {
       const free = await freePorts(PORTS);
@@ -371,7 +396,10 @@ export class ProcessCluster {
     }
   }
 
-  /** Repeats an inquiry until a member answers it, as `quorate join` does. */
+  /**
+   * Calls `inquire`, which sends one request of a joining replica to a member, and returns its answer. After an `InquiryError` it
+   * tries again, as `quorate join` does, until the time limit for the start of a replica has passed.
+   */
   async #ask<Answer>(inquire: () => Promise<Answer>): Promise<Answer> {
     for (const end = performance.now() + this.#parts.readyMs; ; await pause(JOIN_AGAIN_MS)) {
       try {
@@ -382,7 +410,10 @@ export class ProcessCluster {
     }
   }
 
-  /** Repeats the command while the replica has no quorum. */
+  /**
+   * Runs a command that changes the members, such as `MEMBER.REMOVE`, through the replica `via`. Repeats the command while that
+   * replica has no quorum, or replies that the cluster is still preparing the change.
+   */
   async #change(via: number, ...words: readonly string[]): Promise<void> {
     if (this.administer !== undefined) return await this.administer(words);
     const client = await RespClient.connect(this.redisPort(via));
@@ -396,18 +427,21 @@ export class ProcessCluster {
     if (reply.startsWith("-")) throw new Error(`${words[0]} failed: ${reply}`);
   }
 
-  /** Uses the faults of `quorate local`. Without any, it repairs the links of the replica. */
+  /**
+   * Makes a replica simulate faults on its links to its peers, through the same IPC message that `quorate local` uses. A call
+   * without `faults` ends all such faults of the replica.
+   */
   setLinks(index: number, faults: Partial<LinkFaults> = {}): void {
     const links = { ...NO_LINK_FAULTS, ...faults };
     this.process(index).send({ kind: "local-cluster", members: [], freePlace: 1, links }, () => {});
   }
 
-  /** Ends a replica without warning, as a crash does; resolves when the process is gone. */
+  /** Kills a replica with SIGKILL, as in a crash. Resolves when the process has exited. */
   kill(index: number): Promise<void> {
     return this.#end(index, "SIGKILL");
   }
 
-  /** Stops a replica in order. */
+  /** Stops a replica gracefully with SIGTERM. Resolves when the process has exited. */
   stop(index: number): Promise<void> {
     return this.#end(index, "SIGTERM");
   }

@@ -1,4 +1,4 @@
-// Child processes that end with the test, also if the test fails or its worker is killed.
+// Child processes that end with the test, even if the test fails or its worker is killed.
 import { type ChildProcess, type StdioOptions, spawn } from "node:child_process";
 import { once } from "node:events";
 import type { Socket } from "node:net";
@@ -9,7 +9,10 @@ const STOP_MS = 15_000;
 export interface ProcessOptions {
   readonly stdio?: StdioOptions;
   readonly cwd?: string;
-  /** This process's environment without its QUORATE_ variables, unless given: those are settings of a replica. */
+  /**
+   * The environment of the child process. By default, it is this process's environment without the QUORATE_ variables, because a
+   * replica would read those as its settings.
+   */
   readonly env?: NodeJS.ProcessEnv;
 }
 
@@ -19,7 +22,7 @@ export function startProcess(command: readonly string[], options: ProcessOptions
   return child;
 }
 
-/** Starts a process that the caller must end. It never outlives this process. */
+/** Starts a process that the caller must stop. The child never outlives this process. */
 export function spawnGuarded(command: readonly string[], options: ProcessOptions = {}): ChildProcess {
   const [program = "", ...args] = command;
   const child = spawn(program, args, { stdio: "ignore", env: environment(), ...options });
@@ -43,7 +46,10 @@ export function environment(): NodeJS.ProcessEnv {
   return Object.fromEntries(Object.entries(process.env).filter(([name]) => !name.startsWith("QUORATE_")));
 }
 
-/** Kills the child if this process ends first, however it ends: the guard's input closes then. */
+/**
+ * Starts a guard shell that kills the child if this process exits first, for any reason. The shell detects the exit because its
+ * stdin closes.
+ */
 function guard(child: ChildProcess, pid: number): void {
   const shell = spawn("sh", ["-c", `trap "" INT TERM HUP; read -r line; kill -KILL ${pid}`], {
     stdio: ["pipe", "ignore", "ignore"],

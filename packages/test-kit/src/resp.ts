@@ -11,7 +11,7 @@ export type Wire =
 
 export class RespClient {
   readonly socket: Socket;
-  /** Received and not read yet. */
+  /** The bytes that were received but not read yet, one character per byte. */
   #text = "";
   #ended = false;
   #wake: () => void = () => {};
@@ -32,7 +32,10 @@ export class RespClient {
     socket.on("error", () => {});
   }
 
-  /** Connects; the connection is closed after the test, or when the function that `onEnd` gets is called. */
+  /**
+   * Opens a connection to a Redis server. By default, the connection closes after the test. If `onEnd` is given, it is called
+   * with a function that closes the connection, and the caller decides when to use that function.
+   */
   static connect(port: number, host = "127.0.0.1", onEnd: (close: () => void) => void = atEnd): Promise<RespClient> {
     return new Promise((resolve, reject) => {
       const socket = connect({ port, host, noDelay: true });
@@ -42,7 +45,7 @@ export class RespClient {
     });
   }
 
-  /** Sends bytes, one character each. */
+  /** Sends raw bytes. Each character of the string is one byte. */
   write(bytes: string): void {
     this.socket.write(bytes, "latin1");
   }
@@ -51,7 +54,7 @@ export class RespClient {
     this.write(commands.map(encode).join(""));
   }
 
-  /** The next reply. */
+  /** Waits for the next reply, and returns it in decoded form. */
   async wire(): Promise<Wire> {
     for (;;) {
       const decoded = decode(this.#text);
@@ -64,7 +67,7 @@ export class RespClient {
     }
   }
 
-  /** The next reply, as `printReply` shows it. */
+  /** Waits for the next reply, and returns it as text in the format of `printReply`. */
   async reply(): Promise<string> {
     return printReply(await this.wire());
   }
@@ -81,7 +84,7 @@ export class RespClient {
     return this.reply();
   }
 
-  /** Resolves when the server has closed the connection, with what was not read. */
+  /** Waits until the server has closed the connection, and returns the bytes that were not read. */
   async end(): Promise<string> {
     while (!this.#ended) await this.#more();
     return this.#text;
@@ -102,7 +105,10 @@ export function encode(words: readonly string[]): string {
   return `*${words.length}\r\n${words.map((word) => `$${word.length}\r\n${word}\r\n`).join("")}`;
 }
 
-/** `OK`, `-ERR …`, `:1`, `"text"`, `nil`, `[…]`, `{…}`; a message of RESP3: `>[…]`. */
+/**
+ * Formats a reply as short text: `OK`, `-ERR …`, `:1`, `"text"`, `nil`, `[…]` for an array, `{…}` for a map, and `>[…]` for a
+ * RESP3 push message.
+ */
 export function printReply({ type, value }: Wire): string {
   if (value === null) return "nil";
   if (typeof value !== "string") {
@@ -118,7 +124,9 @@ interface Decoded {
   readonly end: number;
 }
 
-/** The reply that starts at `at` of these bytes (one character each); undefined if it is incomplete. */
+/**
+ * Decodes the reply that starts at offset `at` of `bytes` (one character per byte). Returns undefined if the reply is incomplete.
+ */
 export function decode(bytes: string, at = 0): Decoded | undefined {
   const lineEnd = bytes.indexOf("\r\n", at);
   if (lineEnd < 0) return undefined;

@@ -2,35 +2,41 @@
 import { pause } from "./index.ts";
 import type { ProcessCluster } from "./process-cluster.ts";
 
-/** Long enough for the other replicas to notice. */
+/** How long a killed replica stays down. This is long enough for the other replicas to notice the failure. */
 const DOWN_MS = 300;
-/** Long enough for programs to connect again. */
+/** The pause after a replica has restarted. This is long enough for client programs to reconnect. */
 const UP_MS = 300;
-/** Starting a replica takes CPU time from the tests. */
+/**
+ * The default interval between two kills of a replica while kills run in the background. It is long because restarting a replica
+ * takes CPU time away from the tests.
+ */
 const BACKGROUND_EVERY_MS = 5_000;
 
 export class RollingKills {
   readonly #cluster: ProcessCluster;
   readonly #victims: readonly number[];
   readonly #everyMs: number;
-  /** Replicas killed so far. */
+  /** The number of kills so far. */
   count = 0;
   #isStopping = false;
   #loop: Promise<void> = Promise.resolve();
 
-  /** In the background, a replica is killed every `everyMs`, or as soon as the one before serves again. */
+  /**
+   * Prepares to kill and restart the replicas in `victims`. After `start`, a replica is killed every `everyMs`, but not before
+   * the previous victim serves again.
+   */
   constructor(cluster: ProcessCluster, victims: readonly number[], everyMs: number = BACKGROUND_EVERY_MS) {
     this.#everyMs = everyMs;
     this.#cluster = cluster;
     this.#victims = victims;
   }
 
-  /** Kills each of the victims that many times. */
+  /** Kills and restarts each of the chosen replicas `rounds` times, one replica at a time. */
   async run(rounds: number): Promise<void> {
     for (let round = 0; round < rounds; round++) for (const victim of this.#victims) await this.#restart(victim, UP_MS);
   }
 
-  /** Kills in the background until `stop`. */
+  /** Starts to kill and restart replicas in the background, until `stop` is called. */
   start(): void {
     this.#isStopping = false;
     this.#loop = this.#repeat();
@@ -38,7 +44,7 @@ export class RollingKills {
     this.#loop.catch(() => {});
   }
 
-  /** Resolves when all replicas run; rejects if one did not start. */
+  /** Stops the background kills. Resolves when all replicas run again, and rejects if a replica failed to start. */
   async stop(): Promise<void> {
     this.#isStopping = true;
     await this.#loop;

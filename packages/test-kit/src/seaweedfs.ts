@@ -1,4 +1,4 @@
-// One SeaweedFS process with an S3 port. It ends with the test.
+// Runs one SeaweedFS process with an S3 port. The process is stopped when the test ends.
 import { spawnSync } from "node:child_process";
 import { closeSync, existsSync, openSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -24,14 +24,17 @@ export const INSTALL_SEAWEEDFS: readonly string[] = [
   "seaweedfs",
 ];
 
-/** The program `weed`, from `INSTALL_SEAWEEDFS` or the PATH. */
+/**
+ * Returns the path of the `weed` program that `INSTALL_SEAWEEDFS` has installed, or its name if it is on the PATH. Returns
+ * undefined if it is missing.
+ */
 export function findSeaweedfs(): string | undefined {
   const installed = join(TOOLS, "bin/weed");
   if (existsSync(installed)) return installed;
   return spawnSync("weed", ["version"]).status === 0 ? "weed" : undefined;
 }
 
-/** Like `findSeaweedfs`, but installs it on first use. */
+/** Returns the `weed` program as `findSeaweedfs` does, but first tries to install SeaweedFS if it is missing. */
 export function installSeaweedfs(): string | undefined {
   if (findSeaweedfs() === undefined) spawnSync(INSTALL_SEAWEEDFS[0]!, INSTALL_SEAWEEDFS.slice(1));
   const weed = findSeaweedfs();
@@ -41,12 +44,15 @@ export function installSeaweedfs(): string | undefined {
 
 export interface SeaweedfsOptions {
   readonly bucket: string;
-  /** The text of `filer.toml`. Default: the metadata is in local files. */
+  /**
+   * The text of SeaweedFS's `filer.toml`, which selects where it stores the metadata of its files. By default, it uses local
+   * files.
+   */
   readonly filer?: string;
   readonly flags?: readonly string[];
 }
 
-/** Resolves with the endpoint when the bucket accepts objects. */
+/** Starts SeaweedFS, waits until the bucket accepts objects, and returns the URL of the S3 endpoint. */
 export async function startSeaweedfs(weed: string, { bucket, filer, flags = [] }: SeaweedfsOptions): Promise<string> {
   const dir = temporaryDirectory("seaweedfs");
   const credentials = [{ accessKey: S3_KEY.AWS_ACCESS_KEY_ID, secretKey: S3_KEY.AWS_SECRET_ACCESS_KEY }];
@@ -55,7 +61,7 @@ export async function startSeaweedfs(weed: string, { bucket, filer, flags = [] }
   if (filer !== undefined) writeFileSync(join(dir, "filer.toml"), filer);
   const ports = await freePorts(2 * SERVERS.length);
   const grpcPorts = ports.slice(SERVERS.length);
-  // No flag moves these sockets, and a killed server leaves them.
+  // No flag changes the path of these sockets, and a killed server does not remove them.
   atEnd(() => {
     for (const [at, name] of SERVERS.entries())
       rmSync(`/tmp/seaweedfs-${name}-grpc-${grpcPorts[at]}.sock`, { force: true });
@@ -90,7 +96,8 @@ export async function startSeaweedfs(weed: string, { bucket, filer, flags = [] }
     );
   };
   await waitUntil(() => accepts(""), "the bucket", READY_MS);
-  // After its first volume, a new master assigns no further place for about 15 s. The second probe waits for the end of that.
+  // After it has created its first volume, a new master assigns no further storage for about 15 s. The second probe waits until
+  // that pause is over.
   for (const what of ["a volume", "the master"])
     await waitUntil(() => accepts("probe", Buffer.alloc(2 ** 20)), what, READY_MS);
   return options.endpoint;

@@ -1,5 +1,5 @@
 // Runs before each test file (`setupFiles`): fixes the seed and registers the clean-ups. Hooks that are registered first run
-// last, so a test's own clean-ups still find what the kit started.
+// last, so the resources that the test kit started still exist during a test's own clean-ups.
 import { existsSync, readFileSync } from "node:fs";
 import fc from "fast-check";
 import { afterAll, beforeEach, type RunnerTestFile } from "vitest";
@@ -8,7 +8,7 @@ import { SEED } from "./seed.ts";
 
 fc.configureGlobal({ seed: SEED });
 
-/** Of this process, and on Linux also of its children that have ended. */
+/** Returns the CPU time of this process. On Linux, it includes the child processes that have exited. */
 function cpuMs(): number {
   const { system, user } = process.cpuUsage();
   const stat = existsSync("/proc/self/stat") ? readFileSync("/proc/self/stat", "latin1") : "";
@@ -18,8 +18,8 @@ function cpuMs(): number {
 }
 
 /**
- * A clean-up gets as much time as a test. It may delete an installed clone of the repository, which has 35,000 files and takes
- * more than a minute while other tests keep the disk busy.
+ * The timeout of a clean-up, which equals that of a test. A clean-up may delete an installed clone of the repository, which has
+ * 35,000 files and takes more than a minute while other tests keep the disk busy.
  */
 const CLEAN_UP_MS = 300_000;
 

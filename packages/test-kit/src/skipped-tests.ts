@@ -43,14 +43,20 @@ function namesOf(entity: TestCase | TestSuite | TestModule): readonly string[] {
 /** The full names of a test's file, of its suites, and of the test. */
 const scopesOf = ({ names }: TestOutcome): string[] => names.map((_, at) => names.slice(0, at + 1).join(JOINT));
 
-/** A suite in which no test ran stands for its tests. */
+/**
+ * Returns the sorted full names of the skipped tests. If no test of a suite ran, the name of the suite replaces the names of its
+ * tests.
+ */
 export function skippedNames(tests: readonly TestOutcome[]): readonly string[] {
   const ran = new Set(tests.filter(({ isSkipped }) => !isSkipped).flatMap(scopesOf));
   const names = tests.flatMap((test) => scopesOf(test).find((scope, at) => at > 0 && !ran.has(scope)) ?? []);
   return [...new Set(names)].sort();
 }
 
-/** Each line of the list is `NAME | REASON`. A name that is an npm command belongs to `.ci/run`. */
+/**
+ * Checks the skipped tests against the list of allowed skips, and returns the problems. Each line of the list is `NAME | REASON`.
+ * Lines that name an npm command are ignored here, because they are for `.ci/run`.
+ */
 export function checkSkips(tests: readonly TestOutcome[], list: string): readonly string[] {
   const lines = list.split("\n").filter((line) => !/^(#|npm run |\s*$)/.test(line));
   const known = new Set(tests.flatMap(scopesOf));

@@ -1,8 +1,8 @@
-// A cluster of one, for tests of servers: a real machine over a real store in memory, but no protocol, no disk and no
-// peers. Each command is a commit of its own, carried out a turn after it was submitted. What a real cluster does only
-// when something breaks (refuse, fall silent, lose a block) this one does on request.
+// A single-replica cluster for tests of servers. It has a real state machine over a real in-memory store, but no protocol, no
+// disk and no peers. Each command is a separate commit, which is applied one turn of the event loop after its submission. A test
+// can request the behavior that a real cluster shows only after a failure: refusing commands, not answering, or losing a block.
 //
-// The law it keeps is that of every running replica: each `answer` is called once, also when it is closed.
+// Like every running replica, it calls each `answer` exactly once, even if the replica is closed.
 
 import type { ExplainReport, StatusReport } from "@quorate/client/api";
 import {
@@ -51,15 +51,18 @@ import {
 
 export interface SoloOptions {
   readonly name?: string;
-  /** Members to be named in genesis, status and quorums; only the first one runs. */
+  /**
+   * The number of members that this fake replica reports in its genesis, its status and its quorum sizes. Only the first member
+   * really runs.
+   */
   readonly members?: number;
   readonly fault?: FaultBounds;
-  /** Besides the module of Redis. */
+  /** The modules to load in addition to the Redis module. */
   readonly modules?: readonly Module[];
   readonly config?: Partial<MachineConfig>;
-  /** The wall clock; the machine's own unless given. */
+  /** The wall clock. Default: `Date.now`. */
   readonly clock?: () => Millis;
-  /** All commands that wait go into one commit, as a replica under load does it: for measurements. */
+  /** Whether all waiting commands go into one commit, as on a replica under load. This option is for benchmarks. */
   readonly grouped?: boolean;
 }
 
@@ -67,27 +70,36 @@ export type SoloRefusal = Extract<Outcome, { kind: "refused" }>["reason"];
 
 export interface SoloReplica extends RunningReplica {
   readonly machine: Machine;
-  /** Commands submitted, and reads asked for, until now. */
+  /** The commands that were submitted so far. `reads` records the reads in the same way. */
   readonly submissions: readonly Submission[];
   readonly reads: readonly Words[];
-  /** Moves its clock forward; deadlines that this passes are carried out. */
+  /** Moves the replica's clock forward, and processes the deadlines that become due. */
   advance(ms: Millis): void;
-  /** From now on commands and reads are refused for that reason; `undefined`: they are taken again. */
+  /** Makes the replica refuse all commands and reads with this reason. `undefined` makes it accept them again. */
   refuse(reason: SoloRefusal | undefined): void;
-  /** From now on commands are carried out but answered as indeterminate; `undefined`: as usual. */
+  /**
+   * Makes the replica apply commands but report their outcome as indeterminate, with the reason `why`. `undefined` restores
+   * normal answers.
+   */
   blur(why: string | undefined): void;
-  /** From now on nothing is carried out and nothing is answered, until `release`. */
+  /** Makes the replica queue all commands and reads, without running or answering them, until `release` is called. */
   hold(): void;
-  /** Carries out what was held, in its order. */
+  /** Runs the commands and reads that were queued since `hold`, in their order of arrival. */
   release(): void;
-  /** Time between a submission or read and its answer; 0 is the next turn. */
+  /**
+   * Sets the time that the replica waits before it runs and answers a command or a read. With 0, the answer comes in the next
+   * turn of the event loop.
+   */
   delay(ms: number): void;
   press(pressure: RunningReplica["pressure"]): void;
-  /** How many other members are said to hold every own block. */
+  /**
+   * Sets the number that the method `witnesses` returns for any block, that is, how many other members are said to have a copy of
+   * the block.
+   */
   spread(witnesses: number): void;
 }
 
-/** Starts one. Nothing listens, and no timer of it keeps a process alive. */
+/** Starts a single-replica cluster in memory. It listens on no port, and its timers do not keep the process alive. */
 export function createSoloReplica(options: SoloOptions = {}): SoloReplica {
   return new Solo(options);
 }
@@ -250,7 +262,7 @@ class Solo implements SoloReplica {
     return [];
   }
 
-  /** It has no key. */
+  /** Always resolves with undefined. A real replica returns a signed proof here, but this fake replica has no signing key. */
   prove(): Promise<undefined> {
     return Promise.resolve(undefined);
   }
@@ -346,12 +358,12 @@ class Solo implements SoloReplica {
 
   explain(): ExplainReport {
     if (this.#refusal === undefined)
-      return { healthy: true, summary: `${this.name} serves everything.`, findings: [], waiting: [] };
+      return { healthy: true, summary: `${this.name} is ready.`, diagnostics: [], waiting: [] };
     const what = `${this.name} refuses commands: ${this.#refusal}.`;
     return {
       healthy: false,
       summary: what,
-      findings: [{ kind: "not-ready", severity: "critical", what, todo: "call refuse(undefined)" }],
+      diagnostics: [{ kind: "not-ready", severity: "critical", what, todo: "call refuse(undefined)" }],
       waiting: [],
     };
   }
@@ -447,7 +459,7 @@ class Solo implements SoloReplica {
     return { kind: "reply", reply: reply!, index: this.machine.index, block: this.#block() };
   }
 
-  /** One commit for all commands, then all reads. */
+  /** Applies all commands of `jobs` in one commit, and then answers all reads. */
   #together(jobs: readonly Job[]): void {
     const commands = jobs.filter((job) => job.kind === "command");
     const replies = commands.length > 0 ? this.#commit(commands.map(({ submission }) => submission)) : [];
@@ -490,7 +502,7 @@ class Solo implements SoloReplica {
     return { round: this.machine.index, author: 0 };
   }
 
-  /** Deadlines fall due also when nobody asks for anything. */
+  /** Sets a timer for the machine's next deadline, so that the deadline is processed even if no command or read arrives. */
   #watchDeadline(): void {
     clearTimeout(this.#deadlineTimer);
     const deadline = this.machine.nextDeadline;

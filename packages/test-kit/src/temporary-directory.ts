@@ -19,7 +19,7 @@ function remove(directory: string): void {
   directories.delete(directory);
 }
 
-// For programs other than tests.
+// Scripts that use this module outside a test also get their directories removed.
 process.once("exit", () => {
   for (const directory of directories) remove(directory);
 });

@@ -1,4 +1,5 @@
-// The order in which test files start. Tests of replicas often wait, so the computed files run beside them and use that time.
+// The order in which test files start. Tests of replicas often wait, so the CPU-bound files of the project "computed" run in
+// parallel with them and use the idle time.
 import { BaseSequencer, type TestSpecification } from "vitest/node";
 
 export interface TestFile {
@@ -6,7 +7,10 @@ export interface TestFile {
   readonly project: { readonly name: string };
 }
 
-/** Each of these takes minutes. If it started late, the other workers would wait for it at the end. */
+/**
+ * Matches the test files that take minutes. They start first, because otherwise one of them could still run at the end, while all
+ * other test workers are idle.
+ */
 const LONGEST = /\/(examples|canaries|first-hour|pack)\.all\.test\.ts$/;
 
 export class TestOrder extends BaseSequencer {
@@ -15,7 +19,11 @@ export class TestOrder extends BaseSequencer {
   }
 }
 
-/** The longest files; the larger files of replicas, with the computed ones spread among them; then the quick files. */
+/**
+ * Sorts the test files into the order in which they start. The files that take minutes come first, and the quick files last. In
+ * between, the CPU-bound files of the Vitest project "computed" alternate with the other `.all.test.ts` files, which run replicas
+ * and often wait, so that the CPU stays busy.
+ */
 export function orderFiles<File extends TestFile>(files: readonly File[]): File[] {
   const longest = files.filter(({ moduleId }) => LONGEST.test(moduleId));
   const others = files.filter((file) => !longest.includes(file));

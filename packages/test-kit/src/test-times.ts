@@ -1,16 +1,16 @@
-// Prints the time of each package's tests beside its budget, and the slowest files. Times depend on the load of the machine,
+// Prints the time of each package's tests next to its budget, and the slowest files. Times depend on the load of the machine,
 // so they never fail a run.
 import { relative, sep } from "node:path";
 import type { Reporter, TestModule } from "vitest/node";
 
 declare module "vitest" {
   interface TaskMeta {
-    /** Processor time of the file's worker while it ran, with the child processes that have ended. */
+    /** The CPU time that the worker used while it ran this test file, including child processes that have exited. */
     cpuMs?: number;
   }
 }
 
-/** Seconds by folder of the package. */
+/** The time budget for each package's tests in seconds, keyed by the folder of the package. */
 export type Budgets = Readonly<Record<string, number>>;
 
 export interface Time {
@@ -20,7 +20,10 @@ export interface Time {
 }
 
 const DEFAULT_BUDGET_SECONDS = 15;
-/** A run with budgets is a quick one, and has a short report. */
+/**
+ * The number of slowest test files that the report lists. `quick` applies if the test run has time budgets for the packages, and
+ * `larger` otherwise.
+ */
 const SLOWEST_FILES = { quick: 3, larger: 30 };
 
 export class TestTimes implements Reporter {
@@ -52,7 +55,7 @@ export function printTimes(files: readonly Time[], budgets: Budgets | undefined)
   return ["Packages:", ...packages, "Slowest files:", ...slowest].join("\n");
 }
 
-/** Sums the times of the files. `bench` and `scripts` count as packages. */
+/** Sums the times of the test files for each package, slowest package first. `bench` and `scripts` count as packages. */
 function byPackage(files: readonly Time[]): readonly Time[] {
   const sums = new Map<string, Time>();
   for (const file of files) {

@@ -1,17 +1,21 @@
-// Connections that write without pause to the replicas of a process cluster, and a record of their answers.
+// Connections that write continuously to the replicas of a process cluster, and a record of their answers.
 //
 // Each connection appends numbers to its own list, and reads and writes shared registers. Afterwards a list must have each
 // acknowledged number once and in order, no refused number, and any other number at most once.
 import { HistoryRecorder, judgeHistory, pairOperations } from "@quorate/sim";
 import { atEnd } from "./clean-up.ts";
 import type { ProcessCluster } from "./process-cluster.ts";
+import { yieldToStarts } from "./replica-starts.ts";
 import { RespClient, type Wire } from "./resp.ts";
 import { pause, waitUntil } from "./wait.ts";
 
-/** A connection then moves to another replica, so that new members get clients. */
+/** The number of commands after which a writer reconnects to another replica, so that new members get clients too. */
 const COMMANDS_PER_CONNECTION = 200;
 const REGISTERS = 16;
-/** Operations on the same registers. The checker needs short histories. */
+/**
+ * The number of operations after which the writers switch to a new set of registers, because the linearizability checker needs
+ * short histories.
+ */
 const OPERATIONS_PER_PERIOD = 500;
 const RETRY_MS = 20;
 
@@ -24,12 +28,12 @@ interface List {
 }
 
 export class Writers {
-  /** Replicas that leave or are killed. Their errors and delays do not count. */
+  /** The replicas that the test removes or kills. Errors and delays are expected at these replicas, and are not recorded. */
   readonly excused: Set<number> = new Set();
-  /** The errors of the other replicas. */
+  /** The first errors from replicas that are not in `excused`. */
   readonly errors: string[] = [];
   acknowledged = 0;
-  /** The longest time that another replica took to answer. The owner may reset it. */
+  /** The longest response time of a replica that is not in `excused`. A test may reset it. */
   longestMs = 0;
   readonly #cluster: ProcessCluster;
   readonly #history = new HistoryRecorder();
@@ -53,7 +57,11 @@ export class Writers {
     await waitUntil(() => this.acknowledged >= goal, `${count} acknowledged commands`, 60_000);
   }
 
-  /** Stops the connections, and reads the lists from each serving replica. Returns all problems. */
+  /**
+   * Stops the writing connections, and checks the results. It compares the list to which each connection has appended, on each
+   * serving replica, with the answers that the connection got. It also checks that the operations on the shared registers are
+   * linearizable. Returns all problems that were found.
+   */
   async finish(): Promise<readonly string[]> {
     this.#isStopped = true;
     await Promise.all(this.#loops);
@@ -93,6 +101,7 @@ export class Writers {
       for (let count = 0; isSound && count < COMMANDS_PER_CONNECTION && !this.#isStopped; count++) {
         const run = (...words: readonly string[]) => this.#command(client!, replica!, words);
         isSound = await (count % 4 === 3 ? this.#useRegister(`${writer}/${turn}`, run) : this.#append(writer, run));
+        await yieldToStarts();
       }
       client?.close();
       if (!isSound) await pause(RETRY_MS);

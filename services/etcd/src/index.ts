@@ -39,7 +39,7 @@ export const etcdService: Service<"etcd", EtcdSettings> = {
       },
       {
         key: "progress",
-        help: "seconds between two notifications of progress, for idle watches that ask for them",
+        help: "seconds between progress notifications, for idle watches that ask for them",
         value: "SECONDS",
         fromText: Number,
         schema: z
@@ -50,7 +50,7 @@ export const etcdService: Service<"etcd", EtcdSettings> = {
       },
       {
         key: "request",
-        help: "size of a request, as etcd's --max-request-bytes",
+        help: "maximum size of a request, like etcd's --max-request-bytes",
         value: "BYTES",
         fromText: Number,
         schema: countSchema(1024, REQUEST_BYTES_MAX),
@@ -58,7 +58,7 @@ export const etcdService: Service<"etcd", EtcdSettings> = {
       },
       {
         key: "operations",
-        help: "operations of a transaction, as etcd's --max-txn-ops",
+        help: "maximum number of operations in a transaction, like etcd's --max-txn-ops",
         value: "COUNT",
         fromText: Number,
         schema: countSchema(1, OPERATIONS_MAX),

@@ -6,7 +6,7 @@ export interface KeyValue {
   readonly value: ByteString;
   readonly createRevision: number;
   readonly modRevision: number;
-  /** 0 in the event of a deletion. */
+  /** The version of the key, which is 0 in the event of a deletion. */
   readonly version: number;
   readonly lease: string;
 }
@@ -15,7 +15,7 @@ export const itemsIn = (reply: Reply | undefined): readonly Reply[] => (reply?.k
 export const textIn = (reply: Reply | undefined): ByteString => (reply?.kind === "bulk" ? reply.value : "");
 export const numberIn = (reply: Reply | undefined): number => (reply?.kind === "integer" ? Number(reply.value) : 0);
 
-/** The field of a map. */
+/** Returns the field `name` of a map reply, or undefined if there is none. */
 export const fieldIn = (reply: Reply, name: string): Reply | undefined =>
   reply.kind === "map" ? reply.entries.find(([field]) => textIn(field) === name)?.[1] : undefined;
 

@@ -22,7 +22,10 @@ function convert(json: Json, method: string, from: BufferEncoding, to: BufferEnc
 
 export interface TestStream {
   send(request: Json): void;
-  /** Rejects with the status of a stream that has failed; undefined at a good end. */
+  /**
+   * Resolves with the next response, or with undefined if the stream has ended normally. Rejects with the status if the stream
+   * has failed.
+   */
   next(): Promise<Json>;
   cancel(): void;
 }
@@ -34,7 +37,7 @@ export class TestClient {
     this.raw = raw;
   }
 
-  /** The connection ends with the test. */
+  /** Connects a test client to an etcd endpoint. The connection closes when the test ends. */
   static async connect(url: string, options: Omit<EtcdAddress, "url"> = {}): Promise<TestClient> {
     const raw = await EtcdClient.connect({ url, ...options });
     atEnd(() => raw.close());
@@ -45,7 +48,7 @@ export class TestClient {
     return responseOf(method, await this.raw.call(method, requestOf(method, request)));
   }
 
-  /** The response, or `{ code, message }`. */
+  /** Calls a method, and resolves with its response, or with `{ code, message }` if it fails. */
   attempt(method: string, request: Json = {}): Promise<Json> {
     return this.call(method, request).catch(({ code, message }) => ({ code, message }));
   }
@@ -62,7 +65,7 @@ export class TestClient {
     };
   }
 
-  /** Resolves when the watch exists. */
+  /** Opens an etcd watch, and resolves with its stream of responses when the server has confirmed the watch. */
   async watch(create: Json): Promise<TestStream> {
     const stream = this.open("Watch", { create_request: create });
     const { canceled, cancel_reason: reason } = await stream.next();
@@ -70,7 +73,7 @@ export class TestClient {
     return stream;
   }
 
-  /** Resolves with the revision. */
+  /** Writes a key, and resolves with the new revision. */
   async put(key: string, value = "", more: Json = {}): Promise<number> {
     return Number((await this.call("Put", { key, value, ...more })).header.revision);
   }
@@ -81,7 +84,10 @@ export class TestClient {
   }
 }
 
-/** Through the JSON gateway: the first response, or `{ code, message }`. Clients write the ids of leases as strings or as numbers. */
+/**
+ * Calls a method through the JSON gateway, and resolves with the first response, or with `{ code, message }`. `ids` selects
+ * whether lease ids are sent as strings or as numbers, because clients use both forms.
+ */
 export async function postToGateway(
   url: string,
   method: string,
@@ -103,7 +109,7 @@ const requestOf = (method: string, json: Json): object =>
 const responseOf = (method: string, message: object): Json =>
   convert(protojson.toJson(METHODS.get(method)!.response, message), method, "base64", "latin1");
 
-/** Reads responses until they have had so many events. */
+/** Reads responses from a watch until they contain at least `count` events, and returns these events. */
 export async function eventsOf(stream: TestStream, count: number): Promise<Json[]> {
   const events: Json[] = [];
   while (events.length < count) {

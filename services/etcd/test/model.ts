@@ -8,7 +8,7 @@ export class Model {
   readonly events: WatchEvent[] = [];
   readonly #keys = new Map<string, KeyValue>();
 
-  /** Applies a command that has succeeded. */
+  /** Updates this reference model of etcd's keys with a command that has succeeded on the real state machine. */
   apply([name = "", ...args]: readonly string[]): void {
     this.#run(name.replace("ETCD.", ""), args);
     this.revision = this.events.at(-1)?.after.modRevision ?? 1;
@@ -54,7 +54,7 @@ export class Model {
   }
 }
 
-/** A transaction without comparisons. */
+/** Returns an `ETCD.TXN` command that runs these operations without any comparison. */
 export const txnOf = (operations: readonly (readonly string[])[]): string[] => [
   "ETCD.TXN",
   ...operations.flatMap((words) => ["THEN", String(words.length), ...words]),

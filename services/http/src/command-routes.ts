@@ -52,7 +52,9 @@ export async function postCommands(exchange: Exchange): Promise<void> {
   exchange.sendJson(200, { answers });
 }
 
-/** Conditions and two lists of commands, translated to the command TXN. */
+/**
+ * Handles `POST /v1/txn`. It translates the request's conditions and its two lists of commands to one TXN command, and runs that.
+ */
 export async function postTxn(exchange: Exchange): Promise<void> {
   const request = await exchange.json(txnRequest);
   const { compare, then, else: otherwise, ...numbering } = request;
@@ -79,7 +81,10 @@ function txnWords({ compare = [], then = [], else: otherwise = [] }: TxnRequest)
   ];
 }
 
-/** `path` is the place of the commands in the body, for error messages. */
+/**
+ * Returns the words of the THEN or ELSE branch of a TXN command. `path` is the place of the commands in the request body, for
+ * error messages.
+ */
 export function branchWords(
   name: "then" | "else",
   commands: NonNullable<TxnRequest["then"]>,
@@ -143,7 +148,11 @@ async function sendOperation(exchange: Exchange, name: string): Promise<void> {
   exchange.sendJson(200, operationOf(finished!.reply), { "Quorate-Index": String(finished!.index) });
 }
 
-/** The outcomes of a session's commands are deleted with the session. They may have been applied. */
+/**
+ * Checks the result of a query that asks a session for the outcome of a command, and throws if that query has failed. If the
+ * session no longer exists, the error is marked as indeterminate: the command may have been applied, but its outcome was deleted
+ * with the session.
+ */
 function throwUnlessKnown(finished: FinishedCommand): void {
   const answer = toAnswer(finished);
   if (answer.outcome === "committed") return;

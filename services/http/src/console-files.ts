@@ -12,14 +12,20 @@ const TYPES: Readonly<Record<string, string>> = {
   ".svg": "image/svg+xml",
 };
 
-/** The page may load and contact its own replica only, and no other page may frame it. */
+/**
+ * The security headers of the console's page. The page may load from and contact only its own replica, and no other page may
+ * frame it.
+ */
 const PAGE_HEADERS: Headers = {
   "Content-Security-Policy":
     "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'",
   "Referrer-Policy": "no-referrer",
   "X-Frame-Options": "DENY",
 };
-/** The names of all other files contain a hash of their content. */
+/**
+ * The headers of the console's files other than the page. These files can be cached forever, because their names contain a hash
+ * of their content.
+ */
 const FILE_HEADERS: Headers = { "Cache-Control": "public, max-age=31536000, immutable", Vary: "Accept-Encoding" };
 
 interface ConsoleFile {

@@ -26,19 +26,25 @@ import type { MemberFigures } from "./member-figures.ts";
 import { badRequest, type HttpProblem, problem, type RefusalLog } from "./problem.ts";
 import type { Watches } from "./watches.ts";
 
-/** Causes faults in a local cluster, and starts its new replicas. */
+/** The controls of a cluster that `quorate local` runs: they inject faults, and start new replicas. */
 export interface FaultControls {
-  /** Undefined unless `quorate local` runs this replica. Then the controls do not exist for clients. */
+  /**
+   * The state of each local member with regard to injected faults. It is undefined if this replica was not started by `quorate
+   * local`. In that case, clients cannot inject faults or start replicas.
+   */
   readonly conditions: readonly MemberCondition[] | undefined;
-  /** No replica `rN` with N from this number on has ever run. */
+  /**
+   * The number N for the name `rN` of the next new replica in a cluster that `quorate local` runs. No replica with this or a
+   * higher number has ever run.
+   */
   readonly freePlace: number;
   cause(member: string, fault: Fault): void;
   join(member: string, token: string): void;
-  /** Ends a replica that cannot become a member any more. */
+  /** Stops the local process of the joining replica `member`. Call it when that replica can no longer become a member. */
   cancel(member: string): void;
 }
 
-/** What all requests of a server share. */
+/** The state and services that all requests of an HTTP server share. */
 export interface ServerContext {
   readonly replica: RunningReplica;
   readonly access: Access;
@@ -49,15 +55,18 @@ export interface ServerContext {
   readonly urls: MemberUrls;
   readonly memberFigures: MemberFigures;
   readonly consoleDirectory: string | undefined;
-  /** All servers of the replica. */
+  /** All servers through which the replica serves clients, one per protocol. */
   readonly servers: readonly ClientServer[];
   readonly faults: FaultControls | undefined;
-  /** Bytes of request bodies in memory. */
+  /** The total size of the request bodies that are in memory. */
   readonly bodies: { bytes: number };
-  /** Unread answers and queued commands. */
+  /** Tracks the memory that the unread answers and queued commands of all clients use. */
   readonly memory: ClientMemory;
   readonly refusals: RefusalLog;
-  /** Commands and sign-ins wait until it is over. */
+  /**
+   * Tracks the period from the start of the server until its replica is ready for the first time. Commands and sign-ins wait
+   * until this period is over.
+   */
   readonly opening: Opening;
   /** The text of `/openapi.json`. */
   readonly openApi: () => string;
@@ -72,9 +81,15 @@ const STANDARD_HEADERS: Readonly<Record<string, string>> = {
 
 const UNMATCHED = "unmatched";
 
+/** The maximum number of values in the JSON of one request. It bounds the time that validating the request takes. */
+const VALUES_MAX = 2 ** 18;
+/** The memory of one value of a request, such as a word of a command, in addition to its text. */
+const VALUE_BYTES = 128;
+const [QUOTE, BACKSLASH, COMMA, BRACKET, BRACE] = Buffer.from('"\\,[{');
+
 export type Headers = Readonly<Record<string, string>>;
 
-/** The client disconnected; no response is possible. */
+/** The error that is thrown when the client has disconnected, so that no response is possible. */
 export class ClientGone extends Error {
   override readonly name: string = "ClientGone";
 }
@@ -83,13 +98,13 @@ export class Exchange implements MemoryUser {
   readonly request: IncomingMessage;
   readonly response: ServerResponse;
   readonly server: ServerContext;
-  /** Parts of the path, still percent-encoded. */
+  /** The values of the route's path parameters, still percent-encoded. */
   params: Readonly<Record<string, string>> = {};
   /** The pattern of the route, for logs and metrics. The path itself may contain private data. */
   route: string = UNMATCHED;
-  /** The access that the route needs. */
+  /** The access rights that a client needs for the route of this request. */
   need: Need = "sign-in";
-  /** Without a user if there are no users, or the route needs no credentials. */
+  /** The sign-in of the request. It has no user if the cluster has no users, or if the route needs no credentials. */
   signIn: SignIn = NO_SIGN_IN;
   readonly path: string;
   readonly #query: string;
@@ -109,7 +124,7 @@ export class Exchange implements MemoryUser {
     });
   }
 
-  /** Sets how many bytes of the answer are in memory. */
+  /** Reports how many bytes of this request's answer are in memory, so that they count against the memory limit for all clients. */
   reserveMemory(bytes: number): void {
     if (!this.response.destroyed) this.server.memory.reserve(this, bytes);
   }
@@ -124,7 +139,7 @@ export class Exchange implements MemoryUser {
     return Array.isArray(value) ? value.join(", ") : value;
   }
 
-  /** A parameter of the path. Its bytes need not be UTF-8. */
+  /** Returns the decoded bytes of a path parameter. They need not be UTF-8. */
   paramBytes(name: string): Uint8Array {
     const bytes = percentDecoded(this.params[name] ?? "");
     if (bytes === undefined) throw badRequest("the path has a % without two hexadecimal digits");
@@ -135,7 +150,7 @@ export class Exchange implements MemoryUser {
     return asText(this.paramBytes(name), `${name} in the path`);
   }
 
-  /** A parameter of the query. If it is given several times, the last one counts. */
+  /** Returns the decoded bytes of a query parameter. If it is given several times, the last value counts. */
   queryBytes(name: string): Uint8Array | undefined {
     let found: Uint8Array | undefined;
     for (const pair of this.#query.split("&")) {
@@ -152,7 +167,7 @@ export class Exchange implements MemoryUser {
     return bytes && asText(bytes, name);
   }
 
-  /** True for `?stale`, `?stale=true` and `?stale=1`. */
+  /** Reads a boolean query parameter. For example, `?stale`, `?stale=true` and `?stale=1` all give true. */
   queryFlag(name: string): boolean {
     const text = this.queryText(name) ?? (this.#query.split("&").includes(name) ? "" : "false");
     if (text === "" || text === "true" || text === "1") return true;
@@ -175,7 +190,7 @@ export class Exchange implements MemoryUser {
     return (this.header("content-type") ?? "").split(";")[0]!.trim().toLowerCase();
   }
 
-  /** Reads the body. Never holds more than the limit. */
+  /** Reads the request body. It refuses a body that exceeds the size limits, so it never holds more than they allow. */
   body(): Promise<Buffer> {
     const { limits, bodies } = this.server;
     const { request, response } = this;
@@ -183,9 +198,11 @@ export class Exchange implements MemoryUser {
     if (encoding !== "identity")
       throw problem("MEDIATYPE", `Content-Encoding ${encoding} is not supported; send the body without encoding`);
     if (Number(this.header("content-length") ?? 0) > limits.bodyBytesMax) throw tooLarge(limits.bodyBytesMax);
+    if (request.destroyed) throw new ClientGone("the client disconnected during its request");
     if (/^100-continue$/i.test(this.header("expect") ?? "")) response.writeContinue();
     return new Promise((resolve, reject) => {
-      const chunks: Buffer[] = [];
+      // The body grows in one buffer, because a list of one-byte chunks would take 190 times its counted size.
+      let body = Buffer.alloc(0);
       let length = 0;
       const refuse = (problem: HttpProblem): void => {
         // Discard the rest until the connection is closed after the response.
@@ -193,28 +210,39 @@ export class Exchange implements MemoryUser {
         reject(problem);
       };
       request.on("data", (chunk: Buffer) => {
-        length += chunk.length;
+        if (length + chunk.length > body.length)
+          body = Buffer.concat([body], Math.max(length + chunk.length, 2 * length));
+        length += chunk.copy(body, length);
         this.#bodyBytes += chunk.length;
         bodies.bytes += chunk.length;
-        chunks.push(chunk);
         if (length > limits.bodyBytesMax) refuse(tooLarge(limits.bodyBytesMax));
-        else if (bodies.bytes > limits.bodyBytesTotalMax)
-          refuse(problem("OVERLOADED", "too many large requests at once; try again in a moment"));
+        else if (bodies.bytes > limits.bodyBytesTotalMax) refuse(tooManyBodies());
       });
-      request.once("end", () => resolve(Buffer.concat(chunks, length)));
+      request.once("end", () => resolve(body.subarray(0, length)));
       request.once("error", (cause) => reject(new ClientGone("the client disconnected during its request", { cause })));
       request.once("close", () => reject(new ClientGone("the client disconnected during its request")));
     });
   }
 
-  /** Reads a JSON body. Refuses other content types: HTML forms of any site can send those. */
+  /** Reads and validates a JSON body. Refuses other content types, because HTML forms of any site can send those. */
   async json<T>(schema: SchemaOf<T>): Promise<T> {
     if (this.contentType !== "application/json")
       throw problem("MEDIATYPE", "send the body as JSON, with Content-Type: application/json");
-    return parseJson(await this.body(), schema);
+    const body = await this.body();
+    const { bodies, limits } = this.server;
+    // The request keeps its values until it is answered, and they can take much more memory than their text.
+    const bytes = VALUE_BYTES * countValues(body);
+    if (this.response.destroyed) throw new ClientGone("the client disconnected during its request");
+    if (bodies.bytes + bytes > limits.bodyBytesTotalMax) throw tooManyBodies();
+    this.#bodyBytes += bytes;
+    bodies.bytes += bytes;
+    return parseJson(body, schema);
   }
 
-  /** For requests without a body. HTML forms always send a content type. */
+  /**
+   * Throws if the request has a content type other than JSON. Routes without a body use this to refuse HTML forms, which always
+   * send a content type.
+   */
   refuseForms(): void {
     if (this.contentType !== "" && this.contentType !== "application/json")
       throw problem("MEDIATYPE", "send no body, or a JSON body with Content-Type: application/json");
@@ -243,7 +271,10 @@ export class Exchange implements MemoryUser {
     response.end(bodiless ? undefined : bytes);
   }
 
-  /** `body` is as for `jsonBytes`. */
+  /**
+   * Sends a JSON response. `body` may contain functions (`Later`), which are called during encoding and replaced by their
+   * results.
+   */
   sendJson(status: number, body: object, headers: Headers = {}): void {
     this.#sendValue(status, "application/json", body, headers);
   }
@@ -270,11 +301,16 @@ export class Exchange implements MemoryUser {
   }
 }
 
-/** A schema, or a function that selects the schema for a value, so that errors name the right fields. */
+/**
+ * A schema, or a function that selects the schema for a given value. The function is for a body with several possible forms:
+ * validation errors then name the fields of the form that the client has used.
+ */
 export type SchemaOf<T> = z.ZodType<T> | ((value: unknown) => z.ZodType<T>);
 
 export function parseJson<T>(bytes: Buffer, schema: SchemaOf<T>): T {
   if (!isUtf8(bytes)) throw badRequest("the JSON is not UTF-8; send other bytes as base64");
+  // Each value takes at least one byte.
+  if (bytes.length > VALUES_MAX) countValues(bytes);
   let value: unknown;
   try {
     value = JSON.parse(bytes.toString("utf8"));
@@ -288,6 +324,22 @@ export function parseJson<T>(bytes: Buffer, schema: SchemaOf<T>): T {
     return place === "" ? message : `${place}: ${message}`;
   });
   throw badRequest(`the JSON does not match the schema in /openapi.json: ${issues.join("; ").slice(0, 500)}`);
+}
+
+/** Returns the approximate number of values in a JSON text, without parsing it. Throws if the text has too many values. */
+function countValues(json: Buffer): number {
+  let count = 0;
+  let isInString = false;
+  for (let at = 0; at < json.length; at++) {
+    const byte = json[at];
+    if (byte === QUOTE) isInString = !isInString;
+    else if (isInString) at += byte === BACKSLASH ? 1 : 0;
+    // Each value but the outermost one follows one of these bytes.
+    else if (byte === COMMA || byte === BRACKET || byte === BRACE) count++;
+  }
+  if (count > VALUES_MAX)
+    throw problem("TOOLARGE", `the JSON has ${count} values; send at most ${VALUES_MAX} in one request`);
+  return count;
 }
 
 export function hasBody({ headers }: IncomingMessage): boolean {
@@ -308,4 +360,8 @@ function wholeNumber(text: string, name: string, min: number): number {
 
 function tooLarge(max: number): HttpProblem {
   return problem("TOOLARGE", `the body is larger than ${max} bytes; send less at once`);
+}
+
+function tooManyBodies(): HttpProblem {
+  return problem("OVERLOADED", "too many large requests at once; try again in a moment");
 }

@@ -1,7 +1,7 @@
 // Decides by its credentials whether a request may use this replica.
 import type { IncomingMessage } from "node:http";
 import { CommandError } from "@quorate/machine";
-import { clientCertificate, isGuarded, splitError, userOfSignIn } from "@quorate/server";
+import { clientCertificate, hasSignedCommands, splitError, userOfSignIn } from "@quorate/server";
 import type { WebSocket } from "ws";
 import type { Exchange, ServerContext } from "./exchange.ts";
 import { type HttpProblem, problem, WRONG_SECRET } from "./problem.ts";
@@ -10,7 +10,10 @@ const READS: ReadonlySet<string | undefined> = new Set(["GET", "HEAD"]);
 
 const quoted = (text: string): string => JSON.stringify(text.slice(0, 100));
 
-/** The user of the client's certificate, if that user may sign in. */
+/**
+ * Returns the user that the client's TLS certificate names. Returns undefined if the client has no valid certificate, or if that
+ * user may not sign in with a certificate.
+ */
 export function certifiedUser({ server, request }: Exchange): string | undefined {
   const certificate = clientCertificate(request.socket);
   return certificate?.kind === "valid" && server.access.acceptsCertificate(certificate.user)
@@ -18,12 +21,13 @@ export function certifiedUser({ server, request }: Exchange): string | undefined
     : undefined;
 }
 
-/** A close code of RFC 6455. */
+/** The WebSocket close code for a policy violation (RFC 6455). */
 const POLICY_VIOLATION = 1008;
 
 /**
- * A request signs in each time, but a WebSocket only once. So it signs in again whenever its user loses something, and is closed if that
- * fails. Returns a function that ends this.
+ * Closes a WebSocket when its credentials stop being valid. HTTP requests are authenticated one by one, but a WebSocket only when
+ * it opens. So this function repeats the sign-in whenever the user loses a secret or a permission, and closes the WebSocket if
+ * that sign-in fails. Returns a function that stops these checks.
  */
 export function keepSignedIn(
   socket: WebSocket,
@@ -42,7 +46,10 @@ export function keepSignedIn(
   };
 }
 
-/** The user of the Authorization header, of the certificate, or of clients that need not sign in. Undefined if there are no users. */
+/**
+ * Authenticates a request, and returns the name of its user. That is the user of the Authorization header, or else of the client
+ * certificate, or else the user for anonymous clients. Returns undefined if the cluster has no users.
+ */
 export async function authenticate(exchange: Exchange): Promise<string | undefined> {
   const { server, request } = exchange;
   const header = request.headers.authorization;
@@ -84,14 +91,17 @@ export function checkNeed({ need, request, server: { access, replica }, signIn }
     throw problem("NOPERM", `only administrators may do this (${message})`);
   }
   // No signed command covers such a change. Another member may have seen the signed sign-in, and can repeat it.
-  if (need === "replica-admin" && !READS.has(request.method) && isKeySignIn(request) && isGuarded(replica))
+  if (need === "replica-admin" && !READS.has(request.method) && isKeySignIn(request) && hasSignedCommands(replica))
     throw problem(
       "NOPERM",
       `this needs an administrator of this replica; sign in as a password user that is bound to ${replica.name}`,
     );
 }
 
-/** A replica that has not loaded its users answers LOADING: credentials would not help. */
+/**
+ * Returns the error for a request without valid credentials. A replica that has not loaded its users answers LOADING instead,
+ * because credentials would not help.
+ */
 function notSignedIn({ server: { access }, request }: Exchange): HttpProblem {
   const { code, message } = splitError(access.refusalFor("sign-in", "") ?? "NOAUTH");
   if (code !== "NOAUTH") return problem(code, message);
@@ -99,7 +109,9 @@ function notSignedIn({ server: { access }, request }: Exchange): HttpProblem {
   const certificate = clientCertificate(request.socket);
   if (certificate === undefined) return problem("NOAUTH", todo);
   const why =
-    certificate.kind === "invalid" ? certificate.why : `${quoted(certificate.user)} is no enabled user of this replica`;
+    certificate.kind === "invalid"
+      ? certificate.why
+      : `${quoted(certificate.user)} is not an enabled user of this replica`;
   return problem("NOAUTH", `the client certificate was refused (${why}); use another one, or ${todo}`);
 }
 

@@ -1,6 +1,6 @@
 // The HTTP and WebSocket server.
 //
-// It checks Host, Origin and credentials before it reads a request. Each accepted request gets one response, also while the
+// It checks Host, Origin and credentials before it reads a request. Each accepted request gets one response, even while the
 // server closes. The memory for each client and for all clients is bounded.
 import { once } from "node:events";
 import { createServer, type IncomingMessage, type Server, ServerResponse } from "node:http";
@@ -57,7 +57,7 @@ export interface HttpServerOptions extends Omit<ServerHost, "settings">, HttpSet
   readonly consoleDirectory?: string | undefined;
 }
 
-/** Resolves when the server listens. Rejects with a `ServerError` if it cannot. */
+/** Starts the HTTP server. Resolves when the server listens, and rejects with a `ServerError` if it cannot listen. */
 export async function startHttpServer(options: HttpServerOptions): Promise<ClientServer> {
   const server = new HttpServer(options, await options.openRoutes());
   await server.open(options.listen);
@@ -81,7 +81,7 @@ class HttpServer implements ClientServer {
   readonly #server: Server;
   readonly #connections: Connections;
   readonly #upgrades: WebSocketServer;
-  /** The routes of other services, by path. */
+  /** The routes that other services offer through this HTTP server, by path. */
   readonly #routes: ReadonlyMap<string, Route>;
   readonly #whyMissing: ReadonlyMap<string, string>;
   readonly #sockets = new Set<SocketClient>();
@@ -190,9 +190,16 @@ class HttpServer implements ClientServer {
       this.#refusals.add("connections", { remote: socket.remoteAddress });
       socket.destroy();
     });
-    server.on("request", (request, response) => void this.#handle(request, response));
-    server.on("checkContinue", (request, response) => void this.#handle(request, response));
-    server.on("upgrade", (request, socket, head) => void this.#upgrade(request, socket as Socket, head));
+    // An unexpected error closes only its connection. As an unhandled rejection, it would end the replica.
+    const contain = (request: IncomingMessage, work: Promise<void>): void =>
+      void work.catch((error: unknown) => {
+        const facts = { server: this.name, error: String(error), stack: (error as Error)?.stack };
+        this.#logger.error(facts, "a request failed");
+        request.socket.destroy();
+      });
+    server.on("request", (request, response) => contain(request, this.#handle(request, response)));
+    server.on("checkContinue", (request, response) => contain(request, this.#handle(request, response)));
+    server.on("upgrade", (request, socket, head) => contain(request, this.#upgrade(request, socket as Socket, head)));
     server.on("clientError", (error: NodeJS.ErrnoException, socket) => this.#refuseBytes(error, socket));
     server.on("tlsClientError", (error, socket) =>
       this.#refusals.add("tls", { remote: socket.remoteAddress, error: error.message }),
@@ -216,7 +223,10 @@ class HttpServer implements ClientServer {
     return this.#closing;
   }
 
-  /** Returns the timer that ends the remaining connections. */
+  /**
+   * Ends all watches, and tells the current WebSocket clients to use another replica. Returns a timer that closes the remaining
+   * connections after a grace period.
+   */
   dismiss(): NodeJS.Timeout {
     this.#context.opening.end();
     this.#context.watches.dismiss(STOPPING);
@@ -251,17 +261,19 @@ class HttpServer implements ClientServer {
     const exchange = new Exchange(this.#context, request, response);
     const { socket } = request;
     const end = this.#connections.begin(socket);
-    const admitted = this.#admission.admit(socket);
+    const match = this.#match(request.method ?? "", exchange.path);
+    const admitted = this.#admission.admit(socket, isHealthCheck(match));
     if (admitted instanceof HttpProblem) {
       exchange.sendProblem(this.#logRefusal(admitted, request));
       end();
       return;
     }
     await admitted.turn;
+    if (response.socket === null && !socket.destroyed) await assignedOrClosed(response, socket);
     if (!socket.destroyed) {
       const began = performance.now();
       const closed = new Promise((resolve) => response.once("close", resolve));
-      await this.#route(exchange).catch((error: unknown) => this.#sendError(exchange, error));
+      await this.#route(exchange, match).catch((error: unknown) => this.#sendError(exchange, error));
       await closed;
       const { route } = exchange;
       const { statusCode } = response;
@@ -276,13 +288,11 @@ class HttpServer implements ClientServer {
     end();
   }
 
-  async #route(exchange: Exchange): Promise<void> {
+  async #route(exchange: Exchange, match: RouteMatch | undefined): Promise<void> {
     const { request } = exchange;
-    const match = this.#match(request.method ?? "", exchange.path);
-    // Load balancers check the health under their own names, and the answer contains no data.
-    const isHealthCheck = match?.route?.isProbe === true && match.route.need === "none";
     const refused = this.#siteRefusal(request);
-    if (refused !== undefined && !(isHealthCheck && refused.problem.code === "MISDIRECTED"))
+    // Load balancers check the health under their own names, and the answer contains no data.
+    if (refused !== undefined && !(isHealthCheck(match) && refused.problem.code === "MISDIRECTED"))
       throw this.#logRefusal(refused, request);
     this.#allowOrigin(exchange);
     if (match === undefined) throw noSuchPath(this.#whyMissing.get(exchange.path));
@@ -304,7 +314,7 @@ class HttpServer implements ClientServer {
         request,
       );
     exchange.route = route.path;
-    // No client can sign in before the replica knows its users. Probes and `/v1/explain` must answer at once.
+    // No client can sign in before the replica knows its users. Probes and `/v1/explain` must answer immediately.
     const { opening, replica } = exchange.server;
     const mayWait = route.isProbe !== true && route.isPublicWhileLoading !== true;
     if (mayWait && !opening.isOver && replica.usersRevision === undefined) await opening.over;
@@ -332,7 +342,11 @@ class HttpServer implements ClientServer {
     };
   }
 
-  /** A request needs no read barrier, because its sign-in need not outlast its secret. */
+  /**
+   * Authenticates a request or a WebSocket, and logs failures. A WebSocket stays signed in for a long time, so the replica first
+   * waits until it has applied all acknowledged changes of users, such as the revocation of a secret. A single request skips that
+   * wait, because its sign-in ends with the request.
+   */
   async #authenticate(exchange: Exchange, isForSocket: boolean): Promise<SignIn> {
     const { access } = exchange.server;
     try {
@@ -367,20 +381,28 @@ class HttpServer implements ClientServer {
 
   async #upgrade(request: IncomingMessage, socket: Socket, head: Buffer): Promise<void> {
     socket.on("error", () => socket.destroy());
+    // If an earlier request of the connection has no answer yet, its response still owns the socket. Node has no public way to ask.
+    if ((socket as { _httpMessage?: unknown })._httpMessage) return void socket.destroy();
     // Clients may offer other protocols, such as h2c. Answer those in HTTP/1.1.
     const exchange = new Exchange(this.#context, request, responseOn(request, socket));
     const { path } = exchange;
     if (!isForSockets(request) || !(path === SOCKET_PATH || isTunnelPath(path) || this.#routes.has(path))) {
       // Node does not parse the body of an upgrade request.
       if (hasBody(request)) exchange.sendProblem(badRequest("send requests with a body without an Upgrade header"));
-      else await this.#handle(request, exchange.response);
+      else {
+        // Node has removed its own listeners from the socket. Without them, a long answer would never continue or time out.
+        socket.on("drain", () => exchange.response.emit("drain"));
+        socket.on("timeout", () => socket.destroy());
+        await this.#handle(request, exchange.response);
+      }
       return;
     }
     try {
       const refused = this.#siteRefusal(request);
       if (refused !== undefined) throw this.#logRefusal(refused, request);
       await this.#context.opening.over;
-      if (this.#closing !== undefined || this.#sockets.size >= this.#limits.socketsMax)
+      // A WebSocket must not keep a connection that is reserved for probes.
+      if (this.#closing !== undefined || this.#sockets.size >= this.#limits.socketsMax || this.#connections.isFull)
         throw this.#logRefusal(
           problem("OVERLOADED", "this replica accepts no more WebSockets; use another one"),
           request,
@@ -401,7 +423,10 @@ class HttpServer implements ClientServer {
     }
   }
 
-  /** Returns the function that serves the WebSocket. Throws an `HttpProblem` if the client may not open it. */
+  /**
+   * Checks that the client may open the WebSocket, and returns the function that serves it. Throws an `HttpProblem` if the client
+   * may not.
+   */
   async #admitSocket(exchange: Exchange): Promise<(webSocket: WebSocket) => SocketClient> {
     const { path, request, server } = exchange;
     if (isTunnelPath(path)) {
@@ -421,7 +446,7 @@ class HttpServer implements ClientServer {
     };
   }
 
-  /** Answers bytes that Node could not parse as a request. */
+  /** Sends an error response and closes the connection, after Node.js has failed to parse the received bytes as a request. */
   #refuseBytes(error: NodeJS.ErrnoException, socket: Duplex): void {
     if (error.code === "ECONNRESET" || !socket.writable) {
       socket.destroy();
@@ -471,11 +496,31 @@ class HttpServer implements ClientServer {
   }
 }
 
+/**
+ * Waits until a pipelined response gets the socket of its connection, or until the connection closes. A request must not be
+ * handled earlier: a response without a socket never emits `close`, so the request would count against the request limits
+ * forever.
+ */
+function assignedOrClosed(response: ServerResponse, socket: Socket): Promise<void> {
+  return new Promise((resolve) => {
+    const end = (): void => {
+      socket.off("close", end);
+      resolve();
+    };
+    response.once("socket", end);
+    socket.once("close", end);
+  });
+}
+
+function isHealthCheck(match: RouteMatch | undefined): boolean {
+  return match?.route?.isProbe === true && match.route.need === "none";
+}
+
 function isForSockets({ headers }: IncomingMessage): boolean {
   return headers.upgrade?.toLowerCase() === "websocket";
 }
 
-/** Node makes no response object for an upgrade request. */
+/** Creates a response object for an upgrade request, because Node.js creates none. */
 function responseOn(request: IncomingMessage, socket: Socket): ServerResponse {
   const response = new ServerResponse(request);
   response.shouldKeepAlive = false;

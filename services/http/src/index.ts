@@ -32,7 +32,7 @@ const SETTINGS: readonly Setting[] = [
   },
 ];
 
-/** `consoleDirectory` is the folder with the files of the console. */
+/** Defines the HTTP service. `consoleDirectory` is the folder with the files of the console. */
 export function httpService(consoleDirectory?: string): Service<"http", HttpSettings> {
   return {
     name: "http",
@@ -51,7 +51,10 @@ export function httpService(consoleDirectory?: string): Service<"http", HttpSett
   };
 }
 
-/** `URL.origin` is "null" for the schemes of browser extensions, which send their origin too. */
+/**
+ * Whether a text is a valid web origin. Browser extensions also send their origin, and are checked separately because
+ * `URL.origin` is "null" for their schemes.
+ */
 function isOrigin(input: string): boolean {
   if (/^(chrome|moz|safari-web)-extension:\/\/[\w-]+$/.test(input)) return true;
   return URL.canParse(input) && new URL(input).origin === input;

@@ -3,15 +3,15 @@
 // The text of a reply can be twelve times as large as the reply: a control character takes six characters, and one character above
 // U+00FF makes V8 use two bytes for each. `JSON.stringify` would build that text on the heap, where no limit of the server counts it.
 
-/** The characters that are on the heap at a time, before their escapes. */
+/** The number of characters, before escaping, that the writer keeps on the heap at a time. */
 const PIECE_LENGTH = 64 * 1024;
 
-/** A part of a value that is built only when it is written, and is garbage afterwards. */
+/** A lazy part of a JSON value. It is built only when it is written, and can be garbage-collected afterwards. */
 export type Later = () => unknown;
 
 /**
- * The UTF-8 bytes of a plain value as JSON, in which a function is a `Later`. Undefined if they would exceed `bytesMax`. As with
- * `JSON.stringify`, fields that are undefined are left out.
+ * Encodes a plain value as JSON in UTF-8. A function in the value is a `Later`, whose result is written. Returns undefined if the
+ * bytes would exceed `bytesMax`. As with `JSON.stringify`, fields that are undefined are left out.
  */
 export function jsonBytes(value: unknown, bytesMax: number): Buffer | undefined {
   const writer = new JsonWriter(bytesMax);
@@ -43,7 +43,10 @@ class JsonWriter {
     return this.#pieces.length === 1 ? this.#pieces[0] : Buffer.concat(this.#pieces);
   }
 
-  /** A surrogate pair that two pieces divide becomes two escapes, which a reader joins again. */
+  /**
+   * Writes a long string piece by piece. A surrogate pair that is split between two pieces becomes two escapes, which a JSON
+   * reader joins again.
+   */
   #writeLong(text: string): void {
     this.#add('"');
     for (let at = 0; at < text.length && this.#bytesLeft >= 0; at += PIECE_LENGTH)

@@ -4,7 +4,7 @@ import { isUtf8 } from "node:buffer";
 import type { JsonReply, JsonWord } from "@quorate/client/api";
 import { type ByteString, byteString, type Reply } from "@quorate/machine";
 
-/** A refused command inside a transaction becomes `{ error }`. */
+/** Converts a reply to its JSON form. A refused command inside a transaction becomes `{ error }`. */
 export function toJsonReply(reply: Reply): JsonReply {
   switch (reply.kind) {
     case "simple":
@@ -43,19 +43,22 @@ export function toJsonReply(reply: Reply): JsonReply {
 
 export const itemsOf = (reply: Reply | undefined): readonly Reply[] => (reply?.kind === "array" ? reply.items : []);
 
-/** Text if the bytes are UTF-8, otherwise base64. */
+/** Converts bytes to their JSON form: a string if they are valid UTF-8, and otherwise `{ base64 }`. */
 export function toJsonBytes(value: ByteString): string | { readonly base64: string } {
   if (isAscii(value)) return value;
   const bytes = Buffer.from(value, "latin1");
   return isUtf8(bytes) ? bytes.toString("utf8") : { base64: bytes.toString("base64") };
 }
 
-/** Text for error messages. Invalid UTF-8 becomes replacement characters. */
+/** Decodes bytes as text for an error message. Invalid UTF-8 becomes replacement characters. */
 export function readable(value: ByteString): string {
   return isAscii(value) ? value : Buffer.from(value, "latin1").toString("utf8");
 }
 
-/** The bytes of a word, or an error text. */
+/**
+ * Converts one word of a command (its name or an argument) from its JSON form to bytes. Returns an error text if the word is
+ * invalid.
+ */
 export function toBytes(word: JsonWord): Uint8Array | string {
   if (typeof word === "string")
     return isWellFormed(word)
@@ -80,7 +83,7 @@ export function percentDecoded(text: string): Uint8Array | undefined {
   );
 }
 
-/** JSON has no infinities, and `JSON.stringify` turns -0 into 0. */
+/** Whether JSON can represent a number exactly. JSON has no infinities or NaN, and `JSON.stringify` turns -0 into 0. */
 function isExact(value: number): boolean {
   return Number.isFinite(value) && !Object.is(value, -0);
 }

@@ -17,7 +17,10 @@ import {
 import { type KvDeleted, type KvEntry, type KvWritten, kvWrite } from "./schemas.ts";
 
 const RAW = "application/octet-stream";
-/** GET reads the value and the revision by two commands. If a commit comes between them, it reads both again. */
+/**
+ * The maximum number of attempts to read a key for a GET request. An attempt reads the value and the revision with two commands.
+ * If a commit comes between them, they may not match, so both are read again.
+ */
 const READ_ATTEMPTS = 8;
 
 export async function getKey(exchange: Exchange): Promise<void> {
@@ -75,7 +78,10 @@ async function readKey(exchange: Exchange, key: Uint8Array, stale: boolean): Pro
   throw problem("OVERLOADED", "the state changed during each attempt to read value and revision; try again");
 }
 
-/** Runs the commands if the conditions in the headers hold, atomically. Otherwise throws a problem with the revision. */
+/**
+ * Runs the commands atomically if the request's If-Match and If-None-Match conditions hold for `key`. Otherwise throws an
+ * `HttpProblem` that names the key's current revision.
+ */
 async function writeIf(
   exchange: Exchange,
   key: Uint8Array,
@@ -118,7 +124,7 @@ function revisionIs(key: Uint8Array, operator: "=" | "!=", header: string): Word
   return commandWords("REVISION", key, operator, revision);
 }
 
-/** Adds the session and the expiry of the request, if it has them. */
+/** Prepares a write command, with the session headers and the `withinMs` deadline of the request, if it has them. */
 export function prepareWrite(exchange: Exchange, words: Words): PreparedCommand {
   const id = exchange.header("quorate-session");
   const sequence = exchange.headerWhole("Quorate-Seq", 1);

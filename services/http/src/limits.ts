@@ -8,53 +8,70 @@ import { type HttpProblem, problem } from "./problem.ts";
 
 export interface HttpLimits {
   /**
-   * Open connections, including WebSockets and watches. Beyond it, a new connection replaces the one that has waited longest
-   * for a request. If all have requests, only probes and metrics are answered.
+   * The maximum number of open connections, including WebSockets and watches. Beyond it, a new connection replaces the one that
+   * has been idle longest. If no connection is idle, only health checks and requests for metrics are answered.
    */
   readonly connectionsMax: number;
-  /** Request line and headers. Beyond it: 431. */
+  /** The maximum size of the request line and headers. A larger request gets status 431. */
   readonly headBytesMax: number;
-  /** Time to receive the request line and headers. Beyond it: 408, and the connection is closed. */
+  /** The timeout for receiving the request line and headers. After it, the client gets status 408, and the connection is closed. */
   readonly headTimeoutMs: number;
-  /** Time to receive the whole request. Beyond it: 408, and the connection is closed. */
+  /** The timeout for receiving the whole request. After it, the client gets status 408, and the connection is closed. */
   readonly requestTimeoutMs: number;
-  /** A connection without traffic for so long is closed. */
+  /** The idle timeout: a connection without traffic for this long is closed. */
   readonly idleTimeoutMs: number;
-  /** One body. Beyond it: 413. */
+  /** The maximum size of one request body. A larger request gets status 413. */
   readonly bodyBytesMax: number;
-  /** All bodies in memory. Beyond it: 503. */
+  /** The maximum memory of all request bodies, including their parsed values. Beyond it, requests get status 503. */
   readonly bodyBytesTotalMax: number;
-  /** Unread answers to one request or on one WebSocket. Beyond it: 413, or the WebSocket is closed. */
+  /**
+   * The maximum size of the unread answers to one request or on one WebSocket. Beyond it, the request gets status 413, or the
+   * WebSocket is closed.
+   */
   readonly responseBytesMax: number;
-  /** Unread answers of all clients. Beyond it, new requests get 503. */
+  /** The maximum total size of the unread answers of all clients. Beyond it, new requests get status 503. */
   readonly responseBytesTotalMax: number;
-  /** All unread answers and queued commands. Beyond it, the client with the largest buffers is disconnected. */
+  /**
+   * The memory limit for all unread answers and queued commands. Beyond it, the client with the largest buffers is disconnected.
+   */
   readonly heldBytesMax: number;
-  /** Unanswered requests of one connection. Beyond it: 429, and the connection is closed. */
+  /**
+   * The maximum number of unanswered requests on one connection. Beyond it, the client gets status 429, and the connection is
+   * closed.
+   */
   readonly pipelinedMax: number;
-  /** Unanswered requests of all connections. The first request of each connection is accepted even beyond it. */
+  /**
+   * The maximum number of unanswered requests on all connections. The first request of each connection is accepted even beyond
+   * it.
+   */
   readonly requestsMax: number;
-  /** Commands in one request. */
+  /** The maximum number of commands in one request. */
   readonly commandsMax: number;
-  /** A write without an outcome after this time is answered as indeterminate. */
+  /** The timeout for a write. If its outcome is still unknown after this time, the client gets the answer `indeterminate`. */
   readonly deadlineMs: number;
-  /** WebSockets. Beyond it: 503. */
+  /** The maximum number of open WebSockets. Beyond it, an upgrade request gets status 503. */
   readonly socketsMax: number;
   readonly socketMessageBytesMax: number;
-  /** Interval of pings. A WebSocket that has not answered the last one is closed. */
+  /** The interval between WebSocket pings. A WebSocket that has not answered the last ping is closed. */
   readonly socketPingMs: number;
-  /** Watches of all clients. */
+  /** The maximum number of watches of all clients together. */
   readonly watchesMax: number;
   readonly socketWatchesMax: number;
-  /** Unsent bytes of one client. Beyond it, the server prepares nothing more for the client until it reads. */
+  /**
+   * The limit on the unsent bytes of one client. Beyond it, the server prepares nothing more for the client until the client
+   * reads.
+   */
   readonly sendBufferBytesMax: number;
-  /** A watch whose client reads nothing for so long ends as `slow`. */
+  /** The timeout for slow watchers: a watch whose client reads nothing for this long ends as `slow`. */
   readonly slowMs: number;
-  /** Longest time without an event or a comment on a watch. */
+  /**
+   * The heartbeat interval of a watch. If there is no event for this long, the server sends a comment line to keep the stream
+   * alive.
+   */
   readonly heartbeatMs: number;
-  /** For so long after its start, the server lets commands wait for a quorum instead of refusing them. */
+  /** The time after the server's start during which commands wait for a quorum instead of being refused. */
   readonly openingMs: number;
-  /** When the server closes, running requests have this long to finish. */
+  /** The time that running requests have to finish when the server closes. */
   readonly closeGraceMs: number;
 }
 
@@ -85,15 +102,18 @@ export const DEFAULT_HTTP_LIMITS: HttpLimits = {
   closeGraceMs: 5000,
 };
 
-/** Connections beyond `connectionsMax`, for probes and metrics. */
+/** The number of connections that are accepted beyond `connectionsMax`. They serve only health checks and requests for metrics. */
 const RESERVED_CONNECTIONS = 32;
 
-/** Open connections. At the limit, the one that has waited longest for a request is closed. */
+/** The set of open connections. At the connection limit, it closes the connection that has waited longest for a request. */
 export class Connections {
   readonly #max: number;
-  /** By the address of the client, because a request over TLS has another socket object than its connection. */
+  /**
+   * The open connections, keyed by the client's address. The socket cannot be the key, because a request over TLS has a different
+   * socket object than its connection.
+   */
   readonly #open = new Map<string, { readonly socket: Socket; requests: number }>();
-  /** Clients without a request, in the order in which they became idle. */
+  /** The addresses of the clients whose connection has no request in progress, in the order in which they became idle. */
   readonly #idle = new Set<string>();
 
   constructor(max: number) {
@@ -104,7 +124,10 @@ export class Connections {
     return this.#open.size;
   }
 
-  /** Whether connections of the reserve are in use. */
+  /**
+   * Whether more connections are open than the limit allows. The extra connections come from a reserve for health checks and
+   * metrics.
+   */
   get isFull(): boolean {
     return this.#open.size > this.#max;
   }
@@ -113,7 +136,7 @@ export class Connections {
     return [...this.#open.values()].map(({ socket }) => socket);
   }
 
-  /** Returns false if the server must close the connection. */
+  /** Registers a new connection. Returns false if there is no room, so that the server must close the connection. */
   add(socket: Socket): boolean {
     if (this.#open.size >= this.#max) {
       const [idle] = this.#idle;
@@ -133,7 +156,7 @@ export class Connections {
     return true;
   }
 
-  /** A request began. Returns a function that ends it. */
+  /** Records that a request has begun on a connection. Returns the function to call when the request ends. */
   begin(socket: Socket): () => void {
     const client = clientOf(socket);
     const connection = this.#open.get(client);
@@ -183,7 +206,8 @@ export class Admission {
     this.#memory = memory;
   }
 
-  admit(socket: Socket): AdmittedRequest | HttpProblem {
+  /** Accepts or refuses a request. A health check is accepted even if memory is short, because its answer is tiny. */
+  admit(socket: Socket, isHealthCheck: boolean): AdmittedRequest | HttpProblem {
     const requests = this.#connections.get(socket) ?? { open: 0, last: Promise.resolve() };
     const { pipelinedMax, requestsMax, responseBytesTotalMax } = this.#limits;
     if (requests.open >= pipelinedMax)
@@ -195,7 +219,7 @@ export class Admission {
     // One client's flood must not block others: a connection without open requests is always served.
     if (this.#openTotal >= requestsMax && requests.open > 0)
       return problem("OVERLOADED", `this replica has ${requestsMax} unanswered requests; try again in a moment`);
-    if (this.#memory.bytes > responseBytesTotalMax)
+    if (this.#memory.bytes > responseBytesTotalMax && !isHealthCheck)
       return problem("OVERLOADED", "clients have too many unread answers; try again in a moment");
     this.#connections.set(socket, requests);
     requests.open++;

@@ -9,13 +9,16 @@ import { z } from "zod";
 import { memberFigures } from "./schemas.ts";
 
 const FIGURES_SERVICE = "http.figures";
-/** The console shows less of the other replicas. The samples of an hour may not fit into one answer. */
+/**
+ * The maximum age of the samples of its metrics that a replica sends to other members. The samples of a whole hour may not fit
+ * into one answer, so the console shows a shorter history for other replicas than for its own.
+ */
 const HISTORY_MS = 10 * 60_000;
 
 const questionSchema = z.number();
 
 interface Question {
-  /** Unix milliseconds. */
+  /** The Unix time in milliseconds after which samples are requested. */
   after: number;
   isSent: boolean;
   readonly answer: Promise<FiguresReport | undefined>;
@@ -24,7 +27,7 @@ interface Question {
 export class MemberFigures {
   readonly #peers: Peers;
   readonly #instruments: Pick<Instruments, "figures">;
-  /** The last question for each member. */
+  /** The latest request to each member for its figures (the metrics that the console shows). */
   readonly #questions = new Map<MemberNumber, Question>();
   #close: (() => void) | undefined;
 
@@ -48,7 +51,11 @@ export class MemberFigures {
     this.#close?.();
   }
 
-  /** Undefined if the member gives no valid answer in time. Clients share a question, so the answer may begin before `after`. */
+  /**
+   * Asks a member for its figures (the metrics that the console shows) since the time `after`. Resolves to undefined if the
+   * member gives no valid answer in time. Concurrent calls share one request to the member, so the answer may include samples
+   * from before `after`.
+   */
   of(member: MemberNumber, after: number): Promise<FiguresReport | undefined> {
     const last = this.#questions.get(member);
     if (last?.isSent === false) {

@@ -4,7 +4,10 @@ import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { planChange, type Situation, stageOf } from "./member-plan.ts";
 
-/** The members are r0, r1, … */
+/**
+ * Returns the input for planning a change of the members: a cluster in crash mode whose members r0, r1, … have these stakes.
+ * `failed` lists the indexes of the members that have failed.
+ */
 function situation(stakes: readonly number[], ...failed: readonly number[]): Situation {
   const members = stakes.map((stake, at) => ({ name: `r${at}`, stake, publicKey: Uint8Array.of(at) }));
   const fault = { byzantine: 0, crash: defaultCrash(totalStake(stakes), 0) };

@@ -15,15 +15,18 @@ import {
 import { problem } from "./problem.ts";
 
 export interface Situation extends Composition {
-  /** The numbers of the members that are down or recover. */
+  /** The numbers of the members that are down or recovering. */
   readonly failed: ReadonlySet<number>;
   readonly observers?: readonly { readonly name: string }[];
 }
 
-/** The number of a member that has not joined yet. */
+/** The placeholder for the number of a member that has not joined yet. */
 const NEW = Number.MAX_SAFE_INTEGER;
 
-/** Throws an `HttpProblem` if the change is impossible. */
+/**
+ * Computes what the cluster tolerates before, during and after a change of its members. Throws an `HttpProblem` if the change is
+ * impossible.
+ */
 export function planChange(now: Situation, change: MemberChange): MemberPlan {
   if (
     change.kind === "observe" ||
@@ -34,7 +37,7 @@ export function planChange(now: Situation, change: MemberChange): MemberPlan {
   }
   const next = { ...committeeAfter(now, change), failed: now.failed };
   const [before, after] = [stageOf(now), stageOf(next)];
-  // The present members decide until the change is committed, and the hand-over needs a quorum of both committees.
+  // The current members decide until the change is committed, and the hand-over needs a quorum of both committees.
   const during = { ...before, failuresLeft: Math.min(before.failuresLeft, after.failuresLeft) };
   return { before, during, after, risks: risksOf(now, next), notes: notesOf(before, after) };
 }
@@ -81,7 +84,7 @@ function changeOf(now: Composition, change: CommitteeChange): Change {
   return { kind: "put", member: newMember(others, change.successor ?? member.name, stake), replaces: member.number };
 }
 
-/** The stake of a new member: the smallest one, so that equal members stay equal. */
+/** Returns the default stake of a new member: the smallest stake of any member, so that equal members stay equal. */
 export function usualStake({ members }: Composition): number {
   return Math.min(...members.map(({ stake }) => stake));
 }

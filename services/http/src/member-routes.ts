@@ -3,8 +3,8 @@ import type { MemberChanged, MemberChangeRequest, MembersReport } from "@quorate
 import { OPERATORS_PANEL, operatorsVote, toHex } from "@quorate/core";
 import {
   hashOfCertificates,
+  hasSignedCommands,
   invitedName,
-  isGuarded,
   JOIN_TOKEN_MS,
   memberCommand,
   newSeed,
@@ -20,7 +20,7 @@ import { badRequest, problem } from "./problem.ts";
 import { type Roster, readRoster } from "./roster.ts";
 import { commandWords, runCommand } from "./run-commands.ts";
 
-/** More addresses would make a token longer than a line or two. */
+/** The maximum number of member addresses in a join token. More would make the token longer than a line or two. */
 const TOKEN_ADDRESSES_MAX = 3;
 
 type Word = string | number;
@@ -96,7 +96,10 @@ export async function postChange(exchange: Exchange): Promise<void> {
   exchange.sendJson(200, { plan, epoch, vote, invitation } satisfies MemberChanged);
 }
 
-/** Runs a command, or in Byzantine mode opens the vote on it. */
+/**
+ * Runs a command that changes the members. In a Byzantine cluster with operators, it opens the operators' vote on that command
+ * instead.
+ */
 async function change(
   exchange: Exchange,
   { fault }: Roster,
@@ -121,7 +124,7 @@ export async function deleteJoining(exchange: Exchange): Promise<void> {
   const { result, vote } = await change(exchange, readRoster(replica), `cancel ${name}`, ["MEMBER.CANCEL", name]);
   if (result === 0)
     throw problem("NOTFOUND", `${name} is neither invited, joining nor a spare; if it has become a member, remove it`);
-  // The member that it would have replaced may have the same name.
+  // The member that the cancelled replica would have replaced may have the same name.
   const isMember = readRoster(replica).members.some((member) => member.name === name);
   if (faults?.conditions !== undefined && !isMember && vote === null) faults.cancel(name);
   exchange.sendJson(200, vote === null ? {} : { vote });
@@ -140,8 +143,8 @@ function invite(
     throw badRequest("start works only in a cluster of quorate local, and with the nextLocalName of GET /v1/members");
   if (start && request.tokenKey !== undefined) throw badRequest("start needs the whole token; give no tokenKey");
   // A Byzantine replica could join with a token that it has made, and would have two seats.
-  if (!start && request.tokenKey === undefined && isGuarded(replica))
-    throw badRequest("in a guarded cluster, no replica may see the token; give tokenKey, or use quorate member");
+  if (!start && request.tokenKey === undefined && hasSignedCommands(replica))
+    throw badRequest("in signed-command mode, no replica may see the token; give tokenKey, or use quorate member");
   const rank = ({ name, number }: Roster["members"][number]) =>
     roster.failed.has(number) ? 2 : name === replaced ? 1 : 0;
   const addresses = roster.members
@@ -156,20 +159,27 @@ function invite(
   const seed = newSeed();
   const { tokenKey = tokenKeyOf(seed) } = request;
   const expiresAt = Math.floor(replica.unixTime()) + ttlMs;
-  const ends = replica.certificatesFrom(0);
-  const chain = { genesisHash: replica.genesisHash, epoch: ends.length, certificatesHash: hashOfCertificates(ends) };
+  const certificates = replica.certificatesFrom(0);
+  const chain = {
+    genesisHash: replica.genesisHash,
+    epoch: certificates.length,
+    certificatesHash: hashOfCertificates(certificates),
+  };
   const token = printJoinToken({ seed, ...chain, name, addresses });
   return { invitation: { name, token, expiresAt }, tokenKey };
 }
 
-/** `quorate local` derives the folder and the ports of a replica from its name. */
+/**
+ * Returns the name for the next replica of a `quorate local` cluster, or null for other clusters. `quorate local` derives the
+ * folder and the ports of a replica from its name.
+ */
 function nextLocalName({ faults }: ServerContext, { joining, members }: Roster): string | null {
   if (faults?.conditions === undefined) return null;
   const taken = new Set([...members, ...joining].map(({ name }) => name));
   for (let place = faults.freePlace; ; place++) if (!taken.has(`r${place}`)) return `r${place}`;
 }
 
-/** Resolves with the integer that the command returns. */
+/** Runs a command, and resolves with the integer that it returns. */
 async function run(exchange: Exchange, ...words: readonly Word[]): Promise<number> {
   const { reply } = await runCommand(exchange, { words: commandWords(...words), options: {} });
   if (reply.kind === "simple" && reply.text === "PREPARING")

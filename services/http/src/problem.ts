@@ -22,7 +22,7 @@ interface Kind {
   readonly title: string;
 }
 
-/** By error code, of the server and of the machine. */
+/** The HTTP status and the problem type (RFC 9457) for each error code of the HTTP server and of the state machine. */
 const KINDS: Readonly<Record<string, Kind>> = {
   BADREQUEST: { status: 400, slug: "bad-request", title: "Invalid request" },
   ERR: { status: 400, slug: "bad-command", title: "Invalid command" },
@@ -52,13 +52,15 @@ const KINDS: Readonly<Record<string, Kind>> = {
   INDETERMINATE: { status: 504, slug: "indeterminate", title: "The outcome is unknown" },
 };
 
-/** Every other code, such as WRONGTYPE, FENCED, and the codes of application modules. */
+/**
+ * The status and title for every error code that `KINDS` lacks, such as WRONGTYPE, FENCED, and the codes of application modules.
+ */
 const CONFLICT: Omit<Kind, "slug"> = { status: 409, title: "The state does not allow the command" };
 
 interface ProblemOptions {
   readonly headers?: Readonly<Record<string, string>>;
   readonly outcome?: Problem["outcome"];
-  /** Overrides the status of the table. */
+  /** The HTTP status of the response, if it should differ from the usual status of the error code. */
   readonly status?: number;
 }
 
@@ -80,7 +82,7 @@ export function noSuchPath(why = "no such path; /openapi.json lists all paths"):
   return problem("NOTFOUND", why);
 }
 
-/** `Basic` makes browsers ask for name and password. */
+/** The `WWW-Authenticate` header of a 401 response. `Basic` makes browsers ask for a name and password. */
 const CHALLENGE = { "WWW-Authenticate": 'Basic realm="quorate", charset="UTF-8", Bearer realm="quorate"' };
 
 export const badRequest = (detail: string): HttpProblem => problem("BADREQUEST", detail);
@@ -106,7 +108,7 @@ export class RefusalLog {
     this.#count = countRefusals(instruments, "http");
   }
 
-  /** `facts` must not contain secrets: neither the URL nor the body. */
+  /** Counts and logs a refused request. `facts` are logged and must not contain secrets, so do not pass the URL or the body. */
   add(reason: string, facts: object): void {
     this.#count(reason);
     this.#logger.warn({ server: "http", reason, ...facts }, "refused a request");

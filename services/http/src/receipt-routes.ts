@@ -1,13 +1,16 @@
-// `/v1/receipts` and `/v1/ends`: the proofs that a client checks with the genesis alone.
-import type { EndsReport, ReceiptReport } from "@quorate/client/api";
+// `/v1/receipts` and `/v1/epochs`: the proofs that a client checks with the genesis alone.
+import type { EpochsReport, ReceiptReport } from "@quorate/client/api";
 import { encodeReceipt, toHex } from "@quorate/core";
 import { bytesOf } from "@quorate/machine";
 import type { Exchange } from "./exchange.ts";
 import { problem } from "./problem.ts";
 import { commandWords, runCommand } from "./run-commands.ts";
 
-/** Any client may ask for them, so a response is small. */
-const ENDS_MAX = 64;
+/**
+ * The maximum number of epoch certificates in one response of `GET /v1/epochs`. It is small because this route needs no sign-in,
+ * so any client can make the replica send such responses.
+ */
+const EPOCHS_MAX = 64;
 
 const base64 = (bytes: Uint8Array): string => Buffer.from(bytes).toString("base64");
 
@@ -26,13 +29,13 @@ export async function getReceipt(exchange: Exchange): Promise<void> {
   exchange.sendJson(200, { receipt } satisfies ReceiptReport);
 }
 
-export function getEnds(exchange: Exchange): void {
+export function getEpochs(exchange: Exchange): void {
   const { replica } = exchange.server;
-  const ends = replica.certificatesFrom(exchange.queryWhole("from", 0) ?? 0).slice(0, ENDS_MAX);
+  const epochs = replica.certificatesFrom(exchange.queryWhole("from", 0) ?? 0).slice(0, EPOCHS_MAX);
   exchange.sendJson(200, {
     epoch: replica.epoch.epoch,
-    ends: ends.map(base64),
+    epochs: epochs.map(base64),
     genesis: toHex(replica.genesisHash),
     logTime: Math.floor(replica.now()),
-  } satisfies EndsReport);
+  } satisfies EpochsReport);
 }

@@ -21,7 +21,10 @@ export function getExplain(exchange: Exchange): void {
   const report = replica.explain();
   // If the users are not known, the client has not signed in. It learns only why the replica is not ready.
   const isAnonymous = replica.usersRevision === undefined;
-  exchange.sendJson(200, isAnonymous ? { ...report, findings: report.findings.slice(0, 1), waiting: [] } : report);
+  exchange.sendJson(
+    200,
+    isAnonymous ? { ...report, diagnostics: report.diagnostics.slice(0, 1), waiting: [] } : report,
+  );
 }
 
 export async function getLive(exchange: Exchange): Promise<void> {
@@ -35,7 +38,7 @@ export function getReady(exchange: Exchange): void {
   const { members, mode, quorum, storage } = replica.status();
   const { atLeast, atMost, print } = stakeWords(members);
   sendChecks(exchange, [
-    { name: "serving", ok: !isClosing(), why: "the server is closing" },
+    { name: "listening", ok: !isClosing(), why: "the server is closing" },
     { name: "mode", ok: mode === "normal", why: `the replica is ${mode}` },
     {
       name: "quorum",
@@ -48,7 +51,9 @@ export function getReady(exchange: Exchange): void {
 }
 
 export function getStarted(exchange: Exchange): void {
-  sendChecks(exchange, [{ name: "started", ok: exchange.server.replica.isStarted, why: "the replica reads its data" }]);
+  sendChecks(exchange, [
+    { name: "started", ok: exchange.server.replica.isStarted, why: "the replica is reading its data" },
+  ]);
 }
 
 export async function getMetrics(exchange: Exchange): Promise<void> {
@@ -70,7 +75,7 @@ export function deleteClient(exchange: Exchange): void {
   exchange.sendJson(200, { disconnected });
 }
 
-/** Streams a copy of the state, which contains everything. */
+/** Streams a backup: a copy of the whole state, with all its data. */
 export async function getBackup(exchange: Exchange): Promise<void> {
   const { isClosing, replica } = exchange.server;
   const check = (): void => {
@@ -94,7 +99,8 @@ export async function getBackup(exchange: Exchange): Promise<void> {
     for (const bytes of backup.bytes) {
       if (response.destroyed || isClosing()) return void response.destroy();
       if (!response.write(bytes)) await drainedOrClosed(response);
-      // If the kernel takes the bytes at once, the socket drains in the same iteration of the event loop.
+      // Yield explicitly, because if the operating system takes the bytes immediately, the socket drains in the same iteration of
+      // the event loop.
       await setImmediate();
     }
     response.end();
@@ -128,7 +134,7 @@ function sendChecks(exchange: Exchange, checks: readonly Check[]): void {
   exchange.sendText(status, `${[...lines, failed.length === 0 ? "ok" : "not ok"].join("\n")}\n`);
 }
 
-/** False if the check takes longer than `ALIVE_WITHIN_MS`. */
+/** Resolves to the result of the liveness check, or to false if the check takes longer than `ALIVE_WITHIN_MS`. */
 async function isAlive(check: Promise<boolean>): Promise<boolean> {
   let timer: NodeJS.Timeout | undefined;
   const late = new Promise<boolean>((resolve) => {

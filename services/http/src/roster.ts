@@ -10,7 +10,7 @@ export interface Roster extends Situation {
   readonly epoch: number;
   readonly joining: readonly JoiningReport[];
   readonly observers: readonly ObserverReport[];
-  /** The numbers of the replicas that have a link, and the own one. */
+  /** The numbers of the replicas that are connected to this replica, and its own number. */
   readonly up: ReadonlySet<number>;
 }
 
@@ -50,7 +50,11 @@ export function readRoster(replica: RunningReplica, status: StatusReport = repli
   return { ...epoch, joining: joining.map(withTransfer), up, failed: new Set(failed.map(numberOf)) };
 }
 
-/** The state has a change a moment before the replica runs its epoch. The state of a replica that catches up is older. */
+/**
+ * Returns the current members from the newer of two sources: the replicated state, or the epoch that this replica runs. Either
+ * can be ahead. A change of the members appears in the state a moment before the replica starts the new epoch. But while a
+ * replica is catching up, its state is older than its epoch.
+ */
 function newest(replica: RunningReplica, up: Roster["up"]): Omit<Roster, "failed" | "up"> {
   const outcome = replica.readStale(commandWords("MEMBER.LIST"));
   const listed = outcome.kind === "reply" ? (plain(outcome.reply) as Listed | null) : null;

@@ -9,7 +9,7 @@ import type { Exchange } from "./exchange.ts";
 import { deleteKey, getKey, putKey } from "./kv-routes.ts";
 import { deleteJoining, getMembers, postChange, postPlan } from "./member-routes.ts";
 import { problem } from "./problem.ts";
-import { getEnds, getReceipt } from "./receipt-routes.ts";
+import { getEpochs, getReceipt } from "./receipt-routes.ts";
 import {
   deleteClient,
   getBackup,
@@ -26,7 +26,7 @@ import { SCHEMAS, type SchemaName } from "./schemas.ts";
 import { deleteVote, getBallots, getVote, getVotes, postBallot, postVote } from "./vote-routes.ts";
 import { getWatch } from "./watch-route.ts";
 
-/** By content type: the name of a schema, or plain text or bytes. */
+/** The formats of a request or response body, by content type. Each is the name of a JSON schema, plain text, or bytes. */
 type Content = Readonly<Record<string, SchemaName | "text" | "bytes">>;
 
 interface Parameter {
@@ -38,16 +38,22 @@ interface Parameter {
 
 interface Route {
   readonly method: "GET" | "PUT" | "POST" | "DELETE";
-  /** `{name}` matches one segment; `{key}` matches the rest of the path, including slashes. */
+  /** The path pattern of the route. `{name}` matches one segment; `{key}` matches the rest of the path, including slashes. */
   readonly path: string;
   readonly need: Need;
   readonly summary: string;
   readonly parameters?: readonly Parameter[];
   readonly body?: Content;
   readonly responses: Readonly<Record<number, { readonly description: string; readonly content?: Content }>>;
-  /** Needs no credentials while the replica does not know its users, because then no client can sign in. */
+  /**
+   * Whether the route is open to clients without credentials while the replica has not yet loaded its users. During that time, no
+   * client can sign in.
+   */
   readonly isPublicWhileLoading?: boolean;
-  /** Answered also when the server has too many connections. */
+  /**
+   * Whether the route is a health check or serves metrics. Such routes are answered even when the server has too many
+   * connections.
+   */
   readonly isProbe?: boolean;
   readonly handle: (exchange: Exchange) => void | Promise<void>;
 }
@@ -101,8 +107,8 @@ const FROM_EPOCH: Parameter = {
 const VERBOSE: Parameter = { name: "verbose", in: "query", type: "boolean", description: "List every check." };
 
 const HEALTH = {
-  200: { description: "Healthy.", content: { "text/plain": "text" } },
-  503: { description: "Not healthy. The text lists the failed checks.", content: { "text/plain": "text" } },
+  200: { description: "All checks pass.", content: { "text/plain": "text" } },
+  503: { description: "A check has failed. The text lists the failed checks.", content: { "text/plain": "text" } },
 } as const;
 
 const json = (description: string, schema: SchemaName) => ({ description, content: { "application/json": schema } });
@@ -241,7 +247,7 @@ export const ROUTES: readonly Route[] = [
         name: "waitMs",
         in: "query",
         type: "integer",
-        description: "Wait so long while the vote is open, at most 50 s.",
+        description: "Wait up to this long for the end of the vote. The maximum is 50 s.",
       },
     ],
     responses: { 200: json("The vote.", "Vote") },
@@ -251,7 +257,7 @@ export const ROUTES: readonly Route[] = [
     method: "DELETE",
     path: "/v1/votes/{id}",
     need: "rules",
-    summary: "Cancel an own vote.",
+    summary: "Cancel a vote that the user has opened.",
     parameters: [WITHIN, ...SESSION],
     responses: { 200: json("The vote is cancelled.", "VoteChanged") },
     handle: deleteVote,
@@ -352,7 +358,7 @@ export const ROUTES: readonly Route[] = [
     path: "/v1/explain",
     need: "sign-in",
     summary: "Find out what is slow or stuck, and what to do.",
-    responses: { 200: json("The findings, most severe first.", "ExplainReport") },
+    responses: { 200: json("The diagnostics, most severe first.", "ExplainReport") },
     isPublicWhileLoading: true,
     handle: getExplain,
   },
@@ -401,12 +407,12 @@ export const ROUTES: readonly Route[] = [
   },
   {
     method: "GET",
-    path: "/v1/ends",
+    path: "/v1/epochs",
     need: "none",
-    summary: "Get the certificates that lead from the genesis to the present members, at most 64 at once.",
+    summary: "Get the certificates that lead from the genesis to the current members, at most 64 at once.",
     parameters: [FROM_EPOCH],
-    responses: { 200: json("The certificates, oldest first.", "EndsReport") },
-    handle: getEnds,
+    responses: { 200: json("The certificates, oldest first.", "EpochsReport") },
+    handle: getEpochs,
   },
   {
     method: "GET",
@@ -440,7 +446,7 @@ export const ROUTES: readonly Route[] = [
     need: "cluster-admin",
     summary: "Cause a fault. The path exists only in clusters that quorate local runs.",
     body: { "application/json": "FaultRequest" },
-    responses: { 200: json("The fault follows.", "AnyObject") },
+    responses: { 200: json("The fault is scheduled.", "AnyObject") },
     handle: postFault,
   },
   {
@@ -465,7 +471,7 @@ export const ROUTES: readonly Route[] = [
     path: "/v1/backup",
     need: "cluster-admin",
     summary: "Get a consistent copy of all data, with all acknowledged writes. Only for administrators.",
-    parameters: [{ ...STALE, description: "Copy the local state also without a quorum. It can lack writes." }],
+    parameters: [{ ...STALE, description: "Copy the local state even without a quorum. It can lack writes." }],
     responses: {
       200: { description: "A file for `quorate restore`.", content: { "application/octet-stream": "bytes" } },
     },
@@ -485,7 +491,7 @@ export const ROUTES: readonly Route[] = [
     method: "GET",
     path: "/readyz",
     need: "none",
-    summary: "Check that this replica can serve linearizable reads and writes.",
+    summary: "Check that this replica is ready for linearizable reads and writes.",
     parameters: [VERBOSE],
     responses: HEALTH,
     isProbe: true,
@@ -554,14 +560,14 @@ const PATTERNS: readonly Pattern[] = [...new Set(ROUTES.map(({ path }) => path))
 }));
 
 export interface RouteMatch {
-  /** Undefined if the path does not support the method. */
+  /** The route for the request's path and HTTP method, or undefined if the path does not support that method. */
   readonly route: Pick<Route, "path" | "need" | "handle" | "isPublicWhileLoading" | "isProbe"> | undefined;
   readonly params: Readonly<Record<string, string>>;
-  /** The methods of the path. */
+  /** The HTTP methods that the path supports, for the Allow header. */
   readonly allow: readonly string[];
 }
 
-/** Undefined if there is no such path. */
+/** Finds the route for a method and a path. Returns undefined if there is no such path. */
 export function matchRoute(method: string, path: string): RouteMatch | undefined {
   for (const pattern of PATTERNS) {
     const match = pattern.path.exec(path);

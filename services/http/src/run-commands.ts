@@ -20,11 +20,14 @@ export interface FinishedCommand {
   readonly reply: Reply;
   readonly ending: Ending;
   readonly index: number;
-  /** The command had a number in a session. */
+  /** Whether the command had a sequence number in a session. */
   readonly numbered: boolean;
 }
 
-/** After a command has expired, the server still waits this long for the replica's answer that it was not applied. */
+/**
+ * How long the server waits for a command's reply after the client's deadline (`withinMs`) has passed. This gives the replica
+ * time to confirm that the expired command was not applied.
+ */
 const EXPIRY_MARGIN_MS = 1000;
 
 /** Runs the commands in order. Resolves when all of them have finished. */
@@ -70,7 +73,10 @@ export async function runCommands(
   });
 }
 
-/** Commands that follow are not sent. Those that were sent may have been applied, unless all of them only read. */
+/**
+ * Returns the error for a request whose replies exceed the size limit. The server does not run the remaining commands of such a
+ * request. Earlier commands may have been applied, so the error's outcome is `indeterminate` unless all commands are reads.
+ */
 function repliesTooLarge({ server: { limits, replica } }: Exchange, commands: readonly PreparedCommand[]): HttpProblem {
   const onlyReads = commands.every(({ words }) =>
     replica.commands.get(byteString(words[0]!).toLowerCase())?.flags.includes("readonly"),
@@ -94,12 +100,15 @@ export function throwUnlessCommitted(finished: FinishedCommand): void {
   if (answer.outcome !== "committed") throw problemOf(answer);
 }
 
-/** The words of a command that the server itself composes. */
+/** Converts the name and the arguments of a command that the server itself composes to a list of byte strings. */
 export function commandWords(...words: readonly (string | number | Uint8Array)[]): Words {
   return words.map((word) => (word instanceof Uint8Array ? word : bytesOf(utf8(String(word)))));
 }
 
-/** Checks what the JSON schema cannot. `path` is the command's place in the body, for error messages. */
+/**
+ * Converts a command from its JSON form to its words (name and arguments, as bytes) and options. It also makes the checks that
+ * the JSON schema cannot express. `path` is the command's place in the request body, for error messages.
+ */
 export function prepareCommand(request: CommandRequest, now: number, path = ""): PreparedCommand {
   const { session, seq, ack = 0, withinMs, notAfter, stale, signature } = request;
   if ((session === undefined) !== (seq === undefined))
@@ -133,7 +142,10 @@ function signatureBytes(signature: string, path: string): Uint8Array {
   return bytes;
 }
 
-/** The outcome of a command as JSON. */
+/**
+ * Converts the result of a finished command to the JSON answer for the client: either the reply with its commit index, or a
+ * description of the failure.
+ */
 export function toAnswer({ reply, ending, index, numbered }: FinishedCommand): Answer {
   if (reply.kind === "error") return failureOf(readable(reply.text), ending, numbered);
   return { outcome: "committed", reply: toJsonReply(reply), index };

@@ -11,11 +11,11 @@ import type {
   CommandRequest,
   CommandsRequest,
   CommandsResponse,
-  EndsReport,
+  DiagnosticKind,
+  EpochsReport,
   ExplainReport,
   FaultRequest,
   FiguresReport,
-  FindingKind,
   GraphReport,
   JsonReply,
   JsonWord,
@@ -147,7 +147,7 @@ export const kvWritten: z.ZodType<KvWritten> = z.strictObject({
 
 export interface KvDeleted {
   readonly outcome: "committed";
-  /** False if there was no such key. */
+  /** Whether a key was deleted. It is false if there was no such key. */
   readonly deleted: boolean;
   readonly index: number;
 }
@@ -169,7 +169,7 @@ export type TxnCondition =
       readonly revision: number;
     }
   | { readonly kind: "exists" | "missing"; readonly key: JsonWord }
-  /** Holds if the token holds the lock, election or semaphore. */
+  /** A condition that is true if `token` is the fencing token of a current holder of the lock, election or semaphore `key`. */
   | { readonly kind: "fence"; readonly key: JsonWord; readonly token: number };
 
 export interface TxnRequest {
@@ -262,18 +262,24 @@ export const changeStreamEnd: z.ZodType<ChangeStreamEnd> = streamEnd;
 
 const id = whole.describe("Chosen by the client. Responses carry the id of their request.");
 
+/**
+ * The schema of a string in a WebSocket request that the server keeps in memory for as long as a watch or a sign-in lasts, such
+ * as a key prefix or a secret. Its length limit equals the size limit of the headers of an HTTP request.
+ */
+const keptText = z.string().max(16 * 1024);
+
 export const socketRequest: z.ZodType<SocketRequest> = z.discriminatedUnion("kind", [
   z.strictObject({ id, kind: z.literal("command"), ...commandFields }),
   z.strictObject({
     id,
     kind: z.literal("watch"),
     from: z.exactOptional(whole.min(1)),
-    key: z.exactOptional(z.string()),
-    prefix: z.exactOptional(z.string()),
+    key: z.exactOptional(keptText),
+    prefix: z.exactOptional(keptText),
     values: z.exactOptional(z.boolean()),
   }),
   z.strictObject({ id, kind: z.literal("unwatch") }),
-  z.strictObject({ id, kind: z.literal("auth"), user: z.exactOptional(z.string()), secret: z.string() }),
+  z.strictObject({ id, kind: z.literal("auth"), user: z.exactOptional(keptText), secret: keptText }),
 ]);
 
 const socketId = { id, kind: z.literal("answer") };
@@ -368,9 +374,9 @@ export const statusReport: z.ZodType<StatusReport> = z.strictObject({
 export const explainReport: z.ZodType<ExplainReport> = z.strictObject({
   healthy: z.boolean(),
   summary: z.string(),
-  findings: listOf(
+  diagnostics: listOf(
     z.strictObject({
-      kind: z.string() as z.ZodType<FindingKind>,
+      kind: z.string() as z.ZodType<DiagnosticKind>,
       severity: z.enum(["critical", "warning", "note"]),
       what: z.string(),
       rule: z.exactOptional(z.string()),
@@ -427,7 +433,10 @@ const figuresReport = z.strictObject({
   }),
 });
 
-/** A member with a newer release may send further fields. They are removed. */
+/**
+ * The schema for the figures (the metrics that the console shows) that another member sends. It removes unknown fields instead of
+ * refusing them, because a member with a newer release may send more fields.
+ */
 export const memberFigures: z.ZodType<FiguresReport> = z.object({
   ...figuresReport.shape,
   samples: z.object(figuresReport.shape.samples.shape),
@@ -508,7 +517,7 @@ const commandList: z.ZodType<CommandList> = z.strictObject({
   tunnels: z.record(z.string(), commandSummaries),
 });
 
-/** The schemas by their names in `/openapi.json`. */
+/** The name of a schema in `/openapi.json`. */
 export type SchemaName =
   | "AnyObject"
   | "Answer"
@@ -524,7 +533,7 @@ export type SchemaName =
   | "CommandsBody"
   | "CommandsRequest"
   | "CommandsResponse"
-  | "EndsReport"
+  | "EpochsReport"
   | "ExplainReport"
   | "FaultRequest"
   | "FiguresReport"
@@ -570,12 +579,12 @@ export const SCHEMAS: Readonly<Record<SchemaName, z.ZodType>> = {
   CommandsBody: commandsBody,
   CommandsRequest: commandsRequest,
   CommandsResponse: commandsResponse,
-  EndsReport: z.strictObject({
+  EpochsReport: z.strictObject({
     epoch: z.int().min(0),
-    ends: listOf(z.base64()),
+    epochs: listOf(z.base64()),
     genesis: z.string(),
     logTime: z.int().min(0),
-  }) satisfies z.ZodType<EndsReport>,
+  }) satisfies z.ZodType<EpochsReport>,
   ExplainReport: explainReport,
   FaultRequest: faultRequest,
   FiguresReport: figuresReport,

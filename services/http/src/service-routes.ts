@@ -4,17 +4,19 @@ import type { RawData, WebSocket } from "ws";
 import type { Exchange, ServerContext } from "./exchange.ts";
 import { problem } from "./problem.ts";
 
-/** Unanswered messages of one WebSocket, and their bytes. Beyond it, the server stops reading. */
+/**
+ * The maximum number of unanswered messages of one WebSocket. Beyond it, or beyond `PENDING_BYTES_MAX`, the server stops reading.
+ */
 const PENDING_MAX = 256;
 const PENDING_BYTES_MAX = 2 * 1024 * 1024;
 
-/** Close codes of RFC 6455. */
+/** The WebSocket close codes (RFC 6455) that this module uses. */
 const GOING_AWAY = 1001;
 const INTERNAL_ERROR = 1011;
 const REASON_LENGTH_MAX = 120;
 
 export async function postToRoute(route: Route, exchange: Exchange): Promise<void> {
-  // HTML forms of any site can send other types.
+  // Accept only JSON, because HTML forms of any site can send other content types.
   if (exchange.contentType !== "application/json")
     throw problem("MEDIATYPE", "send the body as JSON, with Content-Type: application/json");
   const body = await exchange.body();
@@ -28,10 +30,15 @@ export class RouteClient implements MemoryUser {
   readonly #socket: WebSocket;
   readonly #server: ServerContext;
   readonly #session: RouteSession;
-  /** Messages that were received before the server stopped reading. */
+  /**
+   * The messages that were received but not yet processed. They wait here while the WebSocket is at its limits for unanswered
+   * messages or unsent answers.
+   */
   readonly #received: Buffer[] = [];
   #pending = 0;
   #pendingBytes = 0;
+  /** Whether a task that starts processing this WebSocket's received messages is waiting in the server's `WorkQueue`. */
+  #isStarting = false;
   #isAlive = true;
   #isEnding = false;
 
@@ -54,7 +61,10 @@ export class RouteClient implements MemoryUser {
     });
   }
 
-  /** Called periodically. Closes the socket if the client has neither answered the last ping nor read an answer. */
+  /**
+   * Pings the client, or closes the socket if the client has neither answered the last ping nor read an answer. Called
+   * periodically.
+   */
   ping(): void {
     if (this.#isAlive) this.#socket.ping();
     else this.terminate();
@@ -78,6 +88,8 @@ export class RouteClient implements MemoryUser {
 
   #receive(data: RawData): void {
     this.#isAlive = true;
+    // A client can keep sending while the socket closes, and nothing would process or count those messages.
+    if (this.#socket.readyState !== this.#socket.OPEN) return;
     if (!this.#isEnding) this.#received.push(Buffer.isBuffer(data) ? data : Buffer.concat(data as Buffer[]));
     this.#process();
   }
@@ -85,12 +97,28 @@ export class RouteClient implements MemoryUser {
   #process(): void {
     const socket = this.#socket;
     if (socket.readyState !== socket.OPEN) return;
-    while (this.#received.length > 0 && this.#hasCapacity() && !this.#isEnding)
-      void this.#answer(this.#received.shift()!);
-    if (this.#hasCapacity()) socket.resume();
+    if (!this.#isStarting && this.#mayStart()) {
+      this.#isStarting = true;
+      // Parsing a message can take long, so all sockets share the time of one turn of the event loop.
+      this.#server.replica.connections.work.add(this.#startReceived());
+    }
+    if (!this.#isStarting && this.#hasCapacity()) socket.resume();
     else socket.pause();
     if (this.#isEnding && this.#pending === 0) socket.close(GOING_AWAY, "this replica is stopping");
     this.#server.memory.reserve(this, socket.bufferedAmount + this.#pendingBytes);
+  }
+
+  *#startReceived(): Generator<undefined, void> {
+    while (this.#mayStart()) {
+      void this.#answer(this.#received.shift()!);
+      if (this.#mayStart()) yield;
+    }
+    this.#isStarting = false;
+    this.#process();
+  }
+
+  #mayStart(): boolean {
+    return this.#received.length > 0 && this.#hasCapacity() && !this.#isEnding;
   }
 
   #hasCapacity(): boolean {

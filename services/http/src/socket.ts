@@ -16,20 +16,23 @@ import { type FinishedCommand, prepareCommand, toAnswer } from "./run-commands.t
 import { socketRequest } from "./schemas.ts";
 import type { Watch } from "./watches.ts";
 
-/** Unanswered commands of one WebSocket, and their bytes. Beyond it, the server stops reading. */
+/** The limits on the number and the size of the unanswered commands of one WebSocket. Beyond them, the server stops reading. */
 const PENDING = { pendingMax: 256, pendingBytesMax: 2 * 1024 * 1024 };
 
-/** Close codes of RFC 6455. */
+/** The WebSocket close codes (RFC 6455) that this module uses. */
 const GOING_AWAY = 1001;
 const UNSUPPORTED_DATA = 1003;
 const INVALID_DATA = 1007;
 const POLICY_VIOLATION = 1008;
 const INTERNAL_ERROR = 1011;
 
-/** The server's own answers keep their place among the replies to commands. Later commands wait for them. */
+/**
+ * The options for requests that the server answers itself, without the state machine, such as a sign-in. Such a request is
+ * answered in order with the connection's commands, and later commands wait until it has its answer.
+ */
 const IN_ORDER: LocalOptions = { when: "answered", inTransaction: "run" };
 
-/** `watch` is undefined until the start of the watch is known. */
+/** A watch that the client has requested. `watch` is undefined until the first revision of the watch is known. */
 interface OpenWatch {
   watch: Watch | undefined;
 }
@@ -43,15 +46,18 @@ export class ClientSocket implements MemoryUser {
   readonly #server: ServerContext;
   readonly #connection: Connection;
   readonly #watches = new Map<number, OpenWatch>();
-  /** Messages that were received before the server stopped reading. */
+  /**
+   * The messages that were received but not yet processed. They wait here while the WebSocket is at its limits for unanswered
+   * commands or unsent answers.
+   */
   #received: Buffer[] = [];
   #isProcessing = false;
-  /** The client has answered the last ping, or sent something since. */
+  /** Whether the client has answered the last ping, or has sent anything since that ping. */
   #isAlive = true;
   /** Time at which the send buffer became full. */
   #blockedAt: number | undefined;
   #isEnding = false;
-  /** The result of `keepSignedIn`. */
+  /** Stops the checks that close this WebSocket when its current sign-in is no longer valid. */
   #endSignIn: () => void;
 
   constructor(
@@ -87,7 +93,7 @@ export class ClientSocket implements MemoryUser {
     socket.once("close", () => clearTimeout(signInTimer));
   }
 
-  /** Called periodically. Closes the socket if the client has not answered the last ping, or reads nothing. */
+  /** Pings the client, or closes the socket if the client has not answered the last ping or reads nothing. Called periodically. */
   ping(): void {
     const isStuck = this.#blockedAt !== undefined && performance.now() - this.#blockedAt > this.#server.limits.slowMs;
     if (!this.#isAlive || isStuck) {
@@ -120,7 +126,8 @@ export class ClientSocket implements MemoryUser {
 
   #receive(data: RawData, isBinary: boolean): void {
     this.#isAlive = true;
-    if (this.#isEnding) return;
+    // A client can keep sending while the socket closes, and nothing would process or count those messages.
+    if (this.#isEnding || this.#socket.readyState !== this.#socket.OPEN) return;
     if (isBinary) {
       this.#socket.close(UNSUPPORTED_DATA, "messages must be JSON text");
       return;
@@ -132,17 +139,41 @@ export class ClientSocket implements MemoryUser {
   /** Processes received messages while the limits allow it, then resumes or pauses reading. */
   #process(): void {
     if (this.#isProcessing) return;
-    this.#isProcessing = true;
-    let done = 0;
-    for (; done < this.#received.length && this.#hasCapacity(); done++) this.#processMessage(this.#received[done]!);
-    this.#received.splice(0, done);
+    if (this.#received.length > 0 && this.#hasCapacity()) {
+      this.#isProcessing = true;
+      // Parsing a message can take long, so all sockets share the time of one turn of the event loop.
+      this.#server.replica.connections.work.add(this.#processReceived());
+    }
+    this.#updateReading();
+  }
+
+  *#processReceived(): Generator<undefined, void> {
+    while (this.#received.length > 0 && this.#hasCapacity()) {
+      try {
+        this.#processMessage(this.#received.shift()!);
+      } catch (error) {
+        // An error that reached the shared queue would end the replica.
+        this.#fail(error);
+      }
+      if (this.#received.length > 0) yield;
+    }
     this.#isProcessing = false;
-    if (this.#isEnding || this.#socket.readyState !== this.#socket.OPEN) return;
-    if (this.#hasCapacity()) this.#socket.resume();
+    this.#updateReading();
+    this.#accountMemory();
+  }
+
+  #updateReading(): void {
+    const isOpen = this.#socket.readyState === this.#socket.OPEN;
+    if (this.#isEnding && isOpen) return;
+    // A closing socket must read the client's close frame.
+    if (!isOpen || (!this.#isProcessing && this.#hasCapacity())) this.#socket.resume();
     else this.#socket.pause();
   }
 
-  /** A paused socket resumes only well below the limits, so that it does not pause and resume with every message. */
+  /**
+   * Whether the socket may process more messages. A paused socket resumes only well below the limits, so that it does not pause
+   * and resume with every message.
+   */
   #hasCapacity(): boolean {
     if (this.#isEnding || this.#socket.readyState !== this.#socket.OPEN) return false;
     const { bufferedAmount, isPaused } = this.#socket;
@@ -154,23 +185,23 @@ export class ClientSocket implements MemoryUser {
 
   #processMessage(bytes: Buffer): void {
     try {
-      this.#execute(parseJson(bytes, socketRequest));
+      this.#execute(parseJson(bytes, socketRequest), bytes);
     } catch (error) {
-      if (error instanceof HttpProblem) this.#refuse(idOf(bytes), error);
-      else this.#fail(error);
+      if (!(error instanceof HttpProblem)) throw error;
+      this.#refuse(bytes, error);
     }
   }
 
-  #execute(request: SocketRequest): void {
+  #execute(request: SocketRequest, message: Buffer): void {
     switch (request.kind) {
       case "command":
         this.#runCommand(request);
         break;
       case "auth":
-        this.#runLocal(request.id, () => this.#signIn(request.user, request.secret));
+        this.#runLocal(request.id, message, () => this.#signIn(request.user, request.secret));
         break;
       case "watch":
-        this.#openWatch(request);
+        this.#openWatch(request, message);
         break;
       case "unwatch":
         this.#closeWatch(request.id);
@@ -180,7 +211,7 @@ export class ClientSocket implements MemoryUser {
     }
   }
 
-  #openWatch(request: WatchRequest): void {
+  #openWatch(request: WatchRequest, message: Buffer): void {
     const { id, key, prefix } = request;
     const { socketWatchesMax } = this.#server.limits;
     if (key !== undefined && prefix !== undefined)
@@ -195,7 +226,7 @@ export class ClientSocket implements MemoryUser {
       this.#startWatch(request, open).catch((error: unknown) => this.#fail(error));
       this.#updatePressure();
     };
-    this.#connection.local(() => OK, start, IN_ORDER);
+    this.#connection.local(() => OK, start, IN_ORDER, [message]);
   }
 
   #closeWatch(id: number): void {
@@ -214,12 +245,17 @@ export class ClientSocket implements MemoryUser {
     );
   }
 
-  /** Answers something without the machine, in order. */
-  #runLocal(id: number, make: () => Reply | Promise<Reply>): void {
+  /**
+   * Answers the request `id` in the server, without running a command of the state machine. `make` produces the reply, which is
+   * sent in order with the other replies. Until then, the request's bytes (`message`) count against the memory limits, because
+   * `make` holds references to parts of them.
+   */
+  #runLocal(id: number, message: Buffer, make: () => Reply | Promise<Reply>): void {
     this.#connection.local(
       make,
       (reply, ending, index) => this.#answer(id, { reply, ending, index, numbered: false }),
       IN_ORDER,
+      [message],
     );
   }
 
@@ -268,10 +304,15 @@ export class ClientSocket implements MemoryUser {
     if (!isOpen()) open.watch.stop();
   }
 
-  /** Answers an invalid message under its id. Closes the socket if the message has none. */
-  #refuse(id: number | undefined, { problem }: HttpProblem): void {
-    if (id === undefined) this.#socket.close(INVALID_DATA, problem.detail.slice(0, 100));
-    else this.#runLocal(id, () => ({ kind: "error", text: utf8(`${problem.code} ${problem.detail}`) }));
+  /**
+   * Sends an error answer for an invalid message, with the `id` of that message. If the message has no ID, closes the WebSocket
+   * instead.
+   */
+  #refuse(message: Buffer, { problem }: HttpProblem): void {
+    const id = idOf(message);
+    // `close` throws if the reason has more than 123 bytes, and the detail can quote the message.
+    if (id === undefined) this.#socket.close(INVALID_DATA, problem.detail.slice(0, 100).replace(/[^ -~]/g, "?"));
+    else this.#runLocal(id, message, () => ({ kind: "error", text: utf8(`${problem.code} ${problem.detail}`) }));
   }
 
   #fail(error: unknown): void {
@@ -298,7 +339,10 @@ export class ClientSocket implements MemoryUser {
     this.#updatePressure();
   }
 
-  /** Continues or pauses reading and watches, depending on the send buffer, and accounts for the memory in use. */
+  /**
+   * Applies backpressure. It pauses or resumes the reading of messages, and resumes the watches once the send buffer has room
+   * again. It also reports the memory that this WebSocket uses.
+   */
   #updatePressure(): void {
     this.#process();
     this.#accountMemory();
@@ -312,13 +356,19 @@ export class ClientSocket implements MemoryUser {
     }
   }
 
-  /** Later commands may have been applied without an earlier one, so the connection must not continue. */
+  /**
+   * Closes the WebSocket when the server can no longer guarantee that its commands are applied in order. The client must not
+   * continue on this WebSocket, because later commands may have been applied without an earlier one.
+   */
   #closeBroken(): void {
     this.#connection.close();
     this.#socket.close(INTERNAL_ERROR, "the order of commands is lost; open another WebSocket");
   }
 
-  /** Closes the socket at once: a client that does not read would not read a close frame either. */
+  /**
+   * Drops the connection of a client that holds too much memory or does not read its answers. It skips the closing handshake of
+   * WebSocket, because a client that does not read would not read the close frame either.
+   */
   #disconnect(reason: "memory" | "unread-answers"): void {
     if (this.#socket.readyState === this.#socket.CLOSED) return;
     this.#server.refusals.add(reason, { route: "/v1/ws" });
@@ -331,7 +381,7 @@ export class ClientSocket implements MemoryUser {
     this.#server.memory.reserve(this, this.#socket.bufferedAmount + this.#connection.heldBytes);
   }
 
-  /** May be called twice. */
+  /** Releases the connection, the memory and the watches of this socket. May be called twice. */
   #release(): void {
     this.#connection.close();
     this.#server.memory.reserve(this, 0);

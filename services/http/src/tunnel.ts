@@ -7,12 +7,15 @@ import type { ServerContext } from "./exchange.ts";
 import { problem } from "./problem.ts";
 
 const PATH = "/v1/tunnels/";
-/** A close code of RFC 6455. */
+/** The WebSocket close code for a policy violation (RFC 6455). */
 const POLICY_VIOLATION = 1008;
 
 export const isTunnelPath = (path: string): boolean => path.startsWith(PATH);
 
-/** Throws an `HttpProblem` if the replica has no such server. */
+/**
+ * Returns the tunnel to the server that the path names, such as the Redis server. A tunnel carries a connection to that server
+ * inside a WebSocket. Throws an `HttpProblem` if the replica has no such server.
+ */
 export function tunnelAt(path: string, { servers }: ServerContext): Tunnel {
   const tunnel = servers.find(({ name }) => path === PATH + name)?.tunnel;
   if (tunnel === undefined)
@@ -24,12 +27,16 @@ export class TunnelClient {
   readonly #socket: WebSocket;
   #isAlive = true;
 
-  /** `carrier` is the connection under the WebSocket. */
+  /**
+   * Connects a WebSocket to another server of this replica, such as the Redis server, through `tunnel`. `carrier` is the network
+   * socket under the WebSocket.
+   */
   constructor(tunnel: Tunnel, socket: WebSocket, carrier: Socket, { limits }: ServerContext) {
     this.#socket = socket;
     const stream = createWebSocketStream(socket);
     const connection = tunnel.accept(stream, carrier);
-    // Otherwise clients without credentials could hold all WebSockets. A client can also sign out, and then has the same time again.
+    // Close the socket unless the client signs in, because otherwise clients without credentials could hold all WebSockets. A
+    // client that signs out gets the same time again.
     let wasAllowedIn = false;
     const signInTimer = setInterval(() => {
       const isAllowedIn = connection?.isAllowedIn === true;
@@ -46,14 +53,21 @@ export class TunnelClient {
     });
   }
 
-  /** Called periodically. A paused socket does not see the answers to pings; the other server limits how long a client may stall. */
+  /**
+   * Pings the client, or closes the WebSocket if the client has not answered the last ping. Called periodically. A WebSocket
+   * whose reading is paused stays open, because it cannot read the answers to pings. In that case, the server at the other end of
+   * the tunnel limits how long the client may stall.
+   */
   ping(): void {
     if (this.#isAlive || this.#socket.isPaused) this.#socket.ping();
     else this.terminate();
     this.#isAlive = false;
   }
 
-  /** The other server closes at the same time, and ends the connection after its last reply. */
+  /**
+   * Called when the HTTP server shuts down. It does nothing, because the server at the other end of the tunnel shuts down at the
+   * same time, and closes the connection after its last reply.
+   */
   end(): void {}
 
   terminate(): void {

@@ -10,7 +10,10 @@ import { badRequest, problem } from "./problem.ts";
 import { bytesOfWord, commandWords, runCommand } from "./run-commands.ts";
 import { ballotRequest, type VoteRequest, voteRequest } from "./vote-schemas.ts";
 
-/** The server closes a connection without traffic after a minute. */
+/**
+ * The longest time that a request may wait for the end of a vote. It is less than a minute, because the server closes a
+ * connection after a minute without traffic.
+ */
 const WAIT_MS_MAX = 50_000;
 
 const option = (name: string, value: string | number | undefined): Words =>

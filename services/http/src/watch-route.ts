@@ -75,7 +75,10 @@ class EventStream implements WatchSink {
   }
 }
 
-/** A watch that cannot start is an HTTP error: browsers reconnect after a broken stream, but not after an error. */
+/**
+ * Converts the reason why a watch cannot start to an HTTP error. The server sends an error instead of a stream that ends
+ * immediately, because browsers reconnect after a stream ends, but not after an HTTP error.
+ */
 function problemOfEnd({ code, message }: ChangeStreamEnd): HttpProblem {
   switch (code) {
     case "compacted":

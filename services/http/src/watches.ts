@@ -28,20 +28,20 @@ export interface ChangeFilter {
   readonly values?: boolean | undefined;
 }
 
-/** The client's side of a watch. */
+/** The object through which a watch sends its events to its client. */
 export interface WatchSink {
-  /** Returns false if the client's send buffer is full. The server then waits for `Watch.resume`. */
+  /** Sends an event to the client. Returns false if the client's send buffer is full; the server then waits for `Watch.resume`. */
   send(event: ChangeStreamEvent): boolean;
   /** Called when there was nothing to send for a while. */
   heartbeat(): void;
-  /** No other method is called afterwards. */
+  /** Tells the client why the watch has ended. No other method is called afterwards. */
   end(end: ChangeStreamEnd): void;
 }
 
 export interface Watch {
-  /** The send buffer has room again. */
+  /** Resumes sending. Call it when the client's send buffer has room again. */
   resume(): void;
-  /** The client has disconnected. No method of the sink is called afterwards. */
+  /** Stops the watch, for example because the client has disconnected. No method of the sink is called afterwards. */
   stop(): void;
 }
 
@@ -53,9 +53,15 @@ export interface WatchesOptions {
 
 const PAGE_SIZE = 256;
 const WINDOW_MAX = 8192;
-/** An event with values ends after the change that exceeds this size. */
+/**
+ * The size limit for the values in one event of a watch. An event is a batch of changes, and it ends with the change whose value
+ * takes the total above this limit.
+ */
 const VALUE_BYTES_MAX = 1024 * 1024;
-/** Time after which sending pauses to let the event loop run other work. */
+/**
+ * The time for which the server may send changes to watches without a break. It then pauses, so that the event loop can run other
+ * work.
+ */
 const TURN_MS = 4;
 
 const REVOKED: ChangeStreamEnd = { kind: "end", code: "not-allowed", message: ACCESS_REVOKED };
@@ -65,13 +71,18 @@ interface Watcher {
   readonly user: string;
   readonly sink: WatchSink;
   next: number;
-  /** The position that the client knows. */
+  /**
+   * The revision from which the client would resume the watch, according to the last event that was sent to it. It is the value
+   * that the field `next` had at that time.
+   */
   sentNext: number;
   /** Time at which the client's send buffer became full. */
   blockedAt: number | undefined;
   isQueued: boolean;
   stopObservingUser?: () => void;
-  /** A watch counts as a connection of its tenant. */
+  /**
+   * A function that removes this watch from the count of its tenant's connections. Each open watch counts as one such connection.
+   */
   disconnect?: () => void;
 }
 
@@ -83,7 +94,10 @@ export class Watches {
   readonly #valueCommand: TableEntry;
   readonly #watchers = new Set<Watcher>();
   #queue: Watcher[] = [];
-  /** The newest changes, without gaps, up to the revision before `#head`. */
+  /**
+   * A cache of the newest changes of keys, which all watches share. It has every revision from its first entry up to `#head - 1`,
+   * the newest revision that was read from the change log.
+   */
   #window: KeyChange[] = [];
   #head = 0;
   #isScheduled = false;
@@ -134,7 +148,10 @@ export class Watches {
     return page.kind === "failure" ? endOf(page) : from;
   }
 
-  /** Resolves when this replica has every change that was acknowledged before the call. */
+  /**
+   * Makes a linearizable read, so that this replica has every change that was acknowledged before the call. Resolves with the
+   * revision of the last change, or with a failure.
+   */
   #catchUp(): Promise<LastRevision | ChangeFailure> {
     const { deadlineMs } = this.#limits;
     return new Promise((resolve) => {
@@ -147,7 +164,10 @@ export class Watches {
     });
   }
 
-  /** Starts a watch at a revision that `findStart` returned. The user may have changed since then. */
+  /**
+   * Starts a watch at a revision that `findStart` returned. It checks the sign-in and the permissions again, because they may
+   * have changed since that call.
+   */
   watch(from: number, signIn: SignIn, filter: ChangeFilter, sink: WatchSink): Watch {
     const user = signIn.user ?? this.#access.anonymous ?? "";
     const watcher: Watcher = { filter, user, sink, next: from, sentNext: from, blockedAt: undefined, isQueued: false };
@@ -186,12 +206,15 @@ export class Watches {
     this.dismiss(message);
   }
 
-  /** Ends the present watches. */
+  /**
+   * Ends all open watches, and tells their clients that the server is unavailable, with `message`. Unlike `close`, it still
+   * allows new watches.
+   */
   dismiss(message: string): void {
     for (const watcher of this.#watchers) this.#end(watcher, unavailable(message));
   }
 
-  /** Follows commits while there is at least one watch. */
+  /** Starts to listen for commits and to send heartbeats. Both go on while there is at least one watch. */
   #start(): void {
     this.#window = [];
     const last = this.#replica.changes.last();
@@ -229,7 +252,10 @@ export class Watches {
     setImmediate(() => this.#run());
   }
 
-  /** Reads new changes, then sends a page to each queued watch until the time of this turn is over. */
+  /**
+   * Reads new changes from the change log. Then it sends one batch of changes to each queued watch, and yields to the event loop
+   * after `TURN_MS`.
+   */
   #run(): void {
     this.#isScheduled = false;
     if (this.#watchers.size === 0) return;
@@ -247,7 +273,7 @@ export class Watches {
     if (this.#queue.length > 0) this.#schedule();
   }
 
-  /** Adds new changes to the window. Returns whether there were any. */
+  /** Reads new changes from the change log into the cache that all watches share. Returns whether there were any. */
   #readNewChanges(): boolean {
     const page = this.#replica.changes.page(this.#head, PAGE_SIZE);
     if (page.kind === "failure") {
@@ -267,7 +293,7 @@ export class Watches {
     return true;
   }
 
-  /** Returns whether the watch has more changes to send. */
+  /** Sends the next page of changes to a watch. Returns whether the watch has more changes to send. */
   #sendPage(watcher: Watcher): boolean {
     if (!this.#watchers.has(watcher) || watcher.blockedAt !== undefined || watcher.next >= this.#head) return false;
     const refused = this.#refusal(watcher.user, watcher.filter);
@@ -296,7 +322,11 @@ export class Watches {
     return watcher.next < this.#head;
   }
 
-  /** Leaves out the changes of keys that have changed again. Stops before a value for which the tenant has no steps. */
+  /**
+   * Returns the changes, each with the new value of its key, and the revision at which to continue. It leaves out a change if its
+   * key has changed again since. It stops early if the values become too large or take too long to read, or if the tenant has
+   * used up its quota of steps and so cannot read the next value.
+   */
   #withValues(
     changed: readonly KeyChange[],
     next: number,
@@ -304,18 +334,25 @@ export class Watches {
   ): { readonly changes: readonly Change[]; readonly next: number } {
     const changes: Change[] = [];
     let bytes = 0;
+    const until = performance.now() + TURN_MS;
+    const lastOfKey = new Map(changed.map((change) => [change.key, change]));
     for (const change of changed) {
+      if (lastOfKey.get(change.key) !== change && !concernsAllKeys(change)) continue;
       const found = this.#valueAfter(change, user);
       if (found === "no-steps") return { changes, next: change.revision };
-      if (found === undefined) continue;
-      changes.push({ ...toJsonChange(change), ...found });
-      bytes += jsonBytes(found.value, VALUE_BYTES_MAX)?.length ?? Infinity;
-      if (bytes > VALUE_BYTES_MAX) return { changes, next: change.revision + 1 };
+      if (found !== undefined) {
+        changes.push({ ...toJsonChange(change), ...found });
+        bytes += jsonBytes(found.value, VALUE_BYTES_MAX)?.length ?? Infinity;
+      }
+      if (bytes > VALUE_BYTES_MAX || performance.now() > until) return { changes, next: change.revision + 1 };
     }
     return { changes, next };
   }
 
-  /** Undefined if the key has changed again: then its value is not that of this revision, and a later change has it. */
+  /**
+   * Reads the value that a key has after a change. Returns undefined if the key has changed again, because its current value then
+   * belongs to a later change. Returns "no-steps" if the read was refused because a step quota is used up.
+   */
   #valueAfter(change: KeyChange, user: string): ChangedValue | "no-steps" | undefined {
     if (concernsAllKeys(change)) return { type: "none", value: null };
     const found = this.#replica.changes.value(change.key, user);
@@ -339,7 +376,7 @@ export class Watches {
 
   #heartbeat(): void {
     const { ready, why } = this.#replica.ready();
-    // Being unready once may pass in a moment. The second time, the clients should resume on another replica.
+    // A single failed readiness check may pass in a moment. After the second one, the clients should resume on another replica.
     const end =
       !ready && this.#wasUnready
         ? unavailable(`this replica is not ready (${why}); resume on another replica`)
@@ -360,7 +397,10 @@ export class Watches {
     return { kind: "end", code: "slow", message };
   }
 
-  /** Checked for every page, because the user may lose the permission during the watch. */
+  /**
+   * Returns why the user may not watch with this filter, or undefined if the user may. It is checked for every page, because the
+   * user may lose the permission during the watch.
+   */
   #refusal(user: string, { key, values = false }: ChangeFilter): ChangeStreamEnd | undefined {
     const isForeign =
       key !== undefined && this.#access.permissionsOf(user)?.mayAccess(key, values ? "read" : "any") === false;
@@ -372,13 +412,16 @@ export class Watches {
   }
 }
 
-/** A user sees the changes of database 0 or of its tenant, and of these only those of its keys. */
+/**
+ * Whether a user may see a change. The change must be in the database of the user's tenant, or in database 0 if the user has no
+ * tenant. The user must also have access to the changed key.
+ */
 function isVisible(change: KeyChange, permissions: Permissions | undefined): boolean {
   if (change.database !== (permissions?.user.tenant ?? 0)) return false;
   return concernsAllKeys(change) || permissions?.mayAccess(change.key, "any") !== false;
 }
 
-/** FLUSHALL and SWAPDB change all keys, and their events have no key. */
+/** Whether a change affects all keys. FLUSHALL and SWAPDB do, and their events have no key. */
 function concernsAllKeys({ key, event }: KeyChange): boolean {
   return key === "" && /^(flush|swap)/.test(event);
 }

@@ -41,7 +41,7 @@ async function openCluster(): Promise<TestServerCluster> {
   return open;
 }
 
-/** After its start, a replica refuses clients until it knows its users. */
+/** Waits until a replica serves commands. After its start, a replica refuses clients until it knows its users. */
 async function serves(cluster: TestServerCluster, index: number): Promise<void> {
   await waitUntil(async () => (await cluster.command(index, "GET", "a")).status === 200);
 }

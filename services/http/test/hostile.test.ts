@@ -421,15 +421,16 @@ describe("limits", () => {
     expect(text.match(/HTTP\/1.1 503 /g)).toHaveLength(20);
   });
 
-  it("refuse requests while the unread answers exceed responseBytesTotalMax", async () => {
+  it("refuse requests, except health checks, while the unread answers exceed responseBytesTotalMax", async () => {
     const { connect, fetch, command, port } = await openServer({ limits: { responseBytesTotalMax: 1_000_000 } });
     await command("SET", "big", "x".repeat(200_000));
     const socket = connect();
     socket.on("data", () => socket.pause());
     socket.write(postCommand(["MGET", ...Array(60).fill("big")]));
-    await waitUntil(async () => (await send(port, "/livez")).status === 503);
+    await waitUntil(async () => (await send(port, "/v1/status")).status === 503);
+    expect((await send(port, "/livez")).status).toBe(200);
     socket.destroy();
-    await waitUntil(async () => (await fetch("/livez")).status === 200);
+    await waitUntil(async () => (await fetch("/v1/status")).status === 200);
   });
 
   it("refuse replies beyond responseBytesMax: as rejected if all commands only read, otherwise as indeterminate", async () => {

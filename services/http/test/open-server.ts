@@ -12,7 +12,7 @@ import { expect, onTestFinished } from "vitest";
 import { type HttpServerOptions, startHttpServer } from "../src/http-server.ts";
 import type { HttpLimits } from "../src/limits.ts";
 
-/** The console is built before the first test. */
+/** The folder with the static files of the web console, which is built before the first test. */
 const CONSOLE_DIRECTORY = fileURLToPath(new URL("../../../packages/node/console", import.meta.url));
 
 export interface OpenServer {
@@ -21,7 +21,7 @@ export interface OpenServer {
   readonly access: Access;
   readonly port: number;
   readonly url: string;
-  /** The log, as lines of JSON. */
+  /** The lines that the server has logged, each as JSON. */
   readonly lines: readonly string[];
   fetch(path: string, init?: FetchInit): Promise<Response>;
   /** Posts one command to `/v1/commands`. */
@@ -34,7 +34,7 @@ export interface FetchInit {
   readonly method?: string;
   readonly headers?: Readonly<Record<string, string>>;
   readonly body?: string | Uint8Array;
-  /** Sent as the JSON body. */
+  /** A value to send as the JSON body of the request. */
   readonly json?: unknown;
 }
 
@@ -141,7 +141,7 @@ export function send(
   });
 }
 
-/** Everything that the server sends until it closes the connection. */
+/** Resolves with everything that the server sends until it closes the connection. */
 export function readToEnd(socket: Socket): Promise<string> {
   return new Promise((resolve) => {
     let text = "";

@@ -175,7 +175,10 @@ type Document = any;
 
 const schemas = new Map<string, z.ZodType>();
 
-/** Checks a value with the JSON Schema in the document, not with the zod schema from which that was generated. */
+/**
+ * Asserts that a value matches the JSON Schema `ref` in the OpenAPI document. It uses the schema as the document publishes it,
+ * not the Zod schema from which the document was generated.
+ */
 function expectMatch(document: Document, ref: string, value: unknown): void {
   let schema = schemas.get(ref);
   if (schema === undefined) {
@@ -193,7 +196,7 @@ function defs(document: Document): Document {
   return JSON.parse(JSON.stringify(document.components.schemas).replaceAll("#/components/schemas/", "#/$defs/"));
 }
 
-/** Requests to every route, with successes and errors. */
+/** Sends requests to every route, some that succeed and some that fail, and returns the responses. */
 async function requestAll({ fetch, command }: OpenServer): Promise<readonly (readonly [string, string, Response])[]> {
   const post = (path: string, json: unknown): Promise<Response> => fetch(path, { method: "POST", json });
   // Without a quorum, no session can be opened.
@@ -278,7 +281,7 @@ async function requestAll({ fetch, command }: OpenServer): Promise<readonly (rea
     ["post", "/v1/members", await post("/v1/members", { kind: "set", name: "solo-1", address: "db1:9001" })],
     ["delete", "/v1/members/joining/{name}", await fetch("/v1/members/joining/r2", { method: "DELETE" })],
     ["get", "/v1/receipts/{number}", await fetch("/v1/receipts/1")],
-    ["get", "/v1/ends", await fetch("/v1/ends")],
+    ["get", "/v1/epochs", await fetch("/v1/epochs")],
     ["get", "/livez", await fetch("/livez")],
     ["get", "/readyz", await fetch("/readyz")],
     ["get", "/startupz", await fetch("/startupz")],

@@ -1,7 +1,8 @@
 import { createHash } from "node:crypto";
 import type { SocketRequest, SocketResponse } from "@quorate/client/api";
-import { atScale, waitUntil } from "@quorate/test-kit";
+import { atScale, scaled, waitUntil } from "@quorate/test-kit";
 import { useTestClock } from "@quorate/test-kit/clock";
+import fc from "fast-check";
 import { describe, expect, it, onTestFinished } from "vitest";
 import { WebSocket } from "ws";
 import { type OpenServer, openServer, readToEnd } from "./open-server.ts";
@@ -13,7 +14,7 @@ interface Client {
   send(request: SocketRequest): void;
   /** Runs one command and returns its response. */
   run(...words: (string | number)[]): Promise<SocketResponse>;
-  /** All responses with this id. */
+  /** Returns all responses received so far for the request with this id. */
   of(id: number): SocketResponse[];
 }
 
@@ -184,6 +185,26 @@ describe("/v1/ws", () => {
     expect(await root.run("GET", "a")).toMatchObject({ outcome: "committed" });
   });
 
+  it("answers or closes after any text, without an internal error", async () => {
+    const server = await openServer();
+    const text = fc.string({ unit: "binary", size: "medium" });
+    const field = fc.oneof(text, fc.constantFrom("id", "kind", "words", "key", "prefix", "from", "user", "secret"));
+    const kind = fc.oneof(text, fc.constantFrom("command", "auth", "watch"));
+    const fields = fc.dictionary(field, fc.oneof(text, fc.array(text), fc.jsonValue({ maxDepth: 1 })), { maxKeys: 3 });
+    const json = fc.tuple(fc.record({ id: fc.nat(9), kind }, { requiredKeys: [] }), fields);
+    const messages = fc.oneof(
+      text,
+      json.map(([head, rest]) => JSON.stringify({ ...head, ...rest })),
+    );
+    for (const message of fc.sample(messages, scaled({ small: 50, all: 50, long: 5000 }))) {
+      const client = await open(server);
+      client.socket.send(message);
+      await client.run("PING");
+      expect(client.closed?.code, message).toBeOneOf([undefined, 1007]);
+      client.socket.terminate();
+    }
+  });
+
   it("refuses other origins and other hosts", async () => {
     const server = await openServer({ origins: ["https://app.example.com"] });
     await expect(open(server, { origin: "https://evil.example.com" })).rejects.toThrow("403");
@@ -194,6 +215,7 @@ describe("/v1/ws", () => {
 
   it.each([
     ["invalid JSON", "{", 1007],
+    ["invalid JSON whose error is too long for a close frame in UTF-8", "€".repeat(20), 1007],
     ["a message without an id", '{"kind":"command","words":["PING"]}', 1007],
     ["a binary message", Buffer.from("{}"), 1003],
     ["a message that is too large", `{"id":1,"kind":"command","words":["${"x".repeat(5000)}"]}`, 1009],

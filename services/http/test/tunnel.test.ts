@@ -9,7 +9,10 @@ import { openServer } from "./open-server.ts";
 const UPGRADE =
   "GET /v1/tunnels/other HTTP/1.1\r\nHost: localhost\r\nConnection: Upgrade\r\nUpgrade: websocket\r\nSec-WebSocket-Version: 13\r\nSec-WebSocket-Key: AAAAAAAAAAAAAAAAAAAAAA==\r\n";
 
-/** The client never closes its side. `streams` are those that the other server has accepted. */
+/**
+ * Asks the HTTP server for a WebSocket that tunnels to another server of the replica, which is a fake here. The client never
+ * closes its side of the connection. In the result, `streams` has the tunneled streams that the fake server has accepted.
+ */
 async function upgrade(headers = "", limits = {}) {
   const connection = { isAllowedIn: true };
   const streams: Duplex[] = [];

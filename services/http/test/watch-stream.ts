@@ -14,7 +14,10 @@ export interface Stream {
   cut(): void;
 }
 
-/** Opens a watch. With `mayBeRefused`, the caller checks the status. */
+/**
+ * Opens a stream of change events at `/v1/watch`. It expects the server to accept the request, unless `mayBeRefused` is set; the
+ * caller must then check the HTTP status itself.
+ */
 export async function watch(
   { port }: Pick<OpenServer, "port">,
   query = "",

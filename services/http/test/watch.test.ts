@@ -2,7 +2,7 @@ import { get, type IncomingMessage } from "node:http";
 import type { Change } from "@quorate/client/api";
 import { atScale, scaled, waitUntil } from "@quorate/test-kit";
 import fc from "fast-check";
-import { describe, expect, it } from "vitest";
+import { describe, expect, it, vi } from "vitest";
 import { openServer } from "./open-server.ts";
 import { type Stream, watch } from "./watch-stream.ts";
 
@@ -113,6 +113,15 @@ describe("/v1/watch", () => {
       { event: "set", type: "string", value: null },
       { event: "del", type: "none", value: null },
     ]);
+  });
+
+  it("reads the value of a key once, however often the key has changed", async () => {
+    const open = await openServer();
+    await open.command("EVAL", "for i = 1, 100 do redis.call('HSET', 'h', 'f', i) end", 0);
+    const reads = vi.spyOn(open.replica.changes, "value");
+    const stream = await watch(open, "?from=1&values=true");
+    await waitUntil(() => stream.changes.length === 1);
+    expect(reads).toHaveBeenCalledTimes(1);
   });
 
   it("supports keys that are not UTF-8", async () => {

@@ -9,11 +9,14 @@ import { fileURLToPath } from "node:url";
 const require = createRequire(import.meta.url);
 const HERE = fileURLToPath(new URL(".", import.meta.url));
 const ARTIFACTS = join(HERE, "..", "artifacts");
-/** For the contracts of tests and examples, which no release contains. */
+/** The folder for the compiled contracts of tests and examples, which no release contains. */
 const CACHE = join(HERE, "node_modules", ".cache");
 const NAMES = ["Validators", "Governance", "LightClient", "Gateway", "TokenVault", "BridgedToken", "MedianOracle"];
 
-/** Contracts of others that Ethereum's tools expect, as their creation code. Each constructor only returns the bytes after itself. */
+/**
+ * The third-party contracts that Ethereum's tools expect, given as their creation bytecode. The constructor of each one only
+ * returns the rest of that bytecode, so the deployed code is the part from the byte offset `start` on.
+ */
 const PUBLISHED = {
   Multicall3: () => ({
     bytecode: require(join(HERE, "node_modules/viem/_cjs/constants/contracts.js")).multicall3Bytecode,
@@ -33,7 +36,7 @@ function published(name) {
 
 const read = (path) => readFileSync(path, "utf8");
 
-/** The contract `name` of a source, which may import the files of this folder and of OpenZeppelin. */
+/** Compiles the contract `name` from Solidity source, which may import the files of this folder and of OpenZeppelin. */
 function compile(name, content) {
   const file = `${name}.sol`;
   const outputSelection = { [file]: { [name]: ["abi", "evm.bytecode.object", "evm.deployedBytecode.object"] } };
@@ -48,7 +51,10 @@ function compile(name, content) {
   return { abi, bytecode: `0x${evm.bytecode.object}`, deployedBytecode: `0x${evm.deployedBytecode.object}` };
 }
 
-/** Returns the artifact of a contract of this folder, or of the contract `name` in `source`. */
+/**
+ * Returns the compiled form (artifact) of the Solidity contract `name`. The contract is one of this folder or, if `source` is
+ * given, is in that source code. The result is cached on disk until the sources change.
+ */
 export function artifactOf(name, source) {
   const inputs = readdirSync(HERE).filter((file) => /\.(sol|mjs|json)$/.test(file));
   const sources = inputs.sort().reduce((hash, file) => hash.update(read(join(HERE, file))), createHash("sha256"));
@@ -60,7 +66,7 @@ export function artifactOf(name, source) {
   const made = isPublished ? published(name) : compile(name, source ?? read(join(HERE, `${name}.sol`)));
   const artifact = { ...made, sourceHash };
   mkdirSync(dirname(path), { recursive: true });
-  // Another process may read the file meanwhile.
+  // Write atomically, because another process may read the file meanwhile.
   writeFileSync(`${path}.${process.pid}`, JSON.stringify(artifact));
   renameSync(`${path}.${process.pid}`, path);
   return artifact;

@@ -14,7 +14,10 @@ export interface Artifact {
   readonly deployedBytecode: Hex;
 }
 
-/** A release contains the compiled contracts. In the repository, `scripts/ensure.mjs` compiles them on first use. */
+/**
+ * Reads the ABI and the bytecode of a compiled contract. A release contains the compiled contracts. In the repository,
+ * `scripts/ensure.mjs` compiles them on first use.
+ */
 export function readArtifact(
   name: "Validators" | "Gateway" | "LightClient" | "TokenVault" | "Create2Deployer" | "Multicall3",
 ): Artifact {
@@ -23,7 +26,10 @@ export function readArtifact(
   throw new ConfigurationError(`the contract ${name} is not compiled`, ["run npm run contracts"]);
 }
 
-/** Allocations for the contracts that Ethereum's tools expect at these addresses. */
+/**
+ * Returns the genesis allocations for the standard contracts that Ethereum's tools expect at fixed addresses: the CREATE2
+ * deployer and Multicall3.
+ */
 export function standardContracts(): Readonly<Record<Hex, { readonly code: Hex }>> {
   return {
     "0x4e59b44847b379578588920ca78fbf26c0b4956c": { code: readArtifact("Create2Deployer").deployedBytecode },
@@ -33,14 +39,14 @@ export function standardContracts(): Readonly<Record<Hex, { readonly code: Hex }
 
 export interface ContractError {
   readonly name: string;
-  /** With its values: `Expired(since 1700000000)`. */
+  /** The error with its values, such as `Expired(since 1700000000)`. */
   readonly text: string;
   readonly values: readonly AbiValue[];
 }
 
 const VALUE_CHARS_MAX = 200;
 
-/** Undefined if the data of the revert is no error of this ABI. */
+/** Decodes the data of a revert as one of the contract's errors. Returns undefined if the data is not an error of this ABI. */
 export function errorIn(abi: Artifact["abi"], data: Hex | undefined): ContractError | undefined {
   for (const { inputs = [], name = "", type } of abi) {
     const types = `(${inputs.map((input) => input.type).join(",")})`;

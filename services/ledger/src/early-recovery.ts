@@ -9,19 +9,39 @@ import { type ByteString, byteString, bytesOf, word } from "@quorate/machine";
 import type { Words } from "@quorate/server";
 import { bindingsPath, nativeRecover } from "./recover.ts";
 
-/** The main thread, the disk and V8's own threads use up to three cores. */
+/**
+ * The minimum number of CPU cores for using a worker thread to recover the signers of transactions from their signatures. With
+ * fewer, no core is free: the main thread, disk I/O and V8's own threads use up to three.
+ */
 const CORES_MIN = 4;
-/** The main thread decodes and hashes a transaction twice. For larger ones, that takes about as long as the recovery. */
+/**
+ * The size of the largest transaction whose signer a worker thread recovers before the commit. To use the worker, the main thread
+ * must decode and hash the transaction a second time. For larger transactions, that takes about as long as recovering the signer
+ * itself.
+ */
 const TRANSACTION_BYTES_MAX = 1024;
-/** Inputs that are kept, and inputs that the thread has not answered. */
+/**
+ * The maximum number of signatures for which the recovered public key is cached. The same number limits the signatures that were
+ * sent to the worker thread and still wait for its answer.
+ */
 const INPUTS_MAX = 2048;
-/** No rate limit counts transactions that never run. So only so many of them are decoded in a second. */
+/**
+ * The rate limit for transactions that a replica decodes in vain. A replica decodes a transaction before its commit, to recover
+ * the signer early, but the transaction may then never run. This limit is needed because the members' rate limits do not count
+ * such transactions.
+ */
 const UNUSED_PER_SECOND = 256;
-/** The commit can use the first results while the thread works on later ones. */
+/**
+ * The number of signatures in one message to the worker thread. It is small, so that the main thread can use the first recovered
+ * keys while the worker is still busy with later ones.
+ */
 const BATCH = 8;
 const SEND = "eth.send";
 
-/** It is text, so that each bundle contains it. */
+/**
+ * The source code of the worker thread. It is a string instead of a separate file, so that it is included however the program is
+ * bundled.
+ */
 const THREAD = `
 const { path, port } = require("node:worker_threads").workerData;
 const { ecdsaRecover } = require(path);
@@ -41,12 +61,19 @@ const inputOf = (...[hash, signature, parity]: Parameters<RecoverKey>): ByteStri
 
 export class EarlyRecovery {
   readonly #recoverHere: RecoverKey;
-  /** By input, oldest first. Empty until the thread has found a key. */
+  /**
+   * The recovered public keys, oldest first, keyed by the signed hash, the signature and its parity. A value is empty until the
+   * worker thread has found the key.
+   */
   readonly #keys = new Map<ByteString, ByteString>();
-  /** The thread starts with the first transaction, and does not keep the process alive. */
+  /** The message port to the worker thread. The thread starts with the first transaction, and does not keep the process alive. */
   #port: MessagePort | undefined;
   #unanswered = 0;
-  /** Transactions that may be decoded now. Each one that runs gives its credit back. */
+  /**
+   * The number of transactions that may still be decoded before their commit, to recover their signers early. It works as a token
+   * bucket. Decoding a transaction takes one token, which is returned when the transaction runs. So only transactions that never
+   * run use the tokens up.
+   */
   #credit = UNUSED_PER_SECOND;
   #creditAt = 0;
 
@@ -100,7 +127,10 @@ export class EarlyRecovery {
   }
 }
 
-/** If the thread cannot start or fails, its inputs stay unanswered. At `INPUTS_MAX`, no further ones are made. */
+/**
+ * Starts the worker thread, and returns its message port. If the thread cannot start or fails later, the signatures sent to it
+ * get no answer. The caller stops sending once `INPUTS_MAX` signatures are unanswered.
+ */
 function startThread(): MessagePort {
   const { port1, port2: port } = new MessageChannel();
   unlessRefused(() =>
@@ -113,6 +143,9 @@ function startThread(): MessagePort {
 
 const native = nativeRecover();
 
-/** Of this process; undefined without spare cores, or without the native library. */
+/**
+ * The object that recovers the signers of transactions in a worker thread, before their commit. It is undefined if the host has
+ * too few cores, or if the native library for signatures is missing.
+ */
 export const earlyRecovery: EarlyRecovery | undefined =
   native !== undefined && availableParallelism() >= CORES_MIN ? new EarlyRecovery(native) : undefined;

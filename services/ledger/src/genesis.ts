@@ -6,7 +6,7 @@ import { CANDIDATES_MAX, SEATS_MIN, VALIDATORS } from "./module/stake/settings.t
 
 export const DEVELOPMENT_MNEMONIC = "test test test test test test test test test test test junk";
 
-/** The first ten accounts of the mnemonic. Their keys are public. */
+/** The first ten accounts of `DEVELOPMENT_MNEMONIC`. Their private keys are publicly known. */
 const DEVELOPMENT_ACCOUNTS: readonly string[] = [
   "0xf39Fd6e51aad88F6F4ce6aB8827279cffFb92266",
   "0x70997970C51812dc3A010C7d01b50e0d17dc79C8",
@@ -27,14 +27,17 @@ export interface LedgerGenesis {
   readonly stake?: Readonly<Record<string, unknown>>;
 }
 
-/** For `quorate local`: each account has 10,000 ether. */
+/** The ledger genesis of `quorate local`, in which each development account has 10,000 ether. */
 export const DEVELOPMENT_LEDGER: LedgerGenesis = {
   chainId: 1337,
   requiresChainId: false,
   allocations: Object.fromEntries(DEVELOPMENT_ACCOUNTS.map((address) => [address, { balance: `${10n ** 22n}` }])),
 };
 
-/** For `quorate local --candidates`: account i bonds for the replica r(i + 1), and account 0 is the owner. */
+/**
+ * Returns the stake section of the genesis for `quorate local --candidates`. Development account 0 bonds tokens for the replica
+ * `r1`, account 1 for `r2`, and so on. Account 0 is also the owner of the staking contract.
+ */
 export function developmentStake(candidates: number, seats: number): NonNullable<LedgerGenesis["stake"]> {
   return {
     ...{ owner: DEVELOPMENT_ACCOUNTS[0], seats, periodSeconds: 10, unbondingSeconds: 600, longestLockSeconds: 3600 },
@@ -52,10 +55,16 @@ export function stakeIn(data: unknown): LedgerGenesis["stake"] {
 
 const ETHER = 10n ** 18n;
 const DAY = 24 * 3600;
-/** The bounds of the contract. */
+/**
+ * The largest total supply that the `Validators` contract supports, in wei. `GAS_PRICE_MAX` is the contract's limit for the gas
+ * price.
+ */
 const STAKED_SUPPLY_MAX = 2n ** 128n - 1n;
 const GAS_PRICE_MAX = 10n ** 13n;
-/** The limit of Ethereum, and the highest one. More gas would buy too much memory. */
+/**
+ * The default gas limit of a transaction, which is Ethereum's, and the highest limit that a genesis may set. With more gas, a
+ * transaction could allocate too much memory.
+ */
 const [TRANSACTION_GAS_DEFAULT, TRANSACTION_GAS_MAX] = [2 ** 24, 2 ** 28];
 const WORD_MAX = 2n ** 256n - 1n;
 
@@ -136,7 +145,11 @@ function schema() {
   });
 }
 
-/** Returns the settings with the contract. Commit 1 would stop each replica if the contract refused a value. */
+/**
+ * Validates the settings for proof of stake, and returns the ledger's settings with the staking contract `Validators` added to
+ * its initial accounts. The contract is given these settings in the first commit. If it refused one of them there, every replica
+ * would stop, so this function checks them beforehand.
+ */
 function withContract(
   settings: LedgerSettings,
   stake: NonNullable<z.infer<ReturnType<typeof schema>>["stake"]>,
@@ -170,7 +183,7 @@ function withContract(
   };
 }
 
-/** Throws a `ConfigurationError`. */
+/** Parses and validates the ledger's section of the genesis. Throws a `ConfigurationError` if it is invalid. */
 export function readSettings(json: unknown): LedgerSettings {
   const { data, error } = schema().safeParse(json);
   if (error !== undefined) {

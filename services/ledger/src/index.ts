@@ -18,11 +18,11 @@ export const ledgerService: Service<"ledger"> = {
   genesis: {
     example: DEVELOPMENT_LEDGER,
     check: readSettings,
-    async complete(data, founders) {
+    async complete(data, initialMembers) {
       const stake = stakeIn(data);
       if (stake === undefined) return data;
       const { completeStake } = await import("./stake/complete.ts");
-      return { ...(data as object), stake: completeStake(stake, founders) };
+      return { ...(data as object), stake: completeStake(stake, initialMembers) };
     },
     async loadModule(data) {
       const [{ createLedgerModule }, { nativeRecover }, { earlyRecovery }] = await Promise.all([

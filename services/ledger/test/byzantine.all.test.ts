@@ -6,7 +6,11 @@ import { expect, it } from "vitest";
 import { rpcWithRetries as rpc } from "./rpc.ts";
 import { FUNDS, ledgerOf, SLOWEST, Wallet } from "./wallet.ts";
 
-/** The four replicas share one thread, so each slow transaction takes four times its time. */
+/**
+ * The numbers of ordinary payments and of deliberately slow transactions in the test. At the scales `small` and `all`, there are
+ * only two slow transactions, because each takes four times its normal time: the test's four replicas share one thread, and each
+ * of them runs it.
+ */
 const { PAYMENTS, SLOW } = scaled({
   small: { PAYMENTS: 6, SLOW: 2 },
   all: { PAYMENTS: 6, SLOW: 2 },
@@ -25,8 +29,8 @@ it("honest payments finish and balances add up while a member sends forged, repe
     const { raw } = alice.sign({ to: bob.address, value: 10, price: 1 });
     if (round % 10 === 0) {
       submit("FLUSHALL");
-      submit("EVICTION.SET", "1", "noeviction");
-      submit("STEPS.SET", "20000");
+      submit("SETTING.SET", "memory-limit", "1", "noeviction");
+      submit("SETTING.SET", "step-limit", "20000");
     }
     submit("ETH.SEND", raw.replace(bob.address.slice(2), mallory.address.slice(2)), "PARK");
     // The last one starts the series of parked ones.

@@ -77,7 +77,11 @@ it("a listener of blocks gets only the first two words of a long command", async
   expect(seen).toContainEqual(["SADD", "set"]);
 });
 
-/** Reports four cores, and makes the file `answered` when the other thread has found a key. */
+/**
+ * The source of a script that is loaded before a replica starts. It makes the process report four cores, so that the replica
+ * recovers the public keys of transaction signatures in a worker thread. The script creates the file `answered` when that thread
+ * has returned a key.
+ */
 const FOUR_CORES = `
 const threads = require("node:worker_threads");
 const receive = threads.receiveMessageOnPort;

@@ -11,7 +11,7 @@ import { COUNTER, ledgerOf, STORE, Wallet, word } from "./wallet.ts";
 
 const SLOTS = scaled({ small: 12_000, all: 12_000, long: 50_000 });
 
-it("an export imports into a new ledger with an equal state, also if the import is killed", {
+it("an export imports into a new ledger with an equal state, even if the import is killed", {
   timeout: 600_000,
 }, async () => {
   const [alice, guide] = [new Wallet(1), new Guide()];

@@ -13,7 +13,10 @@ export class Guide {
   readonly folder = temporaryDirectory("moving-in");
   readonly variables = { BLOCK: "", ROOT: "" };
 
-  /** The program and the arguments for the command that contains these words. */
+  /**
+   * Finds the command in docs/moving-in.md that contains `words`, and returns the program and the arguments that run it against
+   * the replica at `url`.
+   */
   async command(words: string, url = "", more = ""): Promise<readonly string[]> {
     const line = LINES.find((each) => each.includes(words))!
       .replace(/^quorate/, (await quorateCommand()).join(" "))

@@ -49,7 +49,7 @@ async function deploy(url: string, { bytecode }: { bytecode: Hex }, types: strin
   return (await transact(url, { data })).contractAddress as Address;
 }
 
-/** Returns `ok`, or the data of the revert. */
+/** Calls a contract in a transaction. Returns `ok`, or the data of the revert. */
 async function call(url: string, to: Address, signature: string, ...values: AbiValue[]): Promise<string> {
   const { failure, revertReason } = await transact(url, { to, data: toHex(encodeCall(signature, values)) });
   return failure === undefined ? "ok" : revertReason;
@@ -59,9 +59,9 @@ const view = async (url: string, to: Address, signature: string, ...values: AbiV
   Number(await rpc(url, "eth_call", { to, data: toHex(encodeCall(signature, values)) }, "latest"));
 
 async function deployBridge(a: string, b: string) {
-  const { ends } = JSON.parse(await quorate("bridge", a, b, "--json"));
+  const { ends } = JSON.parse(await quorate("bridge", "deploy", a, b, "--json"));
   const gateways: [Address, Address] = [ends[0].gateway, ends[1].gateway];
-  return { gateways, relayer: await startInBackground("relay", a, b, "--gateways", gateways.join()) };
+  return { gateways, relayer: await startInBackground("bridge", "relay", a, b, "--gateways", gateways.join()) };
 }
 
 it("after recover from a survivor that lacks a deposit, the runbook backs all tokens of a new bridge", {
@@ -115,7 +115,7 @@ it("after recover from a survivor that lacks a deposit, the runbook backs all to
   ];
   for (const [at, url] of urls.entries()) expect(await call(url, first.gateways[at]!, "close()")).toBe("ok");
   first.relayer.kill("SIGKILL");
-  const reconcile = (...more: string[]) => quorate("reconcile", a, b, "--vault", vault, ...more);
+  const reconcile = (...more: string[]) => quorate("bridge", "reconcile", a, b, "--vault", vault, ...more);
   expect(await reconcile()).toMatch(
     /^locked 1000, minted 1070, shortfall 100\n.*lost +1337 .* 100\n *unsettled +1338 .* 30\n/s,
   );

@@ -203,6 +203,17 @@ it("a cluster without a ledger answers 404, and says how to get one", async () =
   expect([response.status, await response.text()]).toEqual([404, expect.stringContaining("a cluster with --ledger")]);
 });
 
+it("the errors of a batch count for its size limit", async () => {
+  const { cluster, url } = await start();
+  // The calls take no time, so that only their size can end the batch.
+  Object.defineProperty(cluster.replica(0), "lastReadMs", { value: 0 });
+  // This code reverts with an `Error(string)` of 64 KiB, whose JSON has half a million characters.
+  const data = "0x6308c379a060e01b5f5261ffff60245260ff605053620100005ffd";
+  const batch = Array.from({ length: 100 }, () => request("eth_call", [{ data }]));
+  const text = await (await post(url, batch)).text();
+  expect(text.match(/response too large/g)?.length).toBeGreaterThan(40);
+});
+
 it("a batch of slow calls ends at its limit of time (L6)", async () => {
   const { cluster, url } = await start();
   // Each call counts as two seconds, whatever the machine.

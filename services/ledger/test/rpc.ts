@@ -38,7 +38,10 @@ export async function rpc(url: string, method: string, ...params: readonly unkno
   return result;
 }
 
-/** Repeats a request whose outcome is unknown, as viem does. On a busy machine, a long commit outlasts the deadline. */
+/**
+ * Sends a JSON-RPC request, and repeats it while the reply says that its outcome is unknown, as the library viem does. This is
+ * needed because on a busy host, a slow commit can take longer than the server waits for it.
+ */
 export const rpcWithRetries: typeof rpc = (...call) =>
   rpc(...call).catch(async (error: unknown) => {
     if (!(error instanceof RpcFailure) || error.code !== -32603) throw error;

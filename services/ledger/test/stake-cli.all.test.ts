@@ -89,7 +89,7 @@ it("a new candidate takes a seat, replaces its replica and leaves, and a restore
       child: startProcess([...(await quorateCommand()), "start", "--config", config], { stdio: "ignore" }),
     };
   };
-  await expect(stake(5, "bond", "1")).rejects.toThrow("NotCandidate(); the account is no active candidate");
+  await expect(stake(5, "bond", "1")).rejects.toThrow("NotCandidate(); the account is not an active candidate");
   await expect(quorate(1, "member", "remove", "r4", "--force", "--url", url)).rejects.toThrow(
     "stake selects the members",
   );

@@ -3,7 +3,7 @@ import { createRequire } from "node:module";
 import { RLP } from "@ethereumjs/rlp";
 import { type Address, fromBigInt, type Hex, keccak, toBigInt, toHex, typed } from "@quorate/evm";
 
-/** Signing in JavaScript would take most of the time of the tests. */
+/** The native secp256k1 library. Signing in JavaScript would take most of the time of the tests. */
 const secp256k1: {
   publicKeyCreate(key: Uint8Array, isCompressed: boolean): Uint8Array;
   ecdsaSign(hash: Uint8Array, key: Uint8Array): { signature: Uint8Array; recid: number };
@@ -12,7 +12,7 @@ const secp256k1: {
 export const CHAIN_ID = 1337;
 
 export interface Fields {
-  /** Default: the next one. */
+  /** The nonce of the transaction. Default: the wallet's next nonce. */
   readonly nonce?: number;
   readonly to?: string;
   readonly value?: bigint | number;
@@ -59,22 +59,31 @@ export class Wallet {
 export const word = (value: bigint | number | string): Hex => toHex(fromBigInt(BigInt(value)));
 const addressOf = (byte: string): Address => `0x${byte.repeat(20)}`;
 
-/** Adds 1 to slot 0, logs the sum with the first word of the input as its topic, and returns the sum. */
+/**
+ * The address of a test contract that adds 1 to slot 0, logs the sum with the first word of the input as its topic, and returns
+ * the sum.
+ */
 export const COUNTER = addressOf("c1");
-/** Reverts with its input. */
+/** The address of a test contract that reverts with its input. */
 export const REVERTER = addressOf("c2");
-/** Multiplies points of a curve until its steps are used. */
+/** The address of a test contract that multiplies points of an elliptic curve until the transaction reaches its step limit. */
 export const SLOWEST = addressOf("c3");
-/** Returns the time and the number of the block. */
+/** The address of a test contract that returns the time and the number of the block. */
 export const CLOCK = addressOf("c4");
 
-/** Makes as many empty logs as the first word of the input says. */
+/** The address of a test contract that emits empty logs. The first word of the input gives their number. */
 export const LOGGER = addressOf("c5");
-/** Reads the hash of the previous block 16 times as often as the first word of the input says, and returns it. */
+/**
+ * The address of a test contract that reads the hash of the previous block 16 × n times, where n is the first word of the input,
+ * and returns that hash.
+ */
 export const HISTORIAN = addressOf("c6");
-/** Stores the second word of the input in the slot that the first word names. */
+/** The address of a test contract that stores the second word of the input in the slot that the first word names. */
 export const STORE = addressOf("c7");
-/** Calls the address in the first word of the input with the rest and the value, and reverts with the output if that fails. */
+/**
+ * The address of a test contract that forwards a call. It calls the address in the first word of the input, with the rest of the
+ * input and the value, and reverts with the output if that call fails.
+ */
 export const RELAY = addressOf("c8");
 
 const CONTRACTS = {
@@ -90,7 +99,10 @@ const CONTRACTS = {
 
 export const FUNDS = 10n ** 18n;
 
-/** The genesis data of a ledger with the contracts above, in which each wallet has `funds`. */
+/**
+ * Returns the genesis data of a ledger that has the test contracts of this file, and in which each wallet has the balance
+ * `funds`.
+ */
 export function ledgerOf(wallets: readonly Wallet[], settings: object = {}, funds = FUNDS): object {
   const funded = Object.fromEntries(wallets.map(({ address }) => [address, { balance: `${funds}` }]));
   return { chainId: CHAIN_ID, allocations: { ...funded, ...CONTRACTS }, ...settings };

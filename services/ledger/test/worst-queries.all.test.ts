@@ -43,7 +43,10 @@ const WORST_QUERIES: Readonly<Record<string, Query>> = {
   "simulated contracts": simulate(`0x646160005ff35f52${"6005601b5ff0".repeat(3)}00`, 1000),
 };
 
-/** On a new connection. A busy replica closes an idle one late, when the next request may have begun. */
+/**
+ * Sends a JSON-RPC request on a new connection. Connections are not reused, because a busy replica may act late on the idle
+ * timeout of a connection, and close it when the next request has already been sent on it.
+ */
 async function ask(url: string, body: object): Promise<string> {
   const sent = httpRequest(`${url}/eth`, {
     method: "POST",

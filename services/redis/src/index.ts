@@ -28,7 +28,7 @@ export const redisService: Service<"redis", RedisSettings> = {
       },
       {
         key: "maxclients",
-        help: "number of Redis clients above which this replica refuses further ones",
+        help: "maximum number of Redis clients of this replica",
         value: "COUNT",
         fromText: Number,
         schema: z.int({ error: "give a whole number" }).min(1, { error: "give 1 or more" }),

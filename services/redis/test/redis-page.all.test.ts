@@ -25,7 +25,7 @@ import { has, run } from "./programs/tools.ts";
 const read = (name: string): string => readFileSync(new URL(`../../../docs/${name}`, import.meta.url), "utf8");
 const page = read("redis.md") + read("reference/redis.md");
 
-/** A new cluster of three; answers the ports of its Redis servers. */
+/** Starts a new cluster of three replicas, and returns the ports of its Redis servers. */
 async function openCluster(): Promise<readonly number[]> {
   const ports: number[] = [];
   const accesses: Access[] = [];
@@ -42,7 +42,10 @@ async function openCluster(): Promise<readonly number[]> {
   return ports;
 }
 
-/** What stands in code in the first column of the rows below a heading. */
+/**
+ * Returns the words in backticks from the first column of the table that follows `heading` in docs/redis.md or
+ * docs/reference/redis.md.
+ */
 function firstColumn(heading: string): string[] {
   const [, section = ""] = page.split(`${heading}\n`);
   const [table = ""] = section.split(/^#/m);
@@ -64,8 +67,7 @@ const REASONS = Object.keys({
 
 describe("docs/redis.md", () => {
   it.skipIf(!has("redis-cli")).for([
-    ["itself", page, 7],
-    ["docs/locks.md", read("locks.md"), 4],
+    ["itself", page, 12],
     ["docs/tenants.md", read("tenants.md"), 5],
     ["docs/users.md", read("users.md"), 6],
     ["docs/retries.md", read("retries.md"), 1],

@@ -32,7 +32,10 @@ async function request(method, path, body) {
   return answer;
 }
 
-/** Resolves with false if no replica is left to remove. Throws if it must be repeated. */
+/**
+ * Removes from the cluster one member or joining member whose pod the Helm upgrade is about to stop. Resolves with true if it has
+ * removed one, and with false if no such replica is left. Throws if the attempt must be repeated.
+ */
 async function removeOne({ joining, members }) {
   const learner = joining.find(leaves);
   if (learner !== undefined) {
@@ -60,7 +63,7 @@ for (let end = performance.now() + FIRST_ANSWER_MS; ; await setTimeout(1_000)) {
     if (!(await removeOne(report))) break;
     end = performance.now() + STEP_MS;
   } catch (error) {
-    // The replicas hash their state before a removal, and that takes as long as the state is large.
+    // The replicas hash their state before a removal, which takes longer for a larger state, so extend the deadline.
     if (error.code === "PREPARING") end = performance.now() + STEP_MS;
     if (performance.now() < end) continue;
     const why = error.cause?.code ?? error.message;

@@ -9,9 +9,9 @@
 {{- $pods = append $pods (trimPrefix "data-" .metadata.name) }}
 {{- end }}
 {{- end }}
-{{- $founders := list }}
+{{- $members := list }}
 {{- range uniq $pods }}
-{{- $founders = append $founders (printf "%s=%s.%s:9001" . . (include "quorate.podDomain" $)) }}
+{{- $members = append $members (printf "%s=%s.%s:9001" . . (include "quorate.podDomain" $)) }}
 {{- end }}
 apiVersion: v1
 kind: ConfigMap
@@ -21,4 +21,4 @@ metadata:
 data:
   quorate.yaml: | {{- include "quorate.config" . | nindent 4 }}
   # A second cluster forms only if all these replicas have empty volumes. A pod reads the list when it starts.
-  founders: {{ join "," $founders | quote }}
+  members: {{ join "," $members | quote }}

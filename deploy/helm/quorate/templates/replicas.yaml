@@ -57,7 +57,7 @@ spec:
           env:
             - { name: QUORATE_CONFIG, value: /etc/quorate/config/quorate.yaml }
             - { name: QUORATE_MEMBER, valueFrom: { fieldRef: { fieldPath: metadata.name } } }
-            - { name: QUORATE_JOIN_FOUNDERS, valueFrom: { configMapKeyRef: { name: {{ $name }}, key: founders } } }
+            - { name: QUORATE_JOIN_MEMBERS, valueFrom: { configMapKeyRef: { name: {{ $name }}, key: members } } }
             - { name: QUORATE_JOIN_ADDRESS, value: "{{ $host }}:9001" }
             - { name: QUORATE_REDIS_ADVERTISE, value: "{{ $host }}:7001" }
             - { name: QUORATE_HTTP_HOSTS, value: "{{ $host }},{{ include "quorate.hosts" . }}" }

@@ -9,35 +9,35 @@ import { EXPORT_FORMAT, HEAD, verifyAudit } from "./verify.ts";
 
 export interface AuditRule {
   readonly pattern: string;
-  /** Default: all. */
+  /** The database to which the rule applies. Default: all databases. */
   readonly database?: number;
 }
 
 export interface ReadOptions {
-  /** The number of the first entry to look at. Default: the oldest, or the newest. */
+  /** The number of the first entry to examine. Default: the oldest entry, or the newest with `newestFirst`. */
   readonly cursor?: number;
   readonly newestFirst?: boolean;
-  /** At most 1,000; default: 100. */
+  /** The maximum number of entries to return, at most 1,000. Default: 100. */
   readonly count?: number;
-  /** Only entries whose JSON contains this text, in any case. */
+  /** A filter: only entries whose JSON contains this text are returned. Case is ignored. */
   readonly match?: string;
 }
 
 export interface AuditPage {
-  /** With `match`, it can be empty before the end. */
+  /** The entries of this page. With `match`, a page can be empty even though more pages follow. */
   readonly entries: readonly AuditEntry[];
-  /** Null at the end. */
+  /** The cursor for the next page, or null if this is the last page. */
   readonly cursor: number | null;
 }
 
 export interface Audit {
-  /** The entries are not verified. */
+  /** Reads one page of entries from a trail (one of the audit log's sequences of entries), without verifying them. */
   read(trail: Trail, options?: ReadOptions): Promise<AuditPage>;
   rules(): Promise<AuditRule[]>;
-  /** Returns false if the rule exists. */
+  /** Adds a rule that audits the keys that match a pattern. Returns false if the rule already exists. */
   addRule(rule: AuditRule): Promise<boolean>;
   removeRule(rule: AuditRule): Promise<boolean>;
-  /** All kept entries with their proof, as lines of JSON. `verifyAudit` has accepted the text. */
+  /** Exports all retained entries with their proof, as lines of JSON. The result has passed `verifyAudit`. */
   export(verifier: Verifier): Promise<string>;
 }
 
@@ -74,6 +74,8 @@ const changeRule = (verb: "ADD" | "DEL", { database, pattern }: AuditRule): Comm
   write(flag, "AUDIT.RULE", verb, pattern, ...(database === undefined ? [] : ["DB", database]));
 
 /**
+ * Returns the functions that read the audit log and change its rules through a client.
+ *
  * @example
  * const audit = auditOf(client);
  * await audit.addRule({ pattern: "price:*" });
@@ -92,7 +94,13 @@ export function auditOf(client: Sender): Audit {
   };
 }
 
-/** A full trail drops its oldest entry for each new one. So the old entries are read before the receipt, and the newest after it. */
+/**
+ * Exports the audit log together with a receipt that proves its content, and verifies the result.
+ *
+ * It reads the existing entries, then requests the receipt, and finally reads the entries that were added in between. The order
+ * matters because a full audit log drops its oldest entry for each new one. If the receipt came first, entries that it covers
+ * could be gone before they are read.
+ */
 async function exportAudit(client: Sender, verifier: Verifier): Promise<string> {
   const found = new Map<Trail, Map<number, string>>();
   const readRange = async (trail: Trail, first: number, last: number): Promise<Map<number, string>> => {

@@ -16,7 +16,10 @@ interface TrailHead {
   readonly trail: Trail;
   readonly first: number;
   readonly last: number;
-  /** In hex: the hashes before the first entry, and after the last one. */
+  /**
+   * The value of the hash chain over the audit entries just before the first entry that the cluster still keeps, in hexadecimal.
+   * `head` is its value after the last entry.
+   */
   readonly base: string;
   readonly head: string;
 }
@@ -37,23 +40,29 @@ export const HEAD: Command<TrailHead[]> = read(
 
 export interface VerifiedTrail {
   readonly trail: Trail;
-  /** Number of older entries that the cluster has dropped at its size limit. */
+  /**
+   * The number of old entries that the cluster has removed from this trail of the audit log, because the trail reached its size
+   * limit.
+   */
   readonly trimmed: number;
   readonly entries: readonly AuditEntry[];
 }
 
 export interface VerifiedAudit {
-  /** The export is complete up to this commit and its log time. */
+  /** The commit up to which the export is complete. `time` is the log time of that commit. */
   readonly commit: number;
   readonly time: number;
-  /** The epoch whose members have signed. */
+  /** The epoch whose members signed the export's receipt. */
   readonly epoch: number;
   readonly trails: readonly VerifiedTrail[];
 }
 
 const unproven = (why: string): QuorateError => new QuorateError("UNPROVEN", why);
 
-/** Throws a `QuorateError` with the code `UNPROVEN` if an entry is changed, added, missing or moved. */
+/**
+ * Verifies an export of the audit log, and returns its entries. Throws a `QuorateError` with the code `UNPROVEN` if an entry is
+ * changed, added, missing or moved.
+ */
 export async function verifyAudit(
   exported: string,
   verifier: Verifier,
@@ -63,11 +72,11 @@ export async function verifyAudit(
   const { receipt } = parse(start);
   // With further fields, the first line would look like an entry to other programs.
   if (typeof receipt !== "string" || start !== JSON.stringify({ format: EXPORT_FORMAT, receipt }))
-    throw unproven("the first line is not that of an export of the audit log");
+    throw unproven("the first line is not the header of an audit log export");
   const { epoch, index, reply, time, words } = await verifier.verify(receipt, options);
   // Another command could return any hashes.
   if (words.length !== 1 || words[0] !== "AUDIT.HEAD" || errorIn(reply) !== undefined)
-    throw unproven("the receipt is not one of AUDIT.HEAD");
+    throw unproven("the receipt is not for AUDIT.HEAD");
   const trails: VerifiedTrail[] = [];
   let at = 0;
   for (const head of HEAD.decode(reply)) {

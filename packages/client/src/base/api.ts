@@ -9,18 +9,27 @@ export type JsonWord = string | number | { readonly base64: string };
 export interface CommandRequest {
   /** The command's name and arguments: `["SET", "a", "1"]`. */
   readonly words: readonly JsonWord[];
-  /** Exactly-once execution: the session that `SESSION.OPEN` returned, and the command's number in it. Both or neither. */
+  /**
+   * The session for exactly-once execution, as `SESSION.OPEN` returned it. `seq` is the command's number in that session. Give
+   * both fields or neither.
+   */
   readonly session?: string;
   readonly seq?: number;
-  /** The client has the replies of this session up to this number. The cluster may delete them. */
+  /**
+   * The highest sequence number up to which the client has received all replies of this session. The cluster may delete those
+   * replies.
+   */
   readonly ack?: number;
-  /** The command expires after this many milliseconds of log time: it is not applied later. */
+  /** The time limit for applying the command, in milliseconds of log time. After it, the command expires and is never applied. */
   readonly withinMs?: number;
-  /** For a read: answer from the local state of this replica, which may lag. `index` in the answer names its commit. */
+  /**
+   * Whether a read is answered from the local state of this replica, which may lag. `index` in the answer names the commit of
+   * that state.
+   */
   readonly stale?: boolean;
-  /** For a session that is bound to a client's key: the signature of the encoded command, as base64. */
+  /** The signature of the encoded command, in base64. It is needed if the session is bound to a client's key. */
   readonly signature?: string;
-  /** With `signature`: the signed log time after which the command is not applied. */
+  /** The log time after which the command is not applied. It is part of what `signature` signs. */
   readonly notAfter?: number;
 }
 
@@ -39,13 +48,16 @@ export type JsonReply =
   | { readonly base64: string }
   /** A 64-bit integer outside the safe range of a JSON number, in decimal. */
   | { readonly integer: string }
-  /** `inf`, `-inf`, `nan` or `-0`. */
+  /** A floating-point value that a JSON number cannot represent: `inf`, `-inf`, `nan` or `-0`. */
   | { readonly double: string }
   | { readonly map: readonly (readonly [JsonReply, JsonReply])[] }
   /** The error of one command in a transaction. */
   | { readonly error: string };
 
-/** The first word of an error: a Redis code (`ERR`, `WRONGTYPE`, …), a code of the machine (`FENCED`, …), or one of these. */
+/**
+ * The code of an error, which is its first word: a Redis code (`ERR`, `WRONGTYPE`, …), a code of Quorate's state machine
+ * (`FENCED`, …), or one of the codes that this type lists.
+ */
 export type AnswerCode = "NOQUORUM" | "INDETERMINATE" | "OVERLOADED" | "REJECTED" | "FENCED" | (string & {});
 
 /** The result of one command. */
@@ -58,8 +70,10 @@ export type Answer =
   | { readonly outcome: "indeterminate"; readonly code: "INDETERMINATE"; readonly message: string };
 
 /**
- * The response to a `CommandsRequest`, in its order. The response to a single command is its `Answer` if it is committed,
- * else a `Problem` with the same outcome and code.
+ * The response to a request with several commands (`CommandsRequest`): one answer for each command, in the same order.
+ *
+ * A request with a single command gets a different response. That is the command's `Answer` if the command is committed, and
+ * otherwise a `Problem` with the command's outcome and error code.
  */
 export interface CommandsResponse {
   readonly answers: readonly Answer[];
@@ -67,7 +81,7 @@ export interface CommandsResponse {
 
 /** An HTTP error: problem details (RFC 9457) with the outcome of the command. */
 export interface Problem {
-  /** For example `urn:quorate:problem:no-quorum`. */
+  /** The URN of the problem's type, for example `urn:quorate:problem:no-quorum`. */
   readonly type: string;
   readonly title: string;
   readonly status: number;
@@ -77,17 +91,21 @@ export interface Problem {
 }
 
 /**
- * The state of a numbered command. `GET /v1/ops/{session}/{seq}` reads it. `POST /v1/ops/{session}/{seq}/resolve` makes it
- * final. If the session is unknown or has ended, the response is a `Problem` with the code `NOSESSION`.
+ * The state of a command that a client has sent with a session and a sequence number. `GET /v1/ops/{session}/{seq}` reads the
+ * state. `POST /v1/ops/{session}/{seq}/resolve` makes it final: a command that is not applied by then never will be. If the
+ * session is unknown or has ended, the response is a `Problem` with the code `NOSESSION`.
  */
 export type Operation =
-  /** The reply is `{ error }` if the command failed and changed nothing. */
+  /** The command is applied. The reply is `{ error }` if the command failed and changed nothing. */
   | { readonly state: "applied"; readonly reply: JsonReply }
   /** The command is not applied and never will be. */
   | { readonly state: "rejected"; readonly code: string; readonly message: string }
-  /** The command is not applied yet. It may be applied until it is resolved. */
+  /** The command is not applied yet. It may still be applied, unless a `resolve` request makes its state final first. */
   | { readonly state: "pending" }
-  /** The client acknowledged the reply, and the cluster has deleted it. */
+  /**
+   * The command's reply is no longer available. The client has acknowledged that it received the reply, so the cluster has
+   * deleted it.
+   */
   | { readonly state: "forgotten" };
 
 // Watches. `GET /v1/watch` streams the change log as server-sent events, from a revision on. The data of each event is a
@@ -98,30 +116,36 @@ export interface Change {
   readonly revision: number;
   /** The name of the Redis keyspace event: `set`, `del`, `expired`, … */
   readonly event: string;
-  /** Empty for `flushall`. */
+  /** The key that changed. Empty for `flushall`. */
   readonly key: JsonWord;
-  /** The commit that made the change, and its log time in Unix milliseconds. */
+  /** The index of the commit that made the change. `time` is the log time of that commit, in Unix milliseconds. */
   readonly index: number;
   readonly time: number;
-  /** If values were requested: those of the key at this revision. */
+  /** The type of the key at this revision. This field and `value` are present only if the watch requested values. */
   readonly type?: ChangedValue["type"];
   readonly value?: ChangedValue["value"];
 }
 
 export interface ChangedValue {
-  /** As in TYPE; `none` if the change removed the key. */
+  /** The type of the key, as the command TYPE reports it, or `none` if the change removed the key. */
   readonly type: string;
-  /** Null for `none`, for streams and locks, and for values above 1 MiB or 10,000 elements. */
+  /** The value of the key. Null for a removed key, for streams and locks, and for values above 1 MiB or 10,000 elements. */
   readonly value: JsonReply;
 }
 
-/** `next` is the revision from which any replica can resume the stream. */
+/** An event of a watch. `next` is the revision from which any replica can resume the stream. */
 export type ChangeStreamEvent =
   | { readonly kind: "changes"; readonly changes: readonly Change[]; readonly next: number }
-  /** No change before `next` matches the filter. Sent now and then, so that a client resumes from a recent revision. */
+  /**
+   * A report that the watch has delivered all matching changes before the revision `next`. It is sent periodically, so that a
+   * client that reconnects can resume from a recent revision even if its keys seldom change.
+   */
   | { readonly kind: "progress"; readonly next: number };
 
-/** The last message. `compacted`: the revision is no longer kept. `gap`: the revision does not exist yet. */
+/**
+ * The last message of a watch, with the reason for its end. The code `compacted` means that the revision at which the watch would
+ * continue is no longer kept. `gap` means that this revision does not exist yet.
+ */
 export interface ChangeStreamEnd {
   readonly kind: "end";
   readonly code: "compacted" | "gap" | "unavailable" | "not-allowed" | "slow";
@@ -133,7 +157,10 @@ export interface ChangeStreamEnd {
 
 export type SocketRequest =
   | ({ readonly id: number; readonly kind: "command" } & CommandRequest)
-  /** Watches one key, all keys with a prefix, or all keys. Default of `from`: the next revision. */
+  /**
+   * A WebSocket request that starts a watch of one key (`key`), of all keys with a prefix (`prefix`), or otherwise of all keys.
+   * `from` is the first revision to report; by default, the watch starts with the next change.
+   */
   | {
       readonly id: number;
       readonly kind: "watch";
@@ -142,9 +169,9 @@ export type SocketRequest =
       readonly prefix?: string;
       readonly values?: boolean;
     }
-  /** Ends the watch with this id. */
+  /** Cancels the watch with this id. */
   | { readonly id: number; readonly kind: "unwatch" }
-  /** Authenticates. Browsers cannot send headers with a socket. */
+  /** Authenticates the socket. This request exists because browsers cannot send headers with a WebSocket. */
   | { readonly id: number; readonly kind: "auth"; readonly user?: string; readonly secret: string };
 
 export type SocketResponse =
@@ -153,69 +180,83 @@ export type SocketResponse =
 
 /** One member in the status of a replica, as that replica sees it. */
 export interface MemberReport {
-  /** What another replica reports while it copies a snapshot. */
+  /** The progress that the member reports while it copies a snapshot. Set only for members other than the reporting replica. */
   readonly transfer?: TransferReport | undefined;
   readonly name: string;
-  /** The position in this epoch, as in the block graph. */
+  /** The member's position in the committee of this epoch. The block graph names members by this index. */
   readonly index: number;
-  /** Identifies the member in all epochs. */
+  /** The member's permanent number, which identifies it in all epochs. */
   readonly number: number;
   readonly stake: number;
-  /** The member is the reporting replica. */
+  /** Whether this member is the reporting replica. */
   readonly self: boolean;
-  /** The link to the member works. */
+  /** Whether the reporting replica has a working link to the member. */
   readonly up: boolean;
-  /** The member has lost its disk, and cannot vote yet. */
+  /** Whether the member is recovering from a lost disk, and so cannot vote yet. */
   readonly recovers: boolean;
   /** The member's newest known round. */
   readonly round: number;
   /** Time since the last message from the member; 0 for the replica itself. */
   readonly silentMs: number;
-  /** Round-trip time; null if not measured. */
+  /** The round-trip time to the member, or null if it was not measured. */
   readonly rttMs: number | null;
   /** The member's clock minus the clock of the reporting replica; null if not measured. */
   readonly clockOffsetMs: number | null;
-  /** False after many late blocks: commits do not wait for the member, until its blocks are in time again. */
+  /**
+   * Whether this member owns slots, which means that commits wait for its blocks. A member loses its slots after many late
+   * blocks, and gets them back when its blocks arrive in time again.
+   */
   readonly ownsSlots: boolean;
-  /** The member sent a false signature. The reporting replica reads nothing of it until it restarts. */
+  /**
+   * Whether the member has sent an invalid signature. If so, the reporting replica ignores the member's messages until it
+   * restarts.
+   */
   readonly isIgnored: boolean;
-  /** The last comparison of digests has shown that the member has another log or state. */
+  /** Whether the last comparison of digests showed that the member's log or state differs from that of the reporting replica. */
   readonly hasOtherState: boolean;
-  /** Blocks of the member that contradict one that the reporting replica had signed. */
+  /**
+   * The number of equivocations by this member that the reporting replica has seen: proposals that differ from the block that the
+   * replica had already signed for the same author and round.
+   */
   readonly equivocations: number;
 }
 
-/** A replica that is not a member: a learner, a spare, or a member that was removed. */
+/** The status of a replica that is not a member, such as a learner, a spare or a removed member. */
 export type PeerReport = Pick<MemberReport, "name" | "number" | "self" | "transfer" | "up">;
 
-/** The response of `GET /v1/status`, and the output of `quorate status --json`. */
-/** The feature level, as far as the reporting replica has applied the log. */
+/**
+ * The feature level of the cluster and the levels that its replicas support, as far as the reporting replica has applied the log.
+ */
 export interface LevelReport {
   readonly current: number;
-  /** The highest level that all members have reported. */
+  /** The highest feature level that all members have reported to support. */
   readonly possible: number;
-  /** The highest level of the reporting replica's version. */
+  /** The highest feature level that the software version of the reporting replica supports. */
   readonly build: number;
-  /** The level that each member has reported. */
+  /** The highest feature level that each member has reported to support. */
   readonly members: readonly { readonly name: string; readonly level: number }[];
-  /** The same for each observer. An observer that lacks a level stops at its raise. */
+  /**
+   * The highest feature level that each observer has reported to support. An observer stops if the cluster raises its level above
+   * that.
+   */
   readonly observers: LevelReport["members"];
 }
 
+/** The response of `GET /v1/status`, and the output of `quorate status --json`. */
 export interface StatusReport {
   readonly version: string;
   readonly cluster: {
     readonly id: string;
     readonly fault: { readonly crash: number; readonly byzantine: number };
     readonly stake: number;
-    /** Stake that a decision needs. */
+    /** The stake that a quorum needs. */
     readonly quorum: number;
     /** The services that the genesis turns on, such as `ledger`. */
     readonly services: readonly string[];
   };
   readonly replica: {
     readonly name: string;
-    /** Null until a new replica has learned it. */
+    /** The replica's permanent number. Null until a new replica has learned its number. */
     readonly number: number | null;
     readonly uptimeSeconds: number;
     /** Number of data directories that this member has had. Above 1 after it lost its disk. */
@@ -223,21 +264,29 @@ export interface StatusReport {
     readonly durability: "fsync" | "os" | "memory";
   };
   readonly level: LevelReport;
-  /** Number of changes of the members that the replica knows. */
+  /** The number of the newest epoch that the replica knows. Each change of the members begins a new epoch. */
   readonly epoch: number;
   /**
-   * `learner`: it catches up to become a member. `spare`: it waits for the seat of a dead member. `observer`: it never votes.
-   * `leaving`: it was removed. `retired`: it is not needed any more, and stops.
+   * The replica's role in the cluster:
+   * - `member`: it counts for the quorum.
+   * - `learner`: it is catching up to become a member.
+   * - `spare`: it waits for the seat of a dead member.
+   * - `observer`: it never votes.
+   * - `leaving`: it was removed.
+   * - `retired`: it is no longer needed, and stops.
    */
   readonly role: "member" | "learner" | "spare" | "observer" | "leaving" | "retired";
   /**
-   * `recovering`: it lost its disk. `restoring`: it fetches a snapshot. `suspicious`: its state differs from that of other
-   * members. `halted`: it stopped.
+   * The replica's operating mode. The modes other than `normal` are:
+   * - `recovering`: it has lost its disk.
+   * - `restoring`: it is fetching a snapshot.
+   * - `suspicious`: its state differs from that of other members.
+   * - `halted`: it has stopped.
    */
   readonly mode: "normal" | "recovering" | "restoring" | "suspicious" | "halted";
-  /** Missing unless the replica copies a snapshot. */
+  /** The progress of copying a snapshot. Missing unless the replica is copying one. */
   readonly transfer?: TransferReport | undefined;
-  /** The replica serves linearizable operations. */
+  /** Whether the replica serves linearizable operations. */
   readonly ready: boolean;
   readonly quorum: { readonly reachable: number; readonly needed: number; readonly reached: boolean };
   readonly round: number;
@@ -245,18 +294,18 @@ export interface StatusReport {
   readonly undecidedRound: number;
   readonly commitIndex: number;
   readonly appliedIndex: number;
-  /** Log time in Unix milliseconds. */
+  /** The log time, which is the clock of the cluster, in Unix milliseconds. */
   readonly logTime: number;
   readonly storage: {
     readonly logBytes: number;
     readonly flushedIndex: number;
     readonly pressure: "none" | "soft" | "hard";
-    /** Missing without encryption at rest. */
+    /** The state of encryption at rest. Missing if the data directory is not encrypted. */
     readonly encryption?:
       | {
-          /** The id of the key that opens the data directory. */
+          /** The id of the encryption key that is needed to decrypt the data directory. */
           readonly key: string;
-          /** Files and folders that may hold plain text, or need an earlier key. */
+          /** The files and folders that may still hold unencrypted data, or that are still encrypted with an earlier key. */
           readonly remaining: readonly string[];
         }
       | undefined;
@@ -265,12 +314,15 @@ export interface StatusReport {
   readonly members: readonly MemberReport[];
   readonly learners: readonly PeerReport[];
   readonly spares: readonly PeerReport[];
-  /** The observers that follow this replica now. */
+  /** The observers that currently get their commits from this replica. */
   readonly observers: readonly PeerReport[];
-  /** On an observer: the observers that it follows, and the time since its state was last known to be up to date. */
+  /**
+   * If this replica is an observer, the other observers from which it gets its commits. The separate field `ageMs` is the time
+   * since this observer's state was last known to be up to date.
+   */
   readonly feeders: readonly PeerReport[];
   readonly ageMs: number | null;
-  /** The members that the last change removed, while they have a link. */
+  /** The members that the last membership change removed, as long as this replica has a link to them. */
   readonly leaving: readonly PeerReport[];
 }
 
@@ -278,10 +330,10 @@ export interface StatusReport {
 export interface TransferReport {
   /** The last commit in the snapshot. */
   readonly commitIndex: number;
-  /** Its size; null until the sources have listed all of it. */
+  /** The size of the snapshot. Null until the sources have listed all of it. */
   readonly bytes: number | null;
   readonly doneBytes: number;
-  /** Bytes from other members. The replica has found the rest on its own disk. */
+  /** The bytes fetched from other members. The replica has found the rest of `doneBytes` on its own disk. */
   readonly fetchedBytes: number;
   readonly bytesPerSecond: number;
   readonly remainingMs: number | null;
@@ -290,19 +342,22 @@ export interface TransferReport {
 
 /** A replica that is invited, catches up to become a member, or waits as a spare. */
 export interface JoiningReport {
-  /** The replica is invited as an observer. */
+  /** Whether the replica is invited as an observer. */
   readonly isObserver: boolean;
   readonly name: string;
   readonly role: "invited" | "learner";
-  /** The member that leaves when this replica is promoted. */
+  /** The name of the member that this replica replaces when it becomes a member, or null if it replaces none. */
   readonly replaces: string | null;
-  /** For a spare: it takes the seat of a member that has been dead for so long. */
+  /** The time for which a member must be dead before this spare takes its seat. Null if the replica is not a spare. */
   readonly spareAfterMs: number | null;
   readonly up: boolean;
   readonly address: string | null;
-  /** Missing unless the learner copies a snapshot. */
+  /** The progress of copying a snapshot. Missing unless the learner is copying one. */
   readonly transfer?: TransferReport | undefined;
-  /** When the token expires, in Unix milliseconds; null for a learner. */
+  /**
+   * For an invited replica, the time at which its join token expires, in Unix milliseconds. Null for a replica that has already
+   * joined as a learner.
+   */
   readonly expiresAt: number | null;
 }
 
@@ -317,52 +372,72 @@ export interface MembersReport {
     readonly state: "up" | "down" | "recovering";
     /** The public key in hex. */
     readonly key: string;
-    /** For the other members; null if it is not known. */
+    /** The address at which the other members reach this member, or null if it is not known. */
     readonly address: string | null;
-    /** For clients; null if it is not known. */
+    /** The URL at which clients reach this member, or null if it is not known. */
     readonly url: string | null;
   })[];
   readonly joining: readonly JoiningReport[];
   readonly observers: readonly ObserverReport[];
-  /** The name of the next replica that `quorate local` can start; null in other clusters. */
+  /**
+   * In a cluster that `quorate local` runs, the name that the next added replica must have for `quorate local` to start it. Null
+   * in other clusters.
+   */
   readonly nextLocalName: string | null;
 }
 
-/** The body of `POST /v1/members/plan`. Default of `stake`: that of the member, or the smallest one for `add`. */
+/**
+ * A change of the members, as the body of `POST /v1/members/plan`. If a change leaves out `stake`, the member keeps its current
+ * stake, and a member that `add` creates gets the smallest stake that any member has.
+ */
 export type MemberChange =
-  /** With `spareAfterMs`, the replica waits until a member has been dead for so long, and takes its seat and its stake. */
+  /**
+   * Adds a member. With `spareAfterMs`, the new replica is a spare: it waits until a member has been dead for this long, and then
+   * takes that member's seat and stake.
+   */
   | { readonly kind: "add"; readonly name: string; readonly stake?: number; readonly spareAfterMs?: number }
-  /** Adds an observer. Without `feeders`, the members feed it. */
+  /** Adds an observer. It gets its commits from the observers in `feeders`, or by default from the members. */
   | { readonly kind: "observe"; readonly name: string; readonly feeders?: readonly string[] }
-  /** The new member has the same name, unless `successor` gives another one. */
+  /** Replaces a member. The new member has the same name, unless `successor` gives another one. */
   | { readonly kind: "replace"; readonly name: string; readonly successor?: string; readonly stake?: number }
   | { readonly kind: "remove"; readonly name: string }
   | { readonly kind: "set"; readonly name: string; readonly stake?: number; readonly address?: string };
 
 /**
- * The body of `POST /v1/members`. Without `force`, a change with risks is refused with the code `NEEDSFORCE`. Repeat a removal that
- * is refused with the code `PREPARING`.
+ * The body of `POST /v1/members`. Without `force`, a change that lowers the fault tolerance or loses the quorum is refused with
+ * the code `NEEDSFORCE`. A removal can be refused with the code `PREPARING` while the replicas get ready for it; repeat the
+ * request a moment later.
  */
 export type MemberChangeRequest = MemberChange & {
   readonly force?: boolean;
-  /** For `add` and `replace`: how long the token is valid. Default: one hour. */
+  /** How long the invitation's token is valid, for `add` and `replace`. Default: one hour. */
   readonly ttlMs?: number;
-  /** For `add` and `replace`: `quorate local` starts the new replica. */
+  /** Whether `quorate local` starts the new replica, for `add` and `replace`. */
   readonly start?: boolean;
-  /** For `add`, `observe` and `replace`: the public key of the token in hex. The returned token then lacks the matching private key. */
+  /**
+   * The public key of the join token in hex, for the changes `add`, `observe` and `replace`. A join token normally contains a
+   * private key that the replica generates. Give this field if the client makes the key pair itself, so that the replica never
+   * sees the private key. The returned token then lacks that private key.
+   */
   readonly tokenKey?: string;
 };
 
-/** The members at one step of a change. */
+/** The members and their fault tolerance before, during or after a membership change. */
 export interface PlanStage {
   readonly members: readonly string[];
-  /** The members that are down or recover. */
+  /** The members that are down or recovering. */
   readonly failed: readonly string[];
-  /** The unit is `stake` only if stakes differ. */
+  /** The size of a quorum: `needed` out of `of`. The unit is `stake` only if the members have different stakes. */
   readonly quorum: { readonly unit: "members" | "stake"; readonly needed: number; readonly of: number };
-  /** How many members may fail, whichever they are, if all work. */
+  /**
+   * The number of members that may fail without loss of the quorum, starting from a state in which all members work. It holds no
+   * matter which members fail.
+   */
   readonly tolerates: number;
-  /** How many may fail besides `failed`; -1 without a quorum. */
+  /**
+   * The number of members that may still fail without loss of the quorum, in addition to those in `failed`. It is -1 if there is
+   * no quorum already.
+   */
   readonly failuresLeft: number;
 }
 
@@ -377,7 +452,7 @@ export interface MemberPlan {
   readonly before: PlanStage;
   readonly during: PlanStage;
   readonly after: PlanStage;
-  /** With a risk, the change needs force. */
+  /** The risks of the change. If there is any, the change needs `force`. */
   readonly risks: readonly PlanRemark[];
   readonly notes: readonly PlanRemark[];
 }
@@ -385,19 +460,30 @@ export interface MemberPlan {
 /** The response of `POST /v1/members`. */
 export interface MemberChanged {
   readonly plan: MemberPlan;
-  /** An invitation begins no epoch; the promotion does. */
+  /**
+   * The cluster's epoch after the request. Inviting a replica does not start a new epoch; that happens later, when the replica
+   * becomes a member.
+   */
   readonly epoch: number;
-  /** In Byzantine mode: the vote of the operators. The change happens when they approve it. */
+  /** The id of the operators' vote on the change, in Byzantine mode. The change happens when the operators approve it. */
   readonly vote: number | null;
-  /** Instead of `vote`, for a key user: the command of the change. The client signs and opens the vote on it. */
+  /**
+   * The command that makes the requested change of the members. It is returned instead of `vote` if the user signs its commands
+   * with its own key, because the replica cannot then open the operators' vote in that user's name. The client must open the vote
+   * on this command itself.
+   */
   readonly command?: readonly string[] | undefined;
-  /** For `add` and `replace`. `token` is the secret for `quorate join`; `expiresAt` is in Unix milliseconds. */
+  /**
+   * The invitation of the new replica, for `add` and `replace`. `token` is the secret for `quorate join`; `expiresAt` is in Unix
+   * milliseconds.
+   */
   readonly invitation: { readonly name: string; readonly token: string; readonly expiresAt: number } | null;
 }
 
 /**
- * What a replica samples. Rates are per second. `writes`, `reads` and `failed` count commands of the replica's own clients,
- * `commands` those of the whole cluster. `…Ms` is a median and `…SlowMs` the 99th percentile; null if nothing was measured.
+ * The name of a metric that a replica samples periodically. Rates are per second. `writes`, `reads` and `failed` count commands
+ * of the replica's own clients, and `commands` counts those of the whole cluster. A name that ends in `SlowMs` is the 99th
+ * percentile of a latency, and another name that ends in `Ms` is its median. Both are null if nothing was measured.
  */
 export type FigureName =
   | "time"
@@ -416,7 +502,7 @@ export type FigureName =
   | "logBytes"
   | "keys";
 
-/** What a replica has seen. `time` is in Unix milliseconds. */
+/** An event in the cluster that a replica has observed. `time` is in Unix milliseconds. */
 export type ClusterEvent = { readonly time: number } & (
   | { readonly kind: "started" | "quorum-lost" | "quorum-regained" }
   | { readonly kind: "member-down" | "member-up"; readonly name: string }
@@ -429,13 +515,16 @@ export type ClusterEvent = { readonly time: number } & (
   | { readonly kind: "level"; readonly level: number }
 );
 
-/** The response of `GET /v1/figures`: samples of the last hour, oldest first. Older versions lack the optional fields. */
+/**
+ * The response of `GET /v1/figures`: the metrics that a replica has sampled in the last hour, oldest first. Replicas of older
+ * versions omit the optional fields.
+ */
 export interface FiguresReport {
   readonly member: string;
   readonly version?: string;
-  /** On the file system of the data directory; missing if it cannot be read. */
+  /** The free space on the file system of the data directory. Missing if it cannot be read. */
   readonly freeBytes?: number;
-  /** Of the newest scheduled backup of this replica, in Unix milliseconds; missing if it has none. */
+  /** The time of this replica's newest scheduled backup, in Unix milliseconds. Missing if it has no such backup. */
   readonly backupTime?: number;
   /** The newest events since the replica started, oldest first. */
   readonly events?: readonly ClusterEvent[];
@@ -446,16 +535,19 @@ export interface FiguresReport {
   readonly samples: Readonly<Record<FigureName, readonly (number | null)[]>>;
 }
 
-/** The response of `GET /v1/cluster`: the figures of all members, in the order of the committee. */
+/** The response of `GET /v1/cluster`: the sampled metrics of all members, in the order of the committee. */
 export interface ClusterReport {
   readonly replicas: readonly {
     readonly name: string;
-    /** Null if the replica could not be asked. */
+    /** The replica's sampled metrics, or null if the replica could not be asked. */
     readonly figures: FiguresReport | null;
-    /** Why there are no figures. */
+    /** The reason why the replica's metrics (`figures`) are missing. */
     readonly problem: string | null;
   }[];
-  /** Null unless `quorate local` runs the cluster. */
+  /**
+   * For each member, whether its process runs and which faults were injected into it. Null unless `quorate local` runs the
+   * cluster.
+   */
   readonly conditions: readonly MemberCondition[] | null;
 }
 
@@ -464,7 +556,7 @@ export interface ClientsReport {
   readonly clients: readonly {
     readonly id: number;
     readonly address: string;
-    /** As the client has set it; often empty. */
+    /** The name that the client has set for itself. It is often empty. */
     readonly name: string;
     readonly user: string | null;
     readonly connectedMs: number;
@@ -479,48 +571,49 @@ export interface ClientsReport {
     readonly end: string | null;
     readonly lagRevisions: number;
   }[];
-  /** Newest first. */
+  /** The most recent slow commands, newest first. */
   readonly slow: readonly {
-    /** Unix time in milliseconds. */
+    /** The time of the command, in Unix milliseconds. */
     readonly at: number;
     readonly tookMs: number;
     readonly address: string;
-    /** The command. Long arguments are cut. */
+    /** The command as text. Long arguments are truncated. */
     readonly command: string;
   }[];
 }
 
 /**
- * Faults of a local cluster. `equivocate`: the member proposes two blocks in each round, which only matters if the cluster has
- * Byzantine tolerance. `heal` ends all faults of the member and starts it again.
+ * A fault to inject into a member of a local cluster. With `equivocate`, the member proposes two blocks in each round, which
+ * matters only if the cluster tolerates Byzantine members. `heal` removes all faults of the member and starts it again.
  */
 export type Fault = "kill" | "freeze" | "cut" | "slow" | "equivocate" | "heal";
 
-/** What the supervisor of a local cluster knows about a member. */
+/** The state of one member of a `quorate local` cluster: whether its process runs, and which faults were injected into it. */
 export interface MemberCondition {
   readonly name: string;
-  /** The process runs and was ready. */
+  /** Whether the member's process is running and has been ready. */
   readonly isRunning: boolean;
   readonly isFrozen: boolean;
-  /** Disconnected from the other members. */
+  /** Whether the member is disconnected from the other members. */
   readonly isCut: boolean;
-  /** Its messages are delayed. */
+  /** Whether the member's messages are delayed. */
   readonly isSlow: boolean;
   readonly isEquivocating: boolean;
 }
 
-/** The body of `POST /v1/faults`. */
+/** The body of `POST /v1/faults`, which injects a fault, such as a crash, into a member of a local cluster. */
 export interface FaultRequest {
   readonly member: string;
   readonly fault: Fault;
 }
 
 /**
- * - `direct`: a quorum votes for the block.
- * - `indirect`: a later committed block shows enough votes.
- * - `empty`: the block has no commands, and all before it is ordered.
- * - `skipped`: no quorum can vote for the slot.
- * - `open`: not decided yet.
+ * The decision on a slot in the block graph:
+ * - `direct`: the slot is committed, because a quorum votes for its block.
+ * - `indirect`: the slot is committed, because the history of a later committed block has enough votes for its block.
+ * - `empty`: the slot's block has no commands, and everything before it is already in the log.
+ * - `skipped`: the slot's block can no longer get the votes of a quorum.
+ * - `open`: the slot is not decided yet.
  */
 export type SlotState = "direct" | "indirect" | "empty" | "skipped" | "open";
 
@@ -528,21 +621,21 @@ export type SlotState = "direct" | "indirect" | "empty" | "skipped" | "open";
 export interface GraphBlock {
   readonly author: number;
   readonly round: number;
-  /** Number of its commands. */
+  /** The number of commands in the block. */
   readonly commands: number;
-  /** Authors of its parents in the round before. */
+  /** The authors of the block's parents in the previous round. */
   readonly parents: readonly number[];
-  /** Stake of the members that vote for the block. */
+  /** The total stake of the members that vote for the block. */
   readonly votes: number;
-  /** A commit has ordered the block, or it had nothing to order. */
+  /** Whether a commit has put the block's commands into the log. It is always true for an empty block. */
   readonly isOrdered: boolean;
 }
 
 export interface GraphRound {
   readonly round: number;
-  /** By author; null without a block. */
+  /** The blocks of the round, indexed by author. An entry is null if that author has no block in the round. */
   readonly blocks: readonly (GraphBlock | null)[];
-  /** By author; null if the author owns no slot in the round. */
+  /** The states of the round's slots, indexed by author. An entry is null if that author owns no slot in the round. */
   readonly slots: readonly (SlotState | null)[];
 }
 
@@ -554,7 +647,10 @@ export interface GraphReport {
 /** The response of `GET /v1/commands`. */
 export interface CommandList {
   readonly commands: readonly CommandSummary[];
-  /** By the name of a server: the further commands at `/v1/tunnels/NAME`. */
+  /**
+   * The commands that only another server of the replica offers, such as the Redis server, by the name of that server. A client
+   * reaches them through a WebSocket at `/v1/tunnels/NAME`.
+   */
   readonly tunnels: Readonly<Record<string, readonly CommandSummary[]>>;
 }
 
@@ -565,8 +661,8 @@ export interface CommandSummary {
   readonly isWrite: boolean;
 }
 
-/** Identifies a finding for programs. The words of a finding may change. */
-export type FindingKind =
+/** The stable identifier of a diagnostic, for programs. Unlike the identifier, the wording of a diagnostic may change. */
+export type DiagnosticKind =
   | "no-quorum"
   | "members-down"
   | "equivocation"
@@ -610,36 +706,43 @@ export type FindingKind =
   | "feed-stopped";
 
 /** One reason why a replica is slow or does not make progress. */
-export interface Finding {
-  readonly kind: FindingKind;
+export interface Diagnostic {
+  readonly kind: DiagnosticKind;
   readonly severity: "critical" | "warning" | "note";
-  /** The problem in one sentence that names members and numbers. */
+  /** One sentence that describes the problem, with the names of the members concerned and the measured values. */
   readonly what: string;
-  /** The rule or limit that is violated. */
+  /** A description of the rule or limit whose violation causes this problem. */
   readonly rule?: string;
   readonly members?: readonly string[];
   /** How long the problem has lasted. */
   readonly forMs?: number;
-  /** The measured value in `what`: milliseconds, rounds, commits or feeds. */
+  /**
+   * The measured value that the text of the diagnostic (`what`) mentions. Depending on the diagnostic, it is a number of
+   * milliseconds, rounds, commits or feeds.
+   */
   readonly amount?: number;
   /** The recommended action. */
   readonly todo: string;
 }
 
-/** The response of `GET /v1/explain`, and the output of `quorate explain --json`. The worst finding comes first. */
+/** The response of `GET /v1/explain`, and the output of `quorate explain --json`. The worst diagnostic comes first. */
 export interface ExplainReport {
+  /** Whether no diagnostic is critical or a warning. A replica can be ready although this is false. */
   readonly healthy: boolean;
-  /** One sentence. */
+  /** The state of the replica in one sentence. */
   readonly summary: string;
-  readonly findings: readonly Finding[];
-  /** The oldest undecided rounds, and the reasons. */
+  readonly diagnostics: readonly Diagnostic[];
+  /** The oldest undecided rounds, each with the reasons why it is undecided. */
   readonly waiting: readonly { readonly round: number; readonly because: readonly string[] }[];
 }
 
-/** `failed`: the vote reached its threshold, but a command for approval failed, and all were undone. */
+/**
+ * The state of a vote. `failed` means that the vote was approved, but one of the commands that run on approval has failed, so all
+ * of these commands were undone.
+ */
 export type VoteState = "open" | "approved" | "failed" | "rejected" | "expired" | "cancelled";
 
-/** A share of the total weight, or a weight. */
+/** The support that a vote needs to pass: either a named share of the total weight of its voters, or an absolute weight. */
 export type VoteThreshold = "majority" | "twothirds" | "all" | number;
 
 export interface VoteSummary {
@@ -648,60 +751,83 @@ export interface VoteSummary {
   readonly subject: string;
   readonly panel: string;
   readonly rule: "approve" | "agree" | "median";
-  /** This and the next three fields are weights. */
+  /**
+   * The total weight of supporting voters that the vote needs to pass. `support`, `cast` and `total` are also sums of voters'
+   * weights.
+   */
   readonly threshold: number;
-  /** Of yes, of the leading value, or of all ballots for a median. */
+  /**
+   * The total weight of the ballots that count toward the vote's threshold. For the rule `approve`, these are the yes ballots.
+   * For `agree`, they are the ballots for the value with the most weight. For `median`, all ballots count.
+   */
   readonly support: number;
   readonly cast: number;
   readonly total: number;
-  /** Unix milliseconds. */
+  /** The time at which the vote expires, in Unix milliseconds. */
   readonly deadline: number;
 }
 
-/** A vote, with this type for values that need not be text. */
+/** The details of a vote. `Bytes` is the type of the values that need not be text. */
 export interface VoteWith<Bytes> extends VoteSummary {
-  /** The agreed value, or the median as numbers with commas. */
+  /**
+   * The result of the vote: the value on which the voters agreed, or the median of their ballots as comma-separated numbers. Null
+   * if there is no result.
+   */
   readonly result: Bytes | null;
-  /** The error that has undone the attached commands. */
+  /** The error because of which the vote's attached commands were undone, or null if there was none. */
   readonly failure: Bytes | null;
   readonly onApproval: readonly (readonly Bytes[])[];
-  /** Also for expiry. */
+  /** The commands that run if the vote is rejected or expires. */
   readonly onRejection: readonly (readonly Bytes[])[];
   readonly opener: string;
-  /** Of the panel, when the vote was opened. */
+  /** The revision that the panel had when the vote was opened. */
   readonly revision: number;
-  /** For a median: the dishonest weight that it tolerates, and the numbers in a ballot. Otherwise 0. */
+  /**
+   * For a vote with the rule `median`, the total weight of dishonest voters that the vote tolerates. `length` says how many
+   * numbers each ballot of such a vote has. Both are 0 for other rules.
+   */
   readonly tolerated: number;
   readonly length: number;
   readonly database: number;
   readonly keepMs: number;
-  /** Signatures cover these two hashes: of the cluster's genesis, and of the vote's terms. */
+  /**
+   * The hash of the cluster's genesis. `digest` is the hash of the vote's definition, such as its subject, rule and commands. The
+   * signature of a ballot covers both hashes.
+   */
   readonly genesis: string;
   readonly digest: string;
 }
 
-/** `GET /v1/receipts/{number}`. */
+/** The response of `GET /v1/receipts/{number}`. */
 export interface ReceiptReport {
-  /** In base64. */
+  /** The receipt, in base64. */
   readonly receipt: string;
 }
 
-/** `GET /v1/ends`. */
-export interface EndsReport {
+/** The response of `GET /v1/epochs`, with the epoch certificates of the cluster. */
+export interface EpochsReport {
   /** The newest epoch that the replica knows. */
   readonly epoch: number;
-  /** In base64. */
-  readonly ends: readonly string[];
-  /** The hash of the genesis in hex, and the log time. A key user needs them to sign. */
+  /**
+   * The epoch certificates in base64, oldest first. The list begins at the epoch in the request's parameter `from`, by default 0.
+   */
+  readonly epochs: readonly string[];
+  /**
+   * The hash of the cluster's genesis in hex. `logTime` is the current log time. A client needs both values to sign commands with
+   * a user's key.
+   */
   readonly genesis: string;
   readonly logTime: number;
 }
 
 export interface ObserverReport {
   readonly name: string;
-  /** The observers that supply it with commits. If there is none, the members do. */
+  /** The observers that supply this observer with commits. If the list is empty, the members supply it. */
   readonly feeders: readonly string[];
-  /** It is this replica, or has a link to it. An observer with feeders usually has no link to a member. */
+  /**
+   * Whether the observer is the reporting replica, or has a link to it. An observer that gets its commits from other observers
+   * usually has no link to a member, so members report false for it.
+   */
   readonly up: boolean;
   readonly address: string;
 }

@@ -4,8 +4,8 @@
 export const monotonic = (): number => performance.now();
 
 /**
- * Measures elapsed time. The monotonic clock may stop while a machine sleeps, so the larger of its value and the wall
- * clock's counts: a lease must never seem younger than it is.
+ * Measures elapsed time for leases, which must never seem younger than they are. It reads both the monotonic clock and the wall
+ * clock, and returns the larger elapsed time, because the monotonic clock may stop while the computer sleeps.
  */
 export class Stopwatch {
   readonly #monotonic: number = performance.now();
@@ -16,7 +16,7 @@ export class Stopwatch {
   }
 }
 
-/** The end of a wait: after a time, or when the signal is aborted. */
+/** A time limit for a wait. It expires after its time, or when its signal is aborted. */
 export class Deadline {
   readonly #endsAt: number;
   readonly signal: AbortSignal | undefined;
@@ -39,10 +39,10 @@ export class Deadline {
   }
 }
 
-/** `setTimeout` fires immediately for longer times. */
+/** The longest delay that `setTimeout` supports. With a longer delay, it fires immediately. */
 const TIMER_MS_MAX = 2 ** 31 - 1;
 
-/** Waits. An aborted signal ends the wait early, without an error. */
+/** Waits for `ms` milliseconds. An aborted signal ends the wait early, without an error. */
 export function sleep(ms: number, signal?: AbortSignal): Promise<void> {
   return new Promise((resolve) => {
     if (signal?.aborted === true) return resolve();
@@ -56,7 +56,10 @@ export function sleep(ms: number, signal?: AbortSignal): Promise<void> {
   });
 }
 
-/** The promise's result, or an error when the signal is aborted: reading the body of a response may ignore its signal. */
+/**
+ * Returns the promise's result, or rejects when the signal is aborted. It is needed because reading the body of a response may
+ * ignore the request's signal.
+ */
 export async function orAborted<T>(promise: Promise<T>, signal: AbortSignal): Promise<T> {
   let onAbort = (): void => {};
   const aborted = new Promise<never>((_, reject) => {

@@ -8,10 +8,16 @@ export type Word = string | number | bigint | Uint8Array;
 
 export interface Command<R = unknown> {
   readonly words: readonly Word[];
-  /** The client may send a read any number of times. A write gets a number, so that the cluster applies it once. */
+  /**
+   * Whether the command reads or writes. The client may send a read any number of times. A write gets a sequence number, so that
+   * the cluster applies it only once.
+   */
   readonly kind: "read" | "write";
   readonly decode: (reply: JsonReply) => R;
-  /** The command waits so long for an element if it is sent alone. Its last word is the timeout in seconds. */
+  /**
+   * For a blocking command, such as BLPOP, the longest time to wait for an element. It applies only if the command is sent alone,
+   * and not in a pipeline or a transaction. The last argument of such a command must be its timeout in seconds.
+   */
   readonly waitMs?: number;
 }
 
@@ -23,14 +29,14 @@ export type RepliesOf<C extends readonly Command[]> = { -readonly [K in keyof C]
 /** The built-in commands that only read. A test compares the list with the command table of the state machine. */
 export const READS: ReadonlySet<string> = new Set(
   (
-    "ALLOWANCE.GET AUDIT.HEAD AUDIT.READ AUDIT.RULES " +
+    "AUDIT.HEAD AUDIT.READ AUDIT.RULES " +
     "BITCOUNT BITFIELD_RO BITPOS CHANGES.RANGE CHANGES.READ CHANGES.SIZES CHANGES.VALUES DBSIZE DUMP ECHO ELECTION.WINNER " +
-    "EVALSHA_RO EVAL_RO EVICTION.GET EXISTS EXPIRETIME FCALL_RO GEODIST GEOHASH GEOPOS GEORADIUSBYMEMBER_RO GEORADIUS_RO GEOSEARCH GET GETBIT " +
+    "EVALSHA_RO EVAL_RO EXISTS EXPIRETIME FCALL_RO GEODIST GEOHASH GEOPOS GEORADIUSBYMEMBER_RO GEORADIUS_RO GEOSEARCH GET GETBIT " +
     "GETRANGE HEXISTS HEXPIRETIME HGET HGETALL HKEYS HLEN HMGET HPEXPIRETIME HPTTL HRANDFIELD HSCAN HSTRLEN HTTL HVALS " +
     "FEED.INFO FEED.LIST KEYS LCS LEVEL.GET LINDEX LLEN MEMORY " +
     "LOCK.HOLDER LPOS LRANGE MEMBER.LIST MGET OBJECT PANEL.GET PANEL.LIST PANEL.VOTERS PEXPIRETIME PFCOUNT PING PTTL RANDOMKEY RECEIPT.ENTRY REVISION SCAN SCARD SDIFF " +
-    "SEMAPHORE.HOLDERS SESSION.KEY SESSION.LIST SESSION.OUTCOME SINTER SINTERCARD SISMEMBER SMEMBERS SMISMEMBER " +
-    "SORT_RO SRANDMEMBER SSCAN STEPS.GET STRLEN SUBSTR SUNION TENANT.GET TENANT.LIST TIME TIMER.GET TIMER.LIST TOUCH TTL TXN.EXEC_RO TYPE " +
+    "SEMAPHORE.HOLDERS SESSION.KEY SESSION.LIST SESSION.OUTCOME SETTING.GET SINTER SINTERCARD SISMEMBER SMEMBERS SMISMEMBER " +
+    "SORT_RO SRANDMEMBER SSCAN STRLEN SUBSTR SUNION TENANT.GET TENANT.LIST TIME TIMER.GET TIMER.LIST TOUCH TTL TXN.EXEC_RO TYPE " +
     "VOTE.BALLOTS VOTE.GET VOTE.LIST VOTE.RESULT VOTE.WAIT WORK.LIST XINFO XLEN XPENDING XRANGE " +
     "XREAD XREVRANGE ZCARD ZCOUNT ZDIFF ZINTER ZINTERCARD ZLEXCOUNT ZMSCORE ZRANDMEMBER ZRANGE ZRANGEBYLEX " +
     "ZRANGEBYSCORE ZRANK ZREVRANGE ZREVRANGEBYLEX ZREVRANGEBYSCORE ZREVRANK ZSCAN ZSCORE ZUNION"
@@ -45,7 +51,10 @@ export function write<R>(decode: (reply: JsonReply) => R, ...words: readonly Wor
   return checked({ kind: "write", words, decode });
 }
 
-/** Without this check, an object would be stored as `[object Object]`. */
+/**
+ * Returns the command, and throws if a word is not text, a number or bytes. Without this check, an object would be stored as
+ * `[object Object]`.
+ */
 function checked<R>(command: Command<R>): Command<R> {
   for (const [at, word] of command.words.entries()) {
     if (/^(string|number|bigint)$/.test(typeof word) || (word as unknown) instanceof Uint8Array) continue;
@@ -58,7 +67,10 @@ function checked<R>(command: Command<R>): Command<R> {
   return command;
 }
 
-/** A command that is not built in counts as a write. */
+/**
+ * Builds a command from its words, and decides by its name whether it reads or writes. A command that is not built in counts as a
+ * write.
+ */
 export function byName<R>(decode: (reply: JsonReply) => R, words: readonly Word[]): Command<R> {
   const [name] = words;
   if (typeof name !== "string" || name === "")
@@ -95,7 +107,7 @@ export function fromBase64(text: string): Uint8Array {
   return Uint8Array.from(atob(text), (char) => char.charCodeAt(0));
 }
 
-/** Sends commands: a client, or a view of one. */
+/** An object that sends commands to the cluster: a client, or a wrapper around one, such as `client.bytes`. */
 export interface Sender {
   run<R>(command: Command<R>): Promise<R>;
 }

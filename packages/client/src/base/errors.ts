@@ -3,14 +3,14 @@
 
 /** The result of a command as a value, for callers that do not want exceptions. */
 export type Outcome<T> =
-  /** `index` is the commit whose state the value reflects, if the answer named it. */
+  /** The command is applied. `index` is the commit whose state the value reflects, if the answer named it. */
   | { readonly kind: "committed"; readonly value: T; readonly index: number | undefined }
-  /** Not applied, and never will be. */
+  /** The command is not applied, and never will be. */
   | { readonly kind: "rejected"; readonly error: RejectedError }
-  /** Unknown; `error.resolve()` finds it out. */
+  /** It is unknown whether the command is applied. `error.resolve()` determines the outcome. */
   | { readonly kind: "indeterminate"; readonly error: IndeterminateError };
 
-/** The value of a committed command. Throws the error of any other. */
+/** Returns the value of a committed outcome, and throws the error of any other outcome. */
 export function unwrap<T>(outcome: Outcome<T>): T {
   if (outcome.kind === "committed") return outcome.value;
   throw outcome.error;
@@ -35,7 +35,7 @@ export function unwrapAll(outcomes: readonly Outcome<unknown>[]): unknown[] {
 
 /** Base class of all errors that the client throws. */
 export class QuorateError extends Error {
-  // A literal, here and below: bundlers may shorten the names of classes.
+  // The names of all error classes are literals, because bundlers may shorten class names.
   override readonly name: string = "QuorateError";
   /** The first word of the cluster's error (`WRONGTYPE`, `NOQUORUM`, …), or a code of the client. */
   readonly code: string;
@@ -46,20 +46,26 @@ export class QuorateError extends Error {
   }
 }
 
-/** The command was not applied, and never will be. */
+/** The error for a command that was not applied, and never will be. */
 export class RejectedError extends QuorateError {
   override readonly name: string = "RejectedError";
 }
 
-/** The command may be applied now or later: no reliable answer arrived in time. */
+/**
+ * The error for a command with an unknown outcome. No reliable answer arrived in time, so the command may be applied now or
+ * later.
+ */
 export class IndeterminateError extends QuorateError {
   override readonly name: string = "IndeterminateError";
-  /** The session and number under which the cluster knows the command. */
+  /**
+   * The ID of the session in which the command was sent. Together with the sequence number `seq`, it identifies the command to
+   * the cluster.
+   */
   readonly session: string;
   readonly seq: number;
   /**
-   * Makes the outcome final and returns it: a command that is not applied yet never will be. The outcome is
-   * `indeterminate` again if the cluster is unreachable or the session has ended.
+   * Asks the cluster for the command's final outcome, and returns it. If the command is not applied yet, this call ensures that
+   * it never will be. The outcome is `indeterminate` again if the cluster is unreachable or the session has ended.
    */
   readonly resolve: () => Promise<Outcome<unknown>>;
 
@@ -71,10 +77,10 @@ export class IndeterminateError extends QuorateError {
   }
 }
 
-/** At least one command of a pipeline or an update was not committed. */
+/** The error that `client.pipeline` and `client.update` throw if at least one of their commands was not committed. */
 export class PipelineError extends QuorateError {
   override readonly name: string = "PipelineError";
-  /** In the order of the commands. */
+  /** The outcomes of all commands, in the order of the commands. */
   readonly outcomes: readonly Outcome<unknown>[];
 
   constructor(message: string, outcomes: readonly Outcome<unknown>[], options?: ErrorOptions) {
@@ -83,7 +89,10 @@ export class PipelineError extends QuorateError {
   }
 }
 
-/** A read failed because no f + 1 replicas gave the same answer. */
+/**
+ * The error for a read that did not get the same answer from f + 1 replicas, where f is the number of tolerated Byzantine
+ * replicas.
+ */
 export class DisagreementError extends RejectedError {
   override readonly name: string = "DisagreementError";
   readonly answers: readonly { readonly url: string; readonly answer: string }[];
@@ -95,10 +104,10 @@ export class DisagreementError extends RejectedError {
   }
 }
 
-/** A watch ended because it cannot deliver the next change. */
+/** The error for a watch that ends because it cannot deliver the next change. */
 export class WatchError extends QuorateError {
   override readonly name: string = "WatchError";
-  /** The first revision that was not delivered. */
+  /** The first revision whose changes the watch has not delivered. */
   readonly revision: number;
 
   constructor(code: "compacted" | "gap" | "not-allowed", message: string, revision: number) {
@@ -107,12 +116,15 @@ export class WatchError extends QuorateError {
   }
 }
 
-/** A lock, permit or office was not granted in time (`NOTGRANTED`), or is no longer held (`LOST`, `RELEASED`). */
+/**
+ * The error for a lock, a semaphore permit or an elected office that was not granted in time (`NOTGRANTED`), or is no longer held
+ * (`LOST`, `RELEASED`).
+ */
 export class LeaseError extends QuorateError {
   override readonly name: string = "LeaseError";
 }
 
-/** The reply does not have the type that the method promises: for example, bytes that are not text. */
+/** The error for a reply that does not have the type that the method promises, such as bytes that are not text. */
 export class ReplyError extends QuorateError {
   override readonly name: string = "ReplyError";
   readonly reply: unknown;

@@ -3,10 +3,13 @@
 export type ClientEvent =
   /** A request to a replica failed. The client tries others first until `retryInMs` has passed. */
   | { readonly kind: "replica-failed"; readonly url: string; readonly reason: string; readonly retryInMs: number }
-  /** The client follows the members of the cluster. */
+  /** The client has added or removed a replica, because the members of the cluster have changed. */
   | { readonly kind: "replica-added" | "replica-removed"; readonly url: string }
   | { readonly kind: "session-opened"; readonly session: string }
-  /** The replica made a claim that f + 1 others contradict. */
+  /**
+   * The replica at `url` has made a claim that f + 1 other replicas contradict, where f is the number of tolerated Byzantine
+   * replicas.
+   */
   | { readonly kind: "contradicted"; readonly url: string; readonly claim: string }
   /** A watch continues at another replica. */
   | { readonly kind: "watch-resumed"; readonly url: string; readonly revision: number }

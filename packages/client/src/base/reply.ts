@@ -10,7 +10,7 @@ export type Decode<R> = (reply: JsonReply) => R;
 
 export const nothing: Decode<void> = () => undefined;
 
-/** Throws if the reply is not valid UTF-8. */
+/** Decodes a reply as text. Throws if the reply is not valid UTF-8. */
 export const text: Decode<string> = (reply) => {
   if (typeof reply === "string") return reply;
   if (typeof reply === "number") return String(reply);
@@ -44,10 +44,13 @@ export const float: Decode<number> = (reply) => {
   return number;
 };
 
-/** 1 or 0, or a RESP3 boolean. */
+/** Decodes a boolean reply: the integer 1 or 0, or a RESP3 boolean. */
 export const flag: Decode<boolean> = (reply) => (typeof reply === "boolean" ? reply : integer(reply) !== 0);
 
-/** `OK`, or null if a condition prevented the command. */
+/**
+ * Decodes the reply of a conditional command: true for `OK`, and false for null, which means that a condition prevented the
+ * command.
+ */
 export const done: Decode<boolean> = (reply) => reply !== null;
 
 export function orNull<R>(decode: Decode<R>): Decode<R | null> {
@@ -61,7 +64,7 @@ export function list<R>(decode: Decode<R>): Decode<R[]> {
   };
 }
 
-/** Pairs, sent as a map, as an array of pairs, or as a flat array. */
+/** Returns a decoder for pairs, which a reply can have as a map, as an array of pairs, or as a flat array. */
 export function pairs<A, B>(left: Decode<A>, right: Decode<B>): Decode<[A, B][]> {
   return (reply) => {
     if (isObject(reply) && "map" in reply) return reply.map.map(([a, b]) => [left(a), right(b)]);
@@ -83,7 +86,10 @@ export function tuple(reply: JsonReply, length: number): readonly JsonReply[] {
   return reply;
 }
 
-/** Any type. Bytes that are not UTF-8 become a `Uint8Array`, integers outside the safe range a bigint. */
+/**
+ * Decodes a reply of any type. Bytes that are not UTF-8 become a `Uint8Array`, and integers outside the safe range become a
+ * bigint.
+ */
 export const anything: Decode<Value> = (reply) => {
   if (isList(reply)) return reply.map(anything);
   if (!isObject(reply)) return reply;
@@ -94,7 +100,7 @@ export const anything: Decode<Value> = (reply) => {
   return new Error(reply.error);
 };
 
-/** Like `anything`, with text as bytes. */
+/** Decodes a reply of any type like `anything`, but returns text as bytes. */
 export const anythingInBytes: Decode<Value> = (reply) => {
   if (typeof reply === "string") return bytes(reply);
   if (isList(reply)) return reply.map(anythingInBytes);

@@ -21,15 +21,18 @@ export interface Commands<V>
     SortedSetCommands<V>,
     CoordinationCommands<V>,
     LevelCommands<V> {
-  /** Any command. One that is not built in counts as a write. */
+  /** Runs any command, given as its name and arguments. A command that is not built in counts as a write. */
   command(...words: Word[]): Command<Value>;
-  /** Any command that only reads, for example a read of your own module. */
+  /** Runs any command that only reads, for example a read of your own module. */
   query(...words: Word[]): Command<Value>;
 }
 
 export type Sending<F> = F extends (...args: infer A) => Command<infer R> ? (...args: A) => Promise<R> : never;
 
-/** The same methods, which send the command. */
+/**
+ * The command methods of a client. They mirror the methods of `Commands`, but each one sends its command and returns a promise of
+ * the reply.
+ */
 export type Sent<V> = { [Name in keyof Commands<V>]: Sending<Commands<V>[Name]> };
 
 type AnyFamily = new <V>(value: Decode<V>) => object;
@@ -65,7 +68,7 @@ function commandsWith<V>(value: Decode<V>, any: Decode<Value>): Commands<V> {
 export const textCommands: Commands<string> = commandsWith(text, anything);
 
 /**
- * Commands that are not sent yet, values as text.
+ * Builds commands without sending them, for pipelines, transactions and timers. Their replies have values as text.
  *
  * @example
  * const [visits, name] = await client.pipeline([cmd.incr("visits"), cmd.get("name")]);
@@ -75,10 +78,13 @@ export const cmd: Commands<string> & { readonly json: JsonCommands } = {
   json: jsonCommands,
 } as Commands<string> & { readonly json: JsonCommands };
 
-/** Like `cmd`, with values as bytes. */
+/** Builds commands without sending them, like `cmd`, but their replies have values as bytes. */
 export const bytesCmd: Commands<Uint8Array> = commandsWith(bytes, anythingInBytes);
 
-/** Adds a method for each command to the prototype. The method passes the command to `run`. */
+/**
+ * Adds one method to `prototype` for each command builder in `commands`. The method builds the command from its arguments, and
+ * sends it with `this.run`.
+ */
 export function addMethods<V>(prototype: Sender, commands: Commands<V>): void {
   for (const [name, make] of Object.entries(commands as unknown as Record<string, Make>)) {
     const value = async function (this: Sender, ...args: unknown[]): Promise<unknown> {

@@ -5,18 +5,18 @@ import { Family, option } from "./family.ts";
 
 export interface RateResult {
   readonly allowed: boolean;
-  /** What remains in the window. */
+  /** How much of the rate limit is left in the current time window. */
   readonly left: number;
-  /** Time until the requested amount is available; 0 if it was taken. */
+  /** The time until the rate limit allows the requested amount, or 0 if the request was allowed. */
   readonly retryMs: number;
-  /** Time until the full limit is available. */
+  /** The time until the whole rate limit is available again. */
   readonly resetMs: number;
 }
 
 export interface Holder {
   readonly owner: string;
   readonly token: number;
-  /** Estimated remaining time. */
+  /** The estimated time until the holder's lease expires. */
   readonly leftMs: number;
 }
 
@@ -26,7 +26,10 @@ export interface Holders {
 }
 
 export class CoordinationCommands<V> extends Family<V> {
-  /** Takes `count` (default: 1) from a limit per time window. */
+  /**
+   * Asks the rate limiter at `key` for `count` units (default: 1). The limiter allows `limit` units per `windowMs`. The result
+   * says whether the request was allowed.
+   */
   takeRate(
     key: Word,
     limit: { readonly limit: number; readonly windowMs: number; readonly count?: number },
@@ -44,7 +47,10 @@ export class CoordinationCommands<V> extends Family<V> {
     );
   }
 
-  /** Adds to a number if the sum is within the bounds. Returns the sum, or null if nothing was added. */
+  /**
+   * Adds `amount` to the counter at `key`, but only if the sum is within the bounds. Returns the sum, or null if nothing was
+   * added.
+   */
   addWithin(
     key: Word,
     amount: number,
@@ -54,17 +60,20 @@ export class CoordinationCommands<V> extends Family<V> {
     return write(orNull(integer), "COUNTER.ADD", key, amount, ...words);
   }
 
-  /** Runs a command on the cluster once, after a delay in log time. Replaces the timer with the same name. */
+  /**
+   * Sets a timer that runs a command once in the cluster, after a delay in log time. It replaces an existing timer with the same
+   * name.
+   */
   after(name: Word, delayMs: number, command: Command): Command<void> {
     return write(nothing, "TIMER.SET", name, delayMs, ...command.words);
   }
 
-  /** Runs a command on the cluster once, at a time. Replaces the timer with the same name. */
+  /** Sets a timer that runs a command once in the cluster, at the given time. It replaces an existing timer with the same name. */
   at(name: Word, time: Date, command: Command): Command<void> {
     return write(nothing, "TIMER.AT", name, time.getTime(), ...command.words);
   }
 
-  /** Returns false if the timer has already run or never existed. */
+  /** Cancels a timer. Returns false if the timer has already run or never existed. */
   cancelTimer(name: Word): Command<boolean> {
     return write(flag, "TIMER.CANCEL", name);
   }
@@ -78,22 +87,25 @@ export class CoordinationCommands<V> extends Family<V> {
     );
   }
 
-  /** Runs a command if the token still holds the lock, permit or office. Otherwise rejects it with `FENCED`. */
+  /**
+   * Runs a command only if the fencing token `token` belongs to a current holder of the lock, semaphore or election at `key`.
+   * Otherwise the cluster rejects the command with `FENCED`.
+   */
   fence<R>(key: Word, token: number, command: Command<R>): Command<R> {
     return write(command.decode, "FENCE", key, token, ...command.words);
   }
 
-  /** Null if the lock is free. */
+  /** Returns the holder of a lock and the number of waiting clients, or null if the lock is free. */
   lockHolder(name: Word): Command<Holders | null> {
     return read(holders, "LOCK.HOLDER", name);
   }
 
-  /** Null if no permit is held. */
+  /** Returns the holders of a semaphore's permits and the number of waiting clients, or null if no permit is held. */
   semaphoreHolders(name: Word): Command<Holders | null> {
     return read(holders, "SEMAPHORE.HOLDERS", name);
   }
 
-  /** Null if the office is free. */
+  /** Returns the winner of an election and the number of waiting candidates, or null if there is no winner. */
   electionWinner(name: Word): Command<Holders | null> {
     return read(holders, "ELECTION.WINNER", name);
   }

@@ -12,7 +12,7 @@ export class Family<V> {
   }
 }
 
-/** Fields with values, or members with scores. */
+/** The fields of a hash with their values, or the members of a sorted set with their scores, as an object or as a list of pairs. */
 export type Entries<T> = Readonly<Record<string, T>> | Iterable<readonly [Word, T]>;
 
 export function flat<T extends Word>(entries: Entries<T>): Word[] {
@@ -29,9 +29,9 @@ export function when(name: string, wanted: boolean | undefined): Word[] {
 }
 
 export interface ScanOptions {
-  /** A pattern such as `user:*`. */
+  /** A glob pattern that the results must match, such as `user:*`. */
   readonly match?: string;
-  /** The approximate size of a page. */
+  /** The approximate number of results in one page of the scan. */
   readonly count?: number;
 }
 

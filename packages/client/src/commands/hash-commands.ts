@@ -3,7 +3,7 @@ import { type Command, read, type Word, write } from "../base/command.ts";
 import { flag, float, integer, list, record, text, tuple } from "../base/reply.ts";
 import { type Entries, Family, flat, type ScanOptions, scanWords } from "./family.ts";
 
-/** The cursor of the next page is `"0"` after the last one. */
+/** One page of the fields of a hash. `cursor` continues the scan, and is `"0"` after the last page. */
 export interface FieldPage<V> {
   readonly cursor: string;
   readonly fields: Record<string, V>;
@@ -12,7 +12,7 @@ export interface FieldPage<V> {
 const counted = (fields: readonly Word[]): readonly Word[] => ["FIELDS", fields.length, ...fields];
 
 export class HashCommands<V> extends Family<V> {
-  /** Null if the field is missing. */
+  /** Returns the value of a field, or null if the field is missing. */
   hget(key: Word, field: Word): Command<V | null> {
     return read(this.maybe, "HGET", key, field);
   }
@@ -27,7 +27,7 @@ export class HashCommands<V> extends Family<V> {
     return write(flag, "HSETNX", key, field, value);
   }
 
-  /** Returns the number of removed fields. */
+  /** Removes fields. Returns the number of removed fields. */
   hdel(key: Word, ...fields: Word[]): Command<number> {
     return write(integer, "HDEL", key, ...fields);
   }
@@ -36,7 +36,7 @@ export class HashCommands<V> extends Family<V> {
     return read(flag, "HEXISTS", key, field);
   }
 
-  /** Empty if the key is missing. */
+  /** Returns all fields of a hash with their values. The result is empty if the key is missing. */
   hgetall(key: Word): Command<Record<string, V>> {
     return read(record(this.value), "HGETALL", key);
   }
@@ -68,17 +68,23 @@ export class HashCommands<V> extends Family<V> {
     return write(float, "HINCRBYFLOAT", key, field, amount);
   }
 
-  /** Sets the time to live of fields in seconds. Returns for each field 1; 2 if it was removed at once; -2 if it is missing. */
+  /**
+   * Sets the time to live of fields in seconds. Returns a code for each field: 1 if the time was set, 2 if the field was removed
+   * immediately, or -2 if the field is missing.
+   */
   hexpire(key: Word, seconds: number, ...fields: Word[]): Command<number[]> {
     return write(list(integer), "HEXPIRE", key, seconds, ...counted(fields));
   }
 
-  /** Like `hexpire`, in milliseconds. */
+  /** Sets the time to live of fields like `hexpire`, but in milliseconds. */
   hpexpire(key: Word, ms: number, ...fields: Word[]): Command<number[]> {
     return write(list(integer), "HPEXPIRE", key, ms, ...counted(fields));
   }
 
-  /** Removes the time to live of fields. Returns for each field 1; -1 if it had none; -2 if it is missing. */
+  /**
+   * Removes the time to live of fields. Returns a code for each field: 1 if the time was removed, -1 if the field had none, or -2
+   * if the field is missing.
+   */
   hpersist(key: Word, ...fields: Word[]): Command<number[]> {
     return write(list(integer), "HPERSIST", key, ...counted(fields));
   }
@@ -88,7 +94,7 @@ export class HashCommands<V> extends Family<V> {
     return read(list(integer), "HTTL", key, ...counted(fields));
   }
 
-  /** Like `httl`, in milliseconds. */
+  /** Returns the estimated time to live of each field like `httl`, but in milliseconds. */
   hpttl(key: Word, ...fields: Word[]): Command<number[]> {
     return read(list(integer), "HPTTL", key, ...counted(fields));
   }

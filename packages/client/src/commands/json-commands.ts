@@ -4,15 +4,15 @@ import { done, orNull, text } from "../base/reply.ts";
 import { type SetOptions, setWords } from "./string-commands.ts";
 
 export interface JsonCommands {
-  /** Null if the key is missing. The type is not checked. */
+  /** Reads a value and parses it as JSON. Returns null if the key is missing. The result is not checked against the type `T`. */
   get<T>(key: Word): Command<T | null>;
   /** Stores any value that `JSON.stringify` accepts. Returns false if a condition of `options` prevented it. */
   set(key: Word, value: unknown, options?: SetOptions): Command<boolean>;
 }
 
-/** The same methods, which send the command. */
+/** The methods of `client.json`. They mirror `JsonCommands`, but each one sends its command and returns a promise of the reply. */
 export interface SentJson {
-  /** Null if the key is missing. The type is not checked. */
+  /** Reads a value and parses it as JSON. Returns null if the key is missing. The result is not checked against the type `T`. */
   get<T>(key: Word): Promise<T | null>;
   /** Stores any value that `JSON.stringify` accepts. Returns false if a condition of `options` prevented it. */
   set(key: Word, value: unknown, options?: SetOptions): Promise<boolean>;

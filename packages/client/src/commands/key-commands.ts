@@ -3,29 +3,32 @@ import { type Command, read, type Word, write } from "../base/command.ts";
 import { flag, integer, list, nothing, orNull, text, tuple } from "../base/reply.ts";
 import { Family, option, type ScanOptions, scanWords, when } from "./family.ts";
 
-/** The cursor of the next page is `"0"` after the last one. */
+/** One page of the keys of a scan. `cursor` continues the scan, and is `"0"` after the last page. */
 export interface KeyPage {
   readonly cursor: string;
   readonly keys: string[];
 }
 
 export class KeyCommands<V> extends Family<V> {
-  /** Returns the number of removed keys. */
+  /** Removes keys. Returns the number of removed keys. */
   del(...keys: Word[]): Command<number> {
     return write(integer, "DEL", ...keys);
   }
 
-  /** The number of existing keys. A repeated key counts repeatedly. */
+  /** Returns how many of the keys exist. A key that is given several times counts each time. */
   exists(...keys: Word[]): Command<number> {
     return read(integer, "EXISTS", ...keys);
   }
 
-  /** `string`, `list`, `hash`, `set`, `zset`, a type of Quorate, or `none`. */
+  /**
+   * Returns the type of a key: `string`, `list`, `hash`, `set`, `zset`, one of Quorate's own types, or `none` if the key is
+   * missing.
+   */
   type(key: Word): Command<string> {
     return read(text, "TYPE", key);
   }
 
-  /** The revision of the last change; 0 if the key is missing. */
+  /** Returns the revision of the key's last change, or 0 if the key is missing. */
   revision(key: Word): Command<number> {
     return read(integer, "REVISION", key);
   }
@@ -60,7 +63,7 @@ export class KeyCommands<V> extends Family<V> {
     return read(integer, "PTTL", key);
   }
 
-  /** Replaces the key `to` if it exists. */
+  /** Renames the key `from` to `to`, and replaces `to` if it exists. */
   rename(from: Word, to: Word): Command<void> {
     return write(nothing, "RENAME", from, to);
   }
@@ -89,7 +92,7 @@ export class KeyCommands<V> extends Family<V> {
     );
   }
 
-  /** The keys that match a pattern. Reads all keys at once: prefer `scan`. */
+  /** Returns the keys that match a pattern. It reads all keys in one command, so prefer `scan`. */
   keys(pattern: string): Command<string[]> {
     return read(list(text), "KEYS", pattern);
   }

@@ -5,9 +5,9 @@ import { Family } from "./family.ts";
 
 export interface Levels {
   readonly level: number;
-  /** The highest level that all members support. */
+  /** The highest feature level that all members support. */
   readonly possible: number;
-  /** The level that each member has reported, by name. */
+  /** The highest feature level that each member has reported to support, by the member's name. */
   readonly members: Readonly<Record<string, number>>;
 }
 
@@ -19,12 +19,18 @@ export class LevelCommands<V> extends Family<V> {
     }, "LEVEL.GET");
   }
 
-  /** Allows members to run the version with this level. In Byzantine mode, attach it to a vote of the operators. */
+  /**
+   * Starts an upgrade: from now on, members may run the software version with this feature level. In Byzantine mode, the
+   * operators must approve the command, so attach it to one of their votes instead of sending it directly.
+   */
   openUpgrade(level: number): Command<void> {
     return write(nothing, "LEVEL.OPEN", level);
   }
 
-  /** It cannot be undone. Rejects until each member has reported support. In Byzantine mode, attach it to a vote of the operators. */
+  /**
+   * Raises the feature level of the cluster, which cannot be undone. The command is rejected until each member has reported
+   * support for the level. In Byzantine mode, attach it to a vote of the operators.
+   */
   raiseLevel(level: number): Command<void> {
     return write(nothing, "LEVEL.RAISE", level);
   }

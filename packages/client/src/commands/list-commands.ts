@@ -53,19 +53,20 @@ export class ListCommands<V> extends Family<V> {
   }
 
   /**
-   * Removes the first element of the first list that is not empty. Waits for an element; null after `waitMs`. Alone, the command is
-   * safe to use with failing replicas: it never takes two elements. In a pipeline or a transaction it does not wait.
+   * Removes and returns the first element of the first list that is not empty. If all lists are empty, it waits for an element,
+   * and returns null after `waitMs`. Even if a replica fails and the client retries, one call never removes two elements. In a
+   * pipeline or a transaction, the command does not wait.
    */
   blpop(keys: Word | readonly Word[], options: WaitOptions = {}): Command<Popped<V> | null> {
     return waiting(this.#popped, ["BLPOP", ...listed(keys)], options);
   }
 
-  /** As `blpop`, with the last element. */
+  /** Removes the last element of the first list that is not empty. It waits for an element as `blpop` does. */
   brpop(keys: Word | readonly Word[], options: WaitOptions = {}): Command<Popped<V> | null> {
     return waiting(this.#popped, ["BRPOP", ...listed(keys)], options);
   }
 
-  /** As `lmove`. Waits for an element as `blpop` does. */
+  /** Moves an element between the ends of two lists, like `lmove`, but waits for an element as `blpop` does. */
   blmove(source: Word, target: Word, from: End, to: End, options: WaitOptions = {}): Command<V | null> {
     return waiting(this.maybe, ["BLMOVE", source, target, from, to], options);
   }
@@ -75,7 +76,7 @@ export class ListCommands<V> extends Family<V> {
     return write(this.maybe, "LMOVE", source, target, from, to);
   }
 
-  /** The length; 0 if the key is missing. */
+  /** Returns the length of a list, or 0 if the key is missing. */
   llen(key: Word): Command<number> {
     return read(integer, "LLEN", key);
   }
@@ -85,7 +86,7 @@ export class ListCommands<V> extends Family<V> {
     return read(list(this.value), "LRANGE", key, start, stop);
   }
 
-  /** Null if the index is out of range. */
+  /** Returns the element at an index, or null if the index is out of range. */
   lindex(key: Word, index: number): Command<V | null> {
     return read(this.maybe, "LINDEX", key, index);
   }
@@ -105,7 +106,10 @@ export class ListCommands<V> extends Family<V> {
     return write(integer, "LINSERT", key, where, pivot, element);
   }
 
-  /** Removes elements equal to `element`: the first `count`, the last if negative, all if 0. Returns their number. */
+  /**
+   * Removes the first `count` elements that equal `element`. A negative `count` removes from the end, and 0 removes all of them.
+   * Returns the number of removed elements.
+   */
   lrem(key: Word, count: number, element: Word): Command<number> {
     return write(integer, "LREM", key, count, element);
   }
@@ -116,7 +120,10 @@ export class ListCommands<V> extends Family<V> {
   }
 }
 
-/** The client sets the timeout, the last word, when it sends the command alone. */
+/**
+ * Builds a blocking command, such as BLPOP. Its timeout argument is 1 ms, so that it does not wait in a pipeline or a
+ * transaction. When the client sends the command alone, it replaces that timeout according to `waitMs`.
+ */
 function waiting<R>(decode: Decode<R>, words: readonly Word[], { waitMs = Infinity }: WaitOptions): Command<R> {
   return { ...write(decode, ...words, 0.001), waitMs };
 }

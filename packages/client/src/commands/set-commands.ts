@@ -4,12 +4,12 @@ import { flag, integer, list } from "../base/reply.ts";
 import { Family } from "./family.ts";
 
 export class SetCommands<V> extends Family<V> {
-  /** Returns the number of new members. */
+  /** Adds members to a set. Returns the number of new members. */
   sadd(key: Word, ...members: Word[]): Command<number> {
     return write(integer, "SADD", key, ...members);
   }
 
-  /** Returns the number of removed members. */
+  /** Removes members from a set. Returns the number of removed members. */
   srem(key: Word, ...members: Word[]): Command<number> {
     return write(integer, "SREM", key, ...members);
   }

@@ -9,18 +9,18 @@ export interface Scored<V> {
 }
 
 export interface ZaddOptions {
-  /** Only add members. */
+  /** Whether to add only new members, and leave the scores of existing members unchanged. */
   readonly ifMissing?: boolean;
   /** Only update existing members. */
   readonly ifExists?: boolean;
-  /** Only update a score if the new one is greater, or lesser. */
+  /** A condition for updates: an existing score changes only if the new score is greater, or only if it is lesser. */
   readonly only?: "greater" | "lesser";
-  /** Return the number of new and changed members. */
+  /** Whether the result also counts the members whose score changed, and not only the new members. */
   readonly countChanged?: boolean;
 }
 
 export interface ZrangeOptions {
-  /** The type of `start` and `stop`. Default: rank. */
+  /** How `start` and `stop` are interpreted: as scores, or as members in lexicographic order. Default: as ranks. */
   readonly by?: "score" | "lex";
   readonly reverse?: boolean;
   readonly limit?: { readonly offset: number; readonly count: number };
@@ -49,22 +49,22 @@ export class SortedSetCommands<V> extends Family<V> {
     );
   }
 
-  /** Adds to a score; that of a missing member counts as 0. Returns the sum. */
+  /** Adds to the score of a member, and returns the new score. A missing member starts at 0. */
   zincrby(key: Word, amount: number, member: Word): Command<number> {
     return write(float, "ZINCRBY", key, score(amount), member);
   }
 
-  /** Returns the number of removed members. */
+  /** Removes members from a sorted set. Returns the number of removed members. */
   zrem(key: Word, ...members: Word[]): Command<number> {
     return write(integer, "ZREM", key, ...members);
   }
 
-  /** Null if the member is missing. */
+  /** Returns the score of a member, or null if the member is missing. */
   zscore(key: Word, member: Word): Command<number | null> {
     return read(orNull(float), "ZSCORE", key, member);
   }
 
-  /** Null for each missing member. */
+  /** Returns the scores of several members, with null for each missing member. */
   zmscore(key: Word, ...members: Word[]): Command<(number | null)[]> {
     return read(list(orNull(float)), "ZMSCORE", key, ...members);
   }
@@ -78,17 +78,20 @@ export class SortedSetCommands<V> extends Family<V> {
     return read(integer, "ZCOUNT", key, score(min), score(max));
   }
 
-  /** The rank, lowest score first; null if the member is missing. */
+  /** Returns the rank of a member in a sorted set, where the lowest score has rank 0. Null if the member is missing. */
   zrank(key: Word, member: Word): Command<number | null> {
     return read(orNull(integer), "ZRANK", key, member);
   }
 
-  /** The rank, highest score first; null if the member is missing. */
+  /** Returns the rank of a member in a sorted set, where the highest score has rank 0. Null if the member is missing. */
   zrevrank(key: Word, member: Word): Command<number | null> {
     return read(orNull(integer), "ZREVRANK", key, member);
   }
 
-  /** The members from `start` to `stop`, inclusive: ranks, scores or names. */
+  /**
+   * Returns the members of a sorted set from `start` to `stop`, inclusive. The bounds are ranks, or with `options.by` scores or
+   * member names.
+   */
   zrange(key: Word, start: Word, stop: Word, options: ZrangeOptions = {}): Command<V[]> {
     return read(list(this.value), ...rangeWords(key, start, stop, options));
   }
@@ -132,7 +135,7 @@ function rangeWords(key: Word, start: Word, stop: Word, { by, reverse, limit }: 
   ];
 }
 
-/** Redis spells infinite scores in its own way. */
+/** Converts an infinite number to the spelling of Redis, `+inf` or `-inf`. Other words stay unchanged. */
 function score(word: Word): Word {
   if (word === Number.POSITIVE_INFINITY) return "+inf";
   return word === Number.NEGATIVE_INFINITY ? "-inf" : word;

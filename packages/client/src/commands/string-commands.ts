@@ -8,18 +8,18 @@ export interface SetOptions extends Lifetime {
   readonly ifMissing?: boolean;
   /** Only set an existing key. */
   readonly ifExists?: boolean;
-  /** Keep the time to live. Without this option, it is removed. */
+  /** Whether the key keeps its time to live. Without this option, setting a value removes the time to live. */
   readonly keepTtl?: boolean;
 }
 
 interface Lifetime {
-  /** In log time. */
+  /** The time to live of the key, measured in log time, the clock of the cluster. */
   readonly ttlMs?: number;
   readonly expireAt?: Date;
 }
 
 export class StringCommands<V> extends Family<V> {
-  /** Null if the key is missing. */
+  /** Returns the value of a key, or null if the key is missing. */
   get(key: Word): Command<V | null> {
     return read(this.maybe, "GET", key);
   }
@@ -44,7 +44,7 @@ export class StringCommands<V> extends Family<V> {
     return write(this.maybe, "GETEX", key, ...lifetimeWords(options), ...when("PERSIST", options.persist));
   }
 
-  /** Null for each key that is missing or not a string. */
+  /** Returns the values of several keys, with null for each key that is missing or not a string. */
   mget(...keys: Word[]): Command<(V | null)[]> {
     return read(list(this.maybe), "MGET", ...keys);
   }
@@ -64,17 +64,17 @@ export class StringCommands<V> extends Family<V> {
     return write(integer, "INCR", key);
   }
 
-  /** Subtracts 1. Returns the difference. */
+  /** Subtracts 1 from the integer at `key`, and returns the new value. */
   decr(key: Word): Command<number> {
     return write(integer, "DECR", key);
   }
 
-  /** Returns the sum. */
+  /** Adds `amount` to the integer at a key. Returns the new value. */
   incrby(key: Word, amount: number | bigint): Command<number> {
     return write(integer, "INCRBY", key, amount);
   }
 
-  /** Returns the difference. */
+  /** Subtracts `amount` from the integer at a key. Returns the new value. */
   decrby(key: Word, amount: number | bigint): Command<number> {
     return write(integer, "DECRBY", key, amount);
   }
@@ -99,7 +99,7 @@ export class StringCommands<V> extends Family<V> {
     return write(integer, "SETRANGE", key, offset, value);
   }
 
-  /** The length in bytes; 0 if the key is missing. */
+  /** Returns the length of a value in bytes, or 0 if the key is missing. */
   strlen(key: Word): Command<number> {
     return read(integer, "STRLEN", key);
   }

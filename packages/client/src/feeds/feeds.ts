@@ -9,9 +9,13 @@ import { option, when } from "../commands/family.ts";
 import type { FeedChange, FeedInfo, FeedPage, FeedReadOptions, Feeds } from "./types.ts";
 
 const COUNT = 256;
-/** One request waits so long, which is less than the default of `attemptMs`. */
+/** The longest time for which one request waits for new entries of a feed. It is less than the default of `attemptMs`. */
 const BLOCK_MS = 1000;
-/** Without STOP, because a deferred key stays incomplete after it. */
+/**
+ * The marker entries of a feed that tell a reader whether a large change is still being recorded. DEFER starts such a change,
+ * which the feed records over several commits, and READY or RESET ends it. STOP is not in the list, because the change stays
+ * incomplete if the feed stops.
+ */
 const MARKS = ["RESET", "DEFER", "READY"];
 const POSITION = /^([^/]+)\/(\d+)-(\d+)$/;
 
@@ -24,7 +28,10 @@ interface Place {
 function placeOf(position: string): Place {
   const [, feed, time, number] = POSITION.exec(position) ?? [];
   if (feed === undefined)
-    throw new QuorateError("USAGE", `${JSON.stringify(position)} is no position; pass one that read or info returned`);
+    throw new QuorateError(
+      "USAGE",
+      `${JSON.stringify(position)} is not a position; pass one that read or info returned`,
+    );
   return { feed, time: Number(time), number: Number(number) };
 }
 
@@ -53,7 +60,10 @@ function infoOf(reply: JsonReply): FeedInfo {
   };
 }
 
-/** The place before the last RESET. */
+/**
+ * Returns the position from which a new reader starts, given the reply of FEED.INFO. That is just before the feed's last RESET
+ * entry, which begins a copy of all keys.
+ */
 function startOf(reply: JsonReply): Place {
   const fields = record(anything)(reply);
   const reset = placeOf(`${fields["id"]}/${fields["last-reset"]}`);
@@ -62,7 +72,7 @@ function startOf(reply: JsonReply): Place {
 
 interface Entry {
   readonly id: string;
-  /** Undefined if the entry does not have the fields of a feed. */
+  /** The change that the stream entry records, or undefined if the entry does not have the fields of a feed. */
   readonly change: FeedChange | undefined;
   readonly isLast: boolean;
 }
@@ -76,7 +86,10 @@ function entryOf(reply: JsonReply): Entry {
   return { id, change, isLast: fields.at(-1) === "1" };
 }
 
-/** Reads the state of the feed and its next entries in one transaction. With large values, it returns fewer entries. */
+/**
+ * Reads the state of a feed and up to `count` of its next entries, in one transaction. If the reply would be too large, it asks
+ * again for fewer entries.
+ */
 async function readEntries(client: Sender, name: string, after: Place, count: number): Promise<[FeedInfo, Entry[]]> {
   const range: Word[] = ["XRANGE", streamOf(name), idAfter(after), "+", "COUNT", count];
   const decode = (reply: JsonReply): [FeedInfo, Entry[]] => {
@@ -93,7 +106,10 @@ async function readEntries(client: Sender, name: string, after: Place, count: nu
   }
 }
 
-/** Returns at least one transaction, unless none is complete before the deadline. */
+/**
+ * Reads the next transactions of a feed, where a transaction is a group of changes that must be applied together. It returns only
+ * complete transactions: at least one, unless none is complete within `waitMs`.
+ */
 async function readFeed(client: Sender, name: string, options: FeedReadOptions): Promise<FeedPage> {
   const { after, count = COUNT, waitMs = 0 } = options;
   if (!Number.isSafeInteger(count) || count < 1)
@@ -144,6 +160,8 @@ async function readFeed(client: Sender, name: string, options: FeedReadOptions):
 }
 
 /**
+ * Returns the functions that manage and read feeds through a client.
+ *
  * @example
  * const feeds = feedsOf(client);
  * await feeds.create("users", { prefix: "user:" });

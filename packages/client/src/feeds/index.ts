@@ -1,3 +1,3 @@
-// The exports of `@quorate/client/feeds`. They are apart from the client, so that pages without feeds do not load them.
+// The exports of `@quorate/client/feeds`. They have their own entry point, so that web pages without feeds do not load them.
 export { feedsOf } from "./feeds.ts";
 export type { FeedChange, FeedInfo, FeedOptions, FeedPage, FeedReadOptions, Feeds } from "./types.ts";

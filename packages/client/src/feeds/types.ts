@@ -5,15 +5,18 @@ import type { Word } from "../base/command.ts";
 type Bytes = string | Uint8Array;
 
 export interface FeedOptions {
-  /** An empty prefix covers all keys. */
+  /** The prefix of the keys whose changes the feed records. An empty prefix covers all keys. */
   readonly prefix: Word;
-  /** Default: 1,000,000 entries. */
+  /** The maximum number of entries in the feed's stream. Default: 1,000,000. */
   readonly maxLength?: number;
-  /** Default: 256 MiB. */
+  /** The maximum size of the feed's stream. Default: 256 MiB. */
   readonly maxBytes?: number;
-  /** `trim`, the default, removes the oldest entries. `refuse` makes writes fail until a reader trims the feed. */
+  /**
+   * What happens when the feed is full. `trim`, the default, removes the oldest entries. `refuse` makes writes fail until a
+   * reader trims the feed.
+   */
   readonly whenFull?: "trim" | "refuse";
-  /** With false, the feed leaves out expiry times. */
+  /** Whether the feed records the expiry times of keys. Default: true. */
   readonly ttl?: boolean;
 }
 
@@ -22,22 +25,37 @@ export interface FeedInfo extends Required<FeedOptions> {
   readonly prefix: Bytes;
   /** The key of the stream. */
   readonly stream: string;
-  /** Empty in a cluster without users. */
+  /** The user that owns the feed. Empty in a cluster without users. */
   readonly owner: string;
-  /** `copying` and `waiting` (for room in the stream) concern the keys that existed at the start. */
+  /**
+   * The state of the feed:
+   *
+   * - `copying`: it is recording whole keys, either those that existed at its start, or those whose changes were too large to
+   *   record immediately.
+   * - `waiting`: the copy of the existing keys waits for space in the stream.
+   * - `following`: it has copied all keys, and records their changes.
+   * - `full`: it is full, and makes writes to its keys fail.
+   * - `stopped`: it has stopped; see `reason`.
+   */
   readonly state: "copying" | "waiting" | "following" | "full" | "stopped";
-  /** Why the feed has stopped. */
+  /**
+   * Why the feed has stopped, or null if it has not. `permission` means that the feed's owner no longer has the permissions that
+   * the feed needs. `stream-changed` means that something other than the feed has written to the key of its stream.
+   */
   readonly reason: "permission" | "stream-changed" | null;
-  /** The entries and bytes that the stream has now. */
+  /** The current number of entries in the stream. `bytes` is their size. */
   readonly length: number;
   readonly bytes: number;
-  /** The end of the feed. A read after it returns only later changes. */
+  /** The position of the feed's end. A read after this position returns only later changes. */
   readonly position: string;
 }
 
-/** A command that repeats a change, or one of the marks `RESET`, `DEFER`, `READY` and `STOP`, whose key is the prefix. */
+/**
+ * An entry of a feed. It is either a command that reproduces a change of a key, or a marker for the state of the feed: `RESET`,
+ * `DEFER`, `READY` or `STOP`. In a marker, `key` is the feed's prefix.
+ */
 export interface FeedChange {
-  /** The ID of the entry: Unix time in milliseconds, and its number. */
+  /** The ID of the entry: a Unix time in milliseconds, a dash, and a sequence number within that millisecond. */
   readonly id: string;
   readonly command: string;
   readonly key: Bytes;
@@ -45,7 +63,10 @@ export interface FeedChange {
 }
 
 export interface FeedReadOptions {
-  /** The position of an earlier page. Default: the read begins with the last `RESET`, which all keys follow. */
+  /**
+   * The position in the feed after which to read, as an earlier page has returned it. By default, the read begins at the feed's
+   * last `RESET` marker, after which the feed has a copy of all its keys.
+   */
   readonly after?: string | undefined;
   /** The approximate number of changes; default: 256. A larger transaction is still returned whole. */
   readonly count?: number;
@@ -55,7 +76,10 @@ export interface FeedReadOptions {
 
 export interface FeedPage {
   readonly transactions: readonly (readonly FeedChange[])[];
-  /** Store it together with the effects of the transactions, and pass it as `after`. */
+  /**
+   * The position in the feed after the transactions of this page. Store it together with the results of processing them, and pass
+   * it as `after` to the next read.
+   */
   readonly position: string;
 }
 
@@ -63,13 +87,13 @@ export interface Feeds {
   create(name: string, options: FeedOptions): Promise<void>;
   info(name: string): Promise<FeedInfo>;
   list(): Promise<string[]>;
-  /** Empties the stream, and records the existing keys again. The user becomes the owner. */
+  /** Empties the feed's stream, and records the existing keys again. The calling user becomes the owner of the feed. */
   restart(name: string): Promise<void>;
   /** Removes the feed and its stream. */
   drop(name: string): Promise<void>;
   /**
-   * Returns whole transactions, in order. Throws a `QuorateError` with the code `GAP` if the next change is missing, and
-   * with `STOPPED` at the end of a stopped feed.
+   * Reads the next changes of a feed, in order and grouped into whole transactions. Throws a `QuorateError` with the code `GAP`
+   * if the next change is missing, and with `STOPPED` at the end of a stopped feed.
    */
   read(name: string, options?: FeedReadOptions): Promise<FeedPage>;
   /** Removes the entries up to a position, for all readers. */

@@ -1,5 +1,5 @@
 // A `fetch` that acts as a key user: it signs in, and signs each command. docs/reference/byzantine-access.md specifies the signed bytes.
-import type { CommandRequest, CommandsRequest, EndsReport, JsonWord } from "../base/api.ts";
+import type { CommandRequest, CommandsRequest, EpochsReport, JsonWord } from "../base/api.ts";
 import { fromBase64, toBase64, toBytes, type Word } from "../base/command.ts";
 import { QuorateError } from "../base/errors.ts";
 import { signedBytes } from "../request/signed-command.ts";
@@ -10,30 +10,44 @@ export interface KeyUserOptions {
   readonly user: string;
   readonly key: Pick<UserKey, "sign">;
   /**
-   * The hash of the cluster's genesis, in hex. Signatures count only in that cluster. Default: each replica is asked. Give it if
-   * the key belongs to users of several clusters.
+   * The hash of the cluster's genesis, in hex. It is part of what the client signs, so that the signatures are valid only in that
+   * cluster. By default, the client asks each replica for the hash. Set it if the same key belongs to users of several clusters,
+   * because a replica could otherwise obtain signatures for another cluster by reporting that cluster's hash.
    */
   readonly cluster?: string | undefined;
   /** Sends the requests. Default: the global `fetch`. */
   readonly fetch?: typeof fetch | undefined;
 }
 
-/** What a replica has told about its cluster, and the sign-in for that cluster. */
+/**
+ * What the client has cached about one replica for signing requests: the hash of the cluster's genesis, the offset of its clock,
+ * and a signed Authorization header.
+ */
 interface Contact {
   readonly cluster: string;
-  /** Log time minus the local clock, if log time has jumped. */
+  /** How far the cluster's log time is ahead of the local clock, or 0 if it is not ahead. */
   readonly aheadMs: number;
   readonly authorization: string;
   readonly renewAt: number;
 }
 
-/** How long a sign-in or a command is valid. The clocks of client and cluster may differ by nearly as much. */
+/**
+ * How long a signed Authorization header or a signed command stays valid. This also sets the tolerance for clock differences: the
+ * clocks of the client and the cluster may differ by almost this much.
+ */
 const VALID_MS = 300_000;
 const RENEW_MS = 60_000;
-/** Equal commands with equal times would have one signature, and count once. So the times have a random part. */
+/**
+ * The range of the random offset that a client adds to the expiry times of its signed commands. Without the offset, two clients
+ * of one user could sign the same command with the same expiry time. The signatures would be equal, so the cluster would take the
+ * second command for a replay, and would not apply it.
+ */
 const SPREAD_MS = 60_000;
 
-/** Returns the options for `connect`. */
+/**
+ * Returns the options for `connect` with which the client authenticates by a user's private key, and signs each command with that
+ * key.
+ */
 export function keyUser(options: KeyUserOptions): { readonly user: string; readonly fetch: typeof fetch } {
   const signer = new RequestSigner(options);
   return { user: options.user, fetch: (url, init = {}) => signer.send(String(url), init) };
@@ -42,7 +56,7 @@ export function keyUser(options: KeyUserOptions): { readonly user: string; reado
 class RequestSigner {
   readonly #options: KeyUserOptions;
   readonly #fetch: typeof fetch;
-  /** By the URL of the replica. */
+  /** The cached data for signing requests to each replica, by the replica's URL. */
   readonly #contacts = new Map<string, Contact>();
   readonly #spreadMs = Math.floor(Math.random() * SPREAD_MS);
   #lastTime = 0;
@@ -74,13 +88,16 @@ class RequestSigner {
     return await this.#fetch(base + operation, { ...read, method: "GET", headers });
   }
 
-  /** Returns the response of a replica that does not name its cluster. */
+  /**
+   * Returns the cached data for signing requests to a replica, such as the hash of its genesis. If the data are missing or old,
+   * it asks the replica first. If that request fails, it returns the replica's error response instead.
+   */
   async #contact(base: string, { signal = null }: RequestInit): Promise<Contact | Response> {
     const known = this.#contacts.get(base);
     if (known !== undefined && Date.now() < known.renewAt) return known;
-    const response = await this.#fetch(`${base}/v1/ends?from=${2 ** 32}`, { signal, redirect: "error" });
+    const response = await this.#fetch(`${base}/v1/epochs?from=${2 ** 32}`, { signal, redirect: "error" });
     if (!response.ok) return response;
-    const report = (await response.json()) as EndsReport;
+    const report = (await response.json()) as EpochsReport;
     const { user, key, cluster = String(report.genesis) } = this.#options;
     if (!/^[0-9a-f]{64}$/.test(cluster)) throw new Error("the hash of the genesis is missing or invalid");
     const now = Date.now();

@@ -2,7 +2,7 @@ import { generateVoterKey, importVoterKey, type VoterKey } from "../votes/signat
 
 /** An Ed25519 key. Implement it to sign with a hardware token or a key service. */
 export interface UserKey extends Pick<VoterKey, "sign"> {
-  /** In hexadecimal, for `USER.SET name KEY …`. */
+  /** The public key in hexadecimal, as `USER.SET name KEY …` takes it. */
   readonly publicKey: string;
 }
 

@@ -10,23 +10,26 @@ import type { Watch } from "../watch/watch.ts";
 import { Lease, type LeaseClient, type LeaseContext, type LeaseKind, type LeaseTerms } from "./lease.ts";
 
 export interface LeaseOptions {
-  /** The lease ends after this time unless it is extended. Default: 30 s. */
+  /** The duration of the lease. It expires after this time unless it is extended. Default: 30 s. */
   readonly leaseMs?: number;
   /** Longest wait for the lease. Default: no limit. */
   readonly waitMs?: number;
   /** Cancels the wait. */
   readonly signal?: AbortSignal;
-  /** Extends the lease while the program runs. Default: true. */
+  /** Whether the client extends the lease automatically while the program runs. Default: true. */
   readonly autoExtend?: boolean;
   /** The name of the holder. Default: random. A request with the name of the current holder returns its lease. */
   readonly owner?: string;
-  /** The client considers the lease lost this long before its end, because clocks differ. Default: 500 ms + 1 %. */
+  /**
+   * The safety margin for clock differences: the client considers the lease lost this long before it expires. Default: 500 ms
+   * plus 1 % of `leaseMs`.
+   */
   readonly marginMs?: number;
 }
 
-/** Events after which the lease has the same holder. */
+/** The keyspace events of a lock, a semaphore or an election that do not change its holder. */
 const SAME_HOLDER = new Set(["waiting", "extended"]);
-/** The wait checks the lease at this interval even without an event. */
+/** The interval at which a waiting client requests the lease again, even if its watch reports no event. */
 const RECHECK_MS = 10_000;
 const WAIT_MS_MAX = 30 * 24 * 3_600_000;
 const HOLDERS = { LOCK: cmd.lockHolder, SEMAPHORE: cmd.semaphoreHolders, ELECTION: cmd.electionWinner } as const;
@@ -96,7 +99,10 @@ async function waitForLease(terms: LeaseTerms, deadline: Deadline, context: Leas
   }
 }
 
-/** Acquires the lease or enters its queue. If the owner already holds the lease, the command extends it. */
+/**
+ * Builds the command that acquires the lease, or else puts the owner into the queue of waiting clients. If the owner already
+ * holds the lease, the command extends it.
+ */
 function waitCommand({ kind, name, owner, leaseMs, permits }: LeaseTerms, deadline: Deadline): Command<number | null> {
   const token: Decode<number | null> = (reply) => orNull(integer)(tuple(reply, 2)[0]!);
   if (kind === "ELECTION") return write(token, "ELECTION.STAND", name, owner, leaseMs);
@@ -117,7 +123,7 @@ async function requestLease(
   command: Command<number | null>,
   { client, log }: LeaseContext,
 ): Promise<Lease | undefined> {
-  // Started before the request is sent: the lease cannot have begun earlier.
+  // Start the stopwatch before sending the request, because the lease cannot begin earlier than that.
   const since = new Stopwatch();
   const token = await client.run(command);
   return token === null ? undefined : new Lease({ ...terms, token }, since, { client, log });
@@ -149,10 +155,10 @@ function randomName(): string {
   return Array.from(crypto.getRandomValues(new Uint8Array(12)), (byte) => byte.toString(16).padStart(2, "0")).join("");
 }
 
-/** The holder of an elected office. */
+/** The current winner of an election. */
 export interface Winner {
   readonly candidate: string;
-  /** The fencing token of the office. */
+  /** The fencing token that the winner got when it won the election. */
   readonly token: number;
 }
 

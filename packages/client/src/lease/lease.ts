@@ -14,14 +14,14 @@ import { addMethods, cmd, type Sent, textCommands } from "../commands/commands.t
 import { type SentJson, sentJson } from "../commands/json-commands.ts";
 import type { Watch } from "../watch/watch.ts";
 
-/** The prefix of the commands for a type of lease. */
+/** The type of a lease. It is also the prefix of the names of its commands, as in `LOCK.WAIT`. */
 export type LeaseKind = "LOCK" | "SEMAPHORE" | "ELECTION";
 
 export interface LeaseTerms {
   readonly kind: LeaseKind;
   readonly name: string;
   readonly owner: string;
-  /** The number of concurrent holders. */
+  /** The number of clients that may hold the lease at the same time. It is above 1 only for a semaphore. */
   readonly permits: number;
   readonly leaseMs: number;
   readonly marginMs: number;
@@ -43,9 +43,12 @@ export class Lease {
   readonly name: string;
   /** The name of the holder, which other clients can read. */
   readonly owner: string;
-  /** Higher than the token of every earlier holder. Other systems can compare it to reject old holders. */
+  /**
+   * The fencing token, which is higher than the token of every earlier holder. Other systems can compare it to reject old
+   * holders.
+   */
   readonly token: number;
-  /** The commands of the client. The cluster rejects its writes (`FENCED`) if the lease has ended. */
+  /** The commands of the client, guarded by this lease. The cluster rejects their writes (`FENCED`) if the lease has ended. */
   readonly fenced: Sent<string> & Sender & { readonly json: SentJson };
   readonly #terms: LeaseTerms;
   readonly #client: LeaseClient;
@@ -56,7 +59,10 @@ export class Lease {
   #cancelExpiry: () => void = () => {};
   #cancelExtension: () => void = () => {};
 
-  /** `since` must have been started before the request for the lease was sent. */
+  /**
+   * Creates the object for a lease that the cluster has granted, and starts its timers. The stopwatch `since` must have been
+   * started before the request for the lease was sent, so that the client never overestimates the remaining time.
+   */
   constructor(terms: LeaseTerms & { readonly token: number }, since: Stopwatch, { client, log }: LeaseContext) {
     this.name = terms.name;
     this.owner = terms.owner;
@@ -71,12 +77,14 @@ export class Lease {
     if (terms.autoExtend) this.#scheduleExtension(terms.leaseMs / 3);
   }
 
-  /** Aborted when the lease is released or may have ended, and always before another client can hold it. */
+  /**
+   * A signal that is aborted when the lease is released or may have expired, and always before another client can hold the lease.
+   */
   get signal(): AbortSignal {
     return this.#end.signal;
   }
 
-  /** The time for which the lease is certainly held. */
+  /** The remaining time for which the lease is certainly held. */
   get leftMs(): number {
     return this.#end.signal.aborted ? 0 : Math.max(0, this.#safeMs - this.#since.elapsedMs);
   }
@@ -100,7 +108,7 @@ export class Lease {
     this.#scheduleExpiry();
   }
 
-  /** Ends the lease. Returns false if it had already ended. */
+  /** Releases the lease. Returns false if it had already ended. */
   async release(): Promise<boolean> {
     this.#lose(new LeaseError("RELEASED", `${this.name} was released`));
     try {
@@ -115,7 +123,7 @@ export class Lease {
     }
   }
 
-  /** Runs a command of the holder. A write is fenced. */
+  /** Runs a command as the lease's holder. A write carries the fencing token, so the cluster rejects it if the lease has ended. */
   async run<R>(command: Command<R>): Promise<R> {
     this.#assertHeld();
     if (command.kind === "read") return await this.#client.run(command);

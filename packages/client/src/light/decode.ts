@@ -10,11 +10,11 @@ export interface ProvenLog {
 
 export interface ProvenReceipt {
   readonly transactionHash: Hex;
-  /** As it was sent. */
+  /** The raw signed transaction, as it was sent. */
   readonly transaction: Hex;
   readonly blockNumber: number;
   readonly blockHash: Hex;
-  /** Of the block, in Unix seconds. */
+  /** The timestamp of the transaction's block, in Unix seconds. */
   readonly timestamp: number;
   readonly index: number;
   readonly status: "success" | "failed";
@@ -27,7 +27,7 @@ export interface Header {
   readonly timestamp: number;
   readonly transactionsRoot: Uint8Array;
   readonly receiptsRoot: Uint8Array;
-  /** The hash of the committee that attests next. */
+  /** The hash of the committee that this header names as the one that signs the following blocks. */
   readonly committee: Hex;
 }
 
@@ -46,7 +46,10 @@ export function decodeHeader(header: Hex): Header {
 
 type EncodedLog = [address: Uint8Array, topics: Uint8Array[], data: Uint8Array];
 
-/** Undefined if a path does not lead from the header to the index. */
+/**
+ * Verifies the Merkle paths of a transaction and of its receipt against the roots in a block header, and decodes the receipt.
+ * Returns undefined if a path does not prove an item at the transaction's `index` in that block.
+ */
 export function decodeReceipt(
   header: Header,
   { index, receiptPath, transactionPath }: ReceiptProof,

@@ -16,30 +16,43 @@ import {
 import { QuorateError } from "../base/errors.ts";
 import { decodeHeader, decodeReceipt, type Header, type ProvenReceipt } from "./decode.ts";
 
-/** All that a light client trusts. It is JSON: keep it for the next start. */
+/** The whole state that a light client trusts. It is plain JSON, so store it for the next start. */
 export interface Checkpoint extends Domain {
   readonly term: number;
-  /** The hash of the committee of that term. */
+  /** The hash of the committee that holds the seats in the term with the number `term`. */
   readonly committee: Hex;
-  /** The last time at which this committee is known to be in office, in Unix seconds. */
+  /** The latest time at which the trusted committee is known to have held the seats, in Unix seconds. */
   readonly time: number;
-  /** How long the trust lasts after that time. */
+  /** How long the light client trusts the committee of this checkpoint, in seconds after `time`. */
   readonly trustSeconds: number;
 }
 
 export interface LightOptions {
-  /** Unix time in milliseconds. Default: `Date.now`. */
+  /** A clock that returns the Unix time in milliseconds. Default: `Date.now`. */
   readonly now?: () => number;
 }
 
-/** The methods throw a `QuorateError`: with the code `UNPROVEN` for an invalid proof, or `EXPIRED` if the checkpoint is too old. */
+/**
+ * A client that follows the committees of a ledger and verifies receipts without trusting a replica. Its methods throw a
+ * `QuorateError` with the code `UNPROVEN` for an invalid proof, or `EXPIRED` if its trust in the last known committee has run
+ * out.
+ */
 export interface LightClient {
   readonly checkpoint: Checkpoint;
-  /** Skips the handovers of earlier terms. Keeps those before an invalid one. */
+  /**
+   * Verifies handovers in order. After each one, the light client trusts the committee that it names. Handovers of earlier terms
+   * are skipped. If a handover is invalid, those before it stay in effect.
+   */
   takeHandovers(handovers: readonly Handover[]): void;
-  /** Renews the checkpoint, if the header is newer and names the same committee. */
+  /**
+   * Verifies a block header that the trusted committee has signed. If the header is newer than the last one seen and still names
+   * that committee, the light client's trust in the committee is extended.
+   */
   takeHeader(certified: CertifiedHeader): void;
-  /** Takes the handovers of the proof. Only the newest known committee can certify a receipt. */
+  /**
+   * Verifies the proof of a transaction's receipt, and returns the receipt. It first applies the handovers that come with the
+   * proof. The proof must be signed by the newest committee that the light client then knows.
+   */
   verify(proof: ReceiptProof): ProvenReceipt;
 }
 
@@ -50,7 +63,10 @@ interface StakeGenesis {
 
 const UNBONDING_SECONDS = 14 * 24 * 3600;
 
-/** `text` is that of `genesis.json`. Get it from the operators of the cluster, not from a replica. */
+/**
+ * Returns the initial state of a light client, which trusts the first committee of a ledger. `text` is the content of the
+ * cluster's `genesis.json`. Get that file from the operators of the cluster, not from a replica.
+ */
 export async function checkpointOf(text: string): Promise<Checkpoint> {
   const { members, ...rest } = JSON.parse(text) as Omit<Genesis, "members"> & {
     readonly members: readonly { readonly name: string; readonly stake: number; readonly publicKey: string }[];
@@ -117,7 +133,10 @@ export function createLightClient(first: Checkpoint, { now = Date.now }: LightOp
 const unproven = (why: string, options?: ErrorOptions) =>
   new QuorateError("UNPROVEN", `the proof is invalid: ${why}`, options);
 
-/** A proof comes from a replica, so it can be any JSON. */
+/**
+ * Runs a check of a proof, and turns any unexpected exception into an `UNPROVEN` error. A proof comes from a replica, so it can
+ * be any JSON.
+ */
 function wellFormed<Result>(check: () => Result): Result {
   try {
     return check();

@@ -1,29 +1,39 @@
-// Gets proofs for a light client. If a replica fails or sends a false proof, the next one is asked.
+// Gets proofs for a light client. If a replica fails or sends an invalid proof, the next replica is asked.
 import type { CertifiedHeader, Handover, Hex, ReceiptProof } from "@quorate/evm";
 import { QuorateError } from "../base/errors.ts";
 import type { ProvenReceipt } from "./decode.ts";
 import type { LightClient } from "./light-client.ts";
 
 export interface SourceOptions {
-  /** For a cluster with users: `{ authorization: "Bearer …" }`. */
+  /** HTTP headers for each request, such as `{ authorization: "Bearer …" }` for a cluster with users. */
   readonly headers?: Readonly<Record<string, string>>;
-  /** For each request. Default: 10,000. */
+  /** The timeout of each request. Default: 10,000 ms. */
   readonly timeoutMs?: number;
 }
 
-/** The methods throw a `QuorateError` with the code `UNPROVEN` if no replica has supplied a valid proof. */
+/**
+ * Fetches proofs from replicas, and verifies them with a light client. The methods throw a `QuorateError` with the code
+ * `UNPROVEN` if no replica has supplied a valid proof.
+ */
 export interface LightSource {
   /** The verified receipt of a transaction. */
   receipt(hash: Hex): Promise<ProvenReceipt>;
-  /** Renews the checkpoint with the newest block. Each selection makes one. Asks all replicas, because one can show an old block. */
+  /**
+   * Verifies the ledger's newest block, which prolongs the limited time for which the light client trusts the current committee.
+   * Even an idle ledger has new blocks, because each selection of members makes one. The method asks all replicas, because a
+   * single replica could present an old block.
+   */
   update(): Promise<void>;
 }
 
 type Request = <Result>(method: string, ...params: readonly unknown[]) => Promise<Result>;
 
-/** `urls` are those of JSON-RPC, such as `http://10.0.0.1:8001/eth`. Only a replica that has a seat supplies proofs. */
+/**
+ * Returns a source of proofs for a light client. `urls` are JSON-RPC endpoints, such as `http://10.0.0.1:8001/eth`. Only a
+ * replica that has a seat supplies proofs.
+ */
 export function sourceOf(client: LightClient, urls: readonly string[], options: SourceOptions = {}): LightSource {
-  /** Asks one replica after the other, until so many have supplied a valid proof. */
+  /** Asks one replica after the other, until `count` replicas have supplied a valid proof. Returns the first result. */
   const from = async <Result>(count: number, ask: (request: Request) => Promise<Result>): Promise<Result> => {
     const [results, problems]: [Result[], string[]] = [[], []];
     for (const url of urls) {
@@ -49,7 +59,7 @@ export function sourceOf(client: LightClient, urls: readonly string[], options: 
     const proof = await request<ReceiptProof | null>("quorate_getReceiptProof", hash, client.checkpoint.term);
     if (proof === null) throw new Error(`the transaction ${hash} has no receipt`);
     const receipt = client.verify(proof);
-    if (receipt.transactionHash !== hash.toLowerCase()) throw new Error("the proof is that of another transaction");
+    if (receipt.transactionHash !== hash.toLowerCase()) throw new Error("the proof is for another transaction");
     return receipt;
   };
   return {

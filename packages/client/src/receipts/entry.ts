@@ -4,21 +4,24 @@ import type { JsonReply } from "../base/api.ts";
 import { toBase64 } from "../base/command.ts";
 import { QuorateError } from "../base/errors.ts";
 
-/** What a receipt proves. Bytes that are not UTF-8 are a `Uint8Array`. */
+/** The command and its reply that a receipt proves. Bytes that are not UTF-8 are a `Uint8Array`. */
 export interface Entry {
-  /** The position in the chain, from 1. */
+  /** The position of the entry in the hash chain of receipts, from 1. */
   readonly number: number;
-  /** The epoch whose members have signed. */
+  /** The epoch whose members signed the receipt. */
   readonly epoch: number;
-  /** The commit that has run the command, and its log time. */
+  /** The index of the commit in which the command has run. `time` is the log time of that commit. */
   readonly index: number;
   readonly time: number;
-  /** Empty if the cluster has no users. */
+  /** The user that ran the command. Empty if the cluster has no users. */
   readonly user: string;
   readonly database: number;
   readonly tag: string | Uint8Array;
   readonly words: readonly (string | Uint8Array)[];
-  /** As in the HTTP API. An error has its code, its id and its arguments instead of a sentence. */
+  /**
+   * The command's reply, in the form of the HTTP API. An error reply does not contain the usual message, but the error's code,
+   * its identifier and the values that the message would show.
+   */
   readonly reply: JsonReply;
 }
 
@@ -105,7 +108,10 @@ function doubleOf(text: string): JsonReply {
   return isExact ? Number(text) : { double: text.toLowerCase().replace("infinity", "inf") };
 }
 
-/** The id `verbatim` stands for an error whose whole text is its argument, such as the error of a script. */
+/**
+ * Builds an error reply from an error's id and arguments. The id `verbatim` stands for an error whose whole text is its argument,
+ * such as the error of a script.
+ */
 function errorOf(id: string, args: readonly JsonReply[]): JsonReply {
   const texts = args.map((arg) => (typeof arg === "string" ? arg : JSON.stringify(arg)));
   return { error: [...(id === "verbatim" ? [] : [id]), ...texts].join(" ") };

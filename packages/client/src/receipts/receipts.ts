@@ -11,7 +11,7 @@ import type { Replica } from "../request/replicas.ts";
 import type { Entry } from "./entry.ts";
 import { bytesOf, type Verifier } from "./verifier.ts";
 
-/** The part of a client that gets receipts from the replicas. */
+/** The connection and the settings that a client shares with the functions that get receipts from the replicas. */
 interface Shared {
   readonly http: Http;
   readonly user: string | undefined;
@@ -22,11 +22,11 @@ interface Shared {
 
 export interface Proven {
   readonly entry: Entry;
-  /** In base64. It is complete: a new verifier accepts it without a connection. */
+  /** The receipt in base64. It is self-contained, so a new verifier accepts it without a connection. */
   readonly receipt: string;
 }
 
-/** The command has failed, and the receipt proves that. */
+/** The error for a command that has failed, with the receipt that proves the failure. */
 export class ProvenRejection extends RejectedError {
   override readonly name: string = "ProvenRejection";
   readonly proven: Proven;
@@ -48,6 +48,8 @@ export interface Receipts {
 }
 
 /**
+ * Returns the functions that run commands with a verified receipt through a client.
+ *
  * @example
  * const receipts = receiptsOf(client, await createVerifier(genesis));
  * const { value, receipt } = await receipts.run(cmd.incr("orders"));
@@ -76,10 +78,16 @@ function isOf({ database, words }: Entry, command: Command): boolean {
   return isEqual && words.length === command.words.length && database === 0;
 }
 
-/** A reply depends on the permissions of its user, and a replica can run the command as one of its own users. */
+/**
+ * Whether the command in a receipt ran as the expected user. This is checked because a reply depends on the user's permissions,
+ * and a Byzantine replica could have run the command as another user that it may act for.
+ */
 const isBy = ({ user }: Entry, meant: string | undefined): boolean => user === "" || !meant || user === meant;
 
-/** Asks the replicas in turn. Each one that gives a final answer without a valid receipt is not asked again. */
+/**
+ * Asks the replicas in turn for a receipt, until one supplies a valid receipt or the timeout passes. A replica is asked again
+ * only if it has not answered, or has answered with a server error (5xx).
+ */
 async function fetchReceipt(
   { http, log, signal, timeoutMs }: Shared,
   verifier: Verifier,
@@ -124,8 +132,11 @@ async function fetchReceipt(
   throw new QuorateError("UNPROVEN", `no replica has proven receipt ${number} (${why})`);
 }
 
-/** Adds the epoch certificates that the replica has left out. */
+/**
+ * Takes a receipt in base64 that the replica has sent without epoch certificates, and adds the certificates from `verifier`. The
+ * returned receipt can be verified on its own.
+ */
 function completed(text: string, verifier: Verifier): string {
   const receipt = decodeReceipt(bytesOf(text))!;
-  return toBase64(encodeReceipt({ ...receipt, ends: verifier.ends.slice(0, receipt.epoch).map(bytesOf) }));
+  return toBase64(encodeReceipt({ ...receipt, epochs: verifier.epochs.slice(0, receipt.epoch).map(bytesOf) }));
 }

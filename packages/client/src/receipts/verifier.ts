@@ -16,8 +16,9 @@ import { type Entry, readEntry } from "./entry.ts";
 
 export interface VerifyOptions {
   /**
-   * Refuses the signatures of earlier epochs, whose keys may be stolen by now. Such keys can also sign epoch certificates, so
-   * `takeEnds` must have got those up to this epoch from a source that you trust. Default: 0.
+   * The oldest epoch whose signatures are accepted. Use it if the keys of earlier members may have been stolen since. A thief
+   * could also use those keys to forge the epoch certificates that lead to this epoch. So you must first give `addEpochs` the
+   * certificates up to this epoch, from a source that you trust. Default: 0.
    */
   readonly epochMin?: number;
 }
@@ -25,42 +26,54 @@ export interface VerifyOptions {
 export interface Verifier {
   /** The newest epoch that this verifier has checked. */
   readonly epoch: number;
-  /** The epoch certificates that lead to it, in base64. */
-  readonly ends: readonly string[];
-  /** Returns what the receipt proves. Otherwise throws a `QuorateError` with the code `UNPROVEN`. */
+  /** The epoch certificates that lead from the genesis to `epoch`, in base64. */
+  readonly epochs: readonly string[];
+  /**
+   * Verifies a receipt, and returns the entry that it proves. Throws a `QuorateError` with the code `UNPROVEN` if the receipt is
+   * invalid.
+   */
   verify(receipt: string, options?: VerifyOptions): Promise<Entry>;
-  /** Checks and keeps epoch certificates, such as those of `GET /v1/ends`. The first one ends the epoch `from`; default: 0. */
-  takeEnds(ends: readonly string[], from?: number): Promise<void>;
+  /**
+   * Verifies and stores consecutive epoch certificates, such as those of `GET /v1/epochs`. `from` is the epoch that the first of
+   * them ends. Default: 0.
+   */
+  addEpochs(epochs: readonly string[], from?: number): Promise<void>;
 }
 
 type Bytes = Uint8Array<ArrayBuffer>;
 
-/** `genesis` is the text of `genesis.json`. Get it from the operator of the cluster, not from a replica. */
+/**
+ * Creates a verifier of receipts from the text of a cluster's `genesis.json`. Get that file from the operator of the cluster, not
+ * from a replica.
+ */
 export async function createVerifier(genesis: string): Promise<Verifier> {
   const { first, hashed } = readGenesis(genesis);
   const verifier = new ReceiptVerifier(toHex(await sha256(hashed)), first);
-  /** The epoch to which the certificates of `takeEnds` lead. */
+  /**
+   * The newest epoch that this verifier has reached from the genesis through the epoch certificates that were passed to
+   * `addEpochs`. Certificates that came with a receipt do not count. The option `epochMin` of `verify` may not exceed this epoch.
+   */
   let trusted = 0;
   return {
     get epoch() {
       return verifier.epoch.epoch;
     },
-    get ends() {
-      return verifier.ends.map(toBase64);
+    get epochs() {
+      return verifier.epochs.map(toBase64);
     },
     async verify(receipt, { epochMin = 0 } = {}) {
       if (epochMin > trusted)
         throw new QuorateError(
           "USAGE",
-          `epochMin needs the epoch certificates up to epoch ${epochMin}; give them to takeEnds first`,
+          `epochMin needs the epoch certificates up to epoch ${epochMin}; give them to addEpochs first`,
         );
       const { entry, epoch } = await run(verifier.verify(bytesOf(receipt)));
       if (epoch >= epochMin) return readEntry(entry, epoch);
       throw new QuorateError("UNPROVEN", `the receipt is of epoch ${epoch}, before ${epochMin}; get it again`);
     },
-    async takeEnds(ends, from = 0) {
-      for (const [at, end] of ends.entries()) await run(verifier.takeEnd(from + at, bytesOf(end)));
-      if (from <= trusted) trusted = Math.max(trusted, from + ends.length);
+    async addEpochs(epochs, from = 0) {
+      for (const [at, end] of epochs.entries()) await run(verifier.addEpoch(from + at, bytesOf(end)));
+      if (from <= trusted) trusted = Math.max(trusted, from + epochs.length);
     },
   };
 }
@@ -76,7 +89,7 @@ function readGenesis(text: string) {
   }
 }
 
-/** `atob` also accepts other spellings of the same bytes. */
+/** Decodes canonical base64, and throws for any other text. `atob` alone would also accept other spellings of the same bytes. */
 export function bytesOf(base64: string): Uint8Array {
   const bytes = /^[A-Za-z0-9+/]*={0,2}$/.test(base64) && base64.length % 4 === 0 && fromBase64(base64);
   if (bytes !== false && toBase64(bytes) === base64) return bytes;

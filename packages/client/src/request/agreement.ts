@@ -4,7 +4,7 @@ import { type Deadline, sleep } from "../base/clock.ts";
 import type { Replica } from "./replicas.ts";
 
 export type ReplicaAnswer<T> =
-  /** `text` is equal for equal answers. */
+  /** The replica has answered. Answers are compared by `text`, which is the same for equal answers. */
   | { readonly kind: "answer"; readonly value: T; readonly text: string }
   | { readonly kind: "none"; readonly reason: string };
 
@@ -12,7 +12,7 @@ export type Agreement<T> =
   | { readonly kind: "agreed"; readonly value: T }
   | {
       readonly kind: "disagreed";
-      /** The text or the failure of each replica. */
+      /** The text of each replica's answer, or the reason why it gave none. */
       readonly answers: readonly { readonly url: string; readonly answer: string }[];
       /** The number of replicas that answered. */
       readonly answered: number;
@@ -20,9 +20,9 @@ export type Agreement<T> =
 
 export interface AgreementOptions {
   readonly replicas: readonly Replica[];
-  /** f + 1. */
+  /** The number of equal answers that are needed: f + 1, for f tolerated Byzantine replicas. */
   readonly needed: number;
-  /** If no answer arrives for this time, one more replica gets the request. */
+  /** How long the client waits for an answer to a request before it also sends the request to one more replica. */
   readonly hedgeMs: number;
   readonly deadline: Deadline;
 }
@@ -37,7 +37,7 @@ export async function agree<T>(
   const requestNext = (): void => {
     const replica = remaining.shift();
     if (replica === undefined) return;
-    // An answer that is nested deeply enough has no text.
+    // The request can throw, because a deeply nested answer cannot be converted to text.
     const answered = request(replica).catch((error): ReplicaAnswer<T> => ({ kind: "none", reason: error.message }));
     const running = answered.then((answer) => {
       answers.set(replica, answer);

@@ -6,10 +6,12 @@ import type { Exchange } from "./http.ts";
 /** A replica's answer to one command. */
 export type CommandAnswer =
   | Answer
-  /** No valid answer. `sent`: the replica may have received the command. */
+  /** The replica gave no valid answer. `sent` is true if the replica may have received the command. */
   | { readonly outcome: "none"; readonly sent: boolean; readonly reason: string };
 
-/** A replica's answer about a numbered command. */
+/**
+ * A replica's answer to the question of what has become of a command, which is identified by its session and its sequence number.
+ */
 export type OperationAnswer =
   | Operation
   /** The session is unknown or has ended. */

@@ -10,7 +10,10 @@ import { messageOf } from "./answers.ts";
 import type { Http } from "./http.ts";
 import { isTemporary } from "./temporary.ts";
 
-/** The last attempt ends so long before the deadline. Otherwise the caller gets a timeout without the reasons. */
+/**
+ * The client starts no new attempt to ask the replicas if less than this time is left before the deadline. Otherwise the deadline
+ * would interrupt that attempt, and the caller would get a plain timeout instead of the reasons why the replicas have failed.
+ */
 const MARGIN_MS = 200;
 
 export async function discoverFaults(http: Http, deadline: Deadline): Promise<number> {
@@ -22,7 +25,7 @@ export async function discoverFaults(http: Http, deadline: Deadline): Promise<nu
     const reported = answers.flatMap(({ faults }) => (faults === undefined ? [] : [faults]));
     const faults = acceptedFaults(reported, http.replicas.all.length);
     if (faults !== undefined) return faults;
-    // A replica that is still starting may decide it in the next attempt.
+    // A replica that is still starting may resolve the contradiction in the next attempt.
     contradiction = reported.length > 0 ? contradictionError(answers) : undefined;
     const refusal = answers.find((answer) => answer.refusal !== undefined)?.refusal;
     if (refusal !== undefined)
@@ -46,7 +49,10 @@ interface StatusAnswer {
   readonly reason?: string;
 }
 
-/** Returns the answers of all replicas, or fewer as soon as a majority reports the same number. */
+/**
+ * Asks all replicas how many Byzantine replicas the cluster tolerates. Resolves with their answers when all have answered, or as
+ * soon as a majority reports the same number.
+ */
 function requestStatus(http: Http, deadline: Deadline): Promise<readonly StatusAnswer[]> {
   const { all } = http.replicas;
   const answers: StatusAnswer[] = [];

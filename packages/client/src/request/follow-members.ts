@@ -1,32 +1,45 @@
-// Keeps the replicas of a client equal to the members of the cluster, and its Byzantine bound equal to theirs.
+// Keeps the replicas of a client equal to the members of the cluster, and keeps the client's Byzantine bound f equal to the
+// cluster's.
 //
-// Each response names the epoch of its replica. The client reads the members when that epoch is new, when a replica fails,
-// and at long intervals. It uses a new URL only after a replica of the same cluster has answered there.
+// Each response names the epoch of its replica. The client reads the members when that epoch is new, when a replica fails, and at
+// long intervals. It uses a new URL only after a replica of the same cluster has answered there.
 //
-// The members, the bound and each URL count like any other result: if f + 1 replicas report them. epoch certificates would not
-// suffice, because they name no URL.
+// Like any other result, the members, the bound and each URL count only if f + 1 replicas report them. Epoch certificates would
+// not suffice, because they name no URL.
 import type { MembersReport } from "../base/api.ts";
 import { monotonic } from "../base/clock.ts";
 import type { Http } from "./http.ts";
 import { newReplica, type Replica } from "./replicas.ts";
 
-/** While a member is missing, the interval doubles from the shortest to the longest. */
+/**
+ * The shortest interval between two reads of the cluster's member list. While the client lacks the URL of a member, it reads the
+ * list again, and doubles the interval each time up to `INTERVAL_MS_MAX`.
+ */
 const INTERVAL_MS_MIN = 250;
 const INTERVAL_MS_MAX = 30_000;
 
 export interface Following {
-  /** Whether the client takes the URLs of a cluster with this bound. */
+  /**
+   * Whether the client should use the URLs that the cluster reports for its members, given that the cluster tolerates `faults`
+   * Byzantine replicas.
+   */
   takesUrls(faults: number): boolean;
   /** The number of Byzantine replicas that the client tolerates now. */
   faults(): number;
-  /** Called with the bound of the cluster. `isMoved`: the URLs have changed. */
+  /**
+   * Called after each read of the members, with the number of Byzantine replicas that the cluster tolerates. `isMoved` is true if
+   * the client's URLs have changed.
+   */
   update(faults: number, isMoved: boolean): void;
 }
 
 const textOf = ({ cluster, epoch, fault, members }: MembersReport): string =>
   JSON.stringify([cluster, epoch, fault.byzantine, members.map((member) => member.number)]);
 
-/** Checks each field that this module uses. The conversion of another JSON value to a number or a string can throw. */
+/**
+ * Whether a replica's member list has the right type in each field that this module uses. A Byzantine replica can send any JSON,
+ * and converting an unexpected value to a number or a string can throw.
+ */
 const isReport = (report: MembersReport | undefined): boolean =>
   typeof report?.cluster === "string" &&
   Number.isSafeInteger(report.epoch) &&
@@ -36,7 +49,10 @@ const isReport = (report: MembersReport | undefined): boolean =>
 
 export function followMembers(http: Http, closed: AbortSignal, following: Following): void {
   const { replicas } = http;
-  /** The number of the member at each URL that the cluster has named. Other URLs may be those of proxies. */
+  /**
+   * The member number for each URL that the cluster has reported for a member. A URL of the client that is not in this map may be
+   * that of a proxy.
+   */
   const numbers = new Map<string, number>();
   let known: MembersReport | undefined;
   let seenEpoch = -1;
@@ -50,7 +66,11 @@ export function followMembers(http: Http, closed: AbortSignal, following: Follow
     return isReport(report) && report.cluster === (known ?? report).cluster ? [report] : [];
   };
 
-  /** The equal reports that count. One replica of a cluster in crash mode must not hide that the others have left that mode. */
+  /**
+   * Finds a member list that enough replicas have reported to trust it, and returns those equal reports, or undefined. If several
+   * lists qualify, the one that tolerates the most Byzantine replicas wins. Otherwise a single replica that still claims crash
+   * mode could hide that the cluster has changed to Byzantine mode.
+   */
   const agreed = (reports: readonly MembersReport[]): readonly MembersReport[] | undefined => {
     const faults = following.faults();
     // Before an epoch is known, a lower bound may be that of an old epoch, from Byzantine replicas and one that is behind.
@@ -65,7 +85,10 @@ export function followMembers(http: Http, closed: AbortSignal, following: Follow
       );
   };
 
-  /** Returns whether the client has all members now. */
+  /**
+   * Updates the client's list of replica URLs to match the members in `reports`. Returns whether it has found a usable URL for
+   * every member.
+   */
   const takeUrls = async (reports: readonly MembersReport[], faults: number): Promise<boolean> => {
     const { members } = reports[0]!;
     // Credentials that were sent with TLS are never sent without.

@@ -6,9 +6,9 @@ import { isTemporary } from "./temporary.ts";
 
 export type Exchange =
   | { readonly kind: "response"; readonly status: number; readonly body: unknown }
-  /** No connection was made. */
+  /** The request was not sent, because no connection was made. */
   | { readonly kind: "unsent"; readonly reason: string }
-  /** The replica may have received the request. */
+  /** No valid response arrived, but the replica may have received the request. */
   | { readonly kind: "lost"; readonly reason: string };
 
 export interface HttpRequest {
@@ -21,7 +21,7 @@ export interface HttpRequest {
 export interface HttpOptions {
   readonly fetch: typeof fetch;
   readonly headers: Readonly<Record<string, string>>;
-  /** Longest wait for the response of one replica. */
+  /** The longest time to wait for the response of one replica. */
   readonly attemptMs: number;
 }
 
@@ -83,7 +83,10 @@ export class Http {
     }
   }
 
-  /** The body of a GET request, or undefined. It does not affect which replica gets the next command. */
+  /**
+   * Sends a GET request, and returns the body of the response, or undefined if the request fails. It does not affect which
+   * replica gets the next command.
+   */
   async probe(replica: Replica, path: string, closed: AbortSignal): Promise<unknown> {
     const stop = new AbortController();
     void sleep(this.attemptMs, AbortSignal.any([closed, stop.signal])).then(() => stop.abort());
@@ -92,7 +95,7 @@ export class Http {
     return response?.body;
   }
 
-  /** Returns the response as soon as its headers arrive. Throws what `fetch` throws. */
+  /** Sends a request, and returns the response as soon as its headers arrive. Errors of `fetch` pass through. */
   open(
     replica: Replica,
     { method, path, body, accept = "application/json" }: HttpRequest,
@@ -133,10 +136,13 @@ function isRefusal(body: unknown): boolean {
   return isTemporary(code ?? answers?.[0]?.code ?? "");
 }
 
-/** Above the size of any reply. */
+/** The maximum size of a response body. It is above the size of any valid reply. */
 const BODY_BYTES_MAX = 256 * 1024 * 1024;
 
-/** The parsed body, or undefined if the response is not JSON: it then comes from a proxy, not from a replica. */
+/**
+ * Reads and parses the body of a response. Returns undefined if the response is not JSON, which means that it comes from a proxy
+ * and not from a replica.
+ */
 async function readJson(response: Response): Promise<unknown> {
   const decoder = new TextDecoder("utf-8", { fatal: true });
   let text = "";

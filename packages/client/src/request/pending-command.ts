@@ -9,7 +9,10 @@ import type { HttpRequest } from "./http.ts";
 import type { Call } from "./request-sender.ts";
 import type { CommandId } from "./session.ts";
 
-/** Reads the state of a numbered command, or makes it final. */
+/**
+ * The means to find out what has become of a command that has a session and a sequence number. The action `read` only asks.
+ * `resolve` also makes the outcome final: a command that is not applied by then never will be.
+ */
 export interface Operations {
   readonly attemptMs: number;
   query(id: CommandId, action: "read" | "resolve", deadline: Deadline): Promise<OperationAnswer>;
@@ -22,15 +25,18 @@ export function operationRequest({ session, seq }: CommandId, action: "read" | "
 
 export class PendingCommand {
   readonly command: Command;
-  /** The command gets a number and goes through the log: all writes, and the reads of a pipeline with a write. */
+  /**
+   * Whether the command gets a sequence number and goes through the log. This holds for all writes, and for the reads of a
+   * pipeline with a write.
+   */
   readonly isNumbered: boolean;
   id: CommandId | undefined;
-  /** A replica may have received the command, and its outcome is unknown. */
+  /** Whether a replica may have received the command without reporting its outcome. */
   mayBeApplied = false;
   outcome: Outcome<JsonReply> | undefined;
-  /** The outcome is the cluster's, not a timeout. */
+  /** Whether the outcome is an answer of the cluster, and not the result of a timeout. */
   isAnswered = false;
-  /** The last temporary rejection. */
+  /** The last rejection of this command that was only temporary, such as `NOQUORUM` or `OVERLOADED`. */
   rejection: CommandError | undefined;
   readonly #operations: Operations;
   readonly #attempts = new Map<string, string>();
@@ -41,7 +47,7 @@ export class PendingCommand {
     this.#operations = operations;
   }
 
-  /** Records the result of an attempt, for the message of a later error. */
+  /** Records the result of an attempt to send the command to the replica at `url`, so that a later error message can list it. */
   recordAttempt(url: string, result: string): void {
     this.#attempts.set(url, result);
   }
@@ -64,7 +70,10 @@ export class PendingCommand {
     this.outcome = { kind: "rejected", error: new RejectedError(error.code, text) };
   }
 
-  /** Returns whether the state of the operation is an outcome. */
+  /**
+   * Takes the cluster's report on what has become of this command. If the command was applied or rejected, sets its outcome
+   * accordingly and returns true. Otherwise returns false.
+   */
   applyOperation(operation: OperationAnswer): boolean {
     if (operation.state === "applied") {
       const error = errorIn(operation.reply);
@@ -76,7 +85,10 @@ export class PendingCommand {
     return operation.state === "rejected";
   }
 
-  /** Called at the deadline: reads the state of the command once more, then gives up. */
+  /**
+   * Sets the outcome of a command that is still unanswered when its deadline has passed. If the command may have been applied, it
+   * first asks the cluster once more for the outcome.
+   */
   async finish({ deadline, certain }: Call, timeoutReason: string): Promise<void> {
     if (this.mayBeApplied && this.id !== undefined && !deadline.isAborted) {
       const last = new Deadline(this.#operations.attemptMs, deadline.signal);
@@ -86,7 +98,10 @@ export class PendingCommand {
     this.giveUp(deadline.isAborted ? "the caller stopped waiting" : timeoutReason);
   }
 
-  /** Sets the outcome without an answer: indeterminate if the command may be applied, else rejected. */
+  /**
+   * Sets the outcome of a command for which the client has got no answer: indeterminate for a write that may have been applied,
+   * and otherwise rejected.
+   */
   giveUp(reason: string): void {
     const name = nameOf(this.command);
     const attempts =
@@ -123,7 +138,7 @@ export class PendingCommand {
   }
 }
 
-/** Why the state of a numbered command is not an outcome. */
+/** Returns the text that explains why the outcome of a command stays unknown, given the cluster's report on that command. */
 export function unresolvedReason(operation: OperationAnswer): string {
   if (operation.state === "no-session") return "its session has ended, so its outcome stays unknown";
   if (operation.state === "forgotten") return "its reply is no longer stored";

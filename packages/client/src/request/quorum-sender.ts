@@ -26,12 +26,15 @@ export interface QuorumSenderOptions {
   /** f, the number of replicas that may be Byzantine. */
   readonly byzantine: number;
   readonly sessionMs: number;
-  /** The user name of the client at the replicas: it is part of what is signed. */
+  /** The client's user name, which is part of each signed command. */
   readonly user: string;
   readonly log: Log;
 }
 
-/** A signed command expires at an absolute time. The clocks of client and cluster may differ by this much. */
+/**
+ * The tolerated difference between the clocks of client and cluster. It matters because a signed command expires at an absolute
+ * time.
+ */
 const CLOCK_DIFFERENCE_MS_MAX = 300_000;
 
 export class QuorumSender implements RequestSender {
@@ -41,7 +44,10 @@ export class QuorumSender implements RequestSender {
   readonly #needed: number;
   readonly #sessions: SessionPool;
   readonly #operations: Operations;
-  /** Log time minus the local clock, in units of `CLOCK_DIFFERENCE_MS_MAX`. Above 0 after a jump of log time. */
+  /**
+   * How far the cluster's log time is ahead of the local clock, in multiples of `CLOCK_DIFFERENCE_MS_MAX`. It is 0 unless log
+   * time has jumped ahead. The client adds this offset to the expiry times of its signed commands.
+   */
   #ahead = 0;
 
   constructor(http: Http, options: QuorumSenderOptions) {
@@ -140,7 +146,7 @@ export class QuorumSender implements RequestSender {
       const operation = await this.#queryOperation(id, "read", deadline);
       if (operation.state === "none") continue;
       const rejection = this.#commonRejection(rejections);
-      // An earlier turn has resolved the number, and has missed the answer.
+      // An earlier attempt has resolved the number, and has missed the answer.
       if (operation.state === "rejected" && rejection !== undefined) return pending.reject(rejection);
       if (pending.applyOperation(operation)) return;
       if (operation.state !== "pending") return pending.giveUp(unresolvedReason(operation));
@@ -149,8 +155,8 @@ export class QuorumSender implements RequestSender {
         this.#http.replicas.recordFailure(replica, "claimed a commit that others deny", sentAt);
       }
       if (rejection !== undefined) {
-        // A correct replica rejects the command, so it is useless to send it again. Resolving its number prevents that a
-        // Byzantine replica submits it later.
+        // A correct replica rejects the command, so it is useless to send it again. Resolving its number prevents a Byzantine
+        // replica from submitting it later.
         const resolved = await this.#queryOperation(id, "resolve", deadline);
         if (resolved.state === "rejected") return pending.reject(rejection);
         if (pending.applyOperation(resolved)) return;
@@ -159,7 +165,10 @@ export class QuorumSender implements RequestSender {
     await pending.finish(call, `no ${this.#needed} replicas reported the same outcome in time`);
   }
 
-  /** Opens a session with a new key. The session counts if f + 1 replicas confirm that it is bound to this key. */
+  /**
+   * Opens a session that is bound to a new signing key. The client uses the session only after f + 1 replicas have confirmed that
+   * binding, because a Byzantine replica could return another session.
+   */
   async #openSession(deadline: Deadline): Promise<Outcome<Session>> {
     const { sessionMs, log } = this.#options;
     const signer = await createSigner();
@@ -193,7 +202,7 @@ export class QuorumSender implements RequestSender {
     return pending.outcome as Outcome<Session>;
   }
 
-  /** Undefined if no f + 1 replicas give the same answer. */
+  /** Returns whether a session is bound to this public key, or undefined if no f + 1 replicas give the same answer. */
   async #isBoundTo(session: string, key: Uint8Array, deadline: Deadline): Promise<boolean | undefined> {
     const result = await this.#postToQuorum({ words: ["SESSION.KEY", session] }, deadline);
     if (result.kind !== "agreed") return undefined;
@@ -231,13 +240,16 @@ export class QuorumSender implements RequestSender {
     });
   }
 
-  /** A rejection with the same code from f + 1 replicas. */
+  /** Returns a rejection whose code f + 1 replicas have reported, or undefined if there is none. */
   #commonRejection(rejections: ReadonlyMap<Replica, CommandError>): CommandError | undefined {
     const all = [...rejections.values()];
     return all.find(({ code }) => all.filter((other) => other.code === code).length >= this.#needed);
   }
 
-  /** Returns each replica once, the preferred one first. After a pause it starts again. */
+  /**
+   * Returns the next replica that is not in `tried`, and adds it to that set. The replica that answered last comes first. When
+   * all were tried, it pauses and starts over.
+   */
   async #nextUntried(tried: Set<Replica>, deadline: Deadline): Promise<Replica | undefined> {
     let replica = this.#http.replicas.ready().find((candidate) => !tried.has(candidate));
     if (replica === undefined) {
@@ -275,7 +287,10 @@ function textOfOperation(answer: OperationAnswer): string {
   return JSON.stringify(answer.state === "rejected" ? [answer.state, answer.code, answer.message] : [answer.state]);
 }
 
-/** Temporary rejections do not count as answers. The commit index is ignored, because it differs between replicas. */
+/**
+ * Converts a replica's answer into the form in which answers are compared. A temporary rejection does not count as an answer. The
+ * commit index is ignored, because it differs between replicas.
+ */
 function toReplicaAnswer(answer: CommandAnswer): ReplicaAnswer<CommandAnswer> {
   if (answer.outcome === "none") return { kind: "none", reason: answer.reason };
   if (answer.outcome === "committed")

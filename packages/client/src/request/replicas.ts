@@ -7,16 +7,22 @@ export interface Replica {
   readonly url: string;
   failures: number;
   failedAt: number;
-  /** The replica is avoided until this time, unless all are. */
+  /**
+   * After a failure of this replica, the time on the monotonic clock until which the client uses other replicas. The client may
+   * use it earlier if all replicas have failed.
+   */
   avoidedUntil: number;
-  /** The watches of this client that the replica serves. */
+  /** The number of this client's watches that the replica serves. */
   watches: number;
 }
 
 const AVOID_MS_MIN = 50;
 const AVOID_MS_MAX = 5_000;
 
-/** Doubles with each failure. Random, so that clients do not return together. */
+/**
+ * Returns the backoff time after a number of failures. It doubles with each failure, and is randomized so that clients do not all
+ * return at the same time.
+ */
 function pauseMs(failures: number): number {
   return Math.min(AVOID_MS_MAX, AVOID_MS_MIN * 2 ** (failures - 1)) * (0.5 + Math.random() / 2);
 }
@@ -43,7 +49,7 @@ export class Replicas {
     this.#log({ kind: "replica-added", url });
   }
 
-  /** Returns false if it is the last replica, which stays. */
+  /** Removes the replica with this URL. If only one replica is left, it stays, and the result is false. */
   drop(url: string): boolean {
     if (this.all.length === 1) return false;
     this.all = this.all.filter((replica) => replica.url !== url);
@@ -52,8 +58,9 @@ export class Replicas {
   }
 
   /**
-   * The replica for the next request, or undefined at the deadline. If all are avoided, it waits for the first one, but
-   * at most half of the remaining time, so that at least one request is sent. With `only`, it waits for that replica.
+   * Returns the replica for the next request, or undefined if the deadline has passed. If all replicas are in backoff after
+   * failures, it waits until the first backoff ends. It waits for at most half of the remaining time, so that at least one
+   * request is sent. If `only` is given, no other replica is considered.
    */
   async next(deadline: Deadline, only?: Replica): Promise<Replica | undefined> {
     if (deadline.isOver) return undefined;
@@ -66,8 +73,9 @@ export class Replicas {
   }
 
   /**
-   * The replica for a new watch: the one with the fewest watches, because a browser opens at most six connections to an
-   * address and each watch occupies one. Failures count like watches. The caller must call `watchEnded` later.
+   * Returns the replica for a new watch: the one for which the sum of this client's open watches and recent failures is lowest.
+   * Watches are spread over the replicas because each occupies a connection, and a browser opens at most six connections to one
+   * address. The caller must call `watchEnded` later.
    */
   async nextForWatch(deadline: Deadline, only?: Replica): Promise<Replica | undefined> {
     const next = await this.next(deadline, only);
@@ -82,7 +90,7 @@ export class Replicas {
     replica.watches--;
   }
 
-  /** The replicas that are not avoided, the preferred one first. */
+  /** Returns the replicas that are not in backoff after a failure. The replica that answered last comes first. */
   ready(): Replica[] {
     const now = monotonic();
     return this.all

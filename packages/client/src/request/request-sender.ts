@@ -7,11 +7,14 @@ import type { Outcome } from "../base/errors.ts";
 /** The options of one call. */
 export interface Call {
   readonly deadline: Deadline;
-  /** Reads: answer from the local state of one replica. */
+  /** Whether reads are answered from the local state of one replica, which may lag. */
   readonly stale: boolean;
-  /** Writes: at the deadline, make an unknown outcome final. The command may then be rejected instead of applied later. */
+  /**
+   * Whether the client makes the outcome of a write final if it is still unknown at the deadline. A write that is not applied by
+   * then is rejected, and can no longer be applied later.
+   */
   readonly certain: boolean;
-  /** The replica may wait so long before it answers. */
+  /** How long a blocking command may wait at the replica before the replica answers. */
   readonly waitMs: number;
 }
 

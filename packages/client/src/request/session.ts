@@ -6,10 +6,10 @@
 import { type Deadline, Stopwatch, sleep } from "../base/clock.ts";
 import type { Outcome } from "../base/errors.ts";
 
-/** Unacknowledged numbers of a session. The cluster's own limit is higher. */
+/** The maximum number of unacknowledged commands in a session. The cluster's own limit is higher. */
 export const WINDOW = 512;
 
-/** The key of one session. */
+/** The signing key of one session. */
 export interface Signer {
   readonly publicKey: Uint8Array;
   sign(message: Uint8Array): Promise<Uint8Array>;
@@ -22,7 +22,10 @@ export interface CommandId {
 
 export class Session {
   readonly id: string;
-  /** Signs the commands of the session, if it is bound to a key. */
+  /**
+   * The signer for the commands of this session. Undefined if the session was opened without a public key, so that its commands
+   * need no signature.
+   */
   readonly signer: Signer | undefined;
   readonly #timeoutMs: number;
   readonly #finished = new Set<number>();
@@ -38,7 +41,7 @@ export class Session {
     this.signer = signer;
   }
 
-  /** The outcomes of all numbers up to this one are known. */
+  /** The highest sequence number up to which the outcomes of all commands are known. */
   get acknowledged(): number {
     return this.#acknowledged;
   }
@@ -47,7 +50,10 @@ export class Session {
     return WINDOW - (this.#last - this.#acknowledged);
   }
 
-  /** False if the session is retired, or has been idle so long that it may end before a write arrives. */
+  /**
+   * Whether new writes may use this session. It is false after `retire`, which the client calls if the outcome of a command stays
+   * unknown. It is also false if the session has been idle so long that it may expire before a write arrives.
+   */
   get isUsable(): boolean {
     const isIdle = this.#last === this.#acknowledged && this.#lastUse.elapsedMs > this.#timeoutMs / 2;
     return !this.#retired && !isIdle;
@@ -58,7 +64,7 @@ export class Session {
     return { session: this, seq: ++this.#last };
   }
 
-  /** The outcome of the number is known. */
+  /** Records that the outcome of the command with this sequence number is known. */
   finish(seq: number): void {
     this.#finished.add(seq);
     while (this.#finished.delete(this.#acknowledged + 1)) this.#acknowledged++;
@@ -70,7 +76,10 @@ export class Session {
     this.#wake();
   }
 
-  /** Waits until numbers become free or the session is retired. */
+  /**
+   * Waits until the outcome of a command in this session becomes known, which may allow further commands, or until the client
+   * gives up the session or the deadline passes.
+   */
   async waitForChange(deadline: Deadline): Promise<void> {
     await Promise.race([
       new Promise<void>((resolve) => this.#waiting.push(resolve)),
@@ -89,8 +98,9 @@ export class Session {
 export type OpenSession = (deadline: Deadline) => Promise<Outcome<Session>>;
 
 /**
- * The sessions of a client. All commands share one, except those that wait for an element: the numbers after theirs cannot be
- * acknowledged while they wait, so each has a session of its own.
+ * The sessions of a client. All commands share one session, except blocking commands such as BLPOP, each of which has its own.
+ * Replies are acknowledged in order, and a session allows only a limited number of unacknowledged commands. So a command that
+ * waits for long would hold up the others in its session.
  */
 export class SessionPool {
   readonly #open: OpenSession;
@@ -102,7 +112,7 @@ export class SessionPool {
     this.#shared = new Sessions(open);
   }
 
-  /** Open sessions that no command waits in. */
+  /** The open sessions in which no blocking command is waiting. */
   get open(): readonly Session[] {
     return [this.#shared, ...this.#idle].flatMap(({ current }) => current ?? []);
   }
@@ -118,7 +128,10 @@ export class SessionPool {
   }
 }
 
-/** Opens a session for the first write, and another when that one is no longer usable. */
+/**
+ * Manages the session in which a client sends its writes. It opens a session for the first write, and a new one whenever the
+ * current session is no longer usable.
+ */
 export class Sessions {
   readonly #open: OpenSession;
   #current: Session | undefined;
@@ -132,7 +145,10 @@ export class Sessions {
     return this.#current;
   }
 
-  /** Returns consecutive numbers of one session. */
+  /**
+   * Reserves `count` consecutive sequence numbers of one session. It opens a session if necessary, and waits if the session
+   * already has too many unacknowledged commands.
+   */
   async takeIds(count: number, deadline: Deadline): Promise<Outcome<readonly CommandId[]> | "timeout"> {
     while (!deadline.isOver) {
       const session = this.#current;
@@ -149,7 +165,10 @@ export class Sessions {
     return "timeout";
   }
 
-  /** Concurrent callers share one attempt. It has the deadline of the first, so only the first returns its error. */
+  /**
+   * Opens a new session. Concurrent callers share one attempt, which has the deadline of the first caller. So only the first
+   * caller gets the attempt's error, and the others get undefined.
+   */
   async #openOnce(deadline: Deadline): Promise<Outcome<Session> | undefined> {
     const isFirst = this.#opening === undefined;
     this.#opening ??= this.#open(deadline).then((opened) => {

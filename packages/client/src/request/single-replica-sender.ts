@@ -16,10 +16,13 @@ import type { Call, RequestSender } from "./request-sender.ts";
 import { type CommandId, Session, SessionPool, type Sessions } from "./session.ts";
 import { isTemporary } from "./temporary.ts";
 
-/** The size of one request. Longer pipelines need several, which are sent one after the other. */
+/** The maximum number of commands in one request. Longer pipelines need several requests, which are sent one after the other. */
 const BATCH_COMMANDS_MAX = 256;
 const BATCH_BYTES_MAX = 512 * 1024;
-/** The cluster does not apply a command that arrives this long after the caller's deadline. */
+/**
+ * How long after the caller's deadline a write expires. The client sends the expiry time with the write, and the cluster does not
+ * apply a write that arrives later.
+ */
 const EXPIRY_MARGIN_MS = 5_000;
 
 export class SingleReplicaSender implements RequestSender {
@@ -58,14 +61,20 @@ export class SingleReplicaSender implements RequestSender {
     await Promise.all(closings);
   }
 
-  /** Sends a command without a number. It may be applied more than once. */
+  /**
+   * Sends a command without a session and a sequence number. The cluster cannot recognize a retry of such a command, so it may be
+   * applied more than once.
+   */
   async #sendOne(command: Command, deadline: Deadline): Promise<Outcome<JsonReply>> {
     const pending = new PendingCommand(command, false, this.#operations);
     await this.#run([pending], { deadline, stale: false, certain: false, waitMs: 0 });
     return pending.outcome!;
   }
 
-  /** `sessions` may be missing if the commands need no numbers. */
+  /**
+   * Sends a batch of commands to one replica after the other, until each command has an outcome or the deadline passes.
+   * `sessions` supplies the sequence numbers, and may be omitted if the commands need none.
+   */
   async #run(batch: readonly PendingCommand[], call: Call, sessions?: Sessions): Promise<void> {
     const withoutOutcome = (): PendingCommand[] => batch.filter(({ outcome }) => outcome === undefined);
     while (withoutOutcome().length > 0) {
@@ -131,7 +140,11 @@ export class SingleReplicaSender implements RequestSender {
     else pending.applyOperation(operation);
   }
 
-  /** If a command of the batch is committed, no earlier one may be applied after it. */
+  /**
+   * Keeps the commands of a batch in order if only some of them were answered. Once a command is committed, an earlier command
+   * without an answer must not be applied afterwards. So for each such earlier command that may have reached the cluster, this
+   * method asks the cluster to make the outcome final: a command that is not applied by then never will be.
+   */
   async #keepOrder(batch: readonly PendingCommand[], deadline: Deadline): Promise<void> {
     const last = batch.findLastIndex(({ outcome, isNumbered }) => isNumbered && outcome?.kind === "committed");
     for (const pending of batch.slice(0, Math.max(0, last))) {
@@ -142,7 +155,10 @@ export class SingleReplicaSender implements RequestSender {
     }
   }
 
-  /** Returns the first valid answer of a replica. */
+  /**
+   * Asks what has become of the command with this session and sequence number, and returns the first valid answer of any replica.
+   * With `resolve`, the cluster also ensures that a command that is not applied yet never will be.
+   */
   async #queryOperation(id: CommandId, action: "read" | "resolve", deadline: Deadline): Promise<OperationAnswer> {
     let answer: OperationAnswer = { state: "none", reason: "no replica was tried" };
     for (;;) {
@@ -156,7 +172,10 @@ export class SingleReplicaSender implements RequestSender {
   }
 }
 
-/** Gives numbers to the commands that need one. Returns false if the deadline passed first. */
+/**
+ * Assigns a session and a sequence number to each command of the batch that still needs them. Returns false if the deadline
+ * passes first.
+ */
 async function assignIds(
   batch: readonly PendingCommand[],
   deadline: Deadline,

@@ -11,7 +11,7 @@ const TEMPORARY = new Set([
   "WINDOW",
 ]);
 
-/** Another replica, or the same one later, may accept the command. */
+/** Whether a rejection with this code is temporary, so that another replica, or the same replica later, may accept the command. */
 export function isTemporary(code: string): boolean {
   return TEMPORARY.has(code);
 }

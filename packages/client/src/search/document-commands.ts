@@ -3,23 +3,34 @@ import { type Command, read, type Word, write } from "../base/command.ts";
 import { done, float, integer, list, orNull, text } from "../base/reply.ts";
 
 export interface DocumentCommands {
-  /** Null if the key is missing. The type is not checked. */
+  /** Returns the whole JSON document at a key, or null if the key is missing. The result is not checked against the type `T`. */
   get<T>(key: Word): Command<T | null>;
   /** The values that a path selects; null if the key is missing. */
   select<T>(key: Word, path: string): Command<T[] | null>;
-  /** Stores any value that `JSON.stringify` accepts. Returns false if the path or the condition selects nothing. */
+  /**
+   * Stores a value in a JSON document, at `options.path` or as the whole document. It takes any value that `JSON.stringify`
+   * accepts. Returns false if nothing was stored, because the path selects nothing or the condition `only` does not hold.
+   */
   set(
     key: Word,
     value: unknown,
     options?: { readonly path?: string; readonly only?: "new" | "existing" },
   ): Command<boolean>;
-  /** Merges as RFC 7396 describes: null removes a member. */
+  /**
+   * Merges a patch into a JSON document, as RFC 7396 describes. If a property has the value null in the patch, that property is
+   * removed from the document.
+   */
   merge(key: Word, patch: unknown, path?: string): Command<boolean>;
-  /** Returns the number of removed values. */
+  /** Removes the values that a path selects, by default the whole document. Returns the number of removed values. */
   delete(key: Word, path?: string): Command<number>;
-  /** Returns the new numbers, and null for each value of another type. */
+  /**
+   * Adds `by` (default: 1) to the numbers that a path selects. Returns the new numbers, and null for each value of another type.
+   */
   increment(key: Word, path: string, by?: number): Command<(number | null)[]>;
-  /** Returns the new lengths of the arrays, and null for each value of another type. */
+  /**
+   * Appends values to the arrays that a path selects. Returns the new lengths of the arrays, and null for each value of another
+   * type.
+   */
   append(key: Word, path: string, ...values: readonly unknown[]): Command<(number | null)[]>;
 }
 

@@ -1,4 +1,4 @@
-// The exports of `@quorate/client/search`. They are apart from the client, so that pages without search do not load them.
+// The exports of `@quorate/client/search`. They have their own entry point, so that web pages without search do not load them.
 import type { Command, Sender } from "../base/command.ts";
 import { type DocumentCommands, documentCmd } from "./document-commands.ts";
 import { type SearchCommands, searchCmd } from "./search-commands.ts";
@@ -23,7 +23,7 @@ type Sent<Commands> = {
 };
 
 export interface Documents extends Sent<Omit<DocumentCommands, "get" | "select">> {
-  /** Null if the key is missing. The type is not checked. */
+  /** Returns the whole JSON document at a key, or null if the key is missing. The result is not checked against the type `T`. */
   get<T>(key: string): Promise<T | null>;
   /** The values that a path selects; null if the key is missing. */
   select<T>(key: string, path: string): Promise<T[] | null>;
@@ -38,8 +38,16 @@ function sent(client: Sender, commands: object): unknown {
   );
 }
 
-/** @example await documentsOf(client).set("book:1", { title: "The Time Machine", year: 1895 }); */
+/**
+ * Returns the functions that read and write JSON documents through a client.
+ *
+ * @example await documentsOf(client).set("book:1", { title: "The Time Machine", year: 1895 });
+ */
 export const documentsOf = (client: Sender): Documents => sent(client, documentCmd) as Documents;
 
-/** @example const { total, hits } = await searchOf(client).search("books", "machine @year:[1800 1900]"); */
+/**
+ * Returns the functions that manage and query search indexes through a client.
+ *
+ * @example const { total, hits } = await searchOf(client).search("books", "machine @year:[1800 1900]");
+ */
 export const searchOf = (client: Sender): Search => sent(client, searchCmd) as Search;

@@ -16,7 +16,7 @@ import type {
 export interface SearchCommands {
   createIndex(name: string, options: IndexOptions): Command<void>;
   dropIndex(name: string, options?: { readonly deleteKeys?: boolean }): Command<void>;
-  /** Creates the alias, or moves it to this index. */
+  /** Makes `alias` an alternative name for this search index. If the alias already names another index, it is moved. */
   setAlias(alias: string, index: string): Command<void>;
   listIndexes(): Command<string[]>;
   info(index: string): Command<IndexInfo>;
@@ -29,10 +29,10 @@ export interface SearchCommands {
   ): Command<Row[]>;
 }
 
-/** The words of a user's text as a query, in which no character has a special meaning. */
+/** Turns a user's text into a query for its words, by replacing the characters that have a special meaning with spaces. */
 export const escapeQuery = (input: string): string => input.replace(/[!-/:-@[-^`{-~]/g, " ").trim();
 
-/** A vector as hashes and parameters contain it: 32-bit floats, little-endian. */
+/** Encodes a vector as little-endian 32-bit floats, the form that hash fields and query parameters need. */
 export function vectorBytes(vector: ArrayLike<number>): Uint8Array {
   const view = new DataView(new ArrayBuffer(4 * vector.length));
   for (let at = 0; at < vector.length; at++) view.setFloat32(4 * at, vector[at]!, true);
@@ -100,7 +100,7 @@ function stepWords(step: AggregateStep): Word[] {
   return [...counted("GROUPBY", step.groupBy), ...reducers];
 }
 
-/** A missing field is null, which the decoders refuse. */
+/** Decodes a map reply, and returns a function that looks up its fields. A missing field gives null, which the decoders refuse. */
 function fieldsOf(reply: JsonReply): (name: string) => JsonReply {
   const fields = record((value) => value)(reply);
   return (name) => fields[name] ?? null;

@@ -1,9 +1,12 @@
 import type { Word } from "../base/command.ts";
 
 interface CommonOptions {
-  /** The field of a hash, or the path in a document. Default: the name, or `$.name`. */
+  /**
+   * The source of the indexed value: a field of a hash, or a path in a document. Default: the name of the index field, or
+   * `$.name` in a document.
+   */
   readonly from?: string;
-  /** Allows `ismissing(@name)`. */
+  /** Whether the index records the keys that lack this field, so that queries can use `ismissing(@name)`. */
   readonly indexMissing?: boolean;
 }
 
@@ -17,15 +20,15 @@ export type FieldOptions = CommonOptions &
         readonly sortable?: boolean;
       }
     | { readonly type: "numeric" | "geo" }
-    /** Of 32-bit floats. */
+    /** A field with a vector of 32-bit floats. */
     | { readonly type: "vector"; readonly dimensions: number; readonly metric: "cosine" | "l2" | "ip" }
   );
 
 export interface IndexOptions {
   readonly on: "hash" | "json";
-  /** Default: all keys. */
+  /** The prefixes of the keys that the index covers. Default: all keys. */
   readonly prefixes?: readonly string[];
-  /** `chinese` also finds English words. Default: `english`. */
+  /** The language of the indexed texts. `chinese` also finds English words. Default: `english`. */
   readonly language?: "english" | "chinese";
   readonly stopWords?: readonly string[];
   readonly fields: Readonly<Record<string, FieldOptions>>;
@@ -39,9 +42,9 @@ export interface IndexInfo {
   readonly fields: readonly { readonly name: string; readonly type: FieldOptions["type"] }[];
   readonly documents: number;
   readonly bytes: number;
-  /** From 0 to 1. At 1, the index covers all keys. */
+  /** The progress of building the index, from 0 to 1. At 1, the index covers all keys. */
   readonly progress: number;
-  /** The number of keys that do not fit the schema, and up to ten of them. */
+  /** The number of keys that do not fit the schema. `failures` lists up to ten of them. */
   readonly failed: number;
   readonly failures: readonly { readonly key: string; readonly error: string }[];
 }
@@ -49,20 +52,23 @@ export interface IndexInfo {
 export interface SearchOptions {
   /** The values of `$name` in the query. Convert a vector with `vectorBytes`. */
   readonly parameters?: Readonly<Record<string, Word>>;
-  /** The fields of each hit. Default: all of a hash, or `$` with the text of a document. */
+  /** The fields to return for each hit. Default: all fields of a hash, or the field `$` with the text of a document. */
   readonly fields?: readonly string[];
   readonly sortBy?: string;
   readonly descending?: boolean;
   readonly offset?: number;
-  /** Default: 10. */
+  /** The maximum number of hits to return. Default: 10. */
   readonly count?: number;
-  /** Puts these texts around the words of the query in text fields. The rest of a field is not escaped. */
+  /**
+   * The two texts, such as `<b>` and `</b>`, that are inserted before and after each matching word in the returned text fields.
+   * The text of the fields is not HTML-escaped.
+   */
   readonly highlight?: readonly [open: string, close: string];
-  /** Shortens text fields to one passage of so many words. */
+  /** If set, each text field is shortened to one passage of this many words. */
   readonly passageWords?: number;
 }
 
-/** Values that are not UTF-8, such as vectors, are bytes. */
+/** The fields of a search hit or of an aggregation row, by name. Values that are not UTF-8, such as vectors, are bytes. */
 export type Row = Readonly<Record<string, string | Uint8Array | readonly string[] | null>>;
 
 export interface Hit {
@@ -72,16 +78,19 @@ export interface Hit {
 }
 
 export interface SearchResult {
-  /** All matches, not only this page. */
+  /** The number of all matches, not only of those on this page. */
   readonly total: number;
   readonly hits: readonly Hit[];
-  /** False while a new index still adds the keys that existed before it. */
+  /** Whether the index covers all keys. It is false while a new index still adds the keys that existed before it. */
   readonly isComplete: boolean;
 }
 
 export type AggregateStep =
   | { readonly load: readonly string[] }
-  /** A reducer is a function and its arguments: `{ sales: ["SUM", "price"] }`. */
+  /**
+   * A stage of an aggregation that groups the rows. Each entry of `reduce` names a result, and gives its function and that
+   * function's arguments: `{ sales: ["SUM", "price"] }`.
+   */
   | { readonly groupBy: readonly string[]; readonly reduce?: Readonly<Record<string, readonly [string, ...Word[]]>> }
   | { readonly apply: string; readonly as: string }
   | { readonly filter: string }

@@ -1,4 +1,4 @@
-// The exports of `@quorate/client/votes`. They are apart from the client, so that pages without votes do not load them.
+// The exports of `@quorate/client/votes`. They have their own entry point, so that web pages without votes do not load them.
 export { panelCmd } from "./panel-commands.ts";
 export { generateVoterKey, importVoterKey, signBallot, type VoterKey } from "./signature.ts";
 export type {

@@ -27,16 +27,19 @@ function panel(reply: JsonReply): Panel {
 export interface PanelCommands {
   /** Creates a panel, or replaces its voters. Returns its revision. */
   setPanel(name: string, options: PanelOptions): Command<number>;
-  /** Returns false if there is no such panel. */
+  /** Removes a panel. Returns false if there is no such panel. */
   dropPanel(name: string): Command<boolean>;
   panel(name: string): Command<Panel | null>;
-  /** The weights by voter. */
+  /** Returns the voters of a panel, each with its weight. */
   voters(name: string): Command<Record<string, number>>;
-  /** Up to 100 names, in order. */
+  /** Returns up to 100 names of panels, in order. `after` continues the list after that name. */
   panels(options?: { readonly after?: string }): Command<string[]>;
-  /** For administrators: gives permissions to a panel, if it still has this revision. Returns the new revision. */
+  /**
+   * Gives a panel the permissions with which the commands of its votes run. It does so only if the panel's revision is still
+   * `revision`, that is, if the panel has not changed. Returns the new revision. Only administrators may run it.
+   */
   grant(name: string, revision: number, grant: Grant): Command<number>;
-  /** For administrators. Returns false if the panel has no permissions. */
+  /** Removes the permissions of a panel, and returns false if it had none. Only administrators may run it. */
   revoke(name: string): Command<boolean>;
 }
 

@@ -1,6 +1,7 @@
 // Keys of voters, and their signatures. docs/reference/votes.md specifies the signed bytes.
 //
-// The digest is computed from the terms that the caller sees. A replica could send the digest of another vote with them.
+// The digest is computed from the terms that the caller sees, because a replica could send these terms with the digest of another
+// vote.
 import { fromBase64, toBase64, toBytes, type Word } from "../base/command.ts";
 import { QuorateError } from "../base/errors.ts";
 import type { BallotValue, Vote } from "./types.ts";
@@ -8,7 +9,7 @@ import { ballotWord } from "./vote-commands.ts";
 
 /** An Ed25519 key. Implement it to sign with a hardware token or a key service. */
 export interface VoterKey {
-  /** The name in panels: `key:` and the public key in hexadecimal. */
+  /** The name of this voter in panels: `key:` followed by the public key in hexadecimal. */
   readonly voter: string;
   sign(message: Uint8Array): Promise<Uint8Array>;
 }
@@ -28,7 +29,10 @@ export async function generateVoterKey(): Promise<VoterKey & { readonly pem: str
   return { ...(await importVoterKey(pem)), pem };
 }
 
-/** Reads a key of `generateVoterKey`, `quorate key make` or `openssl genpkey -algorithm ed25519`. */
+/**
+ * Imports a voter's private key from PEM text, as `generateVoterKey`, `quorate key make` or `openssl genpkey -algorithm ed25519`
+ * produces it.
+ */
 export async function importVoterKey(pem: string): Promise<VoterKey> {
   const { subtle } = globalThis.crypto;
   try {
@@ -55,7 +59,9 @@ function netstrings(fields: readonly Word[]): Buffer {
   return joined;
 }
 
-/** Returns the signature of a ballot, in hexadecimal. It needs no connection, and anybody can then cast the ballot. */
+/**
+ * Signs a ballot, and returns the signature in hexadecimal. Signing needs no connection, and any client can then cast the ballot.
+ */
 export async function signBallot(vote: Vote, key: VoterKey, value: BallotValue): Promise<string> {
   const { id, panel, revision, opener, subject, rule, threshold, tolerated, length, database } = vote;
   const commands = [vote.onApproval, vote.onRejection].map((list) => netstrings(list.map(netstrings)));

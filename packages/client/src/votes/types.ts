@@ -5,38 +5,44 @@ import type { Command } from "../base/command.ts";
 export type { VoteState, VoteSummary };
 export type Threshold = VoteThreshold;
 
-/** Text if the bytes are UTF-8. */
+/** A value from the cluster: a string if its bytes are valid UTF-8, otherwise the raw bytes. */
 export type Bytes = string | Uint8Array;
 
 export type Vote = VoteWith<Bytes> & {
-  /** The result of a median as numbers. */
+  /** The result of a median vote as numbers. Null for other rules, and while there is no result. */
   readonly median: readonly number[] | null;
 };
 
-/** True or false for `approve`, any value for `agree`, and a number or a vector for `median`. */
+/** The value of a ballot: true or false for the rule `approve`, any value for `agree`, and a number or a vector for `median`. */
 export type BallotValue = boolean | Bytes | number | Iterable<number>;
 
 export interface Ballot {
   readonly voter: string;
   readonly weight: number;
-  /** Null if the voter has not voted. */
+  /** The value of the voter's ballot, or null if the voter has not voted. */
   readonly value: Bytes | null;
   readonly signature: string | null;
 }
 
 export interface PanelOptions {
-  /** Voters with the weight 1, or weights by voter. A voter is a user name, or the `voter` of a key. */
+  /**
+   * The voters of the panel: a list in which each has the weight 1, or a weight for each voter. A voter is a user name, or a
+   * public key in the form of `VoterKey.voter`.
+   */
   readonly voters: readonly string[] | Readonly<Record<string, number>>;
-  /** From now on, only the panel's own vote with this threshold changes it. */
+  /** Makes the panel govern itself: from now on, only its own vote with this threshold can change it. */
   readonly self?: Threshold | undefined;
 }
 
 export interface Grant {
-  /** The least threshold of the panel's votes. */
+  /** The minimum threshold that the panel's votes must have. */
   readonly threshold: Threshold;
-  /** Users, or `*` for all. */
+  /** The users that may open votes of the panel, or `*` for all users. */
   readonly openers: readonly string[];
-  /** Rules for commands, as a user has them: `+flushall`, `+@write`. They never permit administration. */
+  /**
+   * The permissions of the panel, written as ACL rules like those of a user, such as `+flushall` or `+@write`. They never permit
+   * administrative commands.
+   */
   readonly rules: readonly string[];
 }
 
@@ -45,7 +51,7 @@ export interface Panel {
   readonly owner: string;
   /** The number of voters. */
   readonly voters: number;
-  /** The sum of their weights. */
+  /** The sum of the voters' weights. */
   readonly total: number;
   readonly self: Threshold | null;
   readonly grant: Grant | null;
@@ -55,20 +61,25 @@ export type OpenOptions = {
   readonly panel: string;
   readonly subject: string;
   readonly durationMs: number;
-  /** Default: a majority, or more if the panel or the median needs more. */
+  /**
+   * The support that the vote needs to pass. The default is a majority, or more if the panel has a higher minimum threshold or
+   * the rule `median` requires it.
+   */
   readonly threshold?: Threshold | undefined;
   /** How long the vote stays readable after its end. Default: one day. */
   readonly keepMs?: number | undefined;
   readonly onApproval?: readonly Pick<Command, "words">[];
-  /** Also for expiry. */
+  /** The commands that run if the vote is rejected or expires. */
   readonly onRejection?: readonly Pick<Command, "words">[];
 } & (
   | { readonly rule?: "approve" | "agree" }
   | {
       readonly rule: "median";
-      /** The weight that may be dishonest. The threshold must exceed twice this weight. */
+      /**
+       * The total weight of dishonest voters that the median vote tolerates. The vote's threshold must exceed twice this weight.
+       */
       readonly tolerated: number;
-      /** The numbers in a ballot. Default: 1. */
+      /** The length of the list of numbers that each ballot of a median vote must have. Default: 1. */
       readonly length?: number | undefined;
     }
 );

@@ -6,7 +6,7 @@ import { anything, integer, list, nothing, orNull, record, text, tuple } from ".
 import { option, when } from "../commands/family.ts";
 import type { Ballot, BallotValue, Bytes, OpenOptions, Vote, VoteState, VoteSummary } from "./types.ts";
 
-/** The value as the cluster stores it, and as a signature covers it. */
+/** Converts the value of a ballot to the command argument that the cluster stores. The signature of a ballot covers this form. */
 export function ballotWord(value: BallotValue): Word {
   if (typeof value === "boolean") return value ? "yes" : "no";
   return typeof value !== "object" || value instanceof Uint8Array ? value : [...value].join(",");
@@ -14,7 +14,10 @@ export function ballotWord(value: BallotValue): Word {
 
 const summary = (reply: JsonReply): VoteSummary => record(anything)(reply) as unknown as VoteSummary;
 
-/** A key signs the vote that this returns, so a replica must not answer with another one. */
+/**
+ * Decodes a vote, and throws unless it has the requested ID. The caller may sign a ballot for the returned vote. Without the
+ * check, a Byzantine replica could return another vote and get that one signed.
+ */
 function vote(id: number, reply: JsonReply): Vote {
   const fields = summary(reply) as Vote;
   if (fields.id !== Number(id)) throw new ReplyError(`the reply is not vote ${id}; ask another replica`, reply);
@@ -37,17 +40,20 @@ function branch(keyword: string, commands: OpenOptions["onApproval"] = []): Word
 }
 
 export interface VoteCommands {
-  /** Returns the id of the new vote. */
+  /** Opens a vote, and returns its id. */
   open(options: OpenOptions): Command<number>;
-  /** Returns the state after the ballot. A key needs its `signature`. Transactions cannot contain this command. */
+  /**
+   * Casts a ballot, and returns the vote's state afterwards. If the voter is identified by a public key instead of a user name,
+   * `signature` is required. Transactions cannot contain this command.
+   */
   cast(id: number, voter: string, value: BallotValue, signature?: string): Command<VoteState>;
-  /** Only for the user that opened the vote. */
+  /** Cancels an open vote. Only the user that opened the vote may do this. */
   cancel(id: number): Command<void>;
-  /** Null if the vote does not exist, or is no longer kept. */
+  /** Returns the details of a vote, or null if the vote does not exist or is no longer kept. */
   get(id: number): Command<Vote | null>;
-  /** All voters, also those that have not voted. */
+  /** Returns an entry for each voter of a vote, including the voters that have not voted. */
   ballots(id: number): Command<Ballot[]>;
-  /** Up to 100 votes, newest first. `before` is an id. */
+  /** Returns up to 100 votes, newest first. With `before`, it returns only votes with a lower id. */
   list(options?: { readonly open?: boolean | undefined; readonly before?: number | undefined }): Command<VoteSummary[]>;
 }
 

@@ -12,13 +12,18 @@ import { ballotWord, type VoteCommands, voteCmd } from "./vote-commands.ts";
 type Sent<Commands> = { readonly [Name in keyof Commands]: Sending<Commands[Name]> };
 
 export interface Votes extends Sent<PanelCommands>, Sent<VoteCommands> {
-  /** Signs a ballot for exactly these terms, and casts it. Read the vote with `get`, and check it first. */
+  /**
+   * Signs a ballot with `key`, and casts it. The signature is valid only for the vote exactly as `vote` describes it. So read the
+   * vote with `get`, and check its subject and its commands first.
+   */
   castSigned(vote: Vote, key: VoterKey, value: BallotValue): Promise<VoteState>;
-  /** Returns the vote when it has ended. After `waitMs` it returns the vote although it is open. */
+  /** Waits until a vote has ended, and returns it. After `waitMs`, it returns the vote even if it is still open. */
   wait(id: number, options?: WaitOptions): Promise<Vote>;
 }
 
 /**
+ * Returns the functions that manage panels and votes through a client.
+ *
  * @example
  * const votes = votesOf(client);
  * const id = await votes.open({ panel: "release", subject: "1.4", durationMs: 60_000, onApproval: [cmd.set("live", "1.4")] });

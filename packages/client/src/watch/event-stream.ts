@@ -8,10 +8,16 @@ import { isObject } from "../request/answers.ts";
 export type StreamMessage = ChangeStreamEvent | ChangeStreamEnd;
 
 const EVENT_CHARS_MAX = 16 * 1024 * 1024;
-/** The stream has failed if nothing arrives for this time. A replica sends a comment every 15 s. */
+/**
+ * The time without any data after which the stream of a watch counts as failed. Even on an idle stream, a replica sends a
+ * heartbeat at least every 15 s.
+ */
 const SILENCE_MS_MAX = 30_000;
 
-/** Ends when the stream ends. Throws if it fails, is silent for too long, or contains an invalid message. */
+/**
+ * Yields the messages of a watch until its stream ends. Throws if the stream fails, is silent for too long, or contains an
+ * invalid message.
+ */
 export async function* readMessages(
   body: ReadableStream<Uint8Array>,
   stop: AbortController,
@@ -19,27 +25,31 @@ export async function* readMessages(
   const reader = body.getReader();
   const decoder = new TextDecoder();
   let text = "";
-  let data: string[] = [];
+  let data: string | undefined;
   stop.signal.addEventListener("abort", () => void reader.cancel().catch(() => {}));
   for (;;) {
     const timer = setTimeout(() => stop.abort(), SILENCE_MS_MAX);
     const { done, value } = await orAborted(reader.read(), stop.signal).finally(() => clearTimeout(timer));
     if (done) return;
     text += decoder.decode(value, { stream: true });
-    if (text.length > EVENT_CHARS_MAX) throw new Error(`an event exceeds ${EVENT_CHARS_MAX} characters`);
+    if (text.length + (data?.length ?? 0) > EVENT_CHARS_MAX)
+      throw new Error(`an event exceeds ${EVENT_CHARS_MAX} characters`);
     const lines = text.split(/\r\n|\n|\r(?!$)/);
     text = lines.pop()!;
     for (const line of lines) {
-      if (line.startsWith("data:")) data.push(line.slice(line[5] === " " ? 6 : 5));
-      else if (line === "" && data.length > 0) {
-        yield parseMessage(data.join("\n"));
-        data = [];
+      if (line.startsWith("data:")) data = `${data ?? ""}${line.slice(5)}\n`;
+      else if (line === "" && data !== undefined) {
+        yield parseMessage(data);
+        data = undefined;
       }
     }
   }
 }
 
-/** Validates the types too: `merge` compares revisions, and a value that is not a number passes every comparison. */
+/**
+ * Parses a message of a watch, and validates the types of its fields. The types matter because the client compares the revisions
+ * that several replicas report. A Byzantine replica could defeat these comparisons with a revision that is not a number.
+ */
 function parseMessage(data: string): StreamMessage {
   const message = JSON.parse(data) as unknown;
   if (!isObject(message) || !isMessage(message)) throw new Error("the replica sent an invalid watch message");

@@ -11,7 +11,7 @@ import type { Replica } from "../request/replicas.ts";
 import { isTemporary } from "../request/temporary.ts";
 import { readMessages, type StreamMessage } from "./event-stream.ts";
 
-/** One key, all keys with a prefix, or all keys. */
+/** The keys that a watch covers: one key, all keys with a prefix, or all keys. */
 export type WatchFilter =
   | { readonly key: Word; readonly prefix?: never; readonly all?: never }
   | { readonly prefix: Word; readonly key?: never; readonly all?: never }
@@ -21,12 +21,18 @@ export interface FollowOptions {
   readonly http: Http;
   readonly log: Log;
   readonly filter: WatchFilter;
-  /** Request the values of the keys. Then changes of keys that have changed again are left out. */
+  /**
+   * Whether the watch asks for the new value of each changed key. If so, it omits a change if the key has changed again since,
+   * because the key's current value then belongs to the later change.
+   */
   readonly values: boolean;
   readonly signal: AbortSignal;
-  /** Follow only this replica. */
+  /** The only replica to follow. By default, the stream moves to another replica after a failure. */
   readonly only?: Replica;
-  /** Reads the newest revision of the cluster. A replica that lags may not have it yet. */
+  /**
+   * Reads the newest revision of the cluster. The watch uses it to tell a revision that does not exist from one that a lagging
+   * replica does not have yet.
+   */
   readonly lastRevision: () => Promise<number>;
 }
 
@@ -100,7 +106,7 @@ async function* stream(
   else yield { ...end, code: isTemporary(code) || response.status >= 500 ? "unavailable" : "not-allowed" };
 }
 
-/** Throws if no replica can continue the stream. */
+/** Throws a `WatchError` if the end message of a stream means that no replica can continue the watch. */
 async function throwIfFinal(
   { code, message }: ChangeStreamEnd,
   next: number,
@@ -117,7 +123,10 @@ async function throwIfFinal(
   throw new WatchError(code, `the watch cannot continue at revision ${next}: ${message}; ${advice}`, next);
 }
 
-/** Revisions are contiguous if all changes are requested, and increase otherwise. */
+/**
+ * Throws unless the revisions of the changes are in order, starting at `next`. If the watch covers all keys and does not ask for
+ * values, no revision may be missing. Otherwise the revisions only need to increase.
+ */
 function assertContiguous(
   changes: readonly Change[],
   next: number,
@@ -137,7 +146,7 @@ function queryOf({ key, prefix }: WatchFilter): string {
   return prefix === undefined ? "" : `prefix=${percentEncoded(prefix)}&`;
 }
 
-/** Keys may be bytes that are not UTF-8. */
+/** Percent-encodes a word for a URL. It also accepts bytes, because a key need not be UTF-8. */
 function percentEncoded(word: Word): string {
   if (!(word instanceof Uint8Array)) return encodeURIComponent(String(word));
   return Array.from(word, (byte) => `%${byte.toString(16).padStart(2, "0")}`).join("");

@@ -11,7 +11,10 @@ const change = (revision: number, event = "set"): Change => ({
   time: 0,
 });
 
-/** The events of one replica. Each one covers as many revisions as the next element of `steps`. */
+/**
+ * Returns the events of a watch stream in which one replica delivers the changes in `history`, up to revision `end`. The numbers
+ * in `steps`, used cyclically, say how many revisions each event covers.
+ */
 function eventsOf(history: readonly Change[], end: number, steps: readonly number[]): ChangeStreamEvent[] {
   const events: ChangeStreamEvent[] = [];
   for (let [at, turn] = [1, 0]; at < end; turn++) {
@@ -23,7 +26,10 @@ function eventsOf(history: readonly Change[], end: number, steps: readonly numbe
   return events;
 }
 
-/** The merged events up to revision `end`. Each event of a stream waits for `turn`. */
+/**
+ * Merges the watch streams of several replicas, and returns the merged events up to revision `end`. `needed` is the number of
+ * streams that must agree. Each stream awaits `turn` before each of its events, so that the test controls their interleaving.
+ */
 async function mergeAll(
   streams: readonly (readonly ChangeStreamEvent[])[],
   end: number,
@@ -51,6 +57,23 @@ const changesIn = (events: readonly ChangeStreamEvent[]): Change[] =>
   events.flatMap((event) => (event.kind === "changes" ? event.changes : []));
 
 describe("merge", () => {
+  it("delivers no field that only one stream has added to an agreed change", async () => {
+    const forged = { ...change(1), type: "string", value: "forged" } as Change;
+    const streams = [forged, change(1)].map((reported) => eventsOf([reported], 2, [1]));
+    expect(changesIn(await mergeAll(streams, 2, 2, async () => {}))).toEqual([change(1)]);
+  });
+
+  it("stops reading a stream whose undelivered changes are large", async () => {
+    const key = "k".repeat(2 ** 20);
+    let sent = 0;
+    async function* flood(): AsyncGenerator<ChangeStreamEvent> {
+      while (++sent < 1000) yield { kind: "changes", changes: [{ ...change(sent), key }], next: sent + 1 };
+    }
+    const streams = [flood(), flood()];
+    await expect(merge(1, { streams, needed: 2, stop: new AbortController() }).next()).rejects.toThrow("different");
+    expect(sent).toBeLessThan(40);
+  });
+
   it("delivers a change once when slow streams repeat it later", async () => {
     const events = eventsOf([change(10), change(11), change(12)], 13, [13]);
     let turns = 0;

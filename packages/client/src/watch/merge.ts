@@ -6,40 +6,66 @@
 import type { Change, ChangeStreamEvent } from "../base/api.ts";
 import { WatchError } from "../base/errors.ts";
 
-/** Undelivered changes that are buffered per stream. */
+/**
+ * The maximum number of changes that the client buffers from one replica's event stream before it has delivered them to the
+ * application. `BUFFERED_CHARS_MAX` limits their total size. At either limit, the client stops reading that stream.
+ */
 const BUFFERED_MAX = 10_000;
+const BUFFERED_CHARS_MAX = 16 * 1024 * 1024;
+
+interface Reported {
+  readonly change: Change;
+  /**
+   * The change as JSON. The client compares these texts to find out whether the streams of different replicas report the same
+   * change.
+   */
+  readonly text: string;
+}
 
 interface Source {
   readonly events: AsyncGenerator<ChangeStreamEvent>;
-  /** Received and not delivered yet. */
-  readonly changes: Change[];
-  /** The stream has covered all revisions before this one. */
+  /** The changes that were received from this stream and are not delivered yet. */
+  readonly changes: Reported[];
+  /** The total number of characters in the JSON texts of `changes`. */
+  chars: number;
+  /** The first revision that this replica's stream has not covered yet. The stream has reported all changes before it. */
   next: number;
-  /** The running request for the next event. */
-  reading: Promise<void> | undefined;
-  /** The stream has failed. */
+  /** Whether a request for the next event is running. */
+  isReading: boolean;
+  /** The error with which the stream has failed, if any. */
   error: Error | undefined;
-  /** The stream has ended because the watch was cancelled. */
+  /** Whether the stream has ended because the watch was cancelled. */
   isDone: boolean;
 }
 
 interface MergeOptions {
   readonly streams: readonly AsyncGenerator<ChangeStreamEvent>[];
-  /** f + 1. */
+  /** The number of replicas whose watch streams must agree on a change: f + 1, for f tolerated Byzantine replicas. */
   readonly needed: number;
-  /** Ends the streams, also those that are waiting for an event. */
+  /** The controller that cancels the streams, including those that are waiting for an event. */
   readonly stop: AbortController;
 }
 
 export async function* merge(from: number, { needed, stop, streams }: MergeOptions): AsyncGenerator<ChangeStreamEvent> {
   const sources = streams.map(
-    (events): Source => ({ events, changes: [], next: from, reading: undefined, error: undefined, isDone: false }),
+    (events): Source => ({
+      events,
+      changes: [],
+      chars: 0,
+      next: from,
+      isReading: false,
+      error: undefined,
+      isDone: false,
+    }),
   );
   let next = from;
+  // `Promise.race` would leave a reaction on the reads of the idle streams for each event of a busy stream.
+  let wake = (): void => {};
   try {
     for (;;) {
       // Remove delivered changes. Otherwise streams that lag would agree on them a second time.
-      for (const { changes } of sources) while (changes[0] !== undefined && changes[0].revision < next) changes.shift();
+      for (const source of sources)
+        while ((source.changes[0]?.change.revision ?? next) < next) source.chars -= source.changes.shift()!.text.length;
       const event = agreedEvent(sources, next, needed);
       if (event !== undefined) {
         next = event.next;
@@ -48,10 +74,13 @@ export async function* merge(from: number, { needed, stop, streams }: MergeOptio
       }
       const active = sources.filter(({ error }) => error === undefined);
       if (active.length < needed) throw commonError(sources, needed);
-      for (const source of active) if (source.changes.length < BUFFERED_MAX) source.reading ??= readNext(source);
-      const reading = active.flatMap((source) => (source.reading === undefined ? [] : [source.reading]));
-      if (reading.length === 0) throw new WatchError("gap", "the replicas report different changes", next);
-      await Promise.race(reading);
+      for (const source of active) {
+        const hasRoom = source.changes.length < BUFFERED_MAX && source.chars < BUFFERED_CHARS_MAX;
+        if (hasRoom && !source.isReading) void readNext(source, () => wake());
+      }
+      if (!active.some(({ isReading }) => isReading))
+        throw new WatchError("gap", "the replicas report different changes", next);
+      await new Promise<void>((resolve) => (wake = resolve));
       if (sources.some(({ isDone }) => isDone)) return;
     }
   } finally {
@@ -61,39 +90,60 @@ export async function* merge(from: number, { needed, stop, streams }: MergeOptio
   }
 }
 
-/** The next change, or the revision up to which there is none. */
+/**
+ * Returns the next event of a watch on which the event streams of `needed` (f + 1) replicas agree. The event is either a change,
+ * or a report that there is no change up to a certain revision. Returns undefined if there is no agreement yet.
+ */
 function agreedEvent(sources: readonly Source[], next: number, needed: number): ChangeStreamEvent | undefined {
-  const first = sources.flatMap(({ changes: [change] }) => (change === undefined ? [] : [change]));
-  for (const change of first) {
-    const text = textOf(change);
-    if (first.filter((other) => textOf(other) === text).length >= needed)
+  const first = sources.flatMap(({ changes }) => changes.slice(0, 1));
+  for (const { change, text } of first)
+    if (first.filter((other) => other.text === text).length >= needed)
       return { kind: "changes", changes: [change], next: change.revision + 1 };
-  }
   // Each stream reports no change before some revision. At least one correct replica confirms the (f + 1)th highest.
-  const unchangedUntil = sources.map((source) => source.changes[0]?.revision ?? source.next).sort((a, b) => b - a);
+  const unchangedUntil = sources
+    .map((source) => source.changes[0]?.change.revision ?? source.next)
+    .sort((a, b) => b - a);
   const confirmed = unchangedUntil[needed - 1] ?? next;
   return confirmed > next ? { kind: "progress", next: confirmed } : undefined;
 }
 
-function textOf({ revision, event, key, index, time }: Change): string {
-  return JSON.stringify([revision, event, key, index, time]);
+/**
+ * Takes a change that one replica has reported, and returns a copy with only the fields that the client compares between
+ * replicas, together with the JSON text of that copy. Other fields are not compared, so they must not reach the application.
+ */
+function reportOf({ revision, event, key, index, time }: Change): Reported {
+  const change = { revision, event, key, index, time };
+  return { change, text: JSON.stringify(change) };
 }
 
-async function readNext(source: Source): Promise<void> {
+/**
+ * Reads the next event from one replica's watch stream, and records it in `source`: its changes, or that the stream has ended or
+ * failed. Then calls `onRead`.
+ */
+async function readNext(source: Source, onRead: () => void): Promise<void> {
+  source.isReading = true;
   try {
     const { done, value } = await source.events.next();
     if (done === true) source.isDone = true;
     else {
-      if (value.kind === "changes") source.changes.push(...value.changes);
+      for (const reported of value.kind === "changes" ? value.changes.map(reportOf) : []) {
+        source.changes.push(reported);
+        source.chars += reported.text.length;
+      }
       source.next = Math.max(source.next, value.next);
     }
   } catch (error) {
     source.error = error as Error;
   }
-  source.reading = undefined;
+  source.isReading = false;
+  onRead();
 }
 
-/** The error that f + 1 streams share, else the first. */
+/**
+ * Chooses the error with which a watch fails, from the errors of its event streams, which come from different replicas. It
+ * prefers an error whose code `needed` (f + 1) streams share, because an honest replica has then reported it. Otherwise it
+ * returns the first error.
+ */
 function commonError(sources: readonly Source[], needed: number): Error {
   const errors = sources.flatMap(({ error }) => (error === undefined ? [] : [error]));
   const codeOf = (error: Error): unknown => (error as Partial<WatchError>).code;

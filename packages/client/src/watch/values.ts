@@ -15,7 +15,10 @@ export type KeyValue =
   | { readonly type: "zset"; readonly value: readonly Scored<string>[] }
   /** The key was removed. */
   | { readonly type: "none"; readonly value: null }
-  /** Read the key yourself: it is a stream, a document or a lock, is larger than 1 MiB, or contains bytes that are not UTF-8. */
+  /**
+   * A value that the watch cannot deliver, so read the key yourself. The key is a stream, a document or a lock, is larger than 1
+   * MiB, or contains bytes that are not UTF-8.
+   */
   | { readonly type: "other"; readonly value: undefined };
 
 const DECODERS: Readonly<Record<string, Decode<unknown>>> = {
@@ -33,14 +36,14 @@ export function keyValue({ type, value }: ChangedValue): KeyValue {
     try {
       return { type, value: DECODERS[type]!(value) } as KeyValue;
     } catch {
-      // Not text.
+      // The value is not text.
     }
   }
   return { type: "other", value: undefined };
 }
 
 export interface ReadValue extends ChangedValue {
-  /** The revision of the last change. */
+  /** The revision at which the key was last changed. */
   readonly revision: number;
 }
 
@@ -55,7 +58,11 @@ export function readValues(keys: readonly JsonWord[]): Command<ReadValue[]> {
   );
 }
 
-/** Reads the values of changes that f + 1 replicas have reported. Leaves out the changes of keys that have changed again. */
+/**
+ * Adds the new value of each changed key to the events of a watch, by reading the key through `client`. If the key has changed
+ * again before that read, the change is left out, because the value belongs to the later change. The client needs this function
+ * in Byzantine mode, where it receives the changes without values.
+ */
 export async function* addValues(
   events: AsyncIterable<ChangeStreamEvent>,
   client: Sender,
@@ -70,10 +77,10 @@ export async function* addValues(
   }
 }
 
-/** The values together must fit into one reply. */
+/** The number of keys whose values one command reads. It is small because the values together must fit into one reply. */
 const PAGE = 50;
 
-/** Reads the watched keys that exist. */
+/** Yields the current value of each existing key that a watch covers, as a change with the event `current`. */
 export async function* readState(client: Sender, { key, prefix = "" }: WatchFilter): AsyncGenerator<Change> {
   let cursor = "0";
   do {
@@ -94,7 +101,7 @@ export async function* readState(client: Sender, { key, prefix = "" }: WatchFilt
   } while (cursor !== "0");
 }
 
-/** The pattern for a prefix, whose special characters count as themselves. */
+/** Returns the SCAN pattern that matches all keys with a prefix. Special characters in the prefix are escaped. */
 function patternOf(prefix: Word): Uint8Array {
   const escaped = [...toBytes(prefix)].flatMap((byte) =>
     "*?[\\".includes(String.fromCharCode(byte)) ? [92, byte] : byte,

@@ -8,7 +8,7 @@ export interface Change {
   readonly revision: number;
   /** The name of the Redis keyspace event: `set`, `del`, `expired`, …; `current` for the state at the start of the watch. */
   readonly event: string;
-  /** Bytes if the key is not valid UTF-8. Empty for `flushall`. */
+  /** The key that changed: text, or bytes if the key is not valid UTF-8. Empty for `flushall`. */
   readonly key: string | Uint8Array;
   /** The commit that made the change, and its log time in Unix milliseconds. Both are 0 for the event `current`. */
   readonly index: number;
@@ -19,7 +19,10 @@ export interface Change {
 export type ValuedChange = Change & KeyValue;
 
 interface WatchSources {
-  /** The current state, for a watch that begins with it. */
+  /**
+   * The current values of the watched keys, which the watch delivers before any later change. Undefined if the watch delivers
+   * only changes.
+   */
   readonly state: AsyncIterable<JsonChange> | undefined;
   readonly follow: (from: number) => AsyncIterable<ChangeStreamEvent>;
   readonly stop: AbortController;
@@ -27,9 +30,9 @@ interface WatchSources {
 }
 
 export class Watch<C extends Change = Change> implements AsyncIterableIterator<C> {
-  /** The first watched revision. When this resolves, the watch reports all later writes. */
+  /** A promise of the first watched revision. Once it has resolved, the watch reports all later writes. */
   readonly started: Promise<number>;
-  /** Resolves when the loop has processed the current state, or when the watch has ended. */
+  /** A promise that resolves when the caller's loop has processed the initial state, or when the watch has ended. */
   readonly loaded: Promise<void>;
   readonly #stop: AbortController;
   readonly #signal: AbortSignal | undefined;
@@ -49,7 +52,10 @@ export class Watch<C extends Change = Change> implements AsyncIterableIterator<C
     this.#changes = this.#run(sources) as AsyncGenerator<C>;
   }
 
-  /** The revision from which a new watch continues this one; 0 before it has started and delivered the current state. */
+  /**
+   * The revision to pass as `from` to a new watch that continues this one. It is 0 until this watch has started and has delivered
+   * its initial state.
+   */
   get resumeFrom(): number {
     return this.#resumeFrom;
   }
@@ -72,7 +78,10 @@ export class Watch<C extends Change = Change> implements AsyncIterableIterator<C
     try {
       const first = await this.started;
       this.#signal?.throwIfAborted();
-      /** Keys that were read after `first`: the state already contains their changes up to this revision. */
+      /**
+       * For each key that changed after the watch's first revision, but before the initial state read it: the revision that was
+       * read. The initial state already includes the key's changes up to that revision, so the watch skips them.
+       */
       const read = new Map<string, number>();
       for await (const change of state ?? []) {
         if (change.revision >= first) read.set(JSON.stringify(change.key), change.revision);
@@ -84,6 +93,8 @@ export class Watch<C extends Change = Change> implements AsyncIterableIterator<C
         if (event.kind === "changes") {
           for (const change of event.changes) {
             this.#resumeFrom = change.revision + 1;
+            // The caller discards the initial state at such a change, so it needs all later changes.
+            if (change.key === "" && /^(flush|swap)/.test(change.event)) read.clear();
             if (!(change.revision <= read.get(JSON.stringify(change.key))!)) yield toChange(change);
           }
         }

@@ -15,7 +15,7 @@ const chromium = atScale("all") ? findChromium() : undefined;
 if (atScale("all") && chromium === undefined)
   console.warn("The browser tests are skipped: install Chromium, for example with `apt-get install chromium`");
 
-/** The faults that the page can request. */
+/** Returns the functions through which the test page can inject faults into the cluster. */
 function faults(cluster: LinkedCluster): Services {
   const { links } = cluster;
   const linkAt = (url: string): Link => links.find((link) => link.url === url)!;

@@ -8,7 +8,7 @@ import { bundleClient } from "./bundle.ts";
 let cluster: FakeCluster | undefined;
 afterEach(() => cluster?.stop());
 
-/** Stated in docs/client.md. */
+/** The maximum size of the gzipped browser bundle, as stated in docs/client.md. */
 const GZIP_BYTES_MAX = 22_000;
 
 describe("the browser bundle", () => {

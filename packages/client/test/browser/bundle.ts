@@ -2,17 +2,17 @@
 import { fileURLToPath } from "node:url";
 import { build } from "esbuild";
 
-/** The client as a module, or as a script that defines the global `quorate`. */
+/** Bundles the client as an ES module, or as a script that defines the global `quorate`. */
 export function bundleClient(format: "esm" | "iife"): Promise<string> {
   return bundle(new URL("../../src/index.ts", import.meta.url), format);
 }
 
-/** `@quorate/client/receipts` as a script that defines the global `quorate`. */
+/** Bundles `@quorate/client/receipts` as a script that defines the global `quorate`. */
 export function bundleReceipts(): Promise<string> {
   return bundle(new URL("../../src/receipts/index.ts", import.meta.url), "iife");
 }
 
-/** The page of the browser tests, with the client. */
+/** Bundles the script of the browser test page, together with the client. */
 export function bundlePage(): Promise<string> {
   return bundle(new URL("page.ts", import.meta.url), "esm");
 }

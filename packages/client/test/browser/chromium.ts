@@ -6,7 +6,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 
-/** The installed Chromium, or undefined. */
+/** Returns the name of the installed Chromium program, or undefined if there is none. */
 export function findChromium(): string | undefined {
   return ["chromium", "chromium-browser", "google-chrome"].find(
     (program) => spawnSync(program, ["--version"]).status === 0,
@@ -31,7 +31,7 @@ const LOG_CHARS_MAX = 4_000;
 
 export interface Visit<T> {
   readonly url: string;
-  /** Resolves when the page has reported. */
+  /** The results of the page. The promise resolves when the page has reported them. */
   readonly report: Promise<T>;
   readonly timeoutMs: number;
 }

@@ -22,7 +22,7 @@ export class LinkedCluster {
     this.links = links;
   }
 
-  /** Resolves when all replicas serve. They end with the test. */
+  /** Starts the replica processes and their proxies, and resolves when all replicas serve. They are stopped when the test ends. */
   static async start({ origins, ...options }: LinkedClusterOptions): Promise<LinkedCluster> {
     const flags = ["--http-origins", origins.join(",")];
     const cluster = await startProcessCluster({ ...options, durability: "os", flags });
@@ -38,7 +38,7 @@ export class LinkedCluster {
     return this.links.map(({ url }) => url);
   }
 
-  /** Kills the replica behind the link, and closes the link's port. */
+  /** Kills the replica behind the proxy `link`, and closes the proxy's port. */
   kill(link: Link): void {
     this.#killed.set(link, this.#cluster.kill(this.links.indexOf(link)));
     link.close();
@@ -52,11 +52,14 @@ export class LinkedCluster {
   }
 }
 
-/** The proxy of one replica. */
+/** A TCP proxy between the browser and one replica, which can drop or alter the replica's responses. */
 export class Link {
-  /** Called for each part of an answer, except those to preflight requests. False: closes the connection instead. */
+  /**
+   * A hook that decides whether the proxy forwards a chunk of a response. If it returns false, the proxy closes the connection
+   * instead. It is not called for responses to preflight requests.
+   */
   forwards: () => boolean = () => true;
-  /** Returns the bytes to forward instead of these. */
+  /** A hook that can alter a response: it receives a chunk, and returns the bytes to forward instead. */
   alters: (bytes: Buffer) => Buffer = (bytes) => bytes;
   #port = 0;
   readonly #target: number;
@@ -71,7 +74,7 @@ export class Link {
     return `http://127.0.0.1:${this.#port}`;
   }
 
-  /** Uses the same port each time. Does nothing if the link is open. */
+  /** Starts the proxy listening, on the same port as before if it is reopened. Does nothing if it already listens. */
   async open(): Promise<void> {
     if (this.#server !== undefined) return;
     this.#server = createServer((browser) => this.#connect(browser));

@@ -4,7 +4,7 @@ import type { PageOptions } from "./site.ts";
 
 const { scenario, urls } = (await (await fetch("/options")).json()) as PageOptions;
 
-/** Calls a function of the test, for example to kill a replica. */
+/** Calls a function in the Node.js process of the test from the browser page, for example to kill a replica. */
 async function callTest(service: string, url = ""): Promise<unknown> {
   const response = await fetch("/call", { method: "POST", body: JSON.stringify({ service, url }) });
   if (!response.ok) throw new Error(`${service}: ${await response.text()}`);
@@ -150,7 +150,10 @@ async function passLock() {
   return { tokens: [first.token, second.token], isWritten, holders, lost, lateWrite, room, isReleased };
 }
 
-/** A browser opens six connections to an address. With ten watches at two replicas, one per replica remains. */
+/**
+ * The total number of watches that the page opens, spread over two replicas. Each watch occupies a connection, and a browser
+ * opens at most six connections to an address. So ten watches leave one connection per replica free for commands.
+ */
 const WATCHES_AT_TWO = 10;
 
 async function openManyWatches(two: readonly string[]) {
@@ -190,7 +193,11 @@ async function fromAllowedOrigin() {
   };
 }
 
-/** Uses the client, and requests that browsers send without a preflight. */
+/**
+ * The results that the test page reports when it is loaded from an origin that the replicas do not allow. They are the outcomes
+ * of the page's attempts to reach a replica: a write through the client library, a read over a WebSocket, and four `fetch` calls.
+ * These calls include requests that a browser sends without a CORS preflight.
+ */
 export type OtherOrigin = Awaited<ReturnType<typeof fromOtherOrigin>>;
 async function fromOtherOrigin() {
   const [url] = urls as [string];
@@ -213,7 +220,7 @@ async function fromOtherOrigin() {
   };
 }
 
-/** The outcome of a read over a WebSocket, or `closed`. */
+/** Sends a read over a WebSocket. Resolves with its outcome, or with `closed` if the socket closes first. */
 function openSocket(url: string): Promise<string> {
   return new Promise((resolve) => {
     const socket = new WebSocket(`${url.replace("http:", "ws:")}/v1/ws`);
@@ -223,7 +230,7 @@ function openSocket(url: string): Promise<string> {
   });
 }
 
-/** The first replica is Byzantine. */
+/** The results that the test page reports after it has used the client against a cluster whose first replica is Byzantine. */
 export type WithByzantine = Awaited<ReturnType<typeof withByzantine>>;
 async function withByzantine() {
   const [byzantine, second, third] = urls as [string, string, string];

@@ -9,7 +9,7 @@ export interface PageOptions {
   readonly urls: readonly string[];
 }
 
-/** The functions that the page can call by name. */
+/** The functions of the test that the browser page can call by name, for example to kill a replica. */
 export type Services = Readonly<Record<string, (url: string) => unknown>>;
 
 interface Visitor {
@@ -52,7 +52,7 @@ export class Site {
     });
   }
 
-  /** Closed after the test. */
+  /** Starts the web server that serves a page with this script. The server closes after the test. */
   static async open(script: string): Promise<Site> {
     const site = new Site(script);
     await once(site.#server.listen(0, "127.0.0.1"), "listening");
@@ -67,7 +67,10 @@ export class Site {
     return `http://127.0.0.1:${(this.#server.address() as AddressInfo).port}`;
   }
 
-  /** Prepares the page for one visit. Resolves with what it reports. */
+  /**
+   * Sets the options and the callable functions for the next time that a browser opens the test page. Resolves with the result
+   * that the page then reports.
+   */
   report<Result>(options: PageOptions, services: Services = {}): Promise<Result> {
     return new Promise((resolve, reject) => {
       const report: Visitor["report"] = ({ result, error }) =>

@@ -6,7 +6,10 @@ import { t } from "../preferences.ts";
 import { linkTo, query } from "../route.ts";
 
 const PAGE = 100;
-/** Each request looks at 1,000 entries. A search goes on with the next page after so many. */
+/**
+ * The maximum number of requests that the console sends to fill one page of the audit log. Each request examines 1,000 entries.
+ * If a search has not filled the page by then, it continues when the user opens the next page.
+ */
 const REQUESTS_MAX = 10;
 
 const TRAILS: Readonly<Record<Trail, readonly [en: string, zh: string]>> = {
@@ -28,7 +31,7 @@ const VIA_IN_CHINESE: Readonly<Record<AuditEntry["via"], string>> = {
 
 interface Page {
   readonly entries: readonly AuditEntry[];
-  /** 0 at the end. */
+  /** The cursor of the next page, or 0 if there are no older entries. */
   readonly next: number;
   readonly patterns: readonly string[];
 }

@@ -15,9 +15,12 @@ const STORED = "quorate.authorization";
 
 /** The value of the Authorization header; empty without one. */
 export const authorization = signal(sessionStorage.getItem(STORED) ?? "");
-/** Signs the requests of a key user. The key stays in the memory of the page, so a reload ends the sign-in. */
+/**
+ * The `fetch` function that signs each request, if the user has signed in with a private key. Otherwise undefined. The key stays
+ * only in the memory of the page, so a reload signs the user out.
+ */
 export const signingFetch = signal<typeof fetch | undefined>(undefined);
-/** The replica refused a request because it has no valid credentials. */
+/** Whether the replica has refused a request for lack of valid credentials. */
 export const isSignInNeeded = signal(false);
 
 export class RequestError extends Error {
@@ -67,7 +70,7 @@ export async function run(...words: readonly JsonWord[]): Promise<JsonReply> {
   return reply;
 }
 
-/** A map of the machine as an object. */
+/** Converts a map reply of the state machine to an object. */
 export function fieldsOf(reply: JsonReply): Readonly<Record<string, JsonReply>> {
   const { map } = reply as unknown as { readonly map: readonly (readonly [string, JsonReply])[] };
   return Object.fromEntries(map);
@@ -87,7 +90,7 @@ export async function signIn(user: string, secret: string): Promise<void> {
   isSignInNeeded.value = false;
 }
 
-/** `pem` is the private key. It never leaves the page. */
+/** Signs in as a user who authenticates with a private key. `pem` is that key, which never leaves the page. */
 export async function signInWithKey(user: string, pem: string): Promise<void> {
   if (!isSecureContext) throw new Error("browsers sign only in pages from HTTPS or localhost");
   signingFetch.value = keyUser({ user, key: await importUserKey(pem) }).fetch;
@@ -105,7 +108,10 @@ export function signOut(): void {
   location.reload();
 }
 
-/** Calls `onChange` for the changes of keys with a prefix, from the call of `onStarted` on. Returns when the stream ends. */
+/**
+ * Watches the keys with a prefix. Calls `onStarted` once the replica has accepted the request, and then `onChange` for all later
+ * changes of these keys. Resolves when the stream of changes ends.
+ */
 export async function watch(
   prefix: string,
   onStarted: () => void,

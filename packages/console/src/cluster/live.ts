@@ -21,24 +21,26 @@ export interface ReplicaFigures {
   readonly name: string;
   readonly figures: FiguresReport | null;
   readonly problem: string | null;
-  /** The samples of the last minutes, also while the replica does not answer. */
+  /** The replica's recent metric samples. They are kept even while the replica does not answer. */
   readonly samples: Samples | undefined;
 }
 
 export const status = signal<StatusReport | undefined>(undefined);
 export const explain = signal<ExplainReport | undefined>(undefined);
 export const samples = signal<Samples | undefined>(undefined);
-/** Oldest first. */
+/** The recent events of the cluster, oldest first. */
 export const events = signal<readonly ClusterEvent[]>([]);
 export const replicas = signal<readonly ReplicaFigures[]>([]);
-/** Null unless `quorate local` runs the cluster. */
+/** The condition of each member's process. Null unless `quorate local` runs the cluster. */
 export const conditions = signal<ClusterReport["conditions"]>(null);
-/** The page was not served by a replica but by a website: only the lessons work. */
+/** Whether the page was served by a website instead of a replica. If so, only the lessons work. */
 export const isWebsite = signal(false);
-/** Since when the replica has not answered; 0 if it answers. */
+/** The time since which the replica has not answered, in Unix milliseconds, or 0 if it answers. */
 export const silentSince = signal(0);
 
-/** How many more members may fail, whichever they are, until no quorum is left. Negative without a quorum. */
+/**
+ * The number of further members that may fail without loss of the quorum, whichever members they are. Negative without a quorum.
+ */
 export const tolerance = computed(() => {
   if (status.value === undefined) return 0;
   const { members, quorum } = status.value;
@@ -59,7 +61,7 @@ export async function refresh(): Promise<void> {
     status.value = newStatus;
     explain.value = newExplain;
     samples.value = joined(samples.peek(), figures.samples);
-    // Two requests can be under way, and return the same events.
+    // Two requests can be in progress at the same time, and return the same events.
     const added = figures.events?.filter(({ time }) => time > (events.peek().at(-1)?.time ?? 0)) ?? [];
     if (added.length > 0) events.value = [...events.peek(), ...added].slice(-EVENTS_MAX);
     replicas.value = cluster.replicas.map((replica) => {
@@ -78,7 +80,10 @@ function lastTime(of: Samples | undefined): number {
   return of?.time.at(-1) ?? 0;
 }
 
-/** Adds the newer samples and drops those that are too old. */
+/**
+ * Returns the metric samples of `old` with the newer ones of `added` appended. When it appends samples, it drops those that are
+ * older than `HISTORY_MS`.
+ */
 function joined(old: Samples | undefined, added: Samples): Samples {
   if (old === undefined) return added;
   const last = lastTime(old);
@@ -91,7 +96,7 @@ function joined(old: Samples | undefined, added: Samples): Samples {
   ) as Record<FigureName, (number | null)[]>;
 }
 
-/** Begins to refresh the signals. */
+/** Starts to poll the replica every `REFRESH_MS` for the state of the cluster that the console shows. */
 export function start(): void {
   const next = async (): Promise<void> => {
     if (!document.hidden && !isSignInNeeded.peek()) await refresh();

@@ -4,11 +4,11 @@ import { t } from "../preferences.ts";
 import { authorization, request, signingFetch } from "./api.ts";
 import { encodeRequest, ReplyParser, type RespReply } from "./resp.ts";
 
-/** The replica limits the size of a message. */
+/** The maximum size of one WebSocket message. Longer commands are split, because the replica limits the size of a message. */
 const MESSAGE_BYTES = 256 * 1024;
 
 export interface Listener {
-  /** Gets what no call of `run` waits for. */
+  /** Called with each reply or push message for which no call of `run` is waiting. */
   onReply(reply: RespReply): void;
   onClose(): void;
 }
@@ -20,7 +20,7 @@ export async function commandList(): Promise<CommandList> {
   return commands;
 }
 
-/** Why this page cannot connect to the Redis server; undefined if it can. */
+/** Returns the reason why this page cannot connect to the Redis server, or undefined if it can. */
 export async function whyNoRedis(): Promise<string | undefined> {
   if (signingFetch.peek() !== undefined)
     return t(
@@ -55,7 +55,7 @@ export class RedisConnection {
     };
   }
 
-  /** Signs in as the user of the page. */
+  /** Opens a connection to the Redis server, signs in as the user of the page, and selects the database. */
   static async open(database: number, listener?: Listener): Promise<RedisConnection> {
     const url = new URL("v1/tunnels/redis", document.baseURI);
     url.protocol = url.protocol === "https:" ? "wss:" : "ws:";
@@ -81,14 +81,14 @@ export class RedisConnection {
     return this.#socket.readyState === WebSocket.OPEN;
   }
 
-  /** For a command with exactly one reply. Rejects if that is an error. */
+  /** Sends a command that has exactly one reply, and resolves with that reply. Rejects if the reply is an error. */
   run(words: readonly JsonWord[]): Promise<JsonReply> {
     if (!this.isOpen) return Promise.reject(lostError());
     this.send(words);
     return new Promise((resolve, reject) => this.#waiting.push({ resolve, reject }));
   }
 
-  /** The listener gets the replies. */
+  /** Sends a command without waiting for it. Its replies go to the listener. */
   send(words: readonly JsonWord[]): void {
     const bytes = encodeRequest(words);
     for (let at = 0; at < bytes.length; at += MESSAGE_BYTES) this.#socket.send(bytes.subarray(at, at + MESSAGE_BYTES));
@@ -105,7 +105,10 @@ export const errorIn = (reply: JsonReply): string | undefined =>
 const lostError = (): Error =>
   new Error(t("the connection was lost; the command may have run", "连接已断开；命令可能已执行"));
 
-/** The arguments of AUTH for an Authorization header. */
+/**
+ * Converts the value of an HTTP Authorization header to the arguments of the Redis command AUTH: a user name and a password, or a
+ * token.
+ */
 function credentialsIn(header: string): readonly string[] {
   const [scheme, value = ""] = header.split(" ");
   if (scheme !== "Basic") return value === "" ? [] : [value];

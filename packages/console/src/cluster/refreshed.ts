@@ -11,7 +11,10 @@ export interface Refreshed<T> {
   refresh(): void;
 }
 
-/** `key` changes when `load` asks for something else. */
+/**
+ * A Preact hook that calls `load` repeatedly while the page is visible, and returns the latest result. `key` identifies the data
+ * that `load` fetches: when it changes, the hook starts again with the new `load`.
+ */
 export function useRefreshed<T>(key: string, load: () => Promise<T>, everyMs: number = REFRESH_MS): Refreshed<T> {
   const value = useSignal<T | undefined>(undefined);
   const problem = useSignal("");

@@ -3,7 +3,10 @@ import type { JsonReply, JsonWord } from "@quorate/client/api";
 import { asText, bytesOf, joinBytes } from "../data/text.ts";
 
 export interface RespReply {
-  /** `text` is meant for people, such as a status or the reply of INFO. `push` answers no command. */
+  /**
+   * The kind of reply. `text` is meant for people, such as a status or the reply of INFO. `push` is a message that answers no
+   * command.
+   */
   readonly kind: "value" | "text" | "push";
   readonly value: JsonReply;
 }
@@ -19,7 +22,7 @@ export class ReplyParser {
   #bytes = new Uint8Array();
   #at = 0;
 
-  /** Returns the replies that these bytes complete. */
+  /** Adds bytes from the connection to the parser's buffer, and returns all replies that are now complete. */
   push(bytes: Uint8Array): readonly RespReply[] {
     this.#bytes = joinBytes(this.#bytes.subarray(this.#at), bytes);
     const replies: RespReply[] = [];
@@ -35,7 +38,7 @@ export class ReplyParser {
     }
   }
 
-  /** Undefined if its end has not arrived. */
+  /** Parses the next reply. Returns undefined if it has not arrived completely. */
   #value(): JsonReply | undefined {
     const end = this.#bytes.indexOf(CARRIAGE_RETURN, this.#at);
     const head = end < 0 ? undefined : this.#line(end - this.#at);
@@ -83,7 +86,9 @@ export class ReplyParser {
     return items;
   }
 
-  /** So many bytes, and the end of their line. */
+  /**
+   * Consumes `length` bytes and the line end after them, and returns those bytes. Returns undefined if they have not all arrived.
+   */
   #line(length: number): Uint8Array | undefined {
     const start = this.#at;
     if (start + length + 2 > this.#bytes.length) return undefined;

@@ -3,7 +3,7 @@ import { duration } from "../format.ts";
 import { t } from "../preferences.ts";
 import { silentSince, status } from "./live.ts";
 
-/** Tells that the replica does not answer. The page keeps what it showed last. */
+/** A banner that reports that the replica does not answer. The page keeps showing its last data. */
 export function SilentReplica() {
   const [, tick] = useState(0);
   useEffect(() => {

@@ -1,5 +1,6 @@
 /**
- * How many members may still fail, whichever they are, while the others hold the needed stake. -1 if they do not hold it now.
+ * Returns how many of the running members, whose `stakes` are given, may still fail without loss of the quorum, even if those
+ * with the most stake fail. `needed` is the stake of a quorum. Returns -1 if there is no quorum now.
  */
 export function failuresLeft(stakes: readonly number[], needed: number): number {
   let left = stakes.reduce((sum, stake) => sum + stake, 0) - needed;

@@ -15,7 +15,10 @@ const commands = signal<readonly CommandSummary[]>([]);
 const line = signal("");
 let history: readonly string[] = [];
 
-/** Commands that begin with the first word; once that is complete, the command itself. */
+/**
+ * The commands to suggest: those whose name begins with the first word of the line, or only the exact command once that word is
+ * complete.
+ */
 const suggestions = computed(() => {
   const [name = ""] = line.value.trimStart().toUpperCase().split(/\s/);
   if (name === "") return [];

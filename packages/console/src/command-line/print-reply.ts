@@ -31,7 +31,7 @@ export function printReply(reply: JsonReply, indent = ""): string {
   return lines.join("\n");
 }
 
-/** An array has a method `map`, and a map has a field of that name. */
+/** Whether a reply is an array. A test for the property `map` is not enough, because an array has a method of that name. */
 function isList(reply: JsonReply): reply is readonly JsonReply[] {
   return Array.isArray(reply);
 }

@@ -1,5 +1,5 @@
-// What the command line has sent and received, in the order of time. Replies are not matched with commands, because SUBSCRIBE,
-// MONITOR and CLIENT REPLY change how many there are.
+// The transcript of the command line: what it has sent and received, in the order of time. Replies are not matched with commands,
+// because SUBSCRIBE, MONITOR and CLIENT REPLY change how many replies there are.
 import { signal } from "@preact/signals";
 import type { CommandsResponse } from "@quorate/client/api";
 import { request } from "../cluster/api.ts";
@@ -13,7 +13,7 @@ export interface Entry {
   readonly id: number;
   readonly kind: "sent" | "reply" | "failed" | "note";
   readonly text: string;
-  /** Of a command: the time until the next reply. */
+  /** The time from sending a command until the next reply. Set only for entries of the kind `sent`. */
   readonly tookMs?: number;
 }
 
@@ -21,21 +21,27 @@ const ENTRIES_MAX = 400;
 const CHARACTERS_MAX = 100_000;
 
 export const entries = signal<readonly Entry[]>([]);
-/** What the connection has selected, for the prompt. */
+/** The state of the connection that the prompt shows: whether it is open, its database, and whether a transaction is open. */
 export const state = signal({ isConnected: false, database: 0, isInTransaction: false });
 
 let nextId = 0;
 let connection: RedisConnection | undefined;
-/** Keeps the order of commands while the connection opens. */
+/**
+ * The promise that resolves when all submitted commands have been sent. Each new command is chained to it, so that commands stay
+ * in order even while the connection is still opening.
+ */
 let sending = Promise.resolve();
-/** The commands that have no reply yet, as far as the order of replies shows it. */
+/**
+ * The sent commands that seem to have no reply yet. This is an estimate from the order of the replies, because a reply does not
+ * name its command.
+ */
 let unanswered: { readonly id: number; readonly words: readonly Word[]; readonly sentAt: number }[] = [];
 
 export function submit(line: string): void {
   sending = sending.then(() => send(line)).catch((error: Error) => void add("failed", `(error) ${error.message}`));
 }
 
-/** Ends subscriptions, MONITOR, a transaction and a command that waits. */
+/** Closes the connection, which ends its subscriptions, MONITOR, an open transaction and a blocked command. */
 export function disconnect(): void {
   connection?.close();
 }

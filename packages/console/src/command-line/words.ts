@@ -6,7 +6,10 @@ export class QuoteError extends Error {
 
 const ESCAPES: Readonly<Record<string, string>> = { n: "\n", r: "\r", t: "\t", b: "\b", a: "\x07" };
 
-/** A word is text. If it contains `\x80` or higher, its characters are bytes, and it is sent as base64. */
+/**
+ * A word of a command line. It is normally a string. If it contains an escape of `\x80` or higher, each of its characters stands
+ * for one byte, and it is given as base64.
+ */
 export type Word = string | { readonly base64: string };
 
 export function wordsOf(line: string): readonly Word[] {

@@ -9,7 +9,7 @@ export type Row = readonly Cell[];
 
 export interface Page {
   readonly rows: readonly Row[];
-  /** Where the next page begins; undefined after the last one. */
+  /** The position at which the next page begins, or undefined after the last page. */
   readonly next: string | undefined;
 }
 
@@ -17,7 +17,7 @@ export interface Collection {
   readonly columns: readonly (readonly [en: string, zh: string])[];
   /** The column that can be edited in place. */
   readonly editable?: number;
-  /** The columns of a new entry. */
+  /** The indexes of the columns that the user fills in for a new entry. */
   readonly added: readonly number[];
   readonly sizeCommand: string;
   load(key: JsonWord, from: string): Promise<Page>;
@@ -34,7 +34,7 @@ async function scan(command: string, key: JsonWord, from: string, width: number)
   return { rows, next: cursor === "0" ? undefined : cursor };
 }
 
-/** A page of an ordered collection. The position of the next page is the index of its first entry. */
+/** Loads a page of an ordered collection. The position of the next page is the index of its first entry. */
 async function range(
   words: readonly JsonWord[],
   from: string,
@@ -106,7 +106,10 @@ const list: Collection = {
   },
 };
 
-/** Newest first. The fields of an entry are written as on the command line. */
+/**
+ * The operations that read and change a Redis stream on the data page. They list the newest entries first, and format the fields
+ * of an entry as the words of a command line.
+ */
 const stream: Collection = {
   columns: [
     ["ID, newest first", "ID（从新到旧）"],

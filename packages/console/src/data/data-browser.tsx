@@ -94,7 +94,7 @@ export function DataBrowser() {
 
 const COUNT_EVERY_MS = 3_000;
 
-/** The databases that have keys, with their numbers of keys. */
+/** A selector of the database. It lists the databases that have keys, with their numbers of keys. */
 export function Databases({ choose }: { readonly choose: (index: string) => void }) {
   const counts = useSignal<ReadonlyMap<number, number> | undefined>(undefined);
   useEffect(() => {

@@ -8,7 +8,7 @@ import { query } from "../route.ts";
 
 type Words = readonly JsonWord[];
 
-/** The replica's limit for one request. */
+/** The maximum number of commands that the replica accepts in one request. */
 const COMMANDS_MAX = 1000;
 
 export const database = computed(() => Number(query.value.get("db")) || 0);
@@ -40,14 +40,17 @@ export async function run(...words: Words): Promise<JsonReply> {
   return database.peek() === 0 ? await runOverHttp(...words) : await (await connect()).run(words);
 }
 
-/** Runs the commands atomically if the conditions of TXN hold. Returns whether they did. */
+/**
+ * Runs the commands atomically if all `conditions` hold, which are the words after `IF` in the command TXN. Returns whether the
+ * conditions held.
+ */
 export async function runIf(conditions: Words, ...commands: readonly Words[]): Promise<boolean> {
   const then = commands.flatMap((words) => [words.length, ...words]);
   const reply = await run("TXN", ...(conditions.length > 0 ? ["IF", ...conditions] : []), "THEN", ...then);
   return (reply as readonly JsonReply[])[0] === 1;
 }
 
-/** Runs many reads. The reply of a refused one is undefined. */
+/** Runs many read commands, and returns their replies in order. The reply of a command that the replica refuses is undefined. */
 export async function readAll(reads: readonly Words[]): Promise<readonly (JsonReply | undefined)[]> {
   if (database.peek() !== 0) {
     const connection = await connect();
@@ -63,7 +66,10 @@ export async function readAll(reads: readonly Words[]): Promise<readonly (JsonRe
   return replies;
 }
 
-/** The number of keys in each database that has any. Without a Redis server, only that of the present one. */
+/**
+ * Returns the number of keys in each database that has any. Without a Redis server, it returns only the count of the selected
+ * database.
+ */
 export async function countKeys(): Promise<ReadonlyMap<number, number>> {
   if ((await whyNoRedis()) !== undefined) return new Map([[database.peek(), Number(await run("DBSIZE"))]]);
   const text = String(await (await connect()).run(["INFO", "keyspace"]));

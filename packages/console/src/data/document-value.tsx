@@ -7,7 +7,10 @@ import { t } from "../preferences.ts";
 import { run, runIf } from "./database.ts";
 import type { Attempt } from "./value.tsx";
 
-/** A longer text would make the page slow. A path selects a part of it. */
+/**
+ * The maximum number of characters of a document that are shown, because a longer text would make the page slow. The user can
+ * select a part with a path.
+ */
 const SHOWN_LENGTH_MAX = 256 * 1024;
 
 interface DocumentValueProps {

@@ -12,7 +12,7 @@ import type { Attempt } from "./value.tsx";
 interface EntriesProps {
   readonly name: JsonWord;
   readonly collection: Collection;
-  /** Increases when the key changes. */
+  /** The revision of the key's last change. The entries are reloaded when it increases. */
   readonly revision: number;
   readonly attempt: Attempt;
 }
@@ -130,7 +130,7 @@ export function Entries({ attempt, collection, name, revision }: EntriesProps) {
 interface NewEntryProps {
   readonly collection: Collection;
   readonly label: string;
-  /** Returns whether the entry was added. */
+  /** Adds the entry that the user has submitted, and returns whether that succeeded. */
   readonly onAdd: (row: Row) => Promise<boolean>;
 }
 

@@ -7,7 +7,7 @@ import { type KeyList, NAMES_MAX } from "./keys.ts";
 import { type Folder, levelOf } from "./prefixes.ts";
 
 const ROWS_AT_ONCE = 50;
-/** Deeper keys get no further folders. */
+/** The maximum depth of folders in the tree of keys. A folder at this depth lists all its keys directly, without subfolders. */
 const DEPTH_MAX = 8;
 
 interface TreeProps {
@@ -29,7 +29,7 @@ export function KeyTree({ prefix, reload, ...props }: TreeProps & { readonly pre
   );
 }
 
-/** Says whether the tree has all keys, and whether it follows their changes. */
+/** A status line that shows whether the tree lists all keys or only a sample, and whether it is still updated when keys change. */
 function Coverage({ list, reload }: { readonly list: KeyList; reload(): void }) {
   const [isComplete, isLoading, frozenAt] = [list.isComplete.value, list.isLoading.value, list.frozenAt.value];
   const { length } = list.ids.value;

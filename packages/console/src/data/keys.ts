@@ -20,31 +20,37 @@ export const TYPES = [
 
 export interface Filter {
   readonly prefix: string;
-  /** Empty for all types. */
+  /** The type of the keys to list. Empty for all types. */
   readonly type: string;
 }
 
 export interface KeyFacts {
   readonly type: string;
-  /** Null if the user may not ask for it. */
+  /** The memory that the key uses, or null if the user may not ask for it. */
   readonly bytes: number | null;
-  /** In the browser's clock; undefined for a key that never expires. */
+  /** The time at which the key expires, by the browser's clock. Undefined for a key that never expires. */
   readonly expiresAt: number | undefined;
 }
 
 const SCANNED_AT_ONCE = 1000;
-/** Without a request for all keys, a scan pauses after so many names, or after this time. */
+/**
+ * The number of key names after which the scan of the database stops, unless the user has asked for all keys. It also stops after
+ * `SAMPLE_MS`, and can be continued later.
+ */
 const SAMPLE = 5_000;
 const SAMPLE_MS = 3_000;
-/** The memory of the page. */
+/** The maximum number of key names that the list loads, which bounds the memory of the page. */
 export const NAMES_MAX = 500_000;
 const CHANGES_MAX = 50;
-/** The list takes in changes at this interval. With more changed keys than the limit, it stops following them. */
+/**
+ * The interval at which the list of keys is updated with the changes that the replica has reported. If `CHANGED_MAX` changed keys
+ * pile up between two updates, the live updates stop.
+ */
 const UPDATE_MS = 500;
 const CHANGED_MAX = 2_000;
 const RETRY_MS = 2_000;
 
-/** Text that identifies a key, also one that is not UTF-8. */
+/** Returns a string that identifies a key, even if the key is not UTF-8. */
 export function idOf(name: JsonWord): string {
   return typeof name === "object" ? `base64:${name.base64}` : String(name);
 }
@@ -54,14 +60,20 @@ export function nameOf(id: string): JsonWord {
 }
 
 export class KeyList {
-  /** Sorted only if `isComplete`; a sample stays in the order of the scan. */
+  /**
+   * The ids of the keys that the scan has found so far. They are sorted once the scan is complete, and are in the order of the
+   * scan until then.
+   */
   readonly ids = signal<readonly string[]>([]);
-  /** The scan has ended. */
+  /** Whether the scan has reached its end. */
   readonly isComplete = signal(false);
   readonly isLoading = signal(true);
-  /** Since when the list misses changes of other clients; undefined while it follows them. */
+  /**
+   * The time at which the list of keys stopped being updated with the changes that other clients make, or undefined while it is
+   * still updated.
+   */
   readonly frozenAt = signal<number | undefined>(undefined);
-  /** Of the keys that were shown. */
+  /** The type, size and expiry of the keys that were shown, by id. */
   readonly facts = signal<ReadonlyMap<string, KeyFacts>>(new Map());
   readonly changes = signal<readonly Change[]>([]);
   readonly problem = signal("");
@@ -69,7 +81,10 @@ export class KeyList {
   readonly #stop = new AbortController();
   readonly #known = new Set<string>();
   readonly #changed = new Set<string>();
-  /** The keys whose facts were requested, and those for which that is still to do. */
+  /**
+   * The ids of the keys whose type, size and expiry have already been requested from the replica. `#wanted` has those for which
+   * this request must still be sent.
+   */
   readonly #described = new Set<string>();
   readonly #wanted = new Set<string>();
   #cursor = "0";
@@ -83,7 +98,10 @@ export class KeyList {
     this.#stop.abort();
   }
 
-  /** Continues the scan: for a sample, or to its end. */
+  /**
+   * Continues the scan of the database's keys. If `wantsAll`, it runs to the end, or to `NAMES_MAX` names. Otherwise it stops at
+   * `SAMPLE` names, or after `SAMPLE_MS`.
+   */
   async load(wantsAll: boolean): Promise<void> {
     const { prefix, type } = this.#filter;
     const pattern = `${prefix.replace(/[\\*?[\]]/g, "\\$&")}*`;
@@ -115,14 +133,14 @@ export class KeyList {
     this.isLoading.value = false;
   }
 
-  /** Requests the facts of keys that are shown. */
+  /** Requests the type, size and expiry of the given keys, which the page is showing, unless they have already been requested. */
   describe(ids: readonly string[]): void {
     const isIdle = this.#wanted.size === 0;
     for (const id of ids) if (!this.#described.has(id)) this.#wanted.add(id);
     if (isIdle && this.#wanted.size > 0) queueMicrotask(() => void this.#describeWanted());
   }
 
-  /** The key may have been created, changed or deleted. */
+  /** Schedules a check of a key that may have been created, changed or deleted. */
   touch(id: string): void {
     if (id.startsWith(this.#filter.prefix) || typeof nameOf(id) === "object") this.#changed.add(id);
   }
@@ -147,7 +165,10 @@ export class KeyList {
     this.facts.value = facts;
   }
 
-  /** The scan begins after the watch, so that the list misses no change. */
+  /**
+   * Starts to watch the keys for changes, scans the existing keys, and then keeps updating the list until it is closed. The scan
+   * begins after the watch, so that the list misses no change.
+   */
   async #start(): Promise<void> {
     if (database.peek() === 0) await new Promise<void>((resolve) => void this.#watch(resolve));
     else this.#freeze();
@@ -183,7 +204,10 @@ export class KeyList {
     }
   }
 
-  /** The type of a changed key shows whether it exists, whichever events it had. */
+  /**
+   * Updates the list for the keys that have changed since the last update. To learn whether such a key still exists, it reads the
+   * key's type, and does not rely on the kind of change that was reported.
+   */
   async #update(): Promise<void> {
     const ids = [...this.#changed];
     if (ids.length === 0) return;

@@ -1,4 +1,4 @@
-// Who holds a lock, an election or a semaphore.
+// Shows the holders of a lock, an election or a semaphore.
 import { useSignal } from "@preact/signals";
 import type { JsonWord } from "@quorate/client/api";
 import { useEffect } from "preact/hooks";
@@ -6,7 +6,7 @@ import { duration } from "../format.ts";
 import { t } from "../preferences.ts";
 import { run } from "./database.ts";
 
-/** The command that lists the holders, by type. */
+/** The command that lists the current holders of a lock, an election or a semaphore, by the type of the key. */
 export const LEASES: Readonly<Record<string, string>> = {
   lock: "LOCK.HOLDER",
   election: "ELECTION.WINNER",

@@ -3,18 +3,25 @@
 const SEPARATOR = ":";
 
 export interface Folder {
-  /** With the colon at its end. */
+  /** The common prefix of the folder's keys, including the colon at its end. */
   readonly prefix: string;
   readonly ids: readonly string[];
 }
 
-/** What follows directly after a prefix. Each name is in exactly one folder, or among `ids`; the order of the names is kept. */
+/**
+ * One level of the tree in which the console shows key names: the folders and the keys directly below a prefix. Each key name
+ * with that prefix is either in exactly one of `folders`, or in `ids`, which lists the keys without a folder. The names keep
+ * their order.
+ */
 export interface Level {
   readonly folders: readonly Folder[];
   readonly ids: readonly string[];
 }
 
-/** The first `offset` characters are the prefix. A name that shares its next part with no other gets no folder. */
+/**
+ * Groups key names that have a common prefix of `offset` characters into folders, by their text up to the next colon. A name that
+ * would be alone in its folder, or has no further colon, gets no folder.
+ */
 export function levelOf(ids: readonly string[], offset: number): Level {
   const groups = new Map<string, string[]>();
   const prefixes = ids.map((id) => {

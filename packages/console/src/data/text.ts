@@ -14,7 +14,10 @@ export function joinBytes(left: Uint8Array, right: Uint8Array): Uint8Array<Array
   return joined;
 }
 
-/** Undefined if the bytes are not UTF-8. The end of an incomplete text may cut a character. */
+/**
+ * Decodes UTF-8, and returns undefined if the bytes are invalid. Unless `isComplete`, the bytes may end in the middle of a
+ * character.
+ */
 export function asText(bytes: Uint8Array, isComplete: boolean): string | undefined {
   try {
     return new TextDecoder("utf-8", { fatal: true, ignoreBOM: true }).decode(bytes, { stream: !isComplete });
@@ -29,7 +32,10 @@ export interface FormattedJson {
   readonly isCompact: boolean;
 }
 
-/** Undefined unless the text is a JSON object or array that survives formatting: large numbers would change. */
+/**
+ * Returns the indented and the compact form of a JSON object or array. Returns undefined for other text, and if formatting would
+ * change the content, as it does for large numbers.
+ */
 export function formatJson(text: string): FormattedJson | undefined {
   if (!/^\s*[[{]/.test(text)) return undefined;
   try {
@@ -45,7 +51,7 @@ export function formatJson(text: string): FormattedJson | undefined {
 
 const ROW = 16;
 
-/** Offset, hexadecimal digits and printable characters of each 16 bytes. */
+/** Returns a hex dump, with the offset, the hexadecimal digits and the printable characters of 16 bytes on each line. */
 export function hexDump(bytes: Uint8Array): string {
   const lines = Array.from({ length: Math.ceil(bytes.length / ROW) }, (_, row) => {
     const part = [...bytes.subarray(row * ROW, (row + 1) * ROW)];

@@ -16,7 +16,7 @@ import { StringValue } from "./string-value.tsx";
 interface ValueProps {
   readonly name: JsonWord;
   readonly changes: ReadonlySignal<readonly Change[]>;
-  /** The page may have changed the key. */
+  /** Called when the page may have changed the key. */
   readonly onChanged: () => void;
   readonly onClose: () => void;
 }
@@ -42,7 +42,10 @@ export function Value({ changes, name, onChanged, onClose }: ValueProps) {
   };
   useEffect(() => void load(), [revision]);
 
-  /** Runs a change, and shows why it failed. Returns whether it succeeded. */
+  /**
+   * Runs `change`, which edits the shown key, and then reloads the key. If that fails, it shows the error. Returns whether it
+   * succeeded.
+   */
   const attempt = async (change: () => Promise<unknown>): Promise<boolean> => {
     problem.value = "";
     try {
@@ -114,5 +117,8 @@ export function Value({ changes, name, onChanged, onClose }: ValueProps) {
   );
 }
 
-/** Runs a change and reports its problem; returns whether it succeeded. */
+/**
+ * A function that runs `change`, an edit of the shown key, and shows the error if it fails. It returns whether the edit
+ * succeeded.
+ */
 export type Attempt = (change: () => Promise<unknown>) => Promise<boolean>;

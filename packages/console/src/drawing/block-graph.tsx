@@ -12,7 +12,7 @@ export interface ChosenSlot {
 
 interface BlockGraphProps {
   readonly names: readonly string[];
-  /** Reads the signals on which the rounds depend. */
+  /** Returns the rounds to draw. It must read the signals on which they depend, so that the graph is redrawn when those change. */
   readonly rounds: () => readonly GraphRound[];
   readonly chosen: ChosenSlot | undefined;
   readonly onChoose: (slot: ChosenSlot) => void;
@@ -21,7 +21,7 @@ interface BlockGraphProps {
 const LEFT = 44;
 const TOP = 26;
 const COLUMN = 62;
-/** For large clusters: 60 rounds fit on a page. */
+/** The width of a round's column for large clusters, in pixels. With it, 60 rounds fit on a page. */
 const NARROW_COLUMN = 13;
 
 export function BlockGraph({ chosen, names, onChoose, rounds }: BlockGraphProps) {
@@ -125,7 +125,10 @@ interface Box {
   readonly size: number;
 }
 
-/** Blocks whose commands are ordered are filled. Blocks with commands are stronger than those that only vote. */
+/**
+ * Draws one block of the graph as a square. The square is filled once the block has its place in the log, with a stronger colour
+ * if the block has commands than if it is empty.
+ */
 function drawBlock(
   { colors, context, font }: Surface,
   { size, x, y }: Box,

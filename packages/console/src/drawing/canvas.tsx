@@ -16,10 +16,10 @@ export interface Surface {
 }
 
 interface CanvasProps {
-  /** What the picture shows, for people who do not see it. */
+  /** A description of the picture for screen readers. */
   readonly label: string;
   readonly height: number;
-  /** Reads the signals that the picture depends on. */
+  /** Draws the picture. It must read the signals that the picture depends on, so that it is called again when they change. */
   readonly draw: (surface: Surface) => void;
   readonly onPick?: (x: number, y: number) => void;
   readonly onKeyDown?: (event: KeyboardEvent) => void;
@@ -80,7 +80,7 @@ export function Canvas({ draw, height, label, onKeyDown, onPick }: CanvasProps) 
   );
 }
 
-/** A canvas cannot use CSS variables. */
+/** Resolves the theme's CSS colour variables to plain colours, because a canvas cannot use CSS variables. */
 function colorsOf(element: HTMLElement): Colors {
   const resolve = (name: string): string => {
     element.style.color = `var(--${name})`;

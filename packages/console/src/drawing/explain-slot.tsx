@@ -7,7 +7,7 @@ interface ExplainSlotProps {
   readonly slot: ChosenSlot | undefined;
   readonly rounds: readonly GraphRound[];
   readonly names: readonly string[];
-  /** Stake that commits a block. */
+  /** The stake that is needed to commit a block. */
   readonly quorum: number;
   readonly total: number;
 }

@@ -7,9 +7,9 @@ import { Canvas, type Surface } from "./canvas.tsx";
 interface LatenciesProps {
   readonly height: number;
   readonly simulation: () => Pick<Simulation, "now" | "results">;
-  /** Nothing before this time is shown. */
+  /** The earliest simulated time that the chart shows. */
   readonly fromMs?: number;
-  /** Width of the shown time. */
+  /** The length of the time window that the chart shows. */
   readonly spanMs: number;
   /** Times of events, such as a crash. */
   readonly marks: readonly { readonly at: number; readonly text: string }[];
@@ -19,7 +19,7 @@ const SCALES = [
   [0, 50, 200, 500],
   [0, 200, 1000, 3000],
 ] as const;
-/** Results that decide the scale. */
+/** The number of recent writes whose latencies decide the scale of the chart. */
 const RECENT = 200;
 const LEFT = 52;
 const BOTTOM = 18;

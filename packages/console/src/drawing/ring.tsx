@@ -6,12 +6,18 @@ import { Canvas, type Surface } from "./canvas.tsx";
 
 interface RingProps {
   readonly height: number;
-  /** Reads the time, so that the picture follows it. */
+  /**
+   * Returns the simulation to draw. The function must also read the Preact signal that holds the simulated time, so that the
+   * picture is redrawn as that time advances.
+   */
   readonly simulation: () => Simulation;
 }
 
 const RADIUS = 22;
-/** With more members, there is no room for their notes. */
+/**
+ * The maximum number of members for which the picture of the cluster shows a short text below each member, such as its role or
+ * the value that it stores. With more members, there is no space for these texts.
+ */
 const NOTES_MAX = 12;
 
 export function Ring({ height, simulation }: RingProps) {
@@ -54,7 +60,7 @@ function drawMessage(
   const [start, end] = [centers[from]!, centers[to]!];
   const done = (now - sentAt) / (arrivesAt - sentAt);
   const length = Math.hypot(end.x - start.x, end.y - start.y) || 1;
-  // Opposite directions take parallel ways.
+  // Messages in opposite directions use parallel paths.
   const side = { x: (-(end.y - start.y) / length) * 4, y: ((end.x - start.x) / length) * 4 };
   context.globalAlpha = hasCommands ? 1 : 0.45;
   context.fillStyle = hasCommands ? colors.accent : colors.soft;
@@ -80,7 +86,7 @@ function drawMember(
   member: SceneMember,
   { hasNote, size, x, y }: MemberPlace,
 ): void {
-  const color = { serving: colors.good, waiting: colors.warn, down: colors.soft }[member.state];
+  const color = { ready: colors.good, waiting: colors.warn, down: colors.soft }[member.state];
   context.beginPath();
   context.arc(x, y, size, 0, 7);
   context.fillStyle = colors.card;

@@ -6,7 +6,7 @@ const SHOWN_BYTES = 64 * 1024;
 
 const escaped = (byte: number): string => `\\x${byte.toString(16).padStart(2, "0")}`;
 
-/** Invisible characters, the backslash, and bytes that are not text become `\xNN`. */
+/** Formats an etcd key as text. Invisible characters, the backslash, and bytes that are not text become `\xNN`. */
 export function printKey(key: Uint8Array): string {
   const text = asText(key, true);
   if (text === undefined)
@@ -34,11 +34,14 @@ export function wordOf(key: Uint8Array): JsonWord {
 export interface PrintedValue {
   readonly text: string;
   readonly isBinary: boolean;
-  /** Less than the size of a large value. */
+  /** The number of the value's bytes that `text` shows. For a large value, it is less than the value's size. */
   readonly shownBytes: number;
 }
 
-/** Protocol Buffers are often valid UTF-8, so control characters also mark a value as binary. */
+/**
+ * Formats an etcd value as text, as indented JSON or as a hex dump. Control characters also mark a value as binary, because
+ * Protocol Buffers are often valid UTF-8.
+ */
 export function printValue(value: Uint8Array): PrintedValue {
   const shown = value.subarray(0, SHOWN_BYTES);
   const text = asText(shown, shown.length === value.length);

@@ -82,7 +82,7 @@ function Store({ status }: { readonly status: Status }) {
       {revision === 1 && (
         <p class="soft">
           {t(
-            "The store is empty. Its keys are apart from those on the page Data. To serve etcd clients, set etcd.listen, or run",
+            "The store is empty. Its keys are separate from those on the Data page. To serve etcd clients, set etcd.listen, or run",
             "存储为空。它的键与“数据”页面的键相互独立。要为 etcd 客户端提供服务，请设置 etcd.listen，或运行",
           )}{" "}
           <code>quorate local --etcd</code>

@@ -5,11 +5,11 @@ import { linkTo, query } from "../route.ts";
 
 export const parameter = (name: string): string => query.value.get(name) ?? "";
 
-/** The present view with other parameters. */
+/** Returns a link to the current view with some of its URL parameters changed. */
 export const linkWith = (changes: Readonly<Record<string, string>>): string =>
   linkTo("etcd", { ...Object.fromEntries(query.value), ...changes });
 
-/** As etcdctl prints it. */
+/** Formats a lease id in hexadecimal, as etcdctl prints it. */
 export const printLease = (id: string): string => (/^\d+$/.test(id) ? BigInt(id).toString(16).padStart(16, "0") : id);
 
 export function Problem({ text }: { readonly text: string }) {
@@ -33,7 +33,7 @@ export function Facts({ facts }: { readonly facts: readonly (readonly [title: st
   );
 }
 
-/** `name` is the parameter that says where the page begins. */
+/** The links to the first and the next page of a list. `name` is the URL parameter that says where the page begins. */
 export function Pages({ name, next }: { readonly name: string; readonly next: string | undefined }) {
   if (parameter(name) === "" && next === undefined) return null;
   return (
@@ -44,7 +44,10 @@ export function Pages({ name, next }: { readonly name: string; readonly next: st
   );
 }
 
-/** On a phone, the details cover the list. `name` is the parameter that has opened them. */
+/**
+ * The header of the panel with the details of a key or a lease. It has a "Back" link, because on a phone the panel covers the
+ * list. `name` is the URL parameter that selects the shown item, and the link clears it.
+ */
 export function DetailsHeader({ name, title }: { readonly name: string; readonly title: string }) {
   return (
     <header>

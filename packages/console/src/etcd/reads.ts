@@ -5,13 +5,20 @@ import { readAll } from "../data/database.ts";
 import { bytesOf } from "../data/text.ts";
 import { endOf, parseKey, printKey, wordOf } from "./bytes.ts";
 
-/** These reads cost more than a report of the replica, so they are repeated less often. */
+/**
+ * The interval at which the etcd page reloads its data. It is longer than the interval for a replica's status, because reads of
+ * the etcd store cost more.
+ */
 export const REFRESH_MS = 5000;
 const PAGE = 100;
-/** Each large folder takes one request. The next page continues after so many. */
+/**
+ * The maximum number of requests that the console sends to fill one page of the list of etcd keys. A page can need many, because
+ * the keys of one large folder fill a whole reply, but give only one row. After this many requests, the list continues on the
+ * next page.
+ */
 const REQUESTS_MAX = 20;
 const SLASH = 0x2f;
-/** The first of all keys. As the end of a range, it means all further keys. */
+/** The lowest possible etcd key. As the end of a range, it means that the range has no end. */
 const ZERO = Uint8Array.of(0);
 
 type KeyValue = readonly [
@@ -31,9 +38,12 @@ type Slice = readonly [
 ];
 
 export interface Entry {
-  /** A key, or the prefix of a folder. */
+  /**
+   * The name of this entry in the list of etcd keys: a key, or the common prefix of the keys that the console shows as one
+   * folder.
+   */
   readonly name: string;
-  /** Of the last change. A folder has none. */
+  /** The revision of the key's last change. Missing for a folder. */
   readonly revision?: number;
 }
 
@@ -43,7 +53,10 @@ export interface Page<T> {
   readonly next: string | undefined;
 }
 
-/** The keys and folders directly below a prefix. It reads no value, and skips the keys of a folder. */
+/**
+ * Reads one page of the etcd keys and folders directly below a prefix, starting at the key `from`. It reads no values, and skips
+ * the keys inside a folder.
+ */
 export async function readEntries(prefix: string, from: string): Promise<Page<Entry>> {
   const start = parseKey(prefix);
   const end = wordOf(endOf(start) ?? ZERO);
@@ -74,13 +87,13 @@ export interface Version {
   readonly value: Uint8Array;
   readonly created: number;
   readonly revision: number;
-  /** 0 for a deletion. */
+  /** The etcd version of the key at this revision, or 0 if the revision deleted the key. */
   readonly version: number;
-  /** "0" without a lease. */
+  /** The id of the key's lease, or "0" if it has none. */
   readonly lease: string;
 }
 
-/** The newest version is first. */
+/** Reads one page of the versions of a key, newest first. If `before` is not empty, the page begins below that revision. */
 export async function readHistory(key: string, before: string): Promise<Page<Version>> {
   const read = async (revision: string) =>
     (await run(
@@ -92,13 +105,13 @@ export async function readHistory(key: string, before: string): Promise<Page<Ver
     return { value: bytesOf(value), created, revision, version, lease };
   });
   const oldest = items.at(-1)?.revision.toString();
-  // The reply does not tell whether it is complete.
+  // Read once more, because the reply does not say whether it is complete.
   return { items, next: oldest !== undefined && (await read(oldest)).length > 0 ? oldest : undefined };
 }
 
 export interface Lease {
   readonly id: string;
-  /** -1 if the lease has ended. */
+  /** The time until the lease expires, or -1 if it has ended. */
   readonly secondsLeft: number;
   readonly secondsGranted: number;
   readonly keys: readonly string[];
@@ -109,7 +122,7 @@ function leaseOf(id: string, reply: JsonReply): Lease {
   return { id, secondsLeft, secondsGranted, keys: keys.map((key) => printKey(bytesOf(key))) };
 }
 
-/** Without their keys, because one lease can have megabytes of them. */
+/** Reads one page of the leases. It omits their keys, because one lease can have megabytes of keys. */
 export async function readLeases(from: string): Promise<Page<Lease>> {
   const [, all] = (await run("ETCD.LEASES")) as readonly [number, readonly string[]];
   const ids = all.filter((id) => id >= from).sort();

@@ -15,13 +15,16 @@ import { linkTo, query, replaceQuery } from "../route.ts";
 const NEWEST = 10;
 const SHOWN_LENGTH_MAX = 300;
 
-/** The commands of this page have no bytes among their words. */
+/**
+ * The client API for feeds, which sends its commands to the database that the page has selected. It converts all arguments to
+ * strings, which loses nothing because this page sends no binary arguments.
+ */
 const feeds = feedsOf({ run: async ({ decode, words }) => decode(await run(...words.map(String))) });
 
 const STATES: Readonly<Record<FeedInfo["state"], readonly [en: string, zh: string, tone: string]>> = {
   following: ["follows changes", "正在记录变更", "good"],
   copying: ["copies existing keys", "正在复制已有的键", "warn"],
-  waiting: ["waits for room", "等待空间", "warn"],
+  waiting: ["waiting for space", "等待空间", "warn"],
   full: ["full", "已满", "bad"],
   stopped: ["stopped", "已停止", "bad"],
 };
@@ -135,7 +138,7 @@ function NewFeed({ create, onCancel }: NewFeedProps) {
         <input name="prefix" placeholder="user:" />
       </label>
       <label>
-        {t("Entries at most", "条目上限")}
+        {t("Maximum entries", "条目上限")}
         <input name="length" type="number" required min={10} defaultValue="1000000" />
       </label>
       <label>
@@ -235,7 +238,10 @@ const printable = (word: string | Uint8Array): string =>
 
 type Entry = readonly [id: string, fields: readonly JsonWord[]];
 
-/** Values can be large, so the entries are loaded again only when `position` changes. */
+/**
+ * A list of the newest entries of a feed. The entries can be large, so they are loaded again only when `position`, a text that
+ * changes when the feed advances, has changed.
+ */
 function Newest({ position, stream }: { readonly stream: string; readonly position: string }) {
   const entries = useSignal<readonly Entry[]>([]);
   const problem = useSignal("");

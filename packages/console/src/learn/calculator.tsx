@@ -90,7 +90,10 @@ export default function Calculator() {
   );
 }
 
-/** One number is a count of equal members, and several are stakes. Empty if the count is invalid. */
+/**
+ * Parses the stakes that the user has typed. One number is a count of members with equal stakes, and several numbers are their
+ * stakes. Returns an empty list if the count is invalid.
+ */
 function stakesIn(text: string): readonly number[] {
   const numbers = text
     .trim()

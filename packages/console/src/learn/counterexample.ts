@@ -2,29 +2,35 @@
 
 export interface Votes {
   readonly stakes: readonly number[];
-  /** Stake that accepts a value. */
+  /** The size of a quorum, in stake. A value counts as accepted if members with this much stake accept it. */
   readonly quorum: number;
-  /** Stake that may be Byzantine: such members accept both values. */
+  /** The stake that may be Byzantine. A Byzantine member may accept both of two conflicting values. */
   readonly byzantine: number;
-  /** Members that can reach each other. Without a partition, one group of all members. */
+  /** The groups of members that can reach each other. Without a partition, there is one group with all members. */
   readonly groups: readonly (readonly number[])[];
-  /** Each group counts a majority of its own members instead of `quorum`. */
+  /**
+   * Whether each group of a partitioned cluster takes a majority of its own stake as its quorum, instead of the fixed stake in
+   * `quorum`.
+   */
   readonly isShrinking: boolean;
 }
 
 export interface Pair {
   readonly left: readonly number[];
   readonly right: readonly number[];
-  /** Members of both quorums. */
+  /** The members that are in both quorums. */
   readonly shared: readonly number[];
 }
 
 export interface Search {
-  /** Two quorums that share only Byzantine members. Undefined if any two share a correct member. */
+  /**
+   * Two quorums that share only members that may be Byzantine, and so could accept different values. Undefined if any two quorums
+   * share an honest member.
+   */
   readonly conflict: Pair | undefined;
   /** The two quorums that share the least stake. */
   readonly closest: Pair | undefined;
-  /** Pairs of quorums that were compared. */
+  /** The number of pairs of quorums that were compared. */
   readonly pairs: number;
 }
 
@@ -35,7 +41,7 @@ export function findConflict(votes: Votes): Search {
   let closest: Pair | undefined;
   let least = Infinity;
   for (const [at, left] of quorums.entries()) {
-    // A quorum shares all members with itself: only with so many Byzantine members it could accept two values.
+    // A quorum is also compared with itself, because it can accept two values if all its members are Byzantine.
     for (const right of quorums.slice(at)) {
       pairs += 1;
       const shared = left.filter((member) => right.includes(member));
@@ -46,7 +52,10 @@ export function findConflict(votes: Votes): Search {
   return { conflict: least <= byzantine ? closest : undefined, closest, pairs };
 }
 
-/** The members that are left if the heaviest ones that fit into the stake `crash` stop. */
+/**
+ * Returns the members that still run after members with a total stake of at most `crash` have stopped. The members with the most
+ * stake are stopped first.
+ */
 export function survivors(stakes: readonly number[], crash: number): readonly number[] {
   let left = crash;
   const heaviestFirst = [...stakes.keys()].toSorted((a, b) => stakes[b]! - stakes[a]! || b - a);

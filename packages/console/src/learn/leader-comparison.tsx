@@ -69,7 +69,7 @@ function Side({ name, player }: { readonly name: string; readonly player: Player
   );
 }
 
-/** The longest time without any acknowledged write, since the member crashed. */
+/** Shows the longest time without any acknowledged write since the member crashed. */
 function LongestPause({ player }: { readonly player: Player<Simulation> }) {
   player.time.value;
   const { now, results } = player.simulation.value;
@@ -93,7 +93,7 @@ export function longestPause(times: readonly number[], now: number): number {
   return longest;
 }
 
-/** The leader crashes. */
+/** Simulates a Raft cluster up to `time`. Its leader crashes at `CRASH_AT`. */
 export function runRaft(time: number): Raft {
   const raft = new Raft({ ...SURROUNDINGS, members: MEMBERS });
   raft.runUntil(Math.min(time, CRASH_AT));
@@ -102,7 +102,10 @@ export function runRaft(time: number): Raft {
   return raft;
 }
 
-/** All members are equal, so any of them crashes. */
+/**
+ * Simulates a Quorate cluster up to `time`. The first member crashes at `CRASH_AT`; the choice does not matter, because all
+ * members are equal.
+ */
 export function runQuorate(time: number): Run {
   const stakes = Array.from({ length: MEMBERS }, () => 1);
   const run = new Run({ ...SURROUNDINGS, stakes, fault: { byzantine: 0, crash: 2 } }, [

@@ -5,13 +5,16 @@ import { SimulatedCluster } from "../simulation/cluster.ts";
 export const NAMES: readonly string[] = ["A", "B", "C", "D"];
 export const QUORUM = 3;
 
-/** The cluster has started, and is silent. */
+/** The simulated time by which the cluster has started and has become idle. */
 const IDLE_MS = 2_000;
 
 export interface FollowedWrite {
-  /** The block with the command. */
+  /** The slot of the block that contains the write's command. */
   readonly slot: { readonly round: number; readonly author: number };
-  /** The graph when the block is made, when another member has voted for it, and when it is committed. */
+  /**
+   * Three copies of the block graph: when the write's block has just been made, when another member has voted for that block, and
+   * when it is committed.
+   */
   readonly moments: readonly (readonly GraphRound[])[];
 }
 

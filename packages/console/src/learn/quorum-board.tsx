@@ -1,5 +1,5 @@
-// Members as circles. The board looks for two quorums that accept different values, and shows them if they exist.
-// Otherwise it shows who is down, or the two quorums that overlap least.
+// Shows members as circles. The board looks for two quorums that accept different values, and shows them if they exist. Otherwise
+// it shows the members that are down, or the two quorums that overlap least.
 import { useSignal } from "@preact/signals";
 import { t } from "../preferences.ts";
 import { memberName } from "../simulation/cluster.ts";
@@ -9,7 +9,7 @@ export interface BoardProps {
   readonly stakes: readonly number[];
   readonly quorum: number;
   readonly byzantine?: number;
-  /** Stake that is down, to see whether a quorum is left. */
+  /** The stake that is down. The board shows whether a quorum is left without it. */
   readonly crash?: number;
   readonly groups?: readonly (readonly number[])[];
   readonly isShrinking?: boolean;

@@ -12,9 +12,9 @@ import type { Simulation } from "../simulation/scene.ts";
 
 interface SimulatedProps {
   readonly members: number;
-  /** The first letter after those of the members can join. */
+  /** Whether there is one more replica that can join. Its name is the letter after those of the members. */
   readonly hasSpare?: boolean;
-  /** What the buttons do: all their actions at once. */
+  /** The buttons below the cluster. A click performs all actions of its button at the same time. */
   readonly buttons: readonly { readonly text: string; readonly actions: readonly Pick<Action, "kind" | "member">[] }[];
 }
 
@@ -94,7 +94,7 @@ function Membership({ player }: { readonly player: Player<Run> }) {
   );
 }
 
-/** Plays while the figure is on the page. */
+/** A Preact hook that plays the simulations while the calling component is on the page. */
 export function usePlaying(players: readonly Player<Simulation>[]): void {
   useEffect(() => {
     for (const player of players) {
@@ -114,7 +114,7 @@ export function Acknowledged({ player }: { readonly player: Player<Simulation> }
   return <output>{t(`${count} writes acknowledged`, `已确认 ${count} 次写入`)}</output>;
 }
 
-/** Buttons that stop and start one member. */
+/** Returns two buttons for a simulated cluster: one crashes the given members, and the other starts them again. */
 export function crashButtons(...members: readonly number[]): SimulatedProps["buttons"] {
   const names = members.map(memberName).join(", ");
   const all = (kind: Action["kind"]) => members.map((member) => ({ kind, member }));

@@ -6,7 +6,10 @@ import { shortLink, Table } from "./views.tsx";
 const INDENT_MAX = 16;
 const REASON_CHARACTERS_MAX = 200;
 
-/** Follows a revert down through the callers that have only passed it on. */
+/**
+ * Returns the contract call in which a transaction's failure originated, or undefined if the transaction succeeded. If a call has
+ * only passed on the revert of its last inner call, the search continues in that inner call.
+ */
 function originOf(root: InnerCall): InnerCall | undefined {
   if (root.error === undefined) return undefined;
   for (let call = root; ; ) {

@@ -48,7 +48,10 @@ export interface InnerCall {
 
 type Call = readonly [method: string, ...parameters: readonly unknown[]];
 
-/** Sends one batch, and returns the results in order. */
+/**
+ * Sends `eth_*` calls to the ledger in one JSON-RPC batch, and returns their results in order. The method names are given without
+ * the prefix `eth_`.
+ */
 export async function read<T extends readonly unknown[]>(...calls: readonly Call[]): Promise<T> {
   const batch = calls.map(([method, ...params], id) => ({ jsonrpc: "2.0", id, method: `eth_${method}`, params }));
   const answers = await request<readonly { result: unknown; error?: { message: string } }[]>("eth", batch);
@@ -57,14 +60,17 @@ export async function read<T extends readonly unknown[]>(...calls: readonly Call
   return answers.map(({ result }) => result) as unknown as T;
 }
 
-/** Undefined if the ledger has no stake. */
+/** Reads the ledger's report on its proof-of-stake candidates. Returns undefined if the ledger does not use proof of stake. */
 export async function readStake<Stake>(): Promise<Stake | undefined> {
   return (await request<{ result?: Stake }>("eth", { jsonrpc: "2.0", id: 1, method: "quorate_getStake" })).result;
 }
 
 let lastTrace: { readonly hash: string; readonly result: InnerCall | string } | undefined;
 
-/** The calls of an executed transaction, or why the replica has not traced it. A trace never changes, so a refresh keeps it. */
+/**
+ * Returns the tree of the contract calls of an executed transaction, or a message that says why the replica has not traced it.
+ * The last result is cached for the next refresh of the page, because a trace never changes.
+ */
 export async function readCalls(hash: string): Promise<InnerCall | string> {
   if (lastTrace?.hash === hash) return lastTrace.result;
   const body = { jsonrpc: "2.0", id: 1, method: "debug_traceTransaction", params: [hash, { tracer: "callTracer" }] };
@@ -72,7 +78,7 @@ export async function readCalls(hash: string): Promise<InnerCall | string> {
     "eth",
     body,
   );
-  // An internal error passes.
+  // An internal error is transient, so it is not cached.
   if (error?.code === -32603) return error.message;
   lastTrace = { hash, result: result ?? error!.message };
   return lastTrace.result;
@@ -86,7 +92,7 @@ export function ether(wei: string): string {
   return `${digits.slice(0, -18)}.${digits.slice(-18)}`.replace(/\.?0*$/, "");
 }
 
-/** The text of Solidity's `Error(string)`, or the bytes. */
+/** Returns the message of Solidity's `Error(string)` in revert data, or the data unchanged if they have another form. */
 export function revertText(data: string): string {
   if (!data.startsWith("0x08c379a0") || data.length < 138) return data;
   const digits = data.slice(138, 138 + 2 * Number(`0x${data.slice(74, 138)}`));

@@ -13,7 +13,10 @@ import { AddressView, BlockList, BlockView, TransactionView } from "./views.tsx"
 const REFRESH_MS = 2_000;
 const BLOCKS_SHOWN = 15;
 
-/** Undefined if the ledger has no such thing. */
+/**
+ * Loads the view of the block, transaction or address that `find` names, or the overview if `find` is empty. Returns undefined if
+ * the ledger has no match.
+ */
 async function load(find: string): Promise<ComponentChildren> {
   if (find === "") {
     const [newest] = await read<[string]>(["blockNumber"]);

@@ -78,7 +78,7 @@ function Selection({ stake }: { readonly stake: Stake }) {
         ? t(`${seats} candidates are drawn by weight`, `按权重抽取 ${seats} 名候选者`)
         : t(`the ${seats} heaviest candidates`, `权重最高的 ${seats} 名候选者`),
     ],
-    [t("Least gas price", "最低 Gas 价格"), `${minGasPrice} wei`],
+    [t("Minimum gas price", "最低 Gas 价格"), `${minGasPrice} wei`],
     [t("Owner", "所有者"), link(stake.owner)],
   ];
   return <Table title={t("Selection", "选举")} rows={rows} />;

@@ -15,7 +15,7 @@ const timeOf = ({ timestamp }: Block<unknown>): string =>
   timestamp === "0x0" ? "" : new Date(1000 * Number(timestamp)).toLocaleString();
 const bytes = (hex: string): string => (hex.length > DIGITS_MAX ? `${hex.slice(0, DIGITS_MAX)}…` : hex);
 
-/** The first cell of each row is its heading. */
+/** A titled table of at most `ROWS_MAX` rows. The first cell of each row is the row's heading. */
 export function Table({
   title,
   columns,

@@ -21,7 +21,7 @@ const REFRESH_MS = 1_000;
 
 type Member = MembersReport["members"][number];
 
-/** What the page shows below the members. */
+/** The panel that the page shows below the members: a plan to confirm, a join token, or a problem. */
 type Step =
   | { readonly kind: "confirm"; readonly change: MemberChange; readonly plan: MemberPlan }
   | { readonly kind: "token"; readonly invitation: NonNullable<MemberChanged["invitation"]> }
@@ -117,7 +117,10 @@ function useMembers() {
     report,
     step,
     isBusy,
-    /** A local cluster asks only if the change has risks. */
+    /**
+     * Requests the plan for a change of the members, and shows it for the user to confirm. In a local cluster, a change without
+     * risks is applied immediately instead.
+     */
     begin: (change: MemberChange) =>
       void act(async () => {
         const plan = await request<MemberPlan>("v1/members/plan", change);
@@ -152,7 +155,7 @@ function joiningText({ expiresAt, isObserver, replaces, spareAfterMs, transfer, 
       `invited as an observer until ${timeOfDay(expiresAt!)}`,
       `已邀请为观察者，${timeOfDay(expiresAt!)} 前有效`,
     );
-  const joining = up ? t("joining, catches up", "加入中，正在追赶") : t("joining, not connected", "加入中，未连接");
+  const joining = up ? t("joining, catching up", "加入中，正在追赶") : t("joining, not connected", "加入中，未连接");
   const state =
     expiresAt === null ? joining : t(`invited until ${timeOfDay(expiresAt)}`, `已邀请，${timeOfDay(expiresAt)} 前有效`);
   return replaces === null ? state : t(`${state}, replaces ${replaces}`, `${state}，将替换 ${replaces}`);
@@ -201,7 +204,10 @@ interface ObserversProps {
   readonly observers: readonly ObserverReport[];
 }
 
-/** A member usually has no link to an observer with feeders, so it does not know whether that observer runs. */
+/**
+ * The list of the observers. If other observers (its feeders) send the commits to an observer, the list names them instead of
+ * showing whether it runs, because a member usually has no link to such an observer and cannot know that.
+ */
 function Observers({ apply, isLocked, observers }: ObserversProps) {
   const removeAfterQuestion = (name: string) =>
     confirm(t(`Remove the observer ${name}? Its replica stops.`, `移除观察者 ${name}？其副本将停止。`)) &&

@@ -12,11 +12,14 @@ import { linkTo } from "../route.ts";
 
 const TOKEN_CHARACTERS_MIN = 32;
 const REFRESH_MS = 5_000;
-/** A longer text may take several lines, so that the buttons of its row stay visible. */
+/** The length above which the text of a table cell may wrap, so that the buttons of its row stay visible. */
 const SHORT_CELL_MAX = 32;
-/** Leases are found with SCAN, which visits all keys. */
+/**
+ * The maximum number of SCAN commands with which the page searches for the keys of one type: locks, elections or semaphores. The
+ * limit is needed because a complete scan visits all keys of the database.
+ */
 const SCAN_STEPS_MAX = 20;
-/** Of each list, until the user asks for all. */
+/** The number of rows that each list shows until the user asks for all. */
 const SHOWN_LINES = 8;
 
 interface Action {
@@ -28,7 +31,7 @@ interface Action {
 interface Line {
   readonly id: string;
   readonly cells: readonly string[];
-  /** The page of the entry. */
+  /** A link to the page with the entry's details. */
   readonly link?: string;
   readonly actions: readonly Action[];
 }
@@ -37,17 +40,23 @@ interface List {
   readonly title: readonly [en: string, zh: string];
   readonly columns: readonly (readonly [en: string, zh: string])[];
   load(): Promise<readonly Line[]>;
-  /** Why the list may lack entries; empty if it has all. */
+  /** Returns a note on why the list may lack entries, or an empty string if it is complete. */
   caveat?(): string;
 }
 
-/** The search for leases has ended before the last key. */
+/**
+ * Whether the search for locks, elections and semaphores has stopped before the last key of the database, so that their list may
+ * be incomplete.
+ */
 const areLeasesPartial = signal(false);
 
-/** As of the last load of their lists. */
+/**
+ * Whether the cluster had any users when the page last loaded the list of users. Likewise, `tenants` has the names from the last
+ * load of the list of tenants.
+ */
 const hasUsers = signal(true);
 const tenants = signal<readonly string[]>([]);
-/** Increases when a form has created something, so that the lists load again. */
+/** A counter that increases when a form has created a user or a tenant, so that the lists load again. */
 const creations = signal(0);
 
 type Holder = readonly [owner: string, token: number, leftMs: number];
@@ -194,7 +203,10 @@ const SUSPENDED: List = {
   },
 };
 
-/** If the user owns panels, feeds or follows, the replica names them, and the administrator decides. */
+/**
+ * Deletes a user. If the user owns objects on which others may rely, such as panels or feeds, the replica refuses and names them.
+ * The function then asks the administrator whether to delete these objects too.
+ */
 async function dropUser(name: string): Promise<void> {
   try {
     await run("USER.DROP", name);
@@ -257,7 +269,7 @@ const TENANTS: List = {
     ["Keys", "键"],
     ["Bytes", "字节"],
     ["Connections to a replica", "每个副本的连接数"],
-    ["Steps a second", "每秒步数"],
+    ["Steps per second", "每秒步数"],
   ],
   async load() {
     const names = (await run("TENANT.LIST")) as readonly string[];
@@ -374,7 +386,13 @@ function Entries({ list }: { readonly list: List }) {
   );
 }
 
-/** A replica cannot hash the secret of a signed command, and browsers lack the hash of passwords. So the user gets a token. */
+/**
+ * Returns the arguments of USER.SET that give a user a token, as its hash, and bind the user to members.
+ *
+ * If the console signs its commands, it gives new users a token instead of a password. The replica cannot replace a secret by its
+ * hash in a signed command, so the browser must compute the hash. Browsers have the hash function for tokens, but not the one for
+ * passwords.
+ */
 async function tokenWords(token: string, members: string): Promise<readonly string[]> {
   if (token.length < TOKEN_CHARACTERS_MIN) throw new Error("give a random token: openssl rand -hex 32");
   const hash = new Uint8Array(await crypto.subtle.digest("SHA-256", new TextEncoder().encode(token)));
@@ -451,7 +469,7 @@ function NewUser() {
   );
 }
 
-/** The words of TENANT.SET, in the order of the columns after the name. */
+/** The quota keywords of TENANT.SET, in the order of the tenant table's columns after the name. */
 const QUOTAS = ["KEYS", "BYTES", "CONNECTIONS", "STEPS"];
 
 function NewTenant() {

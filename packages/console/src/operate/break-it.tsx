@@ -1,4 +1,4 @@
-// Causes faults in a local cluster, beside the writes that go on.
+// Injects faults into a local cluster, and shows their effect on continuous writes.
 import { useSignal } from "@preact/signals";
 import type { Fault, MemberCondition } from "@quorate/client/api";
 import { useEffect, useState } from "preact/hooks";
@@ -103,11 +103,11 @@ function Acknowledged({ writer }: { readonly writer: LiveWriter }) {
 
 interface RowProps {
   readonly condition: MemberCondition;
-  /** The replica serves this page. */
+  /** Whether this member's replica serves the page. */
   readonly isServing: boolean;
-  /** The cluster tolerates Byzantine members. */
+  /** Whether the cluster tolerates Byzantine members. */
   readonly isByzantine: boolean;
-  /** How often the serving replica received two blocks of the member for one round. */
+  /** How often the replica that serves this page has received two different blocks of this member for one round. */
   readonly caught: number;
   readonly cause: (member: string, fault: Fault) => Promise<void>;
 }

@@ -9,7 +9,7 @@ const PAUSE_MS = 50;
 const RESULTS_MAX = 5_000;
 
 export class LiveWriter {
-  /** Increases with each answer, and several times a second without answers. */
+  /** A counter that triggers redrawing. It increases with each answer, and several times a second even without answers. */
   readonly version = signal(0);
   readonly #began = performance.now();
   #results: WriteResult[] = [];

@@ -12,24 +12,24 @@ export interface Line {
 }
 
 export interface ChartData {
-  /** Unix time in milliseconds. */
+  /** The times of the samples, in Unix milliseconds. */
   readonly time: readonly (number | null)[];
   readonly lines: readonly Line[];
 }
 
 interface ChartProps {
   readonly title: string;
-  /** What the chart means, and what to do about it. */
+  /** The help text below the chart, which explains what the chart shows and what the operator can do about a bad value. */
   readonly help: string;
   readonly data: ReadonlySignal<ChartData>;
   readonly format: (value: number | null) => string;
-  /** The top of the axis is at least this. */
+  /** The vertical axis reaches at least this value, even if all samples are smaller. */
   readonly least: number;
-  /** Possible distances of the marks on the axis. */
+  /** The permitted distances between the ticks of the vertical axis. */
   readonly increments?: readonly number[] | undefined;
 }
 
-/** A pointer is on a chart. Its data must not move. */
+/** Whether the pointer is on a chart. If so, the data of the charts must not move. */
 export const isPointed = signal(false);
 
 const HEIGHT = 132;
@@ -147,7 +147,7 @@ function optionsOf(
   };
 }
 
-/** The canvas cannot use CSS variables. */
+/** Resolves a CSS colour variable to a plain colour, because a canvas cannot use CSS variables. */
 function colorOf(element: HTMLElement, name: string): string {
   element.style.color = `var(--${name})`;
   const { color } = getComputedStyle(element);

@@ -40,7 +40,7 @@ const syncs = linesOf(["syncMs", "median", "中位数"], ["syncSlowMs", "slowest
 const memory = linesOf(["memoryBytes", "memory", "内存"], ["logBytes", "block log", "区块日志"]);
 const processor = linesOf(["cpu", "of one core", "单核占比"]);
 
-/** Powers of two, so that the axis has whole MiB. */
+/** The tick distances for an axis of bytes. They are powers of two, so that the axis shows whole MiB. */
 const BINARY = Array.from({ length: 24 }, (_, at) => 2 ** (20 + at));
 
 export function Charts() {
@@ -109,7 +109,7 @@ export function Charts() {
           least={64 * 2 ** 20}
           increments={BINARY}
           help={t(
-            "Resident memory of the process, and the log on disk. The log is cut by itself.",
+            "Resident memory of the process, and the log on disk. The replica truncates the log automatically.",
             "进程常驻内存和磁盘上的日志。日志会自动截断。",
           )}
         />

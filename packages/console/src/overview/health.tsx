@@ -4,7 +4,7 @@ import { stakeWords } from "@quorate/core";
 import { tolerance } from "../cluster/live.ts";
 import { transferText } from "../cluster/transfer-text.ts";
 import { t } from "../preferences.ts";
-import { stakeInChinese } from "./findings-zh.ts";
+import { stakeInChinese } from "./diagnostics-zh.ts";
 
 export function Health({ report }: { readonly report: StatusReport }) {
   const { members, quorum, ready } = report;
@@ -37,10 +37,10 @@ function headline({ members, mode, quorum, ready, replica }: StatusReport, down:
   if (mode !== "normal")
     return t(`${replica.name} is ${mode}; use another replica`, `${replica.name} ${modeName(mode)}；请使用其他副本`);
   if (!ready) return t(`${replica.name} is not ready yet`, `${replica.name} 尚未就绪`);
-  if (down.length > 0) return t(`Serving without ${names}`, `正常服务，但缺少 ${names}`);
+  if (down.length > 0) return t(`Ready without ${names}`, `已就绪，但缺少 ${names}`);
   return members.length === 1
-    ? t("The replica is healthy", "副本健康")
-    : t(`All ${members.length} replicas are healthy`, `全部 ${members.length} 个副本健康`);
+    ? t("The replica is ready", "副本已就绪")
+    : t(`All ${members.length} replicas are ready`, `全部 ${members.length} 个副本已就绪`);
 }
 
 function toleranceText(left: number, { cluster, members, quorum }: StatusReport): string {

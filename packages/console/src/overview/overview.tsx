@@ -1,11 +1,11 @@
-// The first page: is the cluster healthy, what may fail now, what is slow and why.
-import type { Finding, StatusReport } from "@quorate/client/api";
+// The first page: is the cluster ready, what may fail now, what is slow and why.
+import type { Diagnostic, StatusReport } from "@quorate/client/api";
 import { explain, status } from "../cluster/live.ts";
 import { duration } from "../format.ts";
 import { language, t } from "../preferences.ts";
 import { Charts } from "./charts.tsx";
+import { inChinese } from "./diagnostics-zh.ts";
 import { Events } from "./events.tsx";
-import { inChinese } from "./findings-zh.ts";
 import { Health } from "./health.tsx";
 import { Replicas } from "./replicas.tsx";
 
@@ -16,7 +16,7 @@ export function Overview() {
     <>
       <Health report={report} />
       <div class="news">
-        <Findings report={report} />
+        <Diagnostics report={report} />
         <Events replica={report.replica.name} />
       </div>
       <Replicas report={report} />
@@ -25,17 +25,17 @@ export function Overview() {
   );
 }
 
-function Findings({ report }: { readonly report: StatusReport }) {
-  const findings = explain.value?.findings ?? [];
+function Diagnostics({ report }: { readonly report: StatusReport }) {
+  const diagnostics = explain.value?.diagnostics ?? [];
   return (
     <section>
       <h2>{t("What is slow, and why", "慢在哪里，原因是什么")}</h2>
-      {findings.length === 0 ? (
+      {diagnostics.length === 0 ? (
         <p class="soft">{t("Nothing is slow or stuck.", "没有缓慢或停滞的情况。")}</p>
       ) : (
-        <ul class="findings">
-          {findings.map((finding) => (
-            <FindingItem key={`${finding.kind} ${finding.members}`} finding={finding} report={report} />
+        <ul class="diagnostics">
+          {diagnostics.map((diagnostic) => (
+            <DiagnosticItem key={`${diagnostic.kind} ${diagnostic.members}`} diagnostic={diagnostic} report={report} />
           ))}
         </ul>
       )}
@@ -43,28 +43,28 @@ function Findings({ report }: { readonly report: StatusReport }) {
   );
 }
 
-function FindingItem({ finding, report }: { readonly finding: Finding; readonly report: StatusReport }) {
-  const { forMs, severity } = finding;
-  const [what, todo] = inChinese(finding, report);
+function DiagnosticItem({ diagnostic, report }: { readonly diagnostic: Diagnostic; readonly report: StatusReport }) {
+  const { forMs, severity } = diagnostic;
+  const [what, todo] = inChinese(diagnostic, report);
   const severities = { critical: t("Critical", "严重"), warning: t("Warning", "警告"), note: t("Note", "提示") };
   const sentence = (text: string) => `${text[0]!.toUpperCase()}${text.slice(1)}${/[.!?]$/.test(text) ? "" : "."}`;
   return (
     <li>
       <p>
         <b class={severity === "critical" ? "bad" : severity === "warning" ? "warn" : "soft"}>{severities[severity]}</b>
-        {t(sentence(finding.what), `${what}。`)}
+        {t(sentence(diagnostic.what), `${what}。`)}
         {forMs === undefined ? (
           ""
         ) : (
           <span class="soft"> {t(`For ${duration(forMs)}.`, `已持续 ${duration(forMs)}。`)}</span>
         )}
       </p>
-      <p class="soft">{t(sentence(finding.todo), `${todo}。`)}</p>
+      <p class="soft">{t(sentence(diagnostic.todo), `${todo}。`)}</p>
       {/* The original also quotes the errors of the operating system. */}
       {language.value === "zh" && (
         <details class="soft">
           <summary>英文原文与细节</summary>
-          <p lang="en">{sentence(finding.what)}</p>
+          <p lang="en">{sentence(diagnostic.what)}</p>
         </details>
       )}
     </li>

@@ -94,19 +94,19 @@ function Row({ isWeighted, member, report }: RowProps) {
 
 function stateOf(member: MemberReport, replica: ReplicaFigures | undefined): readonly [kind: string, state: string] {
   if (member.equivocations > 0) return ["bad", t("equivocates", "双重签发")];
-  if (member.hasOtherState) return ["bad", t("has another state", "状态不一致")];
-  if (member.isIgnored) return ["bad", t("sent a false signature", "签名无效")];
+  if (member.hasOtherState) return ["bad", t("has diverged", "状态不一致")];
+  if (member.isIgnored) return ["bad", t("sent an invalid signature", "签名无效")];
   if (!member.self && !member.up)
     return ["bad", t(`unreachable for ${duration(member.silentMs)}`, `失联 ${duration(member.silentMs)}`)];
   const figures = replica?.figures;
   if (figures && figures.mode !== "normal") return ["warn", modeName(figures.mode)];
   if (figures && !figures.ready) return ["warn", t("not ready", "未就绪")];
-  return ["good", t("healthy", "健康")];
+  return ["good", t("ready", "就绪")];
 }
 
 const POINTS = 60;
 
-/** Commands per second of the replica's own clients. */
+/** A small chart of the commands per second of the replica's own clients, over the last ten minutes. */
 function Sparkline({ replica }: { readonly replica: ReplicaFigures | undefined }) {
   if (replica?.samples === undefined) return null;
   const { reads, time, writes } = replica.samples;

@@ -9,7 +9,7 @@ interface ControlsProps<S extends Simulation> {
 
 const STEP_MS = 5;
 
-/** Play, step and rewind. */
+/** The buttons and the slider that play, step and rewind a simulation. */
 export function Controls<S extends Simulation>({ end, player }: ControlsProps<S>) {
   const { isPlaying, speed, time } = player;
   const names = [t("very slow", "极慢"), t("slow", "慢"), t("real time", "实时")];

@@ -2,7 +2,7 @@ import { t } from "../preferences.ts";
 import type { RunMember } from "../simulation/run.ts";
 import type { Conductor } from "./playground.tsx";
 
-/** The members, and what can be done to them. */
+/** The table of the simulated members, with the buttons that crash, isolate, add and remove them. */
 export function Members({ conductor: { act, player } }: { readonly conductor: Conductor }) {
   player.time.value;
   const run = player.simulation.value;
@@ -16,7 +16,7 @@ export function Members({ conductor: { act, player } }: { readonly conductor: Co
             <tr key={member.name}>
               <th>{member.name}</th>
               <td>
-                <span class={`dot ${{ serving: "good", waiting: "warn", down: "soft" }[member.state]}`}>
+                <span class={`dot ${{ ready: "good", waiting: "warn", down: "soft" }[member.state]}`}>
                   {stateText(member)}
                 </span>
               </td>
@@ -71,7 +71,7 @@ export function Members({ conductor: { act, player } }: { readonly conductor: Co
 }
 
 function stateText({ isLearner, state }: RunMember): string {
-  if (isLearner && state !== "down") return t("catches up", "追赶中");
-  if (state === "serving") return t("serves", "服务中");
-  return state === "down" ? t("down", "宕机") : t("waits", "等待中");
+  if (isLearner && state !== "down") return t("catching up", "追赶中");
+  if (state === "ready") return t("ready", "就绪");
+  return state === "down" ? t("down", "宕机") : t("waiting", "等待中");
 }

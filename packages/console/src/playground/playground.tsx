@@ -24,7 +24,7 @@ const SPAN_MS = 4_000;
 
 const slot = signal<ChosenSlot | undefined>(undefined);
 
-/** What the page changes in a run. */
+/** The handle through which the playground's components control the simulated run: its player, its actions and its settings. */
 export interface Conductor {
   readonly player: Player<Run>;
   act(kind: Action["kind"], member: number, text?: string): void;
@@ -124,7 +124,7 @@ function createConductor(): Conductor {
     player,
     act(kind, member, text) {
       const at = Math.floor(player.time.value) + 1;
-      // Acting in the past replaces what was done after it.
+      // An action in the past replaces all later actions.
       actions = [
         ...actions.filter((each) => each.at < at),
         { kind, member, at, ...(text === undefined ? {} : { text }) },

@@ -3,7 +3,7 @@ import { t } from "../preferences.ts";
 import { MEMBERS_SHOWN_MAX } from "../simulation/link.ts";
 import type { Conductor } from "./playground.tsx";
 
-/** The cluster and its surroundings. A change starts the run again. */
+/** The form with the settings of the simulated cluster, its network and its clients. A change starts the run again. */
 export function Settings({ conductor: { change, player } }: { readonly conductor: Conductor }) {
   const { clients, delayMs, fault, seed, stakes } = player.simulation.value.settings;
   const hasStakes = stakes.some((stake) => stake > 1);

@@ -5,7 +5,7 @@ import type { Conductor } from "./playground.tsx";
 
 const SHOWN = 5;
 
-/** Commands that the user sends to a member. */
+/** The form with which the user sends commands to a simulated member, and the list of the latest commands with their replies. */
 export function Writes({ conductor: { act, player } }: { readonly conductor: Conductor }) {
   const member = useSignal(0);
   const text = useSignal("SET greeting hello");

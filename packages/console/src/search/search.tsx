@@ -9,17 +9,23 @@ import { linkTo, query } from "../route.ts";
 const PAGE = 20;
 const PASSAGE_WORDS = 40;
 const SHOWN_LENGTH_MAX = 600;
-/** Surrounds the found words. Texts hardly contain it, and the page never treats a value as HTML. */
+/**
+ * The control character that the replica is asked to put before and after each matched word in a search result. It is used
+ * instead of HTML tags, so that the page never has to treat a stored value as HTML. Texts rarely contain this character.
+ */
 const MARK = "\u001f";
 
-/** The commands of this page have no bytes among their words. */
+/**
+ * The client API for search, which sends its commands to the replica that serves the page. It converts all arguments to strings,
+ * which loses nothing because this page sends no binary arguments.
+ */
 const search = searchOf({ run: async ({ decode, words }) => decode(await run(...words.map(String))) });
 
 interface Page {
   readonly names: readonly string[];
   readonly info?: IndexInfo;
   readonly result?: SearchResult;
-  /** The error of the query. */
+  /** The error message if the replica has refused the search query. */
   readonly refusal?: string;
 }
 
@@ -32,7 +38,7 @@ async function load(wanted: string, text: string, offset: number): Promise<Page>
   const options = { fields, offset, count: PAGE, highlight: [MARK, MARK], passageWords: PASSAGE_WORDS } as const;
   const { highlight: _, passageWords: __, ...unmarked } = options;
   try {
-    // An index can exclude highlights.
+    // Retry without highlights, because an index can exclude them.
     const result = await search
       .search(name, text || "*", options)
       .catch(() => search.search(name, text || "*", unmarked));

@@ -8,12 +8,12 @@ export interface ClientOptions {
   readonly members: number;
   /** Time between an answer and the next write, on average. */
   readonly pauseMs: number;
-  /** Sends a write. `done` says whether it was acknowledged. */
+  /** Sends a write to a member, and calls `done` with whether it was acknowledged. */
   readonly write: (member: number, done: (isAcknowledged: boolean) => void) => void;
 }
 
 const TIMEOUT_MS = 400;
-/** Results that are kept. */
+/** The maximum number of write results that are recorded. */
 const RESULTS_MAX = 20_000;
 
 export function startClients(

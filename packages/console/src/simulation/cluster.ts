@@ -10,17 +10,17 @@ export interface ClusterOptions {
   readonly fault: FaultBounds;
   /** Time of a message from one member to another. */
   readonly delayMs: number;
-  /** Replicas that can join later. Default: none. */
+  /** The number of additional replicas that can join later. Default: none. */
   readonly spares?: number;
 }
 
-/** Names by the numbers of the members: A, B, C, … */
+/** Returns the name of a simulated member from its number: A, B, C, … */
 export function memberName(member: number): string {
   return String.fromCharCode(65 + member);
 }
 
 export const DISK = { syncMs: 2, syncTailMs: 0, flushEveryMs: 50 };
-/** Share by which delays vary. */
+/** The fraction by which a message delay may exceed `delayMs`. */
 const JITTER = 0.2;
 
 const wordsOf = (words: readonly string[]): readonly Uint8Array[] => words.map((word) => bytesOf(utf8(word)));
@@ -36,7 +36,7 @@ export class SimulatedCluster {
       seed,
       spares,
       committee: createCommittee({ members, fault }),
-      // Members that are down get their slots back sooner than in production, so that it can be seen.
+      // Members that were down get their slots back sooner than in production, so that the user can watch it happen.
       rules: { slotRegain: 16 },
       delays: { kind: "even", from: delayMs, to: delayMs * (1 + JITTER) },
       disk: DISK,
@@ -63,20 +63,23 @@ export class SimulatedCluster {
     );
   }
 
-  /** Reads the state of one replica, which may be old. */
+  /**
+   * Runs a read-only command on the local state of one replica, which may be out of date. Returns undefined if the state machine
+   * gives no reply.
+   */
   peek(member: number, words: readonly string[]): Reply | undefined {
     const { clock, machine } = this.world.replicas[member]!;
     const result = machine.query(wordsOf(words), clock.wall);
     return "reply" in result ? result.reply : undefined;
   }
 
-  /** The recent rounds, as the running replica that knows most sees them. */
+  /** Returns the last `rounds` rounds of the block graph, as the most advanced running member sees them. */
   graph(rounds: number): readonly GraphRound[] {
     const best = this.#bestInformed();
     return best?.graph(best.status().round - rounds) ?? [];
   }
 
-  /** The epoch of `graph`. */
+  /** The epoch of the most advanced running member, whose block graph `graph` returns. */
   get epoch(): Epoch {
     return this.#bestInformed()?.epoch ?? this.world.first;
   }

@@ -3,7 +3,10 @@ import { defaultCrash } from "@quorate/core";
 import { ACTIONS, type Action, type RunSettings } from "./run.ts";
 
 export const MEMBERS_SHOWN_MAX = 20;
-/** With the members, there is one for each letter. */
+/**
+ * The number of additional replicas that can join the playground's cluster later. With the maximum of 20 initial members, this
+ * makes 26 replicas, so each can be named by one letter.
+ */
 const SPARES = 6;
 
 const STANDARD: RunSettings = {
@@ -28,7 +31,10 @@ export function printRun(settings: RunSettings, actions: readonly Action[]): Rec
   };
 }
 
-/** Ignores what is invalid: the link may have been typed. */
+/**
+ * Parses the settings of a playground simulation, and the user's actions in it, from URL parameters. It ignores invalid parts,
+ * because the link may have been typed by hand.
+ */
 export function parseRun(query: URLSearchParams): {
   readonly settings: RunSettings;
   readonly actions: readonly Action[];

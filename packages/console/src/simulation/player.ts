@@ -4,16 +4,19 @@ import type { Simulation } from "./scene.ts";
 
 export const SPEEDS = [0.02, 0.1, 1] as const;
 
-/** After a pause of the browser, the simulation does not catch up. */
+/**
+ * The maximum real time by which one animation frame advances the simulation. Without this limit, the simulation would jump ahead
+ * after the browser has paused the page.
+ */
 const FRAME_MS_MAX = 50;
 
 export class Player<S extends Simulation> {
   readonly simulation: Signal<S>;
-  /** Virtual time. Views that read it are drawn again with each frame. */
+  /** The current virtual time. Views that read it are drawn again with each frame. */
   readonly time: Signal<number>;
   readonly isPlaying = signal(false);
   readonly speed = signal<number>(SPEEDS[1]);
-  /** Creates the simulation as it is at a time. */
+  /** Creates a new simulation, and runs it up to the given virtual time. */
   readonly #create: (time: number) => S;
   readonly #end: number;
   #frame = 0;
@@ -51,7 +54,7 @@ export class Player<S extends Simulation> {
     this.time.value = wanted;
   }
 
-  /** Starts again with what `create` makes now. */
+  /** Replaces the simulation with a new one from `create`, at the given time. */
   reset(time: number): void {
     this.simulation.value = this.#create(time);
     this.time.value = time;

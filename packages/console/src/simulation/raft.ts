@@ -15,14 +15,17 @@ type Message =
   | {
       readonly kind: "append";
       readonly term: number;
-      /** Entries before the ones in this message, and the term of the last of them. */
+      /**
+       * The number of log entries that precede the entries in this message (Raft's `prevLogIndex`). `beforeTerm` is the Raft term
+       * of the last of these earlier entries.
+       */
       readonly before: number;
       readonly beforeTerm: number;
       readonly entries: readonly Entry[];
       readonly committed: number;
     }
   | { readonly kind: "appended"; readonly term: number; readonly isAccepted: boolean; readonly length: number }
-  /** A member passes a client's command to the leader, and gets the answer. */
+  /** The message with which a member forwards a client's command to the Raft leader. The leader answers with a `done` message. */
   | { readonly kind: "forward"; readonly command: string }
   | { readonly kind: "done"; readonly command: string };
 
@@ -49,11 +52,11 @@ export class RaftMember implements Endpoint {
   committed = 0;
   #leader: number | undefined;
   #votes = new Set<number>();
-  /** Length of each member's log, as far as it equals this one. */
+  /** For each member, the length of the prefix of its log that is known to equal the leader's log. */
   #matched: number[] = [];
   #next: number[] = [];
   #waiting = new Map<string, () => void>();
-  /** Increases with each new timer: older ones have no effect. */
+  /** The number of the current timer. It increases with each new timer, so that older timers have no effect. */
   #timer = 0;
   #generation = 0;
 
@@ -109,7 +112,7 @@ export class RaftMember implements Endpoint {
     } else this.#finish(message.command);
   }
 
-  /** Becomes a candidate unless a leader is heard from in time. */
+  /** Restarts the election timer. The member becomes a candidate unless it hears from a leader in time. */
   #awaitLeader(): void {
     const { electionMs, events, rng } = this.#raft;
     const timer = ++this.#timer;
@@ -243,7 +246,10 @@ export class RaftMember implements Endpoint {
     this.#raft.network.send(this.self, to, "blocks", new TextEncoder().encode(JSON.stringify(message)));
   }
 
-  /** What a message promises must be on disk before it leaves. */
+  /**
+   * Calls `run` after a simulated disk sync, unless the member has crashed meanwhile. Raft requires that a member has written its
+   * term, vote and log entries to disk before it confirms them in a message.
+   */
   #afterSync(run: () => void): void {
     const generation = this.#generation;
     this.#raft.events.after(SYNC_MS, () => {
@@ -258,10 +264,10 @@ export class Raft implements Simulation {
   readonly network: Network;
   readonly replicas: readonly RaftMember[];
   readonly quorum: number;
-  /** The authors advise a timeout far above a round trip. */
+  /** The minimum election timeout. Raft's authors advise a timeout far above a round trip. */
   readonly electionMs: number;
   readonly results: readonly WriteResult[];
-  /** What any member has committed. */
+  /** The entries that any member has committed, in log order. */
   readonly #committed: Entry[] = [];
   readonly #trace = new MessageTrace();
   #commands = 0;
@@ -301,7 +307,7 @@ export class Raft implements Simulation {
     const { leader } = this;
     return this.replicas.map((member) => ({
       name: String.fromCharCode(65 + member.self),
-      state: !member.isUp ? "down" : leader === undefined ? "waiting" : "serving",
+      state: !member.isUp ? "down" : leader === undefined ? "waiting" : "ready",
       group: 0,
       note: "",
       ...(member.isUp ? { role: member.role } : {}),
@@ -317,7 +323,7 @@ export class Raft implements Simulation {
     this.events.runUntil(time);
   }
 
-  /** All members must commit the same entries. */
+  /** Throws if another member has committed a different entry at this index. */
   check(index: number, entry: Entry): void {
     const known = (this.#committed[index - 1] ??= entry);
     if (known.term !== entry.term || known.command !== entry.command)

@@ -8,7 +8,7 @@ import { type ClusterOptions, DISK, memberName, SimulatedCluster } from "./clust
 import { MessageTrace, type SceneMember, type SceneMessage, type Simulation, type WriteResult } from "./scene.ts";
 
 export interface RunSettings extends ClusterOptions {
-  /** Clients that write all the time. */
+  /** The number of clients that write continuously. */
   readonly clients: number;
 }
 
@@ -17,9 +17,9 @@ export const ACTIONS = ["crash", "start", "erase", "cut", "slow", "write", "add"
 export interface Action {
   readonly kind: (typeof ACTIONS)[number];
   readonly member: number;
-  /** Virtual time in whole milliseconds. */
+  /** The virtual time of the action, in whole milliseconds. */
   readonly at: number;
-  /** The command of `write`. */
+  /** The command line to run, if the kind of the action is `write`. */
   readonly text?: string;
 }
 
@@ -29,20 +29,20 @@ export interface ManualWrite {
 }
 
 export interface RunMember extends SceneMember {
-  /** Identifies the member in actions. */
+  /** The member's number, which identifies it in actions. */
   readonly number: number;
   readonly isLearner: boolean;
 }
 
 const CLIENT_PAUSE_MS = 60;
 const SLOW_SYNC_MS = 150;
-/** The counter that all clients increase. */
+/** The key of the counter that all simulated clients increase. */
 const COUNTER = "hits";
 
 export class Run implements Simulation {
   readonly settings: RunSettings;
   readonly cluster: SimulatedCluster;
-  /** In order of their time. Those up to `#done` have happened. */
+  /** The actions in the order of their time. The first `#done` of them have happened. */
   #actions: readonly Action[];
   #done = 0;
   readonly results: readonly WriteResult[];
@@ -89,17 +89,17 @@ export class Run implements Simulation {
       .filter(({ from, to }) => from >= 0 && to >= 0);
   }
 
-  /** The members, and then the learners. */
+  /** The replicas to show: first the members, then the learners. */
   get members(): readonly RunMember[] {
     const { learners } = this.#operator.roster;
     return this.#numbers.map((number) => {
       const { runtime } = this.cluster.world.replicas[number]!;
-      const isServing = runtime?.availability === "ready" && this.#reachesQuorum(number);
+      const isReady = runtime?.availability === "ready" && this.#reachesQuorum(number);
       return {
         number,
         name: memberName(number),
         isLearner: learners.some((learner) => learner.number === number),
-        state: runtime === undefined ? "down" : isServing ? "serving" : "waiting",
+        state: runtime === undefined ? "down" : isReady ? "ready" : "waiting",
         group: this.#groups[number]!,
         note: runtime === undefined ? "" : this.valueAt(number),
       };
@@ -111,7 +111,10 @@ export class Run implements Simulation {
     return [...members, ...learners].map(({ number }) => number);
   }
 
-  /** A member notices only after a moment that it is cut off. */
+  /**
+   * Whether the member can reach a quorum, judged from the true state of the simulated network. The member's own view is not
+   * used, because it notices only after a delay that it is cut off.
+   */
   #reachesQuorum(member: number): boolean {
     const { roster } = this.#operator;
     const reached = roster.members.filter(
@@ -120,7 +123,10 @@ export class Run implements Simulation {
     return reached.reduce((sum, { stake }) => sum + stake, 0) >= createCommittee(roster).thresholds.quorum;
   }
 
-  /** The number of the member that the action `add` would add now; undefined if no change is possible. */
+  /**
+   * The member number that a new member would get if the action `add` ran now. Undefined if another change of the members is in
+   * progress, or if the simulation has no unused replica left.
+   */
   get nextNumber(): number | undefined {
     const { nextNumber } = this.#operator.roster;
     return this.#operator.isBusy || nextNumber >= this.cluster.world.replicas.length ? undefined : nextNumber;
@@ -135,7 +141,7 @@ export class Run implements Simulation {
     return this.cluster.world.replicas[member]!.disk.model.syncMs > DISK.syncMs;
   }
 
-  /** The counter in the member's own state. */
+  /** Returns the value of the clients' counter in the member's local state. */
   valueAt(member: number): string {
     const reply = this.cluster.peek(member, ["GET", COUNTER]);
     return reply?.kind === "bulk" ? reply.value : "0";
@@ -145,12 +151,15 @@ export class Run implements Simulation {
     return this.cluster.graph(rounds);
   }
 
-  /** What has happened until now. */
+  /** The actions that have happened so far. */
   get actions(): readonly Action[] {
     return this.#actions.slice(0, this.#done);
   }
 
-  /** Replaces the actions that have not happened yet. */
+  /**
+   * Replaces the planned actions that have not happened yet. `actions` is the whole new plan, from the start of the simulation.
+   * If n actions have already happened, its first n entries are ignored.
+   */
   schedule(actions: readonly Action[]): void {
     this.#actions = [...this.actions, ...actions.slice(this.#done)];
   }
@@ -183,7 +192,10 @@ export class Run implements Simulation {
     else if (kind === "write") this.#write(action, text);
   }
 
-  /** Moves the member to the other side of the cut. */
+  /**
+   * Moves the member to the other side of the simulated network partition. Afterwards its links to the members on its new side
+   * work, and its links to all other members are blocked.
+   */
   #regroup(member: number): void {
     this.#groups[member] = 1 - this.#groups[member]!;
     for (const other of this.#groups.keys())

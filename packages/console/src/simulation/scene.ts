@@ -2,12 +2,12 @@
 
 export interface SceneMember {
   readonly name: string;
-  readonly state: "serving" | "waiting" | "down";
-  /** Network groups: members of different groups cannot reach each other. */
+  readonly state: "ready" | "waiting" | "down";
+  /** The member's network group. Members of different groups cannot reach each other. */
   readonly group: number;
   /** A short text below the member, such as the value that it stores. */
   readonly note: string;
-  /** In Raft. It is shown instead of the note. */
+  /** The member's role, if the simulation runs Raft. It is shown below the member, instead of the text in `note`. */
   readonly role?: "follower" | "candidate" | "leader";
   readonly isLeader?: boolean;
 }
@@ -17,7 +17,7 @@ export interface SceneMessage {
   readonly to: number;
   readonly sentAt: number;
   readonly arrivesAt: number;
-  /** Carries commands of clients. Others only carry votes. */
+  /** Whether the message carries commands of clients. Other messages carry only votes. */
   readonly hasCommands: boolean;
 }
 
@@ -40,7 +40,7 @@ export interface Simulation {
 
 const SHOWN_MS = 2_000;
 
-/** Messages under way and just arrived. */
+/** Records the messages of a simulation, so that those in transit at a given time can be drawn. */
 export class MessageTrace {
   #messages: SceneMessage[] = [];
   #cleanAt = SHOWN_MS;

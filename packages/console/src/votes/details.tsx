@@ -15,7 +15,10 @@ interface Ballots {
   readonly ballots: readonly { readonly voter: string; readonly weight: number; readonly value: JsonWord | null }[];
 }
 
-/** A voter decides by this text, so the ends of words and invisible characters must show. */
+/**
+ * Formats one word of a vote, such as an argument of its commands or a ballot, for display. A voter decides by this text, so the
+ * function makes word boundaries and invisible characters visible.
+ */
 function printWord(word: JsonWord): string {
   if (typeof word === "object") return `<base64 ${word.base64}>`;
   if (/^[^\s"<\\\p{C}]+$/u.test(String(word))) return String(word);
@@ -111,7 +114,10 @@ interface BallotFormProps {
   cast(ballot: { readonly voter: string; readonly value: string }): void;
 }
 
-/** Without users, a client may vote as any voter that is not a key. */
+/**
+ * The form with which the signed-in voter casts a ballot. In a cluster without users, it offers to vote as any voter of the
+ * panel, except those that are identified by a public key and so must sign their ballots.
+ */
 function BallotForm({ vote, voters: { user, ballots }, cast }: BallotFormProps) {
   const [chosen, text] = [useSignal(""), useSignal("")];
   const missing = ballots.filter(({ value }) => value === null).map(({ voter }) => voter);

@@ -12,7 +12,7 @@ async function loadPanels(): Promise<readonly string[]> {
   return ((await run("PANEL.LIST")) as readonly string[]).filter((name) => !name.startsWith("system:"));
 }
 
-/** Returns the id of the vote. */
+/** Opens the vote that the form describes, after creating its panel if the form names voters. Returns the id of the vote. */
 async function open(form: HTMLFormElement): Promise<string> {
   const data = new FormData(form);
   const field = (name: string): string => String(data.get(name) ?? "");

@@ -9,7 +9,7 @@ import { linkTo, query } from "../route.ts";
 import { Details } from "./details.tsx";
 import { NewVote } from "./new-vote.tsx";
 
-/** The votes in one answer. */
+/** The maximum number of votes in one response of the replica. */
 const PAGE = 100;
 
 const STATES: Readonly<Record<VoteState, readonly [en: string, zh: string, tone: string]>> = {

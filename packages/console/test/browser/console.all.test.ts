@@ -39,7 +39,7 @@ describe.skipIf(chromium === undefined)("the console", () => {
 
   it("shows the health and the figures of all replicas", async () => {
     const { page, row } = await visit("").then((console) => ({ page: console.page, row: console.row.bind(console) }));
-    await page.getByRole("heading", { name: "All 5 replicas are healthy" }).waitFor();
+    await page.getByRole("heading", { name: "All 5 replicas are ready" }).waitFor();
     await page.getByText("Any 2 of them may fail now").waitFor();
     for (const name of ["r1", "r5"]) await row(name).getByText("MiB").waitFor();
     expect(await page.locator(".chart").count()).toBe(6);
@@ -149,13 +149,13 @@ describe.skipIf(chromium === undefined)("the console", () => {
     const console = await visit("#/break");
     const { page } = console;
     await console.row("r3").getByText("Kill").click();
-    await page.getByRole("heading", { name: "Serving without r3" }).waitFor();
+    await page.getByRole("heading", { name: "Ready without r3" }).waitFor();
     await page.getByText("Any one of them may fail now").waitFor();
     expect(await page.locator(".members").evaluate((table) => table.scrollWidth - table.clientWidth)).toBe(0);
     const count = async () => Number.parseInt((await page.locator("output").innerText()).replaceAll(/\D/g, ""), 10);
     const before = await count();
     await expect.poll(count, { timeout: 60_000 }).toBeGreaterThan(before);
-    await page.getByRole("heading", { name: "All 5 replicas are healthy" }).waitFor();
+    await page.getByRole("heading", { name: "All 5 replicas are ready" }).waitFor();
     for (const name of ["r3", "r4", "r5"]) await console.row(name).getByText("Cut off").click();
     await page.getByRole("heading", { name: /No quorum/ }).waitFor();
     await page.getByRole("link", { name: "Overview" }).click();
@@ -168,7 +168,7 @@ describe.skipIf(chromium === undefined)("the console", () => {
     await page.getByText("r1 lost the quorum.").waitFor();
     await page.getByRole("link", { name: "Break it" }).click();
     for (const name of ["r3", "r4", "r5"]) await console.row(name).getByText("Heal").click();
-    await page.getByRole("heading", { name: "All 5 replicas are healthy" }).waitFor();
+    await page.getByRole("heading", { name: "All 5 replicas are ready" }).waitFor();
     // Refused writes are errors in the browser's log.
     console.problems.splice(
       0,
@@ -272,9 +272,9 @@ describe.skipIf(chromium === undefined)("the console", () => {
     await page.getByRole("alert").waitFor();
     await page.getByLabel("Password or token").fill("open sesame");
     await page.getByRole("button", { name: "Sign in" }).click();
-    await page.getByRole("heading", { name: "All 5 replicas are healthy" }).waitFor();
+    await page.getByRole("heading", { name: "All 5 replicas are ready" }).waitFor();
     await page.reload();
-    await page.getByRole("heading", { name: "All 5 replicas are healthy" }).waitFor();
+    await page.getByRole("heading", { name: "All 5 replicas are ready" }).waitFor();
     await page.getByRole("link", { name: "Command line" }).click();
     for (const line of ["ACL WHOAMI", "RESET", "CLIENT LIST"]) {
       await page.getByRole("textbox", { name: "Command" }).fill(line);
@@ -296,7 +296,7 @@ it.skipIf(chromium === undefined)("shows evidence against a member that equivoca
   const console = await ConsolePage.open(browser, cluster.url(1));
   await console.go("#/break");
   const { page } = console;
-  await page.getByRole("heading", { name: "All 4 replicas are healthy" }).waitFor();
+  await page.getByRole("heading", { name: "All 4 replicas are ready" }).waitFor();
   await console.row("r3").getByText("Equivocate").click();
   await console.row("r3").getByText("two blocks in one round").waitFor();
   const count = async () => Number.parseInt((await page.locator("output").innerText()).replaceAll(/\D/g, ""), 10);

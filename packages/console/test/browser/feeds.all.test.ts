@@ -21,7 +21,7 @@ it.skipIf(chromium === undefined)("the console creates, diagnoses, restarts and 
   await click("New feed");
   await page.getByLabel("Name").fill("two words");
   await page.getByLabel("Prefix").fill("user:");
-  await page.getByLabel("Entries at most").fill("10");
+  await page.getByLabel("Maximum entries").fill("10");
   await page.getByLabel("When it is full").selectOption("refuse");
   await click("Create");
   await page.getByText("the name of a feed has 1 to 64 letters").waitFor();

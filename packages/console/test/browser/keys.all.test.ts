@@ -1,4 +1,4 @@
-// The console of a guarded cluster, in Chromium.
+// The console of a cluster in signed-command mode, in Chromium.
 import { join } from "node:path";
 import { temporaryDirectory } from "@quorate/test-kit";
 import { expect, it } from "vitest";
@@ -8,7 +8,7 @@ import { ConsolePage, LocalCluster, openBrowser } from "./open-console.ts";
 const chromium = findChromium();
 
 it.skipIf(chromium === undefined)("a key user signs in with its file, and creates a user of one member", async () => {
-  const directory = temporaryDirectory("guarded");
+  const directory = temporaryDirectory("signed");
   const [cluster, browser] = await Promise.all([
     LocalCluster.start(4, 1, ["--admin", "--in-process", "--dir", directory]),
     openBrowser(chromium!),
@@ -19,7 +19,7 @@ it.skipIf(chromium === undefined)("a key user signs in with its file, and create
   await page.getByLabel("User").fill("admin");
   await page.getByLabel("Or a key file").setInputFiles(join(directory, "admin.key"));
   await page.getByRole("button", { name: "Sign in" }).click();
-  await page.getByRole("heading", { name: "All 4 replicas are healthy" }).waitFor();
+  await page.getByRole("heading", { name: "All 4 replicas are ready" }).waitFor();
   await page.getByRole("link", { name: "Administration" }).click();
   const token = "t".repeat(32);
   await page.getByLabel("New user").fill("shop");

@@ -58,7 +58,7 @@ export class LocalCluster {
   }
 }
 
-/** `program` is a command on the path. */
+/** Launches Chromium. `program` is the name of its executable on the PATH. */
 export async function openBrowser(program: string): Promise<Browser> {
   const executablePath = execFileSync("which", [program], { encoding: "utf8" }).trim();
   // Chromium refuses to run as root with its sandbox.
@@ -74,7 +74,10 @@ export async function openBrowser(program: string): Promise<Browser> {
 
 export class ConsolePage {
   readonly page: Page;
-  /** Errors of the page, and requests to other origins. Must stay empty. */
+  /**
+   * The errors that occurred in the console's browser page, and its requests to other origins. The tests require this list to
+   * stay empty.
+   */
   readonly problems: string[] = [];
   readonly #url: string;
 
@@ -100,7 +103,7 @@ export class ConsolePage {
     await this.page.goto(`${this.#url}${hash}`);
   }
 
-  /** The row of a table with this first cell. */
+  /** Returns the locator of the table row whose header cell begins with this name. */
   row(name: string): Locator {
     return this.page.locator("tr", { has: this.page.locator("th", { hasText: new RegExp(`^${name}\\b`) }) });
   }

@@ -6,9 +6,9 @@ import { type Command, SIGNATURE_BYTES, type SignInStamp } from "../ports.ts";
 import { printRejection, type Rejection, reject } from "../rejection.ts";
 import { Reader } from "./reader.ts";
 
-/** To decode so many words takes about 100 ms. */
+/** The maximum number of words (name and arguments) in a command. Decoding this many words takes about 100 ms. */
 export const WORDS_MAX: number = 512 * 1024;
-/** Length of a session id and of a user name, in UTF-8 bytes. */
+/** The maximum length of a session id or a user name, in UTF-8 bytes. */
 export const NAME_BYTES_MAX = 128;
 
 const VERSION = 0x10;
@@ -18,11 +18,14 @@ const CLIENT_SIGNATURE = 4;
 const STAMP = 8;
 
 const LENGTH_BYTES_MAX = 5;
-/** Flags, seven numbers of up to eight bytes, and a signature. */
+/** The maximum size of the fixed part of an encoded command: the flags, seven numbers of up to eight bytes, and a signature. */
 const FIXED_BYTES_MAX = 1 + 7 * 8 + SIGNATURE_BYTES;
 const SHORT_BYTES = 32;
 
-/** Returns why a command cannot be encoded. Servers check the commands of clients with it. */
+/**
+ * Returns the reason why a command cannot be encoded, or undefined if it can. Servers use this function to check the commands of
+ * clients.
+ */
 export function checkCommand(command: Command): Rejection | undefined {
   const { words, session, user, notAfter, clientSignature } = command;
   if (words.length === 0) return reject("bad-number", { words: 0 });
@@ -40,7 +43,7 @@ export function checkCommand(command: Command): Rejection | undefined {
   return undefined;
 }
 
-/** The command must pass `checkCommand`. */
+/** Encodes a command for the log. The command must pass `checkCommand`. */
 export function encodeCommand(command: Command): Uint8Array {
   const refused = checkCommand(command);
   invariant(refused === undefined, () => `command cannot be encoded: ${printRejection(refused!)}`);
@@ -48,14 +51,14 @@ export function encodeCommand(command: Command): Uint8Array {
   return bytes.slice(0, writeCommand(bytes, 0, command));
 }
 
-/** At least the size of the encoded command. */
+/** Returns an upper bound for the size of the encoded command. */
 export function commandBytesMax({ words, session, user }: Command): number {
   let bytes = FIXED_BYTES_MAX + 3 * user.length + 3 * (session?.id.length ?? 0);
   for (const word of words) bytes += word.length + LENGTH_BYTES_MAX;
   return bytes;
 }
 
-/** Writes the encoded command at an offset and returns its end. The command must pass `checkCommand`. */
+/** Writes the encoded command at the offset `at`, and returns the offset after it. The command must pass `checkCommand`. */
 export function writeCommand(bytes: Uint8Array, at: number, command: Command): number {
   const { words, session, user, notAfter, clientSignature, stamp } = command;
   bytes[at++] =
@@ -92,7 +95,7 @@ function writeVarint(bytes: Uint8Array, at: number, value: number): number {
 function writeSized(bytes: Uint8Array, at: number, word: Uint8Array): number {
   const { length } = word;
   at = writeVarint(bytes, at, length);
-  // A call of `set` costs more than to copy a short word.
+  // For a short word, a loop is faster than a call of `set`.
   if (length > SHORT_BYTES) bytes.set(word, at);
   else for (let index = 0; index < length; index++) bytes[at + index] = word[index]!;
   return at + length;
@@ -103,7 +106,10 @@ export function decodeCommand(bytes: Uint8Array): Command | Rejection {
   return decodeCommandWith(bytes, (_, start, end) => bytes.subarray(start, end));
 }
 
-/** Makes a word from a part of the bytes of its command. `position` is 0 for the command's name. */
+/**
+ * A function that decodes one word (the name or an argument) from a range of the encoded command. `position` is 0 for the
+ * command's name.
+ */
 type WordDecoder<Word> = (bytes: Uint8Array, start: number, end: number, position: number) => Word;
 
 export function decodeCommandWith<Word>(bytes: Uint8Array, wordOf: WordDecoder<Word>): Command<Word> | Rejection {
@@ -136,7 +142,10 @@ const stampOf = (number: number): SignInStamp => ({
   isConfirmed: number % 2 === 1,
 });
 
-/** The bytes that the client of a signed command has signed. */
+/**
+ * Returns the bytes that a client signs for a command: the encoded command without the signature, and without the sign-in `stamp`
+ * that the server adds later.
+ */
 export function unsignedCommand({ notAfter, session, user, words }: Omit<Command, "clientSignature">): Uint8Array {
   return encodeCommand({ words, notAfter, session, user, clientSignature: undefined });
 }

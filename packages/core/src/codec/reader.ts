@@ -12,7 +12,7 @@ const EMPTY = new Uint8Array(0);
 export class Reader {
   readonly bytes: Uint8Array;
   offset: number = 0;
-  /** The first failure. */
+  /** The first error that the reader has found in the bytes; undefined if it has found none. */
   failure: Rejection | undefined = undefined;
 
   constructor(bytes: Uint8Array) {
@@ -23,7 +23,10 @@ export class Reader {
     return this.bytes.length - this.offset;
   }
 
-  /** Records the first failure and moves to the end, where every later read fails. Returns 0. */
+  /**
+   * Records a decoding failure, unless an earlier one is recorded, and skips to the end of the input so that every later read
+   * fails. Returns 0.
+   */
   fail(code: RejectionCode, facts: Rejection["facts"] = {}): 0 {
     if (this.failure === undefined) this.failure = reject(code, { ...facts, at: this.offset });
     this.offset = this.bytes.length;
@@ -37,14 +40,14 @@ export class Reader {
     return byte;
   }
 
-  /** A byte that must be 0 or 1. */
+  /** Reads a boolean from a byte that must be 0 or 1. */
   flag(): boolean {
     const byte = this.byte();
     if (byte > 1) this.fail("non-canonical", { flag: byte });
     return byte === 1;
   }
 
-  /** An integer below 2^53: seven bits per byte, low bits first. Only the shortest form is accepted. */
+  /** Reads a variable-length integer below 2^53: seven bits per byte, low bits first. Only the shortest form is accepted. */
   varint(): number {
     const { bytes } = this;
     let offset = this.offset;
@@ -55,7 +58,7 @@ export class Reader {
       return byte;
     }
     let value = byte & 0x7f;
-    // Multiplications, because a shift would truncate to 32 bits.
+    // Multiply, because a shift would truncate to 32 bits.
     for (let scale = 0x80; scale <= 2 ** 49; scale *= 0x80) {
       offset += 1;
       byte = bytes[offset];
@@ -71,7 +74,7 @@ export class Reader {
     return this.fail("bad-number");
   }
 
-  /** A varint up to `max`. A larger one fails with `code`. */
+  /** Reads a varint of at most `max`. A larger value fails with `code`. */
   varintUpTo(max: number, code: RejectionCode): number {
     const value = this.varint();
     return value <= max ? value : this.fail(code, { value, max });
@@ -81,7 +84,10 @@ export class Reader {
     return this.varintUpTo(ROUND_MAX, "bad-number");
   }
 
-  /** A number of entries: at most `max`, and at most what the remaining bytes can hold at `entryBytesMin` each. */
+  /**
+   * Reads the number of entries of a list. Fails if the number exceeds `max`, or if the remaining bytes cannot hold that many
+   * entries of `entryBytesMin` bytes each.
+   */
   count(max: number, entryBytesMin: number): number {
     const count = this.varint();
     if (count > max) return this.fail("too-large", { count, max });
@@ -89,7 +95,7 @@ export class Reader {
     return count;
   }
 
-  /** The next bytes, as a view that keeps the whole frame in memory. */
+  /** Reads the next `length` bytes. The result is a view, so it keeps the whole frame in memory. */
   take(length: number): Uint8Array {
     const { offset } = this;
     if (length > this.bytes.length - offset) {
@@ -100,7 +106,7 @@ export class Reader {
     return this.bytes.subarray(offset, offset + length);
   }
 
-  /** A view of bytes with a length prefix of at most `max`. */
+  /** Reads a length-prefixed byte string of at most `max` bytes, and returns a view of it. */
   sized(max: number): Uint8Array {
     const length = this.varint();
     if (length > max) {
@@ -110,12 +116,12 @@ export class Reader {
     return this.take(length);
   }
 
-  /** The next `length` bytes as lower-case hex. */
+  /** Reads the next `length` bytes as lower-case hex. */
   hex(length: number): string {
     return toHex(this.take(length));
   }
 
-  /** Bytes with a length prefix of at most `max`, as lower-case hex. */
+  /** Reads a length-prefixed byte string of at most `max` bytes as lower-case hex. */
   sizedHex(max: number): string {
     const length = this.varint();
     if (length <= max) return this.hex(length);
@@ -123,7 +129,7 @@ export class Reader {
     return "";
   }
 
-  /** Fails if bytes remain. */
+  /** Checks that all input has been read, and records a failure if bytes remain. */
   end(): void {
     if (this.failure === undefined && this.remaining > 0) this.fail("trailing-bytes", { count: this.remaining });
   }

@@ -3,7 +3,7 @@ import { allocateBytes, concatBytes } from "../bytes.ts";
 import { invariant } from "../invariant.ts";
 
 const NO_DIGIT = 16;
-/** Value of a lower-case hexadecimal digit, by its character code. */
+/** The value of each lower-case hexadecimal digit, indexed by its character code. */
 const DIGITS: Uint8Array = Uint8Array.from({ length: 128 }, (_, code) => {
   const value = "0123456789abcdef".indexOf(String.fromCharCode(code));
   return value < 0 ? NO_DIGIT : value;
@@ -13,12 +13,15 @@ export class Writer {
   #bytes: Uint8Array;
   length: number = 0;
 
-  /** `capacity` is an estimate of the size. The exact size saves a copy. */
+  /**
+   * Creates a writer with a buffer of `capacity` bytes, which grows as needed. If `capacity` is the exact final size, `finish`
+   * needs no copy.
+   */
   constructor(capacity: number = 64) {
     this.#bytes = allocateBytes(capacity);
   }
 
-  /** Starts again in the same memory, which invalidates earlier results of `written`. */
+  /** Empties the writer and reuses its memory, which invalidates earlier results of `written`. */
   clear(): void {
     this.length = 0;
   }
@@ -49,7 +52,7 @@ export class Writer {
     this.length += bytes.length;
   }
 
-  /** Bytes with a length prefix. */
+  /** Writes bytes with a length prefix. */
   sized(bytes: Uint8Array): void {
     this.varint(bytes.length);
     this.raw(bytes);
@@ -71,18 +74,18 @@ export class Writer {
     invariant(seen < NO_DIGIT, () => `${text} is not lower-case hexadecimal`);
   }
 
-  /** The same with a length prefix. */
+  /** Decodes lower-case hex and writes the bytes with a length prefix. */
   sizedHex(text: string): void {
     this.varint(text.length >> 1);
     this.hex(text);
   }
 
-  /** A view of the bytes so far. Valid until the next write. */
+  /** Returns a view of the bytes written so far. The view is valid until the next write. */
   written(): Uint8Array {
     return this.#bytes.subarray(0, this.length);
   }
 
-  /** The bytes in an array of exactly their size. */
+  /** Returns the written bytes in an array of exactly their size. */
   finish(): Uint8Array {
     return this.#bytes.length === this.length ? this.#bytes : concatBytes([this.#bytes.subarray(0, this.length)]);
   }

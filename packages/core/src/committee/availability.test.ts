@@ -6,7 +6,7 @@ import { ConfigurationError, defaultCrash, thresholds as thresholdsOf } from "./
 
 const ones = (count: number) => Array.from({ length: count }, () => 1);
 
-/** Every set of members, as lists of indexes. */
+/** Returns all subsets of `count` members, each as a list of member indexes. */
 function allSets(count: number): number[][] {
   return Array.from({ length: 2 ** count }, (_, set) =>
     Array.from({ length: count }, (_, index) => index).filter((index) => (set >> index) % 2 === 1),
@@ -126,7 +126,7 @@ describe("tolerance", () => {
         expect(tolerance(stakes, thresholds)).toEqual({
           stopped: within(thresholds.total - thresholds.quorum),
           byzantine: within(thresholds.byzantine),
-          stoppedBesideByzantine: within(thresholds.crash),
+          stoppedWithByzantine: within(thresholds.crash),
           critical: [...stakes.keys()].filter((member) => quorums.every((quorum) => quorum.includes(member))),
           powerless: [...stakes.keys()].filter((member) => !minimal.some((quorum) => quorum.includes(member))),
         });
@@ -142,11 +142,11 @@ describe("tolerance", () => {
   });
 
   it("equals the fault bounds if all stakes are 1", () => {
-    const { stopped, byzantine, stoppedBesideByzantine, critical, powerless } = tolerance(
+    const { stopped, byzantine, stoppedWithByzantine, critical, powerless } = tolerance(
       ones(7),
       thresholdsOf(ones(7), { crash: 1, byzantine: 1 }),
     );
-    expect([stopped.any, byzantine.any, stoppedBesideByzantine.any]).toEqual([2, 1, 1]);
+    expect([stopped.any, byzantine.any, stoppedWithByzantine.any]).toEqual([2, 1, 1]);
     expect([critical, powerless]).toEqual([[], []]);
   });
 });

@@ -6,12 +6,16 @@
 import type { AuthorIndex } from "../ids.ts";
 import { ConfigurationError, type Thresholds } from "./quorum.ts";
 
-/** Above this number of different sums, the functions below give up and return undefined. */
+/**
+ * The maximum number of different sums of stake that a calculation over all subsets of the members tracks. If a committee has
+ * more, the calculation gives up and returns undefined.
+ */
 const SUMS_MAX = 200_000;
 
 /**
- * The probability that members with at least `needed` stake are up, if each is up independently with its reliability.
- * Undefined if the stakes have too many different sums.
+ * Returns the probability that the members that are up have at least `needed` stake together. Each member is up independently,
+ * with its probability in `reliabilities`. Returns undefined if the calculation is too large, because the subsets of the members
+ * have more than `SUMS_MAX` different sums of stake.
  */
 export function availability(
   stakes: readonly number[],
@@ -56,20 +60,25 @@ function checkReliabilities(stakes: readonly number[], reliabilities: readonly n
 }
 
 /**
- * All sets of members that reach an amount of stake and need each of their members for it. Members are in ascending order;
- * sets with the heaviest members come first. Undefined if there are more than `listMax`.
+ * Lists the minimal quorums: all sets of members that have at least `needed` stake, and would have less without any one member.
+ * The members of a set are in ascending order, and sets with the heaviest members come first. Returns undefined if there are more
+ * than `listMax` sets.
  */
 export function minimalQuorums(
   stakes: readonly number[],
   { needed, listMax }: { needed: number; listMax: number },
 ): readonly (readonly AuthorIndex[])[] | undefined {
   const members = heaviestFirst(stakes);
-  /** Stake of the members from each position on, to prune sets that cannot reach the amount. */
+  /**
+   * For each position in `members`, the total stake of the members from there to the end. The search uses it to skip sets that
+   * cannot reach the stake `needed`.
+   */
   const left = members.map((_, from) => members.slice(from).reduce((sum, member) => sum + stakes[member]!, 0));
   const found: (readonly AuthorIndex[])[] = [];
   const chosen: AuthorIndex[] = [];
 
-  // Members are added from heavy to light. The one that reaches the amount is the lightest, so every member is needed.
+  // Members are added from heavy to light. So the member that completes a set is its lightest, and every member of the set is
+  // needed.
   function search(from: number, missing: number): boolean {
     if ((left[from] ?? 0) < missing) return true;
     for (let next = from; next < members.length && left[next]! >= missing; next++) {
@@ -88,11 +97,11 @@ export function minimalQuorums(
   return search(0, needed) ? found : undefined;
 }
 
-/** The number of minimal quorums, exact below 2^53. Undefined if the stakes have too many different sums. */
+/** Counts the minimal quorums. The count is exact below 2^53. Returns undefined if the stakes have too many different sums. */
 export function countMinimalQuorums(stakes: readonly number[], needed: number): number | undefined {
   if (needed <= 0) return 1;
   let count = 0;
-  // Number of sets below the amount, by their sum.
+  // The number of sets with less than `needed` stake, by their sum.
   let sums = new Map<number, number>([[0, 1]]);
   for (const member of heaviestFirst(stakes)) {
     const stake = stakes[member]!;
@@ -111,7 +120,11 @@ function heaviestFirst(stakes: readonly number[]): readonly AuthorIndex[] {
   return stakes.map((_, index) => index).toSorted((one, other) => stakes[other]! - stakes[one]! || one - other);
 }
 
-/** A number of members: `any` of them, or the `best` choice of them. Equal if all stakes are equal. */
+/**
+ * The number of members whose stakes together stay within a given amount. `any` is the worst case, which counts the members with
+ * the most stake first. `best` is the best case, which counts the members with the least stake first. The two are equal if all
+ * stakes are equal.
+ */
 export interface MemberCount {
   readonly any: number;
   readonly best: number;
@@ -119,15 +132,18 @@ export interface MemberCount {
 
 /** How many members may fail. */
 export interface Tolerance {
-  /** Stopped members while no member is Byzantine. */
+  /** How many members may stop while no member is Byzantine. */
   readonly stopped: MemberCount;
-  /** Byzantine members. */
+  /** How many members may be Byzantine. */
   readonly byzantine: MemberCount;
-  /** Stopped members in addition to as many Byzantine members as the bound allows. */
-  readonly stoppedBesideByzantine: MemberCount;
-  /** Members that are in every quorum: the cluster stops when one of them stops. */
+  /** How many members may stop in addition to the maximum number of Byzantine members. */
+  readonly stoppedWithByzantine: MemberCount;
+  /** The members that are in every quorum. If any of them stops, the cluster stops. */
   readonly critical: readonly AuthorIndex[];
-  /** Members that are in no minimal quorum. Undefined if the stakes have too many different sums. */
+  /**
+   * The members whose stake never matters, because every quorum that contains such a member is also a quorum without it.
+   * Undefined if this is too costly to compute, because subsets of the members have too many different total stakes.
+   */
   readonly powerless: readonly AuthorIndex[] | undefined;
 }
 
@@ -137,13 +153,17 @@ export function tolerance(stakes: readonly number[], thresholds: Thresholds): To
   return {
     stopped: countWithin(stakes, total - quorum),
     byzantine: countWithin(stakes, byzantine),
-    stoppedBesideByzantine: countWithin(stakes, crash),
+    stoppedWithByzantine: countWithin(stakes, crash),
     critical: members.filter((member) => total - stakes[member]! < quorum),
     powerless: powerlessMembers(stakes, quorum),
   };
 }
 
-/** How many members fit into an amount of stake: the heaviest for `any`, the lightest for `best`. */
+/**
+ * Returns how many members can be chosen without their total stake exceeding `amount`. `any` in the result is the number that is
+ * possible whichever members are chosen, even those with the most stake. `best` is the number that is possible if those with the
+ * least stake are chosen.
+ */
 export function countWithin(stakes: readonly number[], amount: number): MemberCount {
   const ascending = stakes.toSorted((left, right) => left - right);
   return { any: countPrefix(ascending.toReversed(), amount), best: countPrefix(ascending, amount) };

@@ -1,6 +1,6 @@
-// Certificates: statements with the signatures of members. The chain of epoch certificates leads from the genesis to the present
+// Certificates: statements with the signatures of members. The chain of epoch certificates leads from the genesis to the current
 // committee, so a process that has only the genesis can check every other certificate.
-import { concatBytes, encodeUtf8 } from "../bytes.ts";
+import { concatBytes, encodeUtf8, equalBytes } from "../bytes.ts";
 import { Reader } from "../codec/reader.ts";
 import { Writer } from "../codec/writer.ts";
 import type { Digest, MemberNumber, Millis } from "../ids.ts";
@@ -8,17 +8,20 @@ import { SIGNATURE_BYTES } from "../ports.ts";
 import { createCommittee, MEMBERS_MAX } from "./committee.ts";
 import { type Epoch, readEpoch, writeEpoch } from "./epoch.ts";
 
-/** Signatures of one statement. */
+/** The signatures of one statement, by the number of the member that signed. */
 export type Signatures = ReadonlyMap<MemberNumber, Uint8Array>;
 
 export type Verify = (publicKey: Uint8Array, statement: Uint8Array, signature: Uint8Array) => boolean;
 
-/** The last commit of an epoch is `next.start`. A quorum of that epoch has the state after it on disk. */
+/**
+ * The statement that ends an epoch. It says that `next.start` is the last commit of the epoch, and that a quorum of the epoch has
+ * the state after that commit on disk.
+ */
 export interface EpochEnd {
   readonly next: Epoch;
-  /** Log time of the commit. */
+  /** The log time of the epoch's last commit. */
   readonly time: Millis;
-  /** Digest of the state after the commit. */
+  /** The digest of the state after the epoch's last commit. */
   readonly digest: Digest;
 }
 
@@ -28,7 +31,7 @@ export interface EpochCertificate extends EpochEnd {
 
 const DIGEST_BYTES_MAX = 64;
 
-/** The bytes that members sign. `cluster` is the hash of the genesis in hex. */
+/** Returns the bytes that members sign to end an epoch. `cluster` is the hash of the genesis in hex. */
 export function epochEndStatement(cluster: string, header: EpochEnd): Uint8Array {
   const writer = new Writer(512);
   writeHeader(writer, header);
@@ -42,7 +45,10 @@ export function encodeEpochCertificate(certificate: EpochCertificate): Uint8Arra
   return writer.finish();
 }
 
-/** Undefined if the bytes are malformed. Checks no signature. */
+/**
+ * Decodes an epoch certificate without checking its signatures. Returns undefined if the bytes are malformed, or are not the
+ * canonical encoding. Replicas and clients must accept the same bytes, because a replica passes on the certificate that it stored.
+ */
 export function decodeEpochCertificate(bytes: Uint8Array): EpochCertificate | undefined {
   const reader = new Reader(bytes);
   const end = {
@@ -52,25 +58,32 @@ export function decodeEpochCertificate(bytes: Uint8Array): EpochCertificate | un
     signatures: readSignatures(reader),
   };
   reader.end();
-  return reader.failure === undefined ? end : undefined;
+  return reader.failure === undefined && equalBytes(encodeEpochCertificate(end), bytes) ? end : undefined;
 }
 
 /**
- * Whether a quorum of this epoch has signed the certificate as its end (safety.md, rule 24). A quorum has more stake than may
- * fail. If all signers could fail, they could name a false committee, or lose the only copies of the last state.
+ * Whether a quorum of the members of `epoch` has signed the certificate that ends this epoch (safety.md, rule 24). A quorum is
+ * required because it has more stake than may fail, so at least one signer is honest and stays up. If all signers could fail,
+ * they could name a false next committee, or lose the only copies of the epoch's final state.
  */
 export function isCertificateOf(cluster: string, epoch: Epoch, certificate: EpochCertificate, verify: Verify): boolean {
   if (certificate.next.epoch !== epoch.epoch + 1) return false;
+  // Clients refuse a certificate with a signer that is not a member, so no replica may store one.
+  const signers = epoch.members.filter(({ number }) => certificate.signatures.has(number));
+  if (signers.length < certificate.signatures.size) return false;
   const { quorum } = createCommittee(epoch).thresholds;
   return isSigned(epoch, quorum, epochEndStatement(cluster, certificate), certificate.signatures, verify);
 }
 
-/** The stake of the members of this epoch among the signers. */
+/** Returns the total stake of the signers that are members of the epoch. Does not verify the signatures. */
 export function signedStake({ members }: Epoch, signatures: Signatures): number {
   return members.reduce((sum, { number, stake }) => sum + (signatures.has(number) ? stake : 0), 0);
 }
 
-/** Whether members of the epoch with this much stake have signed, and none of them falsely. Ignores other signers. */
+/**
+ * Whether the members of the epoch that signed the statement together have at least `stake`, and all their signatures are valid.
+ * Ignores signers that are not members.
+ */
 export function isSigned(
   epoch: Epoch,
   stake: number,

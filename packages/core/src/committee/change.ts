@@ -6,7 +6,10 @@ import type { Epoch, EpochMember } from "./epoch.ts";
 import { defaultCrash, type FaultBounds, totalStake } from "./quorum.ts";
 
 export type Change =
-  /** Adds the member, or changes the one with its number. `replaces` names a member that leaves in the same step. */
+  /**
+   * Adds the member, or updates the existing member that has the same member number. `replaces` is the number of a member that is
+   * removed in the same change.
+   */
   | { readonly kind: "put"; readonly member: EpochMember; readonly replaces?: number | undefined }
   | { readonly kind: "remove"; readonly number: number }
   | { readonly kind: "fault"; readonly fault: FaultBounds };
@@ -14,8 +17,8 @@ export type Change =
 export type Composition = Pick<Epoch, "fault" | "members">;
 
 /**
- * The committee after a change. If the total stake changes, the crash bound becomes the largest one that fits. Throws a
- * `ConfigurationError` if that committee cannot work.
+ * Returns the committee after a change. If the total stake changes, `fault.crash` (the stake that may crash) is set to the
+ * largest value that the new total allows. Throws a `ConfigurationError` if the new committee is invalid.
  */
 export function applyChange(before: Composition, change: Change): Composition {
   const members = membersAfter(before.members, change);
@@ -43,7 +46,7 @@ export function membersAfter(members: readonly EpochMember[], change: Change): r
   }
 }
 
-/** Whether fewer members may stop, or fewer may be Byzantine, whichever members these are. */
+/** Whether a change of the committee lowers the number of members that may stop, or that may be Byzantine, in the worst case. */
 export function lowersTolerance(before: Composition, after: Composition): boolean {
   const [was, is] = [toleranceOf(before), toleranceOf(after)];
   return is.stopped.any < was.stopped.any || is.byzantine.any < was.byzantine.any;

@@ -3,16 +3,16 @@ import { ConfigurationError, type FaultBounds, type Thresholds, thresholds } fro
 
 export interface Member {
   readonly name: string;
-  /** Weight in quorums, a positive integer. */
+  /** The member's weight in quorums, a positive integer. */
   readonly stake: number;
-  /** Ed25519 public key. Empty in simulations and tests under crash faults. */
+  /** The member's Ed25519 public key. Empty in simulations and tests that run in crash mode. */
   readonly publicKey: Uint8Array;
 }
 
 export interface Committee {
   readonly epoch: number;
   readonly members: readonly Member[];
-  /** Stake by author index. */
+  /** The stake of each member, in the order of `members`. */
   readonly stakes: readonly number[];
   readonly fault: FaultBounds;
   readonly thresholds: Thresholds;
@@ -21,14 +21,19 @@ export interface Committee {
 export interface CommitteeOptions {
   readonly members: readonly Member[];
   readonly fault: FaultBounds;
-  /** Default: 0. */
+  /** The number of the committee's epoch. Default: 0. */
   readonly epoch?: number;
 }
 
-/** The metadata of a round grows with the square of this number. */
+/**
+ * The maximum number of members in a committee. It is limited because each block references the blocks of the other members, so
+ * the metadata of a round grows with the square of the number of members.
+ */
 export const MEMBERS_MAX: number = 100;
 
-/** Throws a `ConfigurationError` if the members or the fault bounds are invalid. */
+/**
+ * Creates a committee and computes its thresholds. Throws a `ConfigurationError` if the members or the fault bounds are invalid.
+ */
 export function createCommittee(options: CommitteeOptions): Committee {
   const { members, fault, epoch = 0 } = options;
   checkMembers(members);
@@ -51,7 +56,7 @@ function checkMembers(members: readonly Member[]): void {
       `name at most ${MEMBERS_MAX} and give more stake to some`,
     ]);
   }
-  // Clients choose the names, so they stay out of hash tables.
+  // An array instead of a hash table, because clients choose the names.
   const names: string[] = [];
   const keys = new Set<string>();
   for (const { name, publicKey } of members) {

@@ -7,14 +7,19 @@ import { MEMBERS_MAX, type Member } from "./committee.ts";
 import type { FaultBounds } from "./quorum.ts";
 
 export const PUBLIC_KEY_BYTES = 32;
-/** Limit for the name, the address and the directory of a member. */
+/**
+ * The maximum size, in UTF-8 bytes, of a member's name, of its address, and of its `directory`, which is the id of its block log.
+ */
 export const MEMBER_TEXT_BYTES_MAX = 255;
 
 export const OBSERVERS_MAX = 500;
 
 export interface EpochMember extends Member {
   readonly number: MemberNumber;
-  /** `host:port` for the other members. Empty for a member of the genesis until a command sets it. */
+  /**
+   * The `host:port` at which the other members reach this member. Empty for a member of the genesis until a command sets the
+   * address.
+   */
   readonly address: string;
   /** The id of the member's block log. Empty for the first log of a member of the genesis. */
   readonly directory: string;
@@ -23,36 +28,48 @@ export interface EpochMember extends Member {
 export interface Epoch {
   /** The number of the epoch, from 0. */
   readonly epoch: number;
-  /** The last commit of the epoch before; 0 in epoch 0. */
+  /** The last commit of the previous epoch; 0 in epoch 0. */
   readonly start: CommitIndex;
   readonly fault: FaultBounds;
-  /** In the order of their numbers. The position is the author index. */
+  /** The members of the epoch, sorted by member number. A member's position in this list is its author index. */
   readonly members: readonly EpochMember[];
-  /** The spares when the epoch began, and the observers if a module selects the members. A former member among them does not stop. */
+  /**
+   * The replicas that were spares when the epoch began. If a module selects the members, as in proof of stake, the list also has
+   * the observers. A replica that is no longer a member keeps running if it is in this list, instead of shutting down.
+   */
   readonly spares: readonly MemberNumber[];
 }
 
 export interface LearnerMember extends EpochMember {
-  /** For a spare: it takes the seat of a member that has been dead for so long. Otherwise 0. */
+  /** For a spare: how long a member must have been dead before this spare takes its seat. 0 if the learner is not a spare. */
   readonly spareAfterMs: Millis;
 }
 
 /** A replica that follows the log and never votes. */
 export interface Observer extends EpochMember {
-  /** The observers that supply it with commits. If there is none, the members do. */
+  /** The observers that supply this observer with commits. If the list is empty, the members supply it. */
   readonly feeders: readonly MemberNumber[];
-  /** The commit that has removed it; otherwise 0. It may follow the log up to there, so that it learns of its removal. */
+  /**
+   * The commit that removed this observer, or 0 if it has not been removed. A removed observer may follow the log up to that
+   * commit, so that it learns of its removal.
+   */
   readonly removedAt: CommitIndex;
 }
 
-/** The newest epoch in a state. The directories of its members may have changed since the epoch began. */
+/**
+ * The membership as the state machine stores it: the newest epoch, together with the learners and observers. A member's
+ * `directory` (the id of its block log) may have changed since the epoch began.
+ */
 export interface Membership extends Epoch {
-  /** Replicas that follow the log, and become members when they have caught up. A spare also waits for a dead member. */
+  /**
+   * Replicas that follow the log, and become members when they have caught up. The list includes the spares, which become members
+   * only when a member is dead.
+   */
   readonly learners: readonly LearnerMember[];
   readonly observers: readonly Observer[];
 }
 
-/** The epoch of the genesis. */
+/** Returns epoch 0, whose committee comes from the genesis. */
 export function firstEpoch({
   fault,
   members,
@@ -76,12 +93,15 @@ export function firstEpoch({
   };
 }
 
-/** Whether a key of the first committee has no seat in the second one: after a removal, a replacement or a rotation. */
+/**
+ * Whether a public key of the committee `before` is missing from the committee `after`. That happens when a member is removed or
+ * replaced, or rotates its key.
+ */
 export function removesKey(before: Pick<Epoch, "members">, after: Pick<Epoch, "members">): boolean {
   return before.members.some((old) => !after.members.some(({ publicKey }) => equalBytes(publicKey, old.publicKey)));
 }
 
-/** The canonical encoding. */
+/** Writes the canonical encoding of an epoch. */
 export function writeEpoch(writer: Writer, { epoch, fault, members, spares, start }: Epoch): void {
   for (const value of [epoch, start, fault.crash, fault.byzantine, members.length]) writer.varint(value);
   for (const member of members) writeMember(writer, member);
@@ -118,8 +138,8 @@ export function readMember(reader: Reader): EpochMember {
 }
 
 /**
- * The bytes that a key signs for a command about members. `cluster` is the hash of the genesis in hex, so a signature is
- * valid in one cluster only. No other signed message has this prefix.
+ * Returns the bytes that are signed to authorize a membership command. `cluster` is the hash of the genesis in hex, so a
+ * signature is valid in one cluster only. No other signed message has this prefix.
  */
 export function memberStatement(cluster: string, words: readonly string[]): Uint8Array {
   return encodeUtf8(JSON.stringify(["quorate member 1", cluster, ...words]));

@@ -48,8 +48,11 @@ describe("thresholds", () => {
 });
 
 /**
- * Violations that some sets of members cause. Members vote for a block or blame it; a later anchor sees the votes and blames of a
- * quorum. Blocks count only with the signatures of a quorum. Sets are bit masks.
+ * Checks by brute force that the quorum thresholds `amounts` are safe for members with these stakes, and returns the violations.
+ * It tries all sets of members, as bit masks.
+ *
+ * The check uses a simple model of the protocol: members vote for a block or blame it, and a later anchor sees the votes and
+ * blames of a quorum. A block counts only if a quorum has signed it.
  */
 function findViolations(stakes: readonly number[], amounts: Thresholds): readonly string[] {
   const { byzantine, crash, link, readQuorum, quorum, skip } = amounts;

@@ -3,39 +3,45 @@
 // All arithmetic is on integers. `thresholds` returns only values that satisfy every invariant listed below.
 import { invariant } from "../invariant.ts";
 
-/** Faults that the cluster survives at the same time, in stake. */
+/** The amounts of crashed stake and of Byzantine stake that the cluster tolerates at the same time. */
 export interface FaultBounds {
   readonly crash: number;
   readonly byzantine: number;
 }
 
-/** All amounts are stake. */
+/** The quorum thresholds and fault bounds of a committee. All values are amounts of stake. */
 export interface Thresholds {
   /** Total stake n. */
   readonly total: number;
   readonly crash: number;
   readonly byzantine: number;
   /**
-   * Q = n − f − c, which is left if all tolerated faults happen. Each of these needs a quorum: the parents of a block, the votes that
-   * commit it, and with Byzantine members the signatures without which it does not count.
+   * The stake of a quorum: Q = n − f − c, which remains if all tolerated faults happen. A quorum is needed for the parents of a
+   * block, for the votes that commit a block, and in Byzantine mode for the signatures that certify a block.
    */
   readonly quorum: number;
-  /** 2f + c + 1, which shares an honest member with every quorum. Reads and members that lost their disk need so many answers. */
+  /**
+   * The stake of a read quorum: 2f + c + 1. Members with this much stake share an honest member with every quorum. A linearizable
+   * read needs answers from a read quorum, and so does a member that recovers from a lost disk.
+   */
   readonly readQuorum: number;
-  /** Blames that skip a slot directly. */
+  /** The stake of blames (blocks that do not vote for a slot) that is needed to skip the slot directly. */
   readonly skip: number;
-  /** Votes in an anchor's history that commit a slot indirectly. */
+  /**
+   * The stake of votes that is needed to commit a slot indirectly. A slot that is still undecided is committed if the history of
+   * a later anchor contains votes for it with this much stake.
+   */
   readonly link: number;
 }
 
-/** The sum of two amounts of stake then fits 32 bits. */
+/** The maximum total stake of a committee. With this limit, the sum of two amounts of stake fits into 32 bits. */
 export const STAKE_TOTAL_MAX: number = 2 ** 31 - 1;
 
-/** A configuration that cannot work. The message includes the changes that would make it work. */
+/** The error for a configuration that cannot work. The message includes the changes that would make it work. */
 export class ConfigurationError extends Error {
   override readonly name: string = "ConfigurationError";
   readonly code: "configuration" = "configuration";
-  /** Alternative changes, each sufficient, smallest first. */
+  /** The changes that would fix the configuration, smallest first. Each change is sufficient by itself. */
   readonly remedies: readonly string[];
 
   constructor(problem: string, remedies: readonly string[] = []) {
@@ -44,7 +50,10 @@ export class ConfigurationError extends Error {
   }
 }
 
-/** The largest crash bound that fits beside this Byzantine bound: ⌊(n − 3f − 1)/2⌋, at least 0. */
+/**
+ * Returns the most stake that may crash (c) in a committee with the total stake n, of which f may be Byzantine: ⌊(n − 3f − 1)/2⌋,
+ * but at least 0.
+ */
 export function defaultCrash(total: number, byzantine: number): number {
   return Math.max(0, Math.floor((total - 3 * byzantine - 1) / 2));
 }
@@ -67,7 +76,7 @@ export function totalStake(stakes: readonly number[]): number {
   return total;
 }
 
-/** Throws a `ConfigurationError` unless n ≥ 3f + 2c + 1. */
+/** Computes the quorum thresholds for these stakes and fault bounds. Throws a `ConfigurationError` unless n ≥ 3f + 2c + 1. */
 export function thresholds(stakes: readonly number[], { byzantine, crash }: FaultBounds): Thresholds {
   const total = totalStake(stakes);
   checkBounds({ total, crash, byzantine }, total === stakes.length);
@@ -86,12 +95,15 @@ export function thresholds(stakes: readonly number[], { byzantine, crash }: Faul
   return result;
 }
 
-/** Stake that includes at least one honest member. */
+/** Returns the smallest amount of stake that is sure to include an honest member: f + 1. */
 export function honestStake({ byzantine }: Thresholds): number {
   return byzantine + 1;
 }
 
-/** Minimum stake of the slot owners. If all owners were faulty, nothing would commit and the schedule could not change. */
+/**
+ * Returns the minimum total stake of the members that own slots: f + c + 1, which is more than may fail. If all slot owners were
+ * faulty, nothing would commit. The slots could then never pass to other members, because that change needs commits.
+ */
 export function activeStakeMin({ crash, byzantine }: Thresholds): number {
   return crash + byzantine + 1;
 }
@@ -100,7 +112,10 @@ interface Bounds extends FaultBounds {
   readonly total: number;
 }
 
-/** `countsMembers`: each member has stake 1. */
+/**
+ * Throws a `ConfigurationError` if the fault bounds are invalid or too high for the total stake. `countsMembers` is true if each
+ * member has stake 1; the message then counts members instead of stake.
+ */
 function checkBounds({ total, crash, byzantine }: Bounds, countsMembers: boolean): void {
   for (const [name, value] of Object.entries({ crash, byzantine })) {
     if (!Number.isSafeInteger(value) || value < 0 || value > STAKE_TOTAL_MAX) {
@@ -133,7 +148,7 @@ function lowerBounds({ total, crash, byzantine }: Bounds): string[] {
 
 /** An inequality `left ≥ right` that safety or liveness requires. */
 export interface ThresholdInvariant {
-  /** In the letters of docs/protocol.md. */
+  /** The inequality as text, in the notation of docs/protocol.md. */
   readonly claim: string;
   readonly reason: string;
   readonly left: number;
@@ -141,8 +156,8 @@ export interface ThresholdInvariant {
 }
 
 /**
- * Asserts every invariant. The check uses the finished thresholds, not the formulas that produced them, so that an error in a formula
- * stops the replica at start.
+ * Asserts that the thresholds satisfy every inequality that safety and liveness require. The check uses the computed values, not
+ * the formulas that produced them, so that an error in a formula stops the replica at startup.
  */
 export function assertThresholds(thresholds: Thresholds): void {
   for (const { claim, reason, left, right } of thresholdInvariants(thresholds)) {

@@ -6,7 +6,10 @@
 // zones; IBM Cloud published averages from 0.6 to 2.9 ms for ten regions from 2024-02-03 to 2024-03-03 ("Inter-AZ
 // latency", cloud.ibm.com/docs/vpc). A percentile close to the worst makes plans cautious and simulations harsh.
 
-/** Named after the location of the data centre: `virginia` is Azure's East US, `washington` the state. */
+/**
+ * A cloud region, named after the location of its data centre. `virginia` is Azure's East US, and `washington` is the US state,
+ * not the capital.
+ */
 export type RegionName =
   | "virginia"
   | "iowa"
@@ -21,7 +24,7 @@ export type RegionName =
   | "tokyo"
   | "sydney";
 
-/** In the order of the table. */
+/** All regions, in the order of the table of round trips. */
 export const REGIONS: readonly RegionName[] = [
   "virginia",
   "iowa",
@@ -37,10 +40,10 @@ export const REGIONS: readonly RegionName[] = [
   "sydney",
 ];
 
-/** Round trip between two members in the same region. */
+/** The round-trip time between two members in the same region. */
 const WITHIN_REGION_MS = 2;
 
-// Each line holds the distances from its region to the ones named after it.
+// Each line holds the round-trip times, in milliseconds, from its region to the regions that follow it.
 const TRIANGLE: readonly (readonly number[])[] = [
   /* virginia     */ [35, 76, 121, 76, 80, 97, 226, 218, 229, 165, 207],
   /* iowa         */ [41, 155, 107, 117, 125, 253, 247, 201, 141, 178],
@@ -62,7 +65,7 @@ export const REGION_ROUND_TRIP_MS: Readonly<Record<RegionName, Readonly<Record<R
   }),
 );
 
-/** The delay of a message: half a round trip. */
+/** Returns the delay of a message between two regions: half a round trip. */
 export function oneWayDelayMs(from: RegionName, to: RegionName): number {
   return REGION_ROUND_TRIP_MS[from][to] / 2;
 }

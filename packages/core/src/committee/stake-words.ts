@@ -2,13 +2,19 @@
 import type { FaultBounds } from "./quorum.ts";
 
 export interface StakeWords {
-  /** The members have different stakes. */
+  /** Whether the members have different stakes. */
   readonly isWeighted: boolean;
-  /** The fewest members that have this stake together; the stake itself if `isWeighted`. */
+  /**
+   * Converts an amount of stake to the smallest number of members that have this stake together. If the members have different
+   * stakes, returns the amount unchanged.
+   */
   atLeast(stake: number): number;
-  /** The most members that fit into this stake; the stake itself if `isWeighted`. */
+  /**
+   * Converts an amount of stake to the largest number of members that together have at most this stake. If the members have
+   * different stakes, returns the amount unchanged.
+   */
   atMost(stake: number): number;
-  /** For a result of the two: `3 members`, or `stake 3`. */
+  /** Formats a result of `atLeast` or `atMost`, as `3 members` or `stake 3`. */
   print(count: number): string;
 }
 
@@ -23,7 +29,7 @@ export function stakeWords(members: readonly { readonly stake: number }[]): Stak
   };
 }
 
-/** `tolerates the crash of 1 member` */
+/** Describes the faults that a committee tolerates, such as `tolerates the crash of 1 member`. */
 export function printTolerance(members: Parameters<typeof stakeWords>[0], { byzantine, crash }: FaultBounds): string {
   const { atMost, print } = stakeWords(members);
   const crashed = `the crash of ${print(atMost(byzantine + crash) - atMost(byzantine))}`;

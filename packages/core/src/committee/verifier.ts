@@ -6,7 +6,6 @@ import { Reader } from "../codec/reader.ts";
 import {
   decodeEpochCertificate,
   type EpochCertificate,
-  encodeEpochCertificate,
   epochEndStatement,
   type Signatures,
   signedStake,
@@ -15,7 +14,10 @@ import { createCommittee } from "./committee.ts";
 import type { Epoch } from "./epoch.ts";
 import { decodeReceipt, headInput, headStatement, leafInput, type Receipt } from "./receipts.ts";
 
-/** The result of a task is the SHA-256 of the bytes, or whether the Ed25519 signature is valid. */
+/**
+ * A cryptographic operation that the verifier asks its caller to perform. The result is the SHA-256 of the bytes, or whether the
+ * Ed25519 signature is valid.
+ */
 export type CryptoTask =
   | { readonly kind: "hash"; readonly bytes: Uint8Array }
   | { readonly kind: "verify"; readonly key: Uint8Array; readonly bytes: Uint8Array; readonly signature: Uint8Array };
@@ -29,10 +31,10 @@ export class ProofError extends Error {
 export class ReceiptVerifier {
   readonly #cluster: string;
   readonly #first: Epoch;
-  /** By the epoch that they end. */
-  readonly #ends: { readonly end: EpochCertificate; readonly bytes: Uint8Array }[] = [];
+  /** The verified epoch certificates, indexed by the epoch that each one ends. */
+  readonly #epochs: { readonly end: EpochCertificate; readonly bytes: Uint8Array }[] = [];
 
-  /** `cluster` is the hash of the genesis in hex. */
+  /** Creates a verifier that trusts the epoch `first` of the genesis. `cluster` is the hash of the genesis in hex. */
   constructor(cluster: string, first: Epoch) {
     this.#cluster = cluster;
     this.#first = first;
@@ -40,38 +42,40 @@ export class ReceiptVerifier {
 
   /** The newest verified epoch. */
   get epoch(): Epoch {
-    return this.#epochAt(this.#ends.length);
+    return this.#epochAt(this.#epochs.length);
   }
 
-  /** The verified certificates, oldest first. */
-  get ends(): readonly Uint8Array[] {
-    return this.#ends.map(({ bytes }) => bytes);
+  /** The encoded epoch certificates that have been verified, oldest first. */
+  get epochs(): readonly Uint8Array[] {
+    return this.#epochs.map(({ bytes }) => bytes);
   }
 
-  /** Verifies and keeps the certificate of an epoch. Throws a `ProofError`. */
-  *takeEnd(number: number, bytes: Uint8Array): Verification<void> {
+  /** Verifies and stores the certificate that ends the epoch with this number. Throws a `ProofError` if verification fails. */
+  *addEpoch(number: number, bytes: Uint8Array): Verification<void> {
     const epoch = this.#epochAt(number);
-    if (this.#ends[number] !== undefined && equalBytes(this.#ends[number].bytes, bytes)) return;
+    if (this.#epochs[number] !== undefined && equalBytes(this.#epochs[number].bytes, bytes)) return;
     const end = decodeEpochCertificate(bytes);
-    if (end?.next.epoch !== number + 1 || !equalBytes(encodeEpochCertificate(end), bytes))
-      throw new ProofError(`the certificate of epoch ${number} is malformed`);
+    if (end?.next.epoch !== number + 1) throw new ProofError(`the certificate of epoch ${number} is malformed`);
     const statement = epochEndStatement(this.#cluster, end);
     yield* this.#checkQuorum(`the certificate of epoch ${number}`, epoch, statement, end.signatures);
-    const known = (this.#ends[number] ??= { end, bytes });
+    const known = (this.#epochs[number] ??= { end, bytes });
     if (!equalBytes(epochEndStatement(this.#cluster, known.end), statement))
       throw new ProofError(
         `a quorum has signed two different epoch certificates of epoch ${number}; its keys are not secret`,
       );
   }
 
-  /** Returns the receipt if a quorum has applied its entry. Throws a `ProofError`. */
+  /**
+   * Verifies that a quorum has applied the entry of a receipt, and returns the decoded receipt. Throws a `ProofError` if
+   * verification fails.
+   */
   *verify(bytes: Uint8Array): Verification<Receipt> {
     const receipt = decodeReceipt(bytes);
     if (receipt === undefined) throw new ProofError("the receipt is malformed");
-    const { ends, entry, epoch, leaves, previous, signatures } = receipt;
+    const { epochs, entry, epoch, leaves, previous, signatures } = receipt;
     const length = new Reader(entry).varint() + leaves.length;
     if (!Number.isSafeInteger(length)) throw new ProofError("the number of the entry is too large");
-    for (const [at, end] of ends.entries()) yield* this.takeEnd(epoch - ends.length + at, end);
+    for (const [at, end] of epochs.entries()) yield* this.addEpoch(epoch - epochs.length + at, end);
     let head = previous;
     for (const leaf of [yield* hash(leafInput(entry)), ...leaves]) head = yield* hash(headInput(head, leaf));
     const statement = headStatement(this.#cluster, epoch, length, head);
@@ -84,11 +88,11 @@ export class ReceiptVerifier {
   }
 
   #epochAt(number: number): Epoch {
-    if (number > this.#ends.length)
+    if (number > this.#epochs.length)
       throw new ProofError(
-        `the certificate of epoch ${this.#ends.length} is missing; get the receipt with all epoch certificates`,
+        `the certificate of epoch ${this.#epochs.length} is missing; get the receipt with all epoch certificates`,
       );
-    return this.#ends[number - 1]?.end.next ?? this.#first;
+    return this.#epochs[number - 1]?.end.next ?? this.#first;
   }
 
   *#checkQuorum(what: string, epoch: Epoch, bytes: Uint8Array, signatures: Signatures): Verification<void> {
@@ -97,7 +101,7 @@ export class ReceiptVerifier {
     for (const [number, signature] of signatures) {
       const key = epoch.members.find((member) => member.number === number)?.publicKey;
       if (key === undefined || (yield { kind: "verify", key, bytes, signature }) !== true)
-        throw new ProofError(`${what} has a false signature; it is altered, or belongs to another genesis`);
+        throw new ProofError(`${what} has an invalid signature; it is altered, or belongs to another genesis`);
     }
   }
 }

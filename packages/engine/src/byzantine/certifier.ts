@@ -13,13 +13,14 @@ import type { WithheldBlocks } from "./withheld.ts";
 
 const RESEND_MS = 50;
 /**
- * After a refusal, the other members have this time to certify the proposal. A Byzantine member can refuse every proposal, so each
- * withdrawal in a row doubles the time.
+ * How long this member keeps waiting for a certificate for its own proposal after another member has refused to sign it. Then the
+ * proposal is withdrawn. Each consecutive withdrawal doubles the time, so that a Byzantine member that refuses every proposal
+ * cannot get all of them withdrawn.
  */
 const REFUSED_MS = 250;
 const REFUSED_DOUBLINGS_MAX = 6;
 
-/** Valid signatures of members with a quorum of stake. */
+/** Valid signatures of members that together have a quorum of stake. */
 type Quorum = ReadonlyMap<AuthorIndex, KeptSignature>;
 
 interface CertifierPorts {
@@ -39,14 +40,17 @@ export class Certifier {
   readonly #links: Links;
   readonly #signatures: Signatures;
   readonly #withheld: WithheldBlocks;
-  /** The own block that is proposed, and when to propose it again. */
+  /** The block that this member currently proposes. `#resendAt` is the time at which to send the proposal again. */
   #own: Block | undefined;
   #resendAt: Millis = 0;
-  /** When to withdraw the own proposal; `Infinity` while no member has refused it. */
+  /**
+   * The time at which this member withdraws its current proposal, because another member has refused to sign it. It is `Infinity`
+   * while no member has refused.
+   */
   #withdrawAt: Millis = Number.POSITIVE_INFINITY;
   #withdrawalsInRow = 0;
   readonly #stripped: StrippedBlocks;
-  /** By member: whether it sent a false signature. Such a member is Byzantine, so the replica drops all its frames. */
+  /** For each member, whether it has sent an invalid signature. Such a member is Byzantine, so the replica drops all its frames. */
   readonly isIgnored: boolean[];
   wakeAt: Millis = Number.POSITIVE_INFINITY;
 
@@ -63,12 +67,15 @@ export class Certifier {
     this.isIgnored = core.committee.members.map(() => false);
   }
 
-  /** Sets `block.digest`, which members sign. */
+  /** Computes the hash of the block's content and stores it in `block.digest`. Members sign this digest. */
   identify(block: Block): void {
     block.digest = this.#crypto.hash(block.content);
   }
 
-  /** Takes a proposal, a stripped block or a certified block from another member. */
+  /**
+   * Handles a block from another member. It is a proposal, a block with a certificate, or a stripped block: one that is sent
+   * without a certificate because the certificate of a later block proves it.
+   */
   receive(block: Block, from: AuthorIndex, now: Millis): void {
     // A certificate proves only its block and older ones.
     if (block.round <= this.#core.committer.horizon) return;
@@ -79,9 +86,12 @@ export class Certifier {
   }
 
   /**
-   * Takes a proposal only from its author (safety.md, rule 11). A proposal has no signature, so only the authenticated link proves
-   * its author. Otherwise one Byzantine member could get a block certified in an honest member's name. That block would cast votes
-   * of which the honest member knows nothing when it answers a read barrier, and would carry commands with that member's rights.
+   * Handles a proposal, but only if its author sent it (safety.md, rule 11). A proposal has no signature, so only the
+   * authenticated link proves its author.
+   *
+   * Without this check, one Byzantine member could get a block certified in an honest member's name. The honest member would not
+   * know the votes in that block, and so would give too old an answer to a read barrier. The block's commands would also run with
+   * that member's rights.
    */
   #receiveProposal(block: Block, from: AuthorIndex, now: Millis): void {
     if (block.author !== from) {
@@ -92,7 +102,11 @@ export class Certifier {
     this.#signatures.proposed(keyOf(block.digest));
   }
 
-  /** Checks a certificate only if it proves a block that the block manager takes. */
+  /**
+   * Handles a block that arrives with a certificate. The sender may have sent earlier blocks of the same author just before,
+   * without their certificates. This certificate proves those blocks too, because each block contains the digest of its
+   * predecessor. The certificate is verified only if this replica needs at least one of all these blocks.
+   */
   #receiveSigned(block: Block, from: AuthorIndex, now: Millis): void {
     const { dag, blockManager } = this.#core;
     const chain = [...this.#stripped.take(from, block), block];
@@ -109,7 +123,7 @@ export class Certifier {
     else this.#withheld.missed(block.author, this.#isUnsent(block));
   }
 
-  /** Whether the author's proposal or the author's signature for this block is missing. */
+  /** Whether this replica lacks the author's proposal of this block, or the author's own signature for it. */
   #isUnsent({ author, digest }: Block): boolean {
     const key = keyOf(digest);
     return this.#signer.proposal(key) === undefined || !this.#signatures.of(key).has(author);
@@ -120,7 +134,7 @@ export class Certifier {
     this.#core.trace("member-ignored", { member });
   }
 
-  /** Takes a member's refusal to sign the own proposal of this round, and schedules the withdrawal. */
+  /** Handles a member's refusal to sign this member's proposal for the round, and schedules the withdrawal of the proposal. */
   refused(from: AuthorIndex, round: Round, now: Millis): void {
     const { trace, own, pacemaker } = this.#core;
     if (own.proposed !== this.#own || round !== this.#own?.round || Number.isFinite(this.#withdrawAt)) return;
@@ -129,12 +143,15 @@ export class Certifier {
     trace("proposal-refused", { member: from, round });
   }
 
-  /** Takes a member's signature. */
+  /** Stores a block signature that a member has sent. */
   signed(from: AuthorIndex, signed: BlockSignature): void {
     this.#signatures.add(from, signed);
   }
 
-  /** Accepts the proposals that a quorum has signed. */
+  /**
+   * Builds certificates for the waiting proposals that a quorum has signed, and passes the certified blocks on to be added to the
+   * DAG. It also signs this member's own proposal again if necessary, and withdraws that proposal if a withdrawal is due.
+   */
   certify(now: Millis): void {
     const own = this.#core.own.proposed;
     if (own !== undefined && own !== this.#own) {
@@ -155,7 +172,10 @@ export class Certifier {
     if (now >= this.#withdrawAt) this.#withdraw(now);
   }
 
-  /** Withdraws a refused proposal, as soon as the DAG allows a block two rounds later. Members sign no earlier one. */
+  /**
+   * Withdraws this member's refused proposal, as soon as the DAG has advanced far enough for a new block two rounds after it. The
+   * other members would not sign a replacement in an earlier round.
+   */
   #withdraw(now: Millis): void {
     const { dag, own } = this.#core;
     if (own.proposed === undefined || dag.tip < own.proposed.round + 2) return;
@@ -163,7 +183,10 @@ export class Certifier {
     own.withdraw(dag.tip, now);
   }
 
-  /** Asks for withheld blocks. Sends the own block to members that have not signed it, at once and then periodically. */
+  /**
+   * Asks the other members for the blocks that their authors withhold from this member. Also sends this member's proposal to the
+   * members that have not signed it, immediately and then periodically.
+   */
   run(now: Millis): void {
     this.#withheld.run();
     const block = this.#core.own.proposed;
@@ -171,7 +194,7 @@ export class Certifier {
     if (block === undefined) return;
     const patienceMs = RESEND_MS + 4 * this.#core.pacemaker.messageMs;
     const { joiningUntil } = this.#signer;
-    // The other members probably wait too, and have not lost the proposal.
+    // The other members are probably also waiting for joining members, and have not lost the proposal.
     if (this.#resendAt > 0 && joiningUntil !== undefined) this.wakeAt = this.#resendAt = joiningUntil + patienceMs;
     if (now < this.#resendAt) return;
     this.wakeAt = this.#resendAt = now + patienceMs;
@@ -180,13 +203,19 @@ export class Certifier {
       if (isLinked && !signers.has(member)) this.#links.send(member, "blocks", block.bytes!);
   }
 
-  /** The proposal with this key, if it still needs a certificate and the block manager would take it. */
+  /**
+   * Returns the proposal whose digest has the map key `key`, if that proposal still waits for a certificate. Returns undefined
+   * otherwise, and also if its round is too old or too far ahead for it to be added to the DAG.
+   */
   #waiting(key: string): Block | undefined {
     const block = this.#signer.proposal(key);
     return block !== undefined && this.#core.blockManager.admits(block, block.author) ? block : undefined;
   }
 
-  /** Valid signatures of a quorum for a block, if there are enough. Checks no more signatures than that takes. */
+  /**
+   * Returns valid signatures of a quorum for a block, or undefined if there are too few. Verifies only as many signatures as the
+   * quorum needs.
+   */
   #quorumFor(key: string): Quorum | undefined {
     const { stakes, thresholds } = this.#committee;
     const known = this.#signatures.of(key);
@@ -211,8 +240,11 @@ export class Certifier {
   }
 
   /**
-   * Accepts each of the `changed` proposals that all of these signatures cover, and removes its key: a full block manager drops the block,
-   * which then still waits. The blocks get the same certificate, which the block log stores once.
+   * Builds a certificate from a quorum's signatures, and accepts each waiting proposal that all of these signatures cover. The
+   * accepted blocks share the certificate, which the block log stores once.
+   *
+   * Only proposals in `changed`, the set of blocks with new signatures, are considered. Each accepted one is removed from that
+   * set. Otherwise it would be handled again if the `BlockManager` drops it for lack of memory.
    */
   #accept(signatures: Quorum, changed: Set<string>): void {
     const { dag, blockManager } = this.#core;
@@ -234,7 +266,10 @@ export class Certifier {
     }
   }
 
-  /** Whether each of these signatures covers the block. Members sign different lists, so one signature says nothing of the others. */
+  /**
+   * Whether each of these signatures covers the block with this key. One signature covers a list of blocks, and members sign
+   * different lists, so each signature must be checked.
+   */
   isCovered(key: string, signatures: Quorum): boolean {
     const known = this.#signatures.of(key);
     for (const [member, signed] of signatures) if (known.get(member) !== signed) return false;
@@ -255,7 +290,10 @@ export class Certifier {
     return stake >= thresholds.quorum;
   }
 
-  /** A valid signature proves only the blocks in its list. */
+  /**
+   * Whether the list of blocks that a signature covers includes this digest. A valid signature proves only the blocks in its
+   * list.
+   */
   isFor(signed: BlockSignature, digest: Uint8Array): boolean {
     return isFor(signed, digest);
   }

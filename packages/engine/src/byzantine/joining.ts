@@ -5,27 +5,54 @@
 import type { AuthorIndex, BlockRef, Millis, Round } from "@quorate/core";
 import type { EpochCore } from "../core.ts";
 
-/** A member with less work in the round does not wait. Each further millisecond of work allows `WORK_FACTOR` of waiting. */
+/**
+ * The time that a member may spend working in one round and still sign proposals without delay. A busier member delays its
+ * signatures to wait for more proposals of the round, so that one signature covers them all. For each millisecond of work beyond
+ * this time, it may wait `WORK_FACTOR` milliseconds.
+ */
 const BUSY_MS = 2;
 const WORK_FACTOR = 16;
-/** From the first proposal of the round. Work during the wait extends the wait, and a lost proposal is sent again only after it. */
+/**
+ * The longest time for which a member delays its signatures to wait for more proposals of a round, counted from the first
+ * proposal of that round.
+ *
+ * Without this limit, the wait might never end, for two reasons. The allowed wait grows with the work that the member has done in
+ * the round, and the member keeps working while it waits. Also, an awaited proposal may have been lost, and is then sent again
+ * only after the wait.
+ */
 const WAIT_MS_MAX = 1000;
-/** After the proposals of a quorum, the others get this share of the time that the round has taken. Later ones are late. */
+/**
+ * How long the remaining members may take to propose their blocks after a quorum has proposed in a round, as a fraction of the
+ * time that the round has taken. A proposal that arrives later counts as late. After several late proposals in a row, this member
+ * no longer delays its signatures for that author.
+ */
 const LATE_SHARE = 1 / 3;
-/** A member that was late so often in a row is slow. No member waits for it until it is in time again. */
+/**
+ * The number of consecutive late proposals after which a member counts as slow. No member waits for a slow member until it
+ * proposes on time again.
+ */
 const LATE_ROUNDS_MAX = 2;
-/** A member without a block in this many rounds before is not expected. */
+/** A member is expected to propose a block in the current round only if it has made a block within this many preceding rounds. */
 const RECENT_ROUNDS = 2;
 
 export class Joining {
   readonly #core: EpochCore;
-  /** The newest round of a signed proposal, when the first one was signed, and `Pacemaker.workedMs` at that time. */
+  /**
+   * The newest round in which this member has signed a proposal. `#beganAt` is the time of the first signature in that round, and
+   * `#workedMs` is this member's total working time (`Pacemaker.workedMs`) at that moment.
+   */
   #round: Round = 0;
   #beganAt: Millis = 0;
   #workedMs: Millis = 0;
-  /** `Infinity` until a quorum has proposed. */
+  /**
+   * The time after which another member's proposal for `#round` counts as late. It is `Infinity` until a quorum has proposed in
+   * that round.
+   */
   #lateAt: Millis = Number.POSITIVE_INFINITY;
-  /** By member: its late proposals since the last one in time. */
+  /**
+   * For each member, the number of its consecutive proposals that have arrived late for their round. A proposal that arrives on
+   * time resets it to 0. At `LATE_ROUNDS_MAX`, this member no longer delays its signatures to wait for that member.
+   */
   readonly #lateRounds: number[];
 
   constructor(core: EpochCore) {
@@ -33,7 +60,7 @@ export class Joining {
     this.#lateRounds = core.committee.members.map(() => 0);
   }
 
-  /** Call it for each proposal that this member will sign. */
+  /** Records the arrival of a proposal and whether it is late. Call it for each proposal that this member will sign. */
   proposed({ author, round }: BlockRef, now: Millis): void {
     const isLate = round < this.#round || (round === this.#round && now > this.#lateAt);
     this.#lateRounds[author] = isLate ? this.#lateRounds[author]! + 1 : 0;
@@ -44,7 +71,10 @@ export class Joining {
     this.#lateAt = Number.POSITIVE_INFINITY;
   }
 
-  /** The end of a wait that began at `since`. `signedRound` gives the round of a member's newest signed proposal. */
+  /**
+   * Returns the time until which this member delays its signatures so that more members can propose in the current round. `since`
+   * is the start of the delay. `signedRound` returns the round of a member's newest proposal that this member has signed.
+   */
   until(since: Millis, now: Millis, signedRound: (member: AuthorIndex) => Round): Millis {
     const { committee, dag, own, pacemaker, self } = this.#core;
     const round = this.#round;

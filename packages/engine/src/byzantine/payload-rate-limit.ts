@@ -11,15 +11,21 @@ import type { Block } from "../dag/block.ts";
 import type { Tuning } from "../options.ts";
 import type { StateMachine } from "../ports.ts";
 
-/** Counted for each command besides its bytes, as in the rate limit. */
+/**
+ * The bytes that each command counts against this rate limit in addition to its size. The state machine's rate limit has the same
+ * overhead.
+ */
 const COMMAND_BYTES = 256;
 const SIGNER_RATE_FACTOR = 1.25;
 const SIGNER_BURST_FACTOR = 2;
 
 interface Account {
-  /** The newest block that was counted. */
+  /** The round of the member's newest block that was charged to its rate limit. */
   round: Round;
-  /** Bytes that the member's rate had not paid for at the time `at`. */
+  /**
+   * The bytes that were charged to the member's rate limit, and were not yet paid off at the time `at`. The number falls over
+   * time at the allowed rate, as in a leaky bucket.
+   */
   owed: number;
   at: Millis;
 }
@@ -41,14 +47,17 @@ export class PayloadRateLimit {
     this.#totalStake = committee.stakes.reduce((sum, stake) => sum + stake, 0);
   }
 
-  /** The time from which this member makes, or signs, the author's next block with commands. */
+  /**
+   * Returns the earliest time at which the rate limit allows the author's next block with commands. Until then, this member does
+   * not sign such a block, or does not make one if it is the author itself.
+   */
   allowedAt(author: AuthorIndex): Millis {
     const { at, owed } = this.#accounts[author]!;
     const burst = this.#tuning.payloadBurstBytes * (author === this.#self ? 1 : SIGNER_BURST_FACTOR);
     return owed <= burst ? Number.NEGATIVE_INFINITY : at + (owed - burst) / this.#bytesPerMs(author);
   }
 
-  /** Counts a block that this member signs. */
+  /** Charges the commands of a block that this member signs to the author's rate limit. */
   count({ author, commands, payload, round }: Block, now: Millis): void {
     const account = this.#accounts[author]!;
     if (commands === 0 || round <= account.round) return;
@@ -57,7 +66,11 @@ export class PayloadRateLimit {
     Object.assign(account, { round, owed: Number.isFinite(rate) ? owed : 0, at: now });
   }
 
-  /** The member's share of the rate limit. With less than `payloadBytesPerSecondMin`, one block would delay the next for seconds. */
+  /**
+   * Returns the rate at which an author may propose commands, in bytes per millisecond. It is the author's share, by stake, of
+   * the cluster's rate limit, but at least `payloadBytesPerSecondMin`. At a lower rate, an author would have to wait for seconds
+   * after a single block. For an author other than this member, the rate is multiplied by `SIGNER_RATE_FACTOR`.
+   */
   #bytesPerMs(author: AuthorIndex): number {
     const total = this.#machine.bytesPerSecond ?? Number.POSITIVE_INFINITY;
     const share = (total * this.#committee.stakes[author]!) / this.#totalStake;

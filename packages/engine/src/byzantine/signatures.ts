@@ -4,9 +4,17 @@ import { type AuthorIndex, concatBytes, equalBytes } from "@quorate/core";
 import { type BlockSignature, keysIn } from "../dag/certificate.ts";
 import type { Counters, Crypto } from "../ports.ts";
 
-/** Rounds whose signatures are remembered. A member makes at most one for each block of a round. */
+/**
+ * The number of rounds' worth of signatures that this replica keeps from each member. A member makes at most one signature for
+ * each block, and a round has at most one block per member. So the limit for one member's signatures is this number times the
+ * size of the committee.
+ */
 const KEPT_ROUNDS = 2;
-/** Fewer signatures are remembered if they cover the blocks of more rounds than this. */
+/**
+ * The limit on the signatures that this replica keeps of one member, given in rounds. One signature can cover several blocks.
+ * Together, the kept signatures may cover as many blocks as the whole committee makes in this many rounds. Above the limit, the
+ * member's oldest signatures are dropped.
+ */
 const COVERED_ROUNDS_MAX = 8;
 
 export interface KeptSignature extends BlockSignature {
@@ -21,13 +29,19 @@ export class Signatures {
   readonly #self: AuthorIndex;
   readonly #crypto: Crypto;
   readonly #counters: Counters;
-  /** By member, oldest first. */
+  /** For each member, its recent signatures of blocks that this replica still stores, oldest first. */
   readonly #kept: KeptSignature[][];
-  /** By member: the number of digests in these signatures. */
+  /**
+   * For each member, the total number of block digests that its signatures in `#kept` cover. One signature can cover several
+   * blocks. If the total exceeds a limit, the member's oldest signatures are dropped.
+   */
   readonly #covered: number[];
-  /** By the digest of a block: the newest signature of each member that covers it. */
+  /**
+   * The stored signatures, by the block that they sign. The outer key is the block's map key (`keyOf`). The inner map has the
+   * newest signature of each member for that block.
+   */
   readonly #byBlock = new Map<string, Map<AuthorIndex, KeptSignature>>();
-  /** The blocks for which there are new signatures. */
+  /** The map keys (`keyOf`) of the blocks for which new signatures have arrived since the last call of `takeChanged`. */
   #changed = new Set<string>();
 
   constructor(members: number, self: AuthorIndex, crypto: Crypto, counters: Counters) {
@@ -38,28 +52,33 @@ export class Signatures {
     this.#covered = this.#kept.map(() => 0);
   }
 
-  /** Signs up to `CertificateForm.blocksMax` blocks. */
+  /** Makes one signature for a list of up to `CertificateForm.blocksMax` block digests. */
   sign(blocks: readonly Uint8Array[]): BlockSignature {
     const digests = concatBytes(blocks);
     return this.#keep(this.#self, { digests, signature: this.#crypto.sign(this.#crypto.hash(digests)) }, true);
   }
 
-  /** Remembers a signature. It is checked when it is needed. */
+  /** Stores a member's signature without verifying it. The signature is verified when it is needed. */
   add(member: AuthorIndex, signed: BlockSignature): void {
     if (this.#find(member, signed) === undefined) this.#keep(member, signed, false);
   }
 
-  /** The remembered signatures for a block, by member. */
+  /** Returns the signatures that this replica keeps for the block with this key (`keyOf`), by the member that signed. */
   of(key: string): ReadonlyMap<AuthorIndex, KeptSignature> {
     return this.#byBlock.get(key) ?? NONE;
   }
 
-  /** Call it when a proposal arrives. Signatures that arrived earlier then count as new. */
+  /**
+   * Call this when the proposal with this key arrives. If signatures for it have arrived earlier, the next `takeChanged` returns
+   * its key, so that the caller checks these signatures for a quorum.
+   */
   proposed(key: string): void {
     if (this.#byBlock.has(key)) this.#changed.add(key);
   }
 
-  /** The keys of the blocks that got signatures since the last call. */
+  /**
+   * Returns the blocks that have got new signatures since the last call. Each block is given by its digest as a string (`keyOf`).
+   */
   takeChanged(): Set<string> {
     const changed = this.#changed;
     if (changed.size > 0) this.#changed = new Set();
@@ -67,8 +86,9 @@ export class Signatures {
   }
 
   /**
-   * Checks a signature, unless it is remembered as valid. A signature from a certificate is not remembered: any member can repeat
-   * old certificates, and their signatures would evict the current ones.
+   * Verifies a member's signature, unless it is already known to be valid. The method does not store the signature. This replica
+   * stores only a limited number of signatures of each member, and any member can replay an old certificate. If the signatures of
+   * such a certificate were stored, they would evict those that are still needed.
    */
   isValid(member: AuthorIndex, signed: BlockSignature): boolean {
     const known = this.#find(member, signed);

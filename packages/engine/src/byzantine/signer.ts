@@ -32,9 +32,12 @@ import { Joining } from "./joining.ts";
 import type { PayloadRateLimit } from "./payload-rate-limit.ts";
 import type { Signatures } from "./signatures.ts";
 
-/** Proposals of each author that are kept. */
+/**
+ * The maximum number of received proposals that the signer keeps for each author. Beyond it, the signer drops that author's
+ * oldest proposal.
+ */
 const PROPOSALS_MAX = 2;
-/** Replaces a digest that was lost with the disk. */
+/** The placeholder for the digest of a block that this member has signed, if the member has lost that digest with its disk. */
 const UNKNOWN = new Uint8Array(0);
 
 interface Proposal {
@@ -49,16 +52,19 @@ interface SignedBlock {
   readonly author: AuthorIndex;
   readonly round: Round;
   readonly digest: Uint8Array;
-  /** The position of its first record in the block log, or that of the own proposal. */
+  /**
+   * The position in the block log of the first record that says that this member signed the block. For this member's own
+   * proposal, the position of the block itself.
+   */
   readonly position: number;
-  /** The record is durable, so the signature may be sent. */
+  /** Whether the record at `position` in the block log is durable. Only then may this member send its signature for the block. */
   isDurable: boolean;
-  /** Made when it is first sent. */
+  /** This member's signature for the block. It is made when it is first sent. */
   signature?: BlockSignature;
 }
 
 interface SignerPorts {
-  /** Sends to all linked members. */
+  /** Sends a message to all connected members. */
   readonly broadcast: (message: Message) => void;
   readonly blockLog: SyncedBlockLog;
   readonly payloads: PayloadRateLimit;
@@ -73,23 +79,32 @@ export class Signer {
   readonly #signatures: Signatures;
   readonly #send: (to: AuthorIndex, message: Message) => void;
   readonly #broadcast: SignerPorts["broadcast"];
-  /** The newest proposals of each author, oldest first. The next one may come before the signatures for the last. */
+  /**
+   * The newest proposals of each author, oldest first. There can be several for one author, because its next proposal may arrive
+   * before the signatures that certify its previous one.
+   */
   readonly #proposals: Proposal[][];
-  /** These proposals and the newest one of this member, by their keys (`keyOf`). */
+  /** The blocks in `#proposals` and this member's newest proposal, by their keys (`keyOf`). */
   readonly #byKey = new Map<string, Block>();
   #ownKey = "";
   readonly #signed: SignedBlock[];
-  /** Blocks to sign whose records are not durable yet. */
+  /** The blocks that this member will sign as soon as their records in the block log are durable. */
   #unsent: SignedBlock[] = [];
-  /** The newest own proposal. */
+  /** This member's newest proposal. */
   #own: SignedBlock | undefined;
-  /** The start and the end of the wait for more proposals to sign together. */
+  /** The time at which the signer began to wait for more proposals to sign together. `#holdUntil` is the end of that wait. */
   #heldAt: Millis = 0;
   #holdUntil: Millis = 0;
   readonly #joining: Joining;
-  /** The end of the wait for joining members, as of the last `run`; undefined if there is no such wait. */
+  /**
+   * The time until which the signer delays its signatures, so that more members can send their proposals for the current round,
+   * and it can sign them together. It is computed by each call of `run`. Undefined if the signer does not wait for such members.
+   */
   joiningUntil: Millis | undefined;
-  /** How often each member proposed another block than the one that was signed in the round. */
+  /**
+   * For each member, the number of equivocations: proposals that differ from the block that this member signed for the same
+   * round.
+   */
   readonly equivocations: number[];
   wakeAt: Millis = Number.POSITIVE_INFINITY;
 
@@ -118,12 +133,19 @@ export class Signer {
     }));
   }
 
-  /** Whether signatures wait for a sync that should begin now. */
+  /**
+   * Whether the block log should be synced now, because this member is due to send its signatures of proposals. It may send a
+   * signature only after the block log durably records what it has signed.
+   */
   isWriting(now: Millis): boolean {
     return this.#unsent.length > 0 && this.#isDue(now);
   }
 
-  /** Takes a proposal. Repeats the signature if the block is signed, and refuses a block that can never be signed. */
+  /**
+   * Handles a proposal that this member has received. A new, valid proposal is stored until the member can sign it. If the member
+   * has already signed the block, it sends its signature again. If the block is not a valid successor of the last block that it
+   * has signed for the same author, it sends a refusal.
+   */
   proposed(block: Block, now: Millis): void {
     // No rate limit covers the time to decode and postpone a command. The size of a block alone would allow 65,536 of them.
     let isValid = block.commands <= blockCommandsMax(this.#core.committee.members.length);
@@ -149,7 +171,7 @@ export class Signer {
     if (proposals.length > PROPOSALS_MAX) this.#byKey.delete(keyOf(proposals.shift()!.block.digest));
   }
 
-  /** The proposal with this key (`keyOf`). */
+  /** Returns the stored proposal whose digest has this map key (see `keyOf`), or undefined if there is none. */
   proposal(key: string): Block | undefined {
     return this.#byKey.get(key);
   }
@@ -208,8 +230,9 @@ export class Signer {
   }
 
   /**
-   * Begins to wait for more proposals, which saves syncs and signatures. All members check a further signature, so a large committee
-   * with distant members waits longer.
+   * Starts a short wait for more proposals before this member signs `block`, so that one sync and one signature cover several
+   * blocks. Does not extend a wait that has already begun. The wait grows with the network delay and with the number of members.
+   * Every member must verify each signature, so in a large committee it is worth waiting longer to make fewer signatures.
    */
   #hold(block: Block, now: Millis): void {
     this.#joining.proposed(block, now);
@@ -220,8 +243,9 @@ export class Signer {
   }
 
   /**
-   * Members propose their blocks of a round at the same time: under load, and when they join a round in which a block counts. One
-   * sync and one signature then cover all of them.
+   * Whether more proposals for this member's current round are expected soon. If so, the signer waits, so that one sync and one
+   * signature can cover all of them. Other members are expected to propose if their recent blocks had commands, or if the round
+   * already has a certified block.
    */
   #expectsMore(): boolean {
     const { dag, pacemaker } = this.#core;
@@ -235,9 +259,11 @@ export class Signer {
   }
 
   /**
-   * Call it when a sync begins, and call the returned function when that sync ends. That function sends the signatures whose records
-   * the sync has covered (safety.md, rule 16). If a signature left earlier, a crash could make this member forget it. The member
-   * could then sign a second block of the author in the same round, and both blocks could get a certificate.
+   * Call this when a sync of the block log begins. Returns a callback for the end of that sync, which sends the signatures whose
+   * records the sync has made durable (safety.md, rule 16). Returns undefined while the signer waits for more proposals.
+   *
+   * If a signature were sent before its record is durable, a crash could make this member forget it. The member could then sign a
+   * second block of the author in the same round, and both blocks could get a certificate.
    */
   release(): (() => void) | undefined {
     if (this.joiningUntil !== undefined) return undefined;
@@ -249,7 +275,11 @@ export class Signer {
     };
   }
 
-  /** Takes a record that the start found. Without it, the member could sign a second block in the same round. */
+  /**
+   * Reads a record that was found in the block log at startup, and that names a block which this member has signed. It restores
+   * the member's knowledge of that signature. Otherwise the member could sign a second block of the same author in the same
+   * round.
+   */
   found(bytes: Uint8Array, position: number): void {
     const reader = new Reader(bytes.subarray(1));
     const [author, round] = [reader.byte(), reader.round()];
@@ -257,18 +287,28 @@ export class Signer {
     if (signed.round >= this.#signed[signed.author]!.round) this.#signed[signed.author] = signed;
   }
 
-  /** Appends the records up to this round again, because the block log will delete them. */
+  /**
+   * For each author, appends the record of the newest block that this member has signed to the block log again, if the block's
+   * round is at most `upTo`. The block log is about to delete these rounds, and the member must not forget what it has signed.
+   */
   keep(upTo: Round): void {
     for (const signed of this.#signed) if (signed.round > 0 && signed.round <= upTo) this.#append(signed, upTo + 1);
   }
 
-  /** After a lost disk: acts as if this member had signed an unknown block of each author in this round (safety.md, rule 19). */
+  /**
+   * After a lost disk, records that this member may have signed an unknown block of each author in round `upTo`. The member then
+   * signs no block of that round or below, so it cannot contradict a forgotten signature (safety.md, rule 19).
+   */
   mayHaveSigned(upTo: Round): void {
     for (const { author, round } of this.#signed)
       if (round < upTo) this.#remember({ author, round: upTo, digest: UNKNOWN });
   }
 
-  /** Signs blocks and the own proposal, and sends the signatures to all members. */
+  /**
+   * Signs the blocks in `others`, and sends the signatures to all members. One signature covers several blocks, up to a maximum.
+   * This member's own proposal is included if it is not signed yet. It is also included again if it still waits for its
+   * certificate and that needs no additional signature.
+   */
   #sign(others: readonly SignedBlock[]): void {
     const own = this.#own;
     const { blocksMax } = this.#core.form;
@@ -285,7 +325,10 @@ export class Signer {
     }
   }
 
-  /** Signs the block that this member proposes, together with proposals of other members that are expected soon. */
+  /**
+   * Records the block that this member proposes as one that it must sign. The signer first waits briefly for proposals of other
+   * members, so that one signature can cover them too.
+   */
   signOwn(block: Block, now: Millis): void {
     this.#payloads.count(block, now);
     this.#byKey.delete(this.#ownKey);
@@ -305,33 +348,43 @@ export class Signer {
     return 2 + 2 * this.#core.pacemaker.messageMs;
   }
 
-  /** Whether the block continues the chain of the author's blocks that this member has signed, the last one in round `last`. */
+  /**
+   * Whether the block is a valid successor of the newest block of its author that this member has signed. `last` is the round of
+   * that signed block.
+   */
   mayFollow(last: Round, block: Block): boolean {
     return continuesChain(last, block);
   }
 
   /**
-   * Whether a proposal that continues the chain, and whose references are all in the DAG, may be signed (safety.md, rule 12).
-   * Receivers check a certificate instead of the author, so the signers must refuse each block that an honest author would not make.
+   * Whether a proposal follows the rules of the graph, so that it may be signed (safety.md, rule 12). The caller has checked that
+   * the proposal may follow its author's last signed block, and that all blocks it references are in the DAG. Other replicas
+   * trust any block with a certificate, so the signers must refuse each block that an honest author would not make.
    */
   #keepsRules(block: Block): boolean {
     return this.isChained(block) && this.#core.blockManager.isValid(block);
   }
 
   /**
-   * Whether the block has the digest of the author's accepted previous block. Its certificate will also prove that block, so a false
-   * digest would let the author give a member that is behind a second block of that round.
+   * Whether the block's `previousDigest` equals the digest of the author's previous block in this member's DAG.
+   *
+   * The check is needed because the certificate of a block is also accepted as proof for the earlier block that `previousDigest`
+   * names. If members signed a block with a false digest, its author could use the certificate to make a member that is behind
+   * accept a different block for the earlier round.
    */
   isChained({ author, previous, previousDigest }: Block): boolean {
     return previous === 0 || equalBytes(this.#core.dag.get(previous, author)!.digest, previousDigest);
   }
 
-  /** An author's time stamps never decrease, even if its clock does. So the author may repeat its last time stamp. */
+  /**
+   * Whether the block's timestamp is at most `latest`, or equals that of the author's previous block. The second case is allowed
+   * because an author's timestamps never decrease, even if its clock goes back.
+   */
   #isTimely({ author, previous, time }: Block, latest: Millis): boolean {
     return time <= latest || time === this.#core.dag.get(previous, author)?.time;
   }
 
-  /** The blocks that this block references or votes for, and that are not in the DAG. */
+  /** Returns the blocks that this block references or votes for, and that are not in the DAG. */
   #lackingOf(block: Block): BlockRef[] {
     const { dag } = this.#core;
     const lacking: BlockRef[] = [];
@@ -346,13 +399,16 @@ export class Signer {
     return lacking;
   }
 
-  /** Makes this block the last one of its author that the member has signed. */
+  /** Records this block, in memory and in the block log, as the newest block of its author that this member has signed. */
   #remember({ author, digest, round }: Pick<SignedBlock, "author" | "digest" | "round">): SignedBlock {
     const position = this.#append({ author, digest, round }, round);
     return (this.#signed[author] = { author, digest, round, position, isDurable: false });
   }
 
-  /** Appends the record of a signature, which the block log keeps until it deletes the round `keptUpTo`. */
+  /**
+   * Appends a record to the block log that says that this member has signed the block, and returns the record's position. The log
+   * keeps the record until it deletes the round `keptUpTo`.
+   */
   #append({ author, digest, round }: Pick<SignedBlock, "author" | "digest" | "round">, keptUpTo: Round): number {
     const writer = new Writer(64);
     writer.byte(SIGNED_RECORD);

@@ -8,16 +8,27 @@ import type { EpochCore } from "../core.ts";
 import { FETCH } from "../frame-kinds.ts";
 import type { Message } from "../messages.ts";
 
-/** A block of an honest author can be late too, and each member sends a copy. So the first request covers few rounds. */
+/**
+ * The number of rounds for which this member asks the others to forward an author's blocks, the first time that this author
+ * withholds a block from it. The number is small because an honest author's block can also be late, and the request makes every
+ * member send a copy of each block.
+ */
 const ROUNDS_MIN = 8;
 const ROUNDS_MAX = 256;
-/** A series of withheld blocks ends this many rounds after its last request. */
+/**
+ * The number of rounds after which an author's earlier withholding of blocks is forgotten. While an author keeps withholding
+ * blocks, this member asks the others to forward them for longer and longer periods. If the author withholds a block at least
+ * this many rounds after the last period has ended, the next period is the shortest again (`ROUNDS_MIN`).
+ */
 const SERIES_GAP = 64;
 
-/** Rounds of this member. */
+/**
+ * A period in which one author keeps withholding its blocks from this member. Its start and end are given as rounds of this
+ * member's own blocks.
+ */
 interface Series {
   readonly since: Round;
-  /** The end of the last request. */
+  /** The last round for which this member has asked the other members to forward the blocks that the author withholds from it. */
   readonly upTo: Round;
 }
 
@@ -26,7 +37,11 @@ export class WithheldBlocks {
   readonly #send: (to: AuthorIndex, message: Message) => void;
   readonly #series = new Map<AuthorIndex, Series>();
   readonly #missed = new Set<AuthorIndex>();
-  /** By author: the last own round in which its block arrived without its proposal or its signature. */
+  /**
+   * For each author, when it last seemed to withhold a block from this member: the block arrived with a certificate, but the
+   * author had not sent its proposal or its own signature. The time is given as the round that this member's newest block had at
+   * that moment.
+   */
   readonly #unsentIn = new Map<AuthorIndex, Round>();
 
   constructor(core: EpochCore, send: (to: AuthorIndex, message: Message) => void) {
@@ -35,8 +50,9 @@ export class WithheldBlocks {
   }
 
   /**
-   * Call it when a block was accepted with the certificate of another member. `isUnsent`: the author has not sent the proposal, or
-   * not its own signature.
+   * Records a sign that the author withholds its blocks from this member: this member has accepted one of these blocks with a
+   * certificate that it received from another member, and did not assemble itself. `isUnsent` is true if the author has not sent
+   * this member the proposal of that block, or the author's own signature for it.
    */
   missed(author: AuthorIndex, isUnsent: boolean): void {
     if (author === this.#core.self) return;
@@ -45,9 +61,13 @@ export class WithheldBlocks {
   }
 
   /**
-   * Sends the requests, unless they would concern more stake than may fail. A Byzantine member can send the certificates of honest
-   * authors early, so the authors that have sent all their frames are dropped first. If too many remain, this member is behind or
-   * overloaded, and copies would only add to its load.
+   * Asks the other members to forward the next blocks of the suspects, which are the authors that seem to withhold their blocks
+   * from this member.
+   *
+   * If the suspects together have more stake than may fail, some of them are suspected wrongly. The method then drops those whose
+   * proposals and signatures did arrive, because a Byzantine member can make their blocks seem late by sending the certificates
+   * early. If the remaining suspects still have too much stake, this member itself is behind or overloaded. It then sends no
+   * request, because forwarded copies would only add to its load.
    */
   run(): void {
     if (this.#missed.size === 0) return;
@@ -75,7 +95,10 @@ export class WithheldBlocks {
       for (const author of authors.keys()) if (!isKept(author)) authors.delete(author);
   }
 
-  /** The longer a series lasts, the further the request reaches. */
+  /**
+   * Asks the other members to forward the author's next blocks. The longer the author has been withholding blocks, the more
+   * rounds the request covers.
+   */
   #request(author: AuthorIndex, round: Round): void {
     const { trace, pacemaker } = this.#core;
     const last = this.#series.get(author);

@@ -1,5 +1,5 @@
 // Adds each block to the DAG as soon as its parents are there, and tracks missing blocks. No other code adds a block to
-// the DAG. Own blocks are never dropped for lack of room, because no other member may have them.
+// the DAG. A block of the own block log is never dropped, because no other member may have it.
 
 import type { AuthorIndex, Committee, Round } from "@quorate/core";
 import type { Block } from "./block.ts";
@@ -7,43 +7,50 @@ import type { Dag } from "./dag.ts";
 import { hasMember } from "./mask.ts";
 import { hasParentQuorum, repeatsVotes } from "./rules.ts";
 
-/** Limit for the bytes of pending blocks. Above it, blocks are dropped and fetched again later. */
+/**
+ * The maximum total size of the blocks that wait for a missing parent. Above this limit, blocks are dropped and fetched again
+ * later.
+ */
 const WAITING_BYTES_MAX = 64 * 1024 * 1024;
-/** Blocks further above the DAG are dropped: whole rounds are missing, and will be fetched in order. */
+/**
+ * The maximum number of rounds that a block may be ahead of the DAG. A block further ahead is dropped, because whole rounds are
+ * missing, and these will be fetched in order.
+ */
 const ROUNDS_AHEAD_MAX = 64;
 
 /** A block that another block references, and that this replica lacks. */
 export interface MissingBlock {
   readonly round: Round;
   readonly author: AuthorIndex;
-  /** A member that has the block: the author or the sender of a block that references it. */
+  /**
+   * A member from which the missing block can be fetched. It is the author or the sender of a block that references the missing
+   * block, so it must have the missing block too.
+   */
   readonly holder: AuthorIndex;
 }
 
 export interface BlockManagerEvents {
-  /** Blocks of this round and below can never be ordered. */
+  /** Returns the horizon: blocks of this round and below can never be ordered. */
   horizon(): Round;
   accepted(block: Block): void;
 }
 
-/** One number for a round and an author. */
+/** Combines a round and an author into one number, for use as a map key. */
 const keyOf = (round: Round, author: AuthorIndex): number => round * 128 + author;
 
 export class BlockManager {
   readonly #committee: Committee;
-  readonly #self: AuthorIndex;
   readonly #dag: Dag;
   readonly #events: BlockManagerEvents;
-  /** Pending blocks, by the key of one missing parent. */
+  /** The pending blocks, which wait for a missing parent, by the key of one such parent. */
   readonly #waiting = new Map<number, Block[]>();
   readonly #waitingKeys = new Set<number>();
   #waitingBytes = 0;
   readonly missing: Map<number, MissingBlock> = new Map();
-  /** A member that sent a block of a round far above the DAG. */
+  /** A member that has sent a block whose round is far ahead of the DAG, and that can therefore supply the missing rounds. */
   farAhead: AuthorIndex | undefined;
 
-  constructor(committee: Committee, self: AuthorIndex, dag: Dag, events: BlockManagerEvents) {
-    this.#self = self;
+  constructor(committee: Committee, dag: Dag, events: BlockManagerEvents) {
     this.#committee = committee;
     this.#dag = dag;
     this.#events = events;
@@ -53,13 +60,16 @@ export class BlockManager {
     return this.#waiting.size > 0;
   }
 
-  /** Whether the block is above the horizon, and neither accepted nor pending. */
+  /** Whether the block is above the horizon, and is neither in the DAG nor waiting for a missing parent. */
   isNew({ author, round }: Block): boolean {
     if (round <= this.#events.horizon() || this.#waitingKeys.has(keyOf(round, author))) return false;
     return this.#dag.get(round, author) === undefined;
   }
 
-  /** Whether `offer` would take the block. If the block is too far ahead, its sender counts as a source of missing rounds. */
+  /**
+   * Whether `offer` would take the block: it is new, and not too many rounds ahead of the DAG. If it is too far ahead, remembers
+   * its sender in `farAhead` as a member that can supply the missing rounds.
+   */
   admits(block: Block, from: AuthorIndex): boolean {
     if (!this.isNew(block)) return false;
     if (block.round <= this.#dag.tip + ROUNDS_AHEAD_MAX || this.mustKeep(block)) return true;
@@ -67,26 +77,32 @@ export class BlockManager {
     return false;
   }
 
-  /** Whether the block is an own one from the block log. */
-  mustKeep({ author, position }: Block): boolean {
-    return author === this.#self && position >= 0;
+  /**
+   * Whether the block must be kept even if it is too far ahead, or if the blocks that wait for their parents already use too much
+   * memory. That holds for every block in the block log, because this replica may have the only copy of it.
+   */
+  mustKeep({ position }: Block): boolean {
+    return position >= 0;
   }
 
-  /** Accepts the block and the pending blocks that it completes. If a parent is missing, the block becomes pending. */
+  /**
+   * Adds the block to the DAG, and also the pending blocks that were waiting only for it. If a parent is missing, the block
+   * becomes pending.
+   */
   offer(block: Block, from: AuthorIndex): void {
     if (!this.admits(block, from)) return;
     this.#acceptIfComplete(block, from);
     if (this.#waiting.size > 0) this.#wake(keyOf(block.round, block.author));
   }
 
-  /** Call it after the horizon rose. Accepts the pending blocks whose missing parents are now below the horizon. */
+  /** Accepts the pending blocks whose missing parents are now below the horizon. Call it after the horizon has risen. */
   horizonRose(): void {
     const horizon = this.#events.horizon();
     for (const [key, { round }] of this.missing) if (round <= horizon) this.missing.delete(key);
     for (const key of [...this.#waiting.keys()]) if (Math.floor(key / 128) <= horizon) this.#wake(key);
   }
 
-  /** Removes and returns the pending blocks. */
+  /** Removes and returns all blocks that are waiting for a missing parent. */
   clear(): readonly Block[] {
     const waiting = [...this.#waiting.values()].flat();
     this.#waiting.clear();
@@ -96,7 +112,7 @@ export class BlockManager {
     return waiting;
   }
 
-  /** Tries again the pending blocks that lacked this parent, and then their pending descendants. */
+  /** Tries again to accept the pending blocks that lacked this parent, and then their pending descendants. */
   #wake(key: number): void {
     const keys = [key];
     for (let next = keys.pop(); next !== undefined; next = keys.pop()) {
@@ -113,11 +129,12 @@ export class BlockManager {
   }
 
   /**
-   * Accepts the block if each of its parents is in the DAG or below the horizon (safety.md, rule 3). Otherwise the block waits.
-   * Returns whether the block was accepted.
+   * Adds the block to the DAG if each of its parents is in the DAG or below the horizon (safety.md, rule 3). Otherwise the block
+   * waits. Returns whether the block was added.
    *
-   * So the DAG has the whole history of each of its blocks, as far as a later commit can order it. With a missing parent, two
-   * replicas would find different blocks and different votes in the history of the same anchor.
+   * This rule ensures that the DAG has the whole history of each of its blocks, except for blocks that are too old to be
+   * committed. With a missing parent, two replicas would find different blocks and different votes in the history of the same
+   * anchor.
    */
   #acceptIfComplete(block: Block, from: AuthorIndex): boolean {
     const { author, round, strongParents } = block;
@@ -166,7 +183,7 @@ export class BlockManager {
     if (!this.missing.has(key) && !this.#waitingKeys.has(key)) this.missing.set(key, { round, author, holder });
   }
 
-  /** Whether the block keeps those rules of `rules.ts` that its header and its author's previous block show. */
+  /** Whether the block follows those rules of `rules.ts` that can be checked from its header and its author's previous block. */
   isValid(block: Block): boolean {
     if (!hasParentQuorum(block, this.#committee)) return false;
     if (block.previous !== block.round - 1) return true;

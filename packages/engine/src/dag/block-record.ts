@@ -9,10 +9,16 @@ import { BLOCK_KIND } from "../frame-kinds.ts";
 import { BLOCKS_RECORD } from "../record-kinds.ts";
 import { type Block, withSignatures } from "./block.ts";
 
-/** A member that asks for one block makes the replica read the whole record. */
+/**
+ * The maximum total size of the block contents that share one record. It is limited because the replica must read the whole
+ * record when a member asks for one of the blocks.
+ */
 const CONTENT_BYTES_MAX = 64 * 1024;
 
-/** The blocks from `from` on that can share a record. */
+/**
+ * Returns the consecutive blocks, starting at index `from`, that can be stored in one record of the block log because they have
+ * the same certificate. Several blocks can share a certificate, because one signature of a member can cover a list of blocks.
+ */
 export function nextTogether(blocks: readonly Block[], from: number): readonly Block[] {
   const { content, signatures } = blocks[from]!;
   let end = from + 1;
@@ -24,7 +30,10 @@ export function nextTogether(blocks: readonly Block[], from: number): readonly B
   return blocks.slice(from, end);
 }
 
-/** The record of a result of `nextTogether`. */
+/**
+ * Encodes blocks that all carry the same certificate, as `nextTogether` returns them, as one record of the block log. Several
+ * blocks can share a certificate, because one signature can cover several blocks. The record contains the certificate only once.
+ */
 export function recordOf(blocks: readonly Block[]): Uint8Array {
   const { bytes, signatures } = blocks[0]!;
   if (blocks.length === 1) return bytes!;
@@ -35,7 +44,10 @@ export function recordOf(blocks: readonly Block[]): Uint8Array {
   return writer.finish();
 }
 
-/** The bytes of each block in a record of any kind. */
+/**
+ * Returns the bytes of each block in a record of the block log. The result is empty if the record is of a kind that holds no
+ * blocks.
+ */
 export function blocksIn(record: Uint8Array): readonly Uint8Array[] {
   if (record[0] !== BLOCKS_RECORD) return record[0] === BLOCK_KIND ? [record] : [];
   const reader = new Reader(record.subarray(1));

@@ -13,24 +13,36 @@ import { BLOCK_KIND } from "../frame-kinds.ts";
 import type { CommittedBlock, Ticket } from "../ports.ts";
 import { type Mask, makeMask } from "./mask.ts";
 
-/** The block's history may lack earlier blocks of its author: after a lost disk, a withdrawal or an absence. */
+/**
+ * The flag of a block whose history may lack earlier blocks of its author. The author sets it after it has lost its disk, has
+ * withdrawn a proposal, or has made no blocks for some rounds.
+ */
 const RECOVERED = 1;
-/** The block makes a commit even without commands, so that log time advances. */
+/** The flag of a block that causes a commit even without commands, so that log time advances. */
 const TICK = 2;
-/** The digest of the previous block precedes the payload, and signatures follow it. */
+/**
+ * The flag of a block in the format of Byzantine mode: the digest of the previous block precedes the payload, and signatures
+ * follow the payload.
+ */
 const SIGNED = 4;
-/** The commit that orders the block is a checkpoint. */
+/**
+ * The flag with which a block requests a checkpoint. Each replica then makes the commit that contains the block a checkpoint of
+ * its block log, unless its last checkpoint is very recent.
+ */
 const CHECKPOINT = 8;
 const ALL_FLAGS = RECOVERED | TICK | SIGNED | CHECKPOINT;
 
-/** The year 6429. State machines store deadlines in 48 bits. */
+/** The highest timestamp of a block, which is in the year 6429. It is limited because state machines store deadlines in 48 bits. */
 export const STAMP_MAX: Millis = 2 ** 47;
 
 export const FIXED_BYTES = 34;
 const WEAK_PARENT_BYTES = 5;
 export const DIGEST_BYTES = 32;
 const SIZE_BYTES = 2;
-/** Replaces the size of the signatures in a stripped block. See `stripped-blocks.ts`. */
+/**
+ * A special value for the field at the end of a block that holds the size of its signatures. It marks a stripped block: one that
+ * is sent without signatures, because the certificate of a later block of its author proves it. See `stripped-blocks.ts`.
+ */
 const STRIPPED = 0xffff;
 export const CERTIFICATE_BYTES_MAX: number = STRIPPED - 1;
 const NO_PARENTS: readonly Block[] = [];
@@ -39,7 +51,7 @@ export const NO_DIGEST: Uint8Array = new Uint8Array(DIGEST_BYTES);
 export class Block implements CommittedBlock {
   readonly author: AuthorIndex;
   readonly round: Round;
-  /** Round of the author's block before this one; 0 if there is none. */
+  /** The round of the author's previous block; 0 if there is none. */
   readonly previous: Round;
   readonly time: Millis;
   readonly aheadMs: Millis;
@@ -47,14 +59,17 @@ export class Block implements CommittedBlock {
   readonly recovered: boolean;
   readonly tick: boolean;
   readonly checkpoint: boolean;
-  /** Authors whose block of the round before is a parent. */
+  /** The authors whose block of the previous round is a parent of this block. */
   readonly strongParents: Mask;
-  /** Authors whose block of this round the author had accepted, the author itself included. */
+  /**
+   * The members whose block of the same round the author had in its DAG when it made this block, including the author itself.
+   * Each entry counts as a vote for that member's block.
+   */
   readonly sameRoundVotes: Mask;
-  /** Undefined after the bytes were released; the block log still has them at `position`. */
+  /** The encoded block. Undefined after the bytes were released from memory; the block log still has them at `position`. */
   bytes: Uint8Array | undefined;
   readonly size: number;
-  /** Position in the local block log; -1 until it is appended. */
+  /** The block's position in the local block log; -1 until the block is appended. */
   position = -1;
   tickets: readonly Ticket[] | undefined;
 
@@ -63,21 +78,23 @@ export class Block implements CommittedBlock {
   /** Authors that vote for the block, with a block of the next round or of the same round. */
   readonly votes: Mask;
   voteStake = 0;
-  /** The block is in the history of a commit's anchor. Later commits order neither the block nor its history. */
+  /**
+   * Whether the block is in the history of a commit's anchor. If so, later commits do not include the block or its history again.
+   */
   inCommittedHistory = false;
-  /** The block is in the history of an own block, so later own blocks need not reference it. */
+  /** Whether the block is in the history of one of this member's own blocks. If so, later own blocks need not reference it. */
   inOwnHistory = false;
-  /** Number of the last `Dag.search` that reached the block. */
+  /** The sequence number of the last graph traversal (`Dag.search`) that visited the block. */
   reached = 0;
-  /** In Byzantine mode: the hash of `content`, once it is known. */
+  /** In Byzantine mode, the hash of the block without its signatures (`content`). It is `NO_DIGEST` until it has been computed. */
   digest: Uint8Array = NO_DIGEST;
-  /** The block has no signatures, because those of the author's next block also prove it. */
+  /** Whether the block comes without signatures, because the signatures of the author's next block also prove it. */
   readonly isStripped: boolean;
   readonly #weakParentsEnd: number;
   readonly #payloadAt: number;
   readonly #payloadEnd: number;
 
-  /** Reads bytes that `isBlock` accepts. */
+  /** Decodes a block. The bytes must have passed `isBlock`. */
   constructor(bytes: Uint8Array, members: number) {
     const maskBytes = (members + 7) >>> 3;
     this.bytes = bytes;
@@ -100,7 +117,7 @@ export class Block implements CommittedBlock {
     this.#payloadEnd = bytes.length - signaturesSize(bytes);
   }
 
-  /** An empty block has no commands and no tick. It only carries votes, and no commit contains it. */
+  /** Whether the block has no commands and no tick. Such a block only carries votes, and no commit contains it. */
   get isEmpty(): boolean {
     return this.commands === 0 && !this.tick;
   }
@@ -114,7 +131,7 @@ export class Block implements CommittedBlock {
     return this.bytes!.subarray(this.#weakParentsEnd, this.#payloadAt);
   }
 
-  /** The bytes that members sign. */
+  /** The block's bytes without the signatures. Members sign these bytes. */
   get content(): Uint8Array {
     return this.bytes!.subarray(0, this.#payloadEnd);
   }
@@ -123,7 +140,10 @@ export class Block implements CommittedBlock {
     return this.bytes!.subarray(this.#payloadEnd, -SIZE_BYTES);
   }
 
-  /** Calls `visit` for each parent older than the round before, the author's own previous block included. */
+  /**
+   * Calls `visit` for each parent that is older than the previous round, including the author's own previous block if it is that
+   * old.
+   */
   forEachWeakParent(members: number, visit: (round: Round, author: AuthorIndex) => void): void {
     if (this.previous > 0 && this.previous < this.round - 1) visit(this.previous, this.author);
     const bytes = this.bytes!;
@@ -132,7 +152,7 @@ export class Block implements CommittedBlock {
   }
 }
 
-/** Whether a block has the format of Byzantine mode. */
+/** Whether an encoded block has the flag `SIGNED`, which marks the format that blocks have in Byzantine mode. */
 export function isSigned(bytes: Uint8Array): boolean {
   return (bytes[1]! & SIGNED) !== 0;
 }
@@ -141,7 +161,7 @@ function digestSize(bytes: Uint8Array): number {
   return isSigned(bytes) ? DIGEST_BYTES : 0;
 }
 
-/** Bytes after the payload. */
+/** Returns the number of bytes that follow the payload: the signatures and their size field. */
 function signaturesSize(bytes: Uint8Array): number {
   if (!isSigned(bytes)) return 0;
   const size = sizeAtEnd(bytes);
@@ -157,12 +177,12 @@ export function isProposal(bytes: Uint8Array): boolean {
   return bytes[0] === BLOCK_KIND && signaturesSize(bytes) === SIZE_BYTES && sizeAtEnd(bytes) === 0;
 }
 
-/** The bytes of a block in Byzantine mode. Without signatures it is a proposal. */
+/** Encodes a block for Byzantine mode by appending signatures to its content. With empty signatures, the result is a proposal. */
 export function withSignatures(content: Uint8Array, signatures: Uint8Array): Uint8Array {
   return concatBytes([content, signatures, Uint8Array.of(signatures.length, signatures.length >>> 8)]);
 }
 
-/** The bytes of a stripped block. */
+/** Encodes a block for sending without its signatures: the block's content, followed by the marker `STRIPPED`. */
 export function withoutSignatures({ content }: Block): Uint8Array {
   return concatBytes([content, Uint8Array.of(STRIPPED & 0xff, STRIPPED >>> 8)]);
 }
@@ -178,19 +198,22 @@ export interface BlockHeader {
   readonly tick: boolean;
   readonly checkpoint?: boolean;
   readonly aheadMs?: Millis;
-  /** In Byzantine mode. */
+  /** The digest of the author's previous block. Present only in Byzantine mode. */
   readonly previousDigest?: Uint8Array;
   readonly strongParents: Mask;
   readonly sameRoundVotes: Mask;
   readonly weakParents: readonly Pick<Block, "author" | "round">[];
 }
 
-/** Largest size of a header, for the space before a payload. */
+/** Returns the maximum size of a block header, which is the space to reserve before a payload. */
 export function headerBytesMax(members: number): number {
   return FIXED_BYTES + 2 * ((members + 7) >>> 3) + members * WEAK_PARENT_BYTES + DIGEST_BYTES;
 }
 
-/** Writes a header so that it ends at `end`, where the payload begins. Returns where the header begins. */
+/**
+ * Encodes a block header into `bytes`, so that it ends at the offset `end`, where the block's payload begins. Returns the offset
+ * at which the header begins.
+ */
 export function writeHeader(bytes: Uint8Array, end: number, header: BlockHeader, members: number): number {
   const maskBytes = (members + 7) >>> 3;
   const digestBytes = header.previousDigest?.length ?? 0;
@@ -228,7 +251,10 @@ export function writeHeader(bytes: Uint8Array, end: number, header: BlockHeader,
   return start;
 }
 
-/** Whether the bytes have a well-formed header of this epoch. The checks need no other block. */
+/**
+ * Whether the bytes begin with a well-formed block header for this epoch. The function checks only what can be checked without
+ * knowing any other block.
+ */
 export function isBlock(bytes: Uint8Array, epoch: number, members: number): boolean {
   const maskBytes = (members + 7) >>> 3;
   const weakParentsEnd = FIXED_BYTES + 2 * maskBytes + (bytes[3] ?? 0) * WEAK_PARENT_BYTES;

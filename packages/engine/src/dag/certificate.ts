@@ -1,31 +1,35 @@
-// Byzantine mode: the form of signatures and certificates. A member signs the hash of a list of digests, and so each of these blocks.
-// A certificate has one signature of each signer, in the order of the members:
+// Byzantine mode: the format of signatures and certificates. A member signs the hash of a list of digests, and so each of these
+// blocks. A certificate has one signature of each signer, in the order of the members:
 //
 //   member 1 · count 1 · for each digest: its place among the earlier new ones, or 0 and the digest · signature 64
 //
-// Members mostly sign the same blocks, so places make a certificate much shorter. They only save bytes: a reader restores each list,
-// and checks the signature for that list. So no place in a certificate can make a signature count for another block.
+// Members mostly sign the same blocks, so these back-references make a certificate much shorter. They only save bytes: a reader
+// restores each list, and checks the signature for that list. So no back-reference can make a signature count for another block.
 import { type AuthorIndex, concatBytes, Reader, SIGNATURE_BYTES, Writer } from "@quorate/core";
 import { CERTIFICATE_BYTES_MAX, DIGEST_BYTES } from "./block.ts";
 
-/** A member's signature for the hash of several digests. */
+/** One signature of a member that covers several blocks. The member signs the hash of the list of their digests. */
 export interface BlockSignature {
-  /** Digests of the blocks, one after the other. */
+  /** The digests of the signed blocks, concatenated. */
   readonly digests: Uint8Array;
   readonly signature: Uint8Array;
-  /** `keysIn(digests)`, if they are known. */
+  /**
+   * The digests of the signed blocks as strings, for use as map keys. A cache of `keysIn(digests)`; absent if that has not been
+   * computed.
+   */
   readonly keys?: readonly string[];
 }
 
 const BLOCKS_MAX_FLOOR = 4;
 const SIGNER_BYTES = 2 + SIGNATURE_BYTES;
 
-/** The limits of the signatures and certificates of one committee. */
+/** The size limits that the block signatures and certificates of one committee must meet to be well-formed. */
 export class CertificateForm {
   readonly members: number;
   /**
-   * The most blocks that one signature covers: a whole round of up to 43 members. With more members, it is
-   * as many as fit a certificate in which all members sign and no digest repeats.
+   * The maximum number of blocks that one signature covers. With up to 43 members, one signature can cover a whole round. With
+   * more members, the size limit of a certificate determines it: the certificate must still fit if every member signs a list of
+   * entirely different blocks.
    */
   readonly blocksMax: number;
 
@@ -48,7 +52,7 @@ export function isFor({ digests }: BlockSignature, digest: Uint8Array): boolean 
   return false;
 }
 
-/** The digest of a block as a key of a map. */
+/** Converts the digest of a block to a string, for use as a map key. */
 export const keyOf = (digest: Uint8Array): string =>
   String.fromCharCode.apply(undefined, digest as unknown as number[]);
 
@@ -60,7 +64,10 @@ export function keysIn(digests: Uint8Array): readonly string[] {
 
 export function encodeSignatures(signatures: ReadonlyMap<AuthorIndex, BlockSignature>): Uint8Array {
   const writer = new Writer(signatures.size * (SIGNER_BYTES + BLOCKS_MAX_FLOOR * DIGEST_BYTES));
-  /** The place of each digest that the certificate contains, from 1. */
+  /**
+   * The position of each distinct block digest that has been written to the certificate, counted from 1. If a digest occurs
+   * again, only this position is written.
+   */
   const places = new Map<string, number>();
   for (const member of [...signatures.keys()].sort((a, b) => a - b)) {
     const { digests, keys, signature } = signatures.get(member)!;
@@ -87,7 +94,7 @@ function writeRepeating(
   }
 }
 
-/** The signatures of a certificate by member; undefined if the bytes do not have the form. */
+/** Decodes the signatures of a certificate, by member. Returns undefined if the bytes are malformed. */
 export function decodeSignatures(
   bytes: Uint8Array,
   form: CertificateForm,

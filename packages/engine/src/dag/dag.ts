@@ -6,20 +6,24 @@ import { addMember, hasMember } from "./mask.ts";
 export const UNDECIDED = 0;
 export const COMMIT = 1;
 export const SKIP = 2;
-/** What this replica knows about a slot. */
+/** This replica's decision on a slot: undecided, commit or skip. */
 export type Decision = typeof UNDECIDED | typeof COMMIT | typeof SKIP;
 
 /** The blocks and decisions of one round. */
 export class RoundState {
   readonly round: Round;
-  /** By author. */
+  /** The blocks of the round, indexed by author. */
   readonly blocks: (Block | undefined)[];
-  /** Stake of the authors that have a block here. */
+  /** The total stake of the authors that have a block in this round. */
   stake = 0;
-  /** The decisions on the slots, by author. They are final until the owners of the slots change. */
+  /**
+   * This replica's decisions on the slots of the round, indexed by author. A decision is final, unless the assignment of slots to
+   * members changes for this round.
+   */
   readonly decisions: Uint8Array;
   /**
-   * The block of the first slot from this round on that is not skipped, if that slot is committed. Set by `Decider`.
+   * The anchor for this round: the block of the first slot, from this round on, that is not skipped. Undefined unless that slot
+   * is committed. Set by `Decider`.
    */
   anchor: Block | undefined;
 
@@ -36,21 +40,23 @@ export class Dag {
   readonly members: number;
   readonly #stakes: readonly number[];
   readonly #parentStake: number;
-  /** The length is a power of two. It doubles when two rounds in the DAG have the same index. */
+  /**
+   * A ring buffer of the rounds in the DAG. Its length is a power of two, and doubles when two rounds would have the same index.
+   */
   #ring: (RoundState | undefined)[] = new Array<RoundState | undefined>(RING_MIN).fill(undefined);
-  /** The DAG has no blocks of this round and below. */
+  /** The lower bound of the DAG, which has no blocks of this round or below. */
   floor: Round = 0;
   /** Highest round with a block. */
   top: Round = 0;
-  /** Highest round that a block may have: the round before has a parent quorum. */
+  /** The highest round in which a new block can be made: the round after the highest round that has blocks of a quorum. */
   tip: Round = 1;
   /** Newest block of each author. */
   readonly heads: (Block | undefined)[];
-  /** Number of calls of `add`. Shows whether the DAG has changed. */
+  /** The number of calls of `add`. Callers compare it to detect that the DAG has changed. */
   additions = 0;
-  /** Bytes of blocks in memory. */
+  /** The total size of the blocks whose bytes are in memory. */
   bytes = 0;
-  /** The last round that `releaseBytes` has processed. */
+  /** The round up to which `releaseBytes` has already freed the encoded bytes of the blocks. */
   #released: Round = 0;
   #searches = 0;
 
@@ -70,12 +76,12 @@ export class Dag {
     return this.at(round)?.blocks[author];
   }
 
-  /** Round of the author's newest block; 0 if none is known. */
+  /** Returns the round of the author's newest block, or 0 if none is known. */
   headRound(author: AuthorIndex): Round {
     return this.heads[author]?.round ?? 0;
   }
 
-  /** The blocks of an author, oldest first. */
+  /** Returns the blocks of an author, oldest first. */
   blocksOf(author: AuthorIndex): readonly Block[] {
     const blocks: Block[] = [];
     for (let round = this.floor + 1; round <= this.top; round++) {
@@ -85,7 +91,10 @@ export class Dag {
     return blocks;
   }
 
-  /** Adds a block. Counts its references and the blocks that it lists as votes, and each member once for each block. */
+  /**
+   * Adds a block to the DAG, and counts the votes that it casts. A block votes for its parents in the previous round, and for the
+   * blocks of its own round that it lists in `sameRoundVotes`. Each member's vote for a block counts only once.
+   */
   add(block: Block, parents: readonly Block[]): void {
     const { author, round } = block;
     const state = this.#stateOf(round);
@@ -108,7 +117,8 @@ export class Dag {
   }
 
   /**
-   * Visits these blocks and their histories down to round `lowest`. `isReached` gives the result until the next search.
+   * Marks these blocks and their histories down to round `lowest`. Until the next search, `isReached` reports whether a block was
+   * marked.
    */
   search(from: readonly Block[], lowest: Round): void {
     const search = ++this.#searches;
@@ -127,7 +137,7 @@ export class Dag {
     return block.reached === this.#searches;
   }
 
-  /** Removes all blocks, and sets the floor. */
+  /** Removes all blocks from the DAG, which then holds only rounds above `floor`. */
   restart(floor: Round): void {
     this.#ring.fill(undefined);
     this.heads.fill(undefined);
@@ -138,7 +148,7 @@ export class Dag {
     this.bytes = 0;
   }
 
-  /** Drops the rounds up to this one. */
+  /** Drops all rounds up to and including `upTo`. */
   forget(upTo: Round): void {
     while (this.floor < upTo) {
       this.floor += 1;
@@ -146,7 +156,8 @@ export class Dag {
       if (state === undefined) continue;
       for (const block of state.blocks) {
         if (block === undefined) continue;
-        // A later block may stay in memory for long, and must not keep its whole history there.
+        // Cut the links to the parents, because a later block may stay in memory for a long time, and must not retain its whole
+        // history.
         block.parents = [];
         this.#release(block);
       }
@@ -156,8 +167,11 @@ export class Dag {
   }
 
   /**
-   * Drops the bytes of the oldest blocks below a round while there are more than `bytesMax`. The block log still has them.
-   * Own blocks outside the committed history keep their bytes for a restore, because no other member may have them.
+   * Frees the encoded bytes of the oldest blocks below round `below`, until the DAG holds at most `bytesMax` bytes. The block log
+   * still has these bytes.
+   *
+   * This member's own blocks keep their bytes until they are committed. This replica may have the only copy of such a block, so
+   * after restoring a snapshot it must add the block to the DAG again, and needs the bytes for that.
    */
   releaseBytes(below: Round, bytesMax: number, self: AuthorIndex): void {
     while (this.bytes > bytesMax && this.#released + 1 < below) {

@@ -8,7 +8,10 @@ import { hasMember } from "./mask.ts";
 import { isPayload } from "./payload.ts";
 import { STRIPPED_PAYLOAD_BYTES_MAX } from "./stripped-blocks.ts";
 
-/** Undefined if no honest member of this committee sends these bytes. */
+/**
+ * Decodes and validates a block from another member. Returns undefined if no honest member of this committee would send these
+ * bytes.
+ */
 export function decodeBlock(
   bytes: Uint8Array,
   committee: Committee,
@@ -26,7 +29,10 @@ export function decodeBlock(
   return hasCertificate && decodeSignatures(block.signatures, form) === undefined ? undefined : block;
 }
 
-/** Whether the block has at most one parent of each member, and the weak parents in the order of their authors. */
+/**
+ * Whether the block has at most one parent from each member, and lists its weak parents (those older than the previous round) in
+ * ascending order of their authors.
+ */
 function hasOrderedParents(block: Block, members: number): boolean {
   let last = -1;
   let isOrdered = true;

@@ -1,15 +1,18 @@
 // The payload of a block: each command follows its length, which has 32 bits, little-endian.
 
-/** Bytes of the length of a command. */
+/** The size in bytes of the length prefix of each command in a payload. */
 export const COMMAND_OVERHEAD = 4;
 
-/** End of the command whose length is at offset `at`. The length of the next command begins there. */
+/**
+ * Returns the end offset of the command whose length prefix is at offset `at`. The length prefix of the next command begins
+ * there.
+ */
 export function commandEnd(payload: Uint8Array, at: number): number {
   const length = payload[at]! | (payload[at + 1]! << 8) | (payload[at + 2]! << 16) | (payload[at + 3]! << 24);
   return at + COMMAND_OVERHEAD + length;
 }
 
-/** The commands of a valid payload, without copying them. */
+/** Splits a valid payload into its commands, without copying them. */
 export function commandsOf(payload: Uint8Array): Uint8Array[] {
   const commands: Uint8Array[] = [];
   for (let at = 0; at < payload.length; ) {
@@ -20,7 +23,7 @@ export function commandsOf(payload: Uint8Array): Uint8Array[] {
   return commands;
 }
 
-/** Whether the bytes are exactly this number of commands. */
+/** Whether the bytes are a well-formed payload with exactly this number of commands. */
 export function isPayload(bytes: Uint8Array, commands: number): boolean {
   let count = 0;
   for (let at = 0; at < bytes.length; count++) {

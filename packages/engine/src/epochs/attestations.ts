@@ -21,22 +21,29 @@ import type { EpochChain } from "./epoch-chain.ts";
 import { type Claim, type Frame, type FrameOf, type Question, writeClaim } from "./frames.ts";
 
 const DOMAIN = encodeUtf8("quorate attestation 1\0");
-/** Requests of one member that wait. An older one makes room. */
+/** The maximum number of waiting attestation requests from one member. At the limit, the oldest request is dropped. */
 const REQUESTS_MAX = 16;
-/** A request for a commit that is not applied yet waits this long. */
+/** The longest time for which a member keeps a request to attest a commit that it has not applied yet. */
 export const ATTEST_MS_MAX: Millis = 1000;
-/** Shortest time between two attestations for one member. */
+/** The shortest time between two attestations that this replica signs at the request of the same peer. */
 export const ATTEST_EVERY_MS: Millis = 2;
-/** The requests that a source sends in such a burst fit into `REQUESTS_MAX`. */
+/**
+ * The burst allowance of the time budget that limits a replica's work on attestations. The replica may start an attestation this
+ * much earlier than the budget would otherwise allow.
+ *
+ * A source has the same allowance when it asks other members for attestations. So the value must be small enough that one burst
+ * of these requests fits into a member's queue (`REQUESTS_MAX`).
+ */
 export const ATTEST_BURST_MS: Millis = 20;
-/** The share of the time for the attestations of all members. */
+/** The fraction of its time that a replica may spend on attestations, for all members together. */
 const ATTEST_SHARE = 1 / 4;
 
 /**
- * The bytes that a member signs for a claim. `epoch` is that of the claim's last commit.
+ * Returns the bytes that a member signs to attest a claim. `epoch` is the epoch of the claim's last commit, as the signer knows
+ * it.
  *
- * A member that has missed an epoch certificate may have a false state, and names an earlier epoch. So its signature does not count
- * for a replica that has the epoch certificate.
+ * The bytes include the epoch because a member that has missed the end of an epoch may have a wrong state. Such a member signs
+ * with the earlier epoch, so its signature is invalid for every replica that knows the later one.
  */
 export function statementOf(keys: Keys, epoch: number, claim: Claim): Uint8Array {
   const writer = new Writer(128);
@@ -45,14 +52,18 @@ export function statementOf(keys: Keys, epoch: number, claim: Claim): Uint8Array
   return concatBytes([DOMAIN, keys.hash(writer.finish())]);
 }
 
-/** Whether these signatures prove a claim, if they are valid. */
+/**
+ * Whether the signers have enough stake to prove a claim: more than f, the stake that may be Byzantine. Does not verify the
+ * signatures.
+ */
 export function suffices({ epoch }: EpochChain, signatures: Signatures): boolean {
   return signedStake(epoch, signatures) > epoch.fault.byzantine;
 }
 
 /**
- * Whether more than f stake of the newest epoch has signed the claim (safety.md, rule 27). One signer is then honest, and has applied
- * these commits itself. A follower has no graph, so with less stake the Byzantine members could give it any commits.
+ * Whether members of the newest epoch with more than f stake have signed the claim (safety.md, rule 27). At least one signer is
+ * then honest, and has applied the claimed commits itself. A follower has no DAG against which to check commits, so if less stake
+ * sufficed, the Byzantine members could make it accept any commits.
  */
 export function isProven(epochs: EpochChain, keys: Keys, claim: Claim, signatures: Signatures): boolean {
   const { epoch } = epochs;
@@ -63,18 +74,24 @@ export function isProven(epochs: EpochChain, keys: Keys, claim: Claim, signature
 export interface CollectorPorts {
   readonly epochs: EpochChain;
   readonly keys: Keys;
-  /** The own signature; undefined if this replica may not vouch for its state. */
+  /**
+   * Signs a statement with this replica's key. Returns undefined if this replica must not sign statements about its state, for
+   * example because that state is not proven in the newest epoch.
+   */
   sign(statement: Uint8Array): Uint8Array | undefined;
   send(to: MemberNumber, frame: Frame): void;
 }
 
-/** The valid signatures of one statement, beginning with the own one. */
+/** Collects the members' valid signatures of one statement, starting with this replica's own signature. */
 export class Collection {
   readonly signatures: Map<MemberNumber, Uint8Array> = new Map();
   readonly question: Question;
   readonly #statement: Uint8Array;
   readonly #ports: CollectorPorts;
-  /** Each member has one attempt for each request. */
+  /**
+   * The members that have answered since the last call of `ask`, which requests their signatures. Only the first answer of each
+   * member is verified.
+   */
   readonly #answered = new Set<MemberNumber>();
 
   constructor(ports: CollectorPorts, question: Question, statement: Uint8Array) {
@@ -85,7 +102,7 @@ export class Collection {
     if (own !== undefined) this.signatures.set(ports.epochs.self!.number, own);
   }
 
-  /** Asks the members whose signature is missing. */
+  /** Asks each member whose signature is still missing to sign the statement for which this object collects signatures. */
   ask(): void {
     const { epochs, send } = this.#ports;
     this.#answered.clear();
@@ -111,21 +128,30 @@ interface Requests {
 
 interface AttesterPorts {
   readonly loop: Loop;
-  /** Whether the state has reached the subject. */
+  /** Whether this replica has applied the commits, or the entry of the receipt chain, that it is asked to attest. */
   isReached(question: Question): boolean;
-  /** The own signature of the answer; undefined if this replica cannot give it. */
+  /**
+   * Returns this replica's signature for the claim that another member has asked it to attest. Returns undefined if this replica
+   * cannot attest it.
+   */
   attest(question: Question): Uint8Array | undefined;
   send(to: MemberNumber, frame: Frame): void;
 }
 
-/** Answers the requests of other members. */
+/**
+ * Answers the requests of other members for this member's attestation, that is, its signature of a claim about commits or
+ * receipts. The class limits the share of time that this work takes.
+ */
 export class Attester {
   readonly #ports: AttesterPorts;
   readonly #requests = new Map<MemberNumber, Requests>();
   readonly #budget: TimeBudget;
   readonly #queue = new BudgetQueue();
   wakeAt: Millis = Number.POSITIVE_INFINITY;
-  /** A request waits for a commit. */
+  /**
+   * Whether a member's request for an attestation cannot be answered yet, because this replica has not applied the commit that
+   * the request is about.
+   */
   isWaiting = false;
 
   constructor(ports: AttesterPorts) {

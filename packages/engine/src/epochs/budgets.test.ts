@@ -1,4 +1,4 @@
-// The clock of these tests advances only by the work of the replica and by its rests.
+// The clock of these tests advances only while the replica works or pauses.
 import { expect, it } from "vitest";
 import { ATTEST, FOLLOW, OFFER } from "../frame-kinds.ts";
 import { Attester } from "./attestations.ts";
@@ -13,7 +13,10 @@ const HOSTILE = Array.from({ length: 40 }, (_, at) => 10 + at);
 const HONEST = 9;
 const NEWEST = 1e7;
 
-/** Hostile followers ask for the same old commits each millisecond. The honest one asks for its next commits. */
+/**
+ * Simulates a source that serves one honest follower and several hostile followers, and returns statistics of its work. Each
+ * millisecond, the hostile followers request the same commits again, and the honest follower requests its next commits.
+ */
 function follow({ hostile = HOSTILE, byzantine = 0, honestIndex = NEWEST, isForgetful = false }) {
   const seen = { workMs: 0, longestTurnMs: 0, longestWaitMs: 0, honestOffers: 0, asked: 0 };
   let [now, offeredAt, index] = [0, 0, honestIndex];

@@ -11,7 +11,7 @@ export class DurableState {
   /** The last commit of the state on the disk. */
   index: CommitIndex;
 
-  /** The present state must be durable. */
+  /** Creates the object that tracks up to which commit the state is durable. The current state must already be durable. */
   constructor(history: Pick<History<Ticket>, "index" | "partial">, flush: () => void) {
     this.#history = history;
     this.#flush = flush;
@@ -28,12 +28,15 @@ export class DurableState {
     return false;
   }
 
-  /** A flush of the state after this commit has ended. */
+  /** Records that a flush has completed, so that the state after this commit is on the disk. */
   flushed(index: CommitIndex): void {
     this.index = Math.max(this.index, index);
   }
 
-  /** A snapshot of this commit has replaced the state. A discarded state may have had a higher index. */
+  /**
+   * Records that the state was replaced by a snapshot as of the commit `index`. That commit may be older than the last commit of
+   * the replaced state, so this call can lower the commit that counts as durable.
+   */
   replaced(index: CommitIndex): void {
     this.index = Math.min(this.index, index);
     this.#requested = Math.min(this.#requested, index - 1);

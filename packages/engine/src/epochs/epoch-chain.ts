@@ -23,7 +23,9 @@ import {
 } from "@quorate/core";
 import type { Keys } from "../supervisor-interface.ts";
 
-/** The own signature of the present epoch's end, and the valid signatures so far. */
+/**
+ * The progress of signing the end of the current epoch: the statement, this replica's signature, and the valid signatures so far.
+ */
 interface Signing {
   readonly header: EpochEnd;
   readonly statement: Uint8Array;
@@ -39,34 +41,39 @@ export class EpochChain {
   readonly #cluster: string;
   readonly #keys: Keys;
   readonly #encoded: Uint8Array[] = [];
-  /** The newest epoch, and its committee. */
+  /** The newest epoch that this replica knows. `committee` is the committee of that epoch. */
   epoch: Epoch;
   committee: Committee;
-  /** The epoch before it, and the certificate that ended that epoch. */
+  /** The epoch before the newest one. `last` is the certificate that ended it. */
   previous: Epoch | undefined;
   last: EpochCertificate | undefined;
-  /** This replica in the newest epoch. */
+  /** This replica's entry among the members of the newest epoch; undefined if it is not a member. */
   self: EpochMember | undefined;
-  /** This replica in the last epoch that named it. */
+  /** The last epoch in which this replica was a member, and its entry in that epoch. */
   lastSeat: { readonly epoch: number; readonly member: EpochMember } | undefined;
-  /** The members of all epochs. */
+  /** The member numbers that occur in any epoch so far. */
   readonly numbers: Set<MemberNumber> = new Set();
   /**
-   * The newest epoch that distrusts a key which an earlier epoch may have trusted, because it has a Byzantine bound or has removed
-   * the key. Otherwise the first epoch. A state from before this epoch needs a proof.
+   * The newest epoch that may no longer trust a key that an earlier epoch trusted, because it runs in Byzantine mode or has
+   * removed a member's key. If there is no such epoch, it is the first epoch. A state that the replica obtained before this epoch
+   * may have been forged by the holder of such a key, so it must be proven again.
    */
   distrusting: Epoch;
   /**
-   * The digest in the epoch certificate before that epoch. The machine makes it a cryptographic one; other epoch certificates may
-   * have a checksum.
+   * The digest that a correct state has at the start of the epoch in the field `distrusting`, which is the newest epoch that runs
+   * in Byzantine mode or has removed a key. The digest comes from the certificate that starts that epoch. It is a cryptographic
+   * hash, whereas other epoch certificates may contain only a checksum.
    */
   provenDigest: Digest | undefined;
-  /** By epoch: its Byzantine bound. */
+  /** The stake that may be Byzantine (f) in each epoch, indexed by epoch. */
   readonly bounds: number[] = [];
-  /** By epoch: the last commit of the epoch before. */
+  /** The start of each epoch, which is the last commit of the previous epoch. Indexed by epoch. */
   readonly #starts: CommitIndex[] = [];
   #signing: Signing | undefined;
-  /** Signatures that are not checked yet. Each member has one attempt on each link. */
+  /**
+   * The signatures that members have sent for the certificate that ends the current epoch, and that are not verified yet. A
+   * member may send one signature per connection.
+   */
   readonly #unchecked = new Map<MemberNumber, Uint8Array>();
 
   constructor(cluster: string, first: Epoch, keys: Keys) {
@@ -77,17 +84,20 @@ export class EpochChain {
     this.#enter(first);
   }
 
-  /** The certificates that end this epoch and later ones. */
+  /** Returns the encoded certificates that end this epoch and later ones, at most `limit` of them. */
   from(epoch: number, limit: number = Number.POSITIVE_INFINITY): readonly Uint8Array[] {
     return this.#encoded.slice(epoch, epoch + limit);
   }
 
-  /** The epoch of this commit, as far as the certificates tell. */
+  /** Returns the epoch that contains this commit, according to the known certificates. */
   epochOf(index: CommitIndex): number {
     return this.#starts.findLastIndex((start, epoch) => epoch === 0 || start < index);
   }
 
-  /** Whether the certificate is valid, and ends the newest epoch. `other`: it concerns another epoch. */
+  /**
+   * Checks whether an encoded certificate is valid and ends the newest epoch. Returns `other` if it concerns another epoch, and
+   * `false` if it is malformed or not validly signed.
+   */
   check(bytes: Uint8Array): "valid" | "other" | "false" {
     const certificate = decodeEpochCertificate(bytes);
     if (certificate === undefined) return "false";
@@ -99,7 +109,7 @@ export class EpochChain {
     return isCertificateOf(this.#cluster, this.epoch, certificate, this.#keys.verify);
   }
 
-  /** Takes a certificate that was valid. */
+  /** Appends a certificate that has already been verified, and enters the epoch that it starts. */
   add(bytes: Uint8Array): void {
     const certificate = decodeEpochCertificate(bytes);
     invariant(certificate?.next.epoch === this.epoch.epoch + 1, "a stored certificate does not follow the one before");
@@ -116,12 +126,12 @@ export class EpochChain {
     this.#enter(certificate.next);
   }
 
-  /** Defined after `sign`. */
+  /** This replica's signature of the newest epoch's end; undefined until `sign` is called. */
   get ownSignature(): Uint8Array | undefined {
     return this.#signing?.own;
   }
 
-  /** Call it when the last state of the newest epoch is durable. */
+  /** Signs the end of the newest epoch. Call it when the last state of that epoch is durable. */
   sign(header: EpochEnd): void {
     const { number, publicKey } = this.self!;
     const statement = epochEndStatement(this.#cluster, header);
@@ -133,7 +143,7 @@ export class EpochChain {
     this.#unchecked.set(member, signature);
   }
 
-  /** The certificate, if a quorum has signed what this replica has signed. */
+  /** Returns the encoded epoch certificate if a quorum has signed the same statement as this replica, and otherwise undefined. */
   assemble(): Uint8Array | undefined {
     if (this.#signing === undefined) return undefined;
     const { header, signatures, statement } = this.#signing;

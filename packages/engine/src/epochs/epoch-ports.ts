@@ -10,7 +10,7 @@ import type { EpochCommit, EpochPoint, History } from "./history.ts";
 const EPOCH_ROUNDS = 2 ** 31;
 const FOREIGN = Uint8Array.of(FOREIGN_RECORD);
 
-/** The records of the epoch's runtime. */
+/** Returns the records that belong to this epoch, out of the block log that all epochs share. */
 export function recordsOf({ epoch }: Epoch, records: readonly LogRecord[]): readonly LogRecord[] {
   const base = epoch * EPOCH_ROUNDS;
   return records.filter(({ round }) => round > base && round < base + EPOCH_ROUNDS);
@@ -20,12 +20,19 @@ export function recordsAfter({ epoch }: Epoch, records: readonly LogRecord[]): r
   return records.filter(({ round }) => round > (epoch + 1) * EPOCH_ROUNDS);
 }
 
-/** Whether a runtime of a later epoch has written one of these records. */
+/**
+ * Whether any of these records of the block log was written by the runtime of an epoch after `epoch`, which shows that this
+ * replica has already taken part in a later epoch.
+ */
 export function hasRunAfter(epoch: Epoch, records: readonly LogRecord[]): boolean {
   return recordsAfter(epoch, records).some(({ round }) => round % EPOCH_ROUNDS > 0);
 }
 
-/** The round of the supervisor's record for an epoch. It precedes all rounds of the epoch's runtime. */
+/**
+ * Returns the first of the round numbers that belong to an epoch in the block log. All epochs share that log, and each has its
+ * own range of round numbers. This number is below the rounds of all the epoch's blocks, and the supervisor stores its own record
+ * for the epoch under it.
+ */
 export function firstRoundOf({ epoch }: Pick<Epoch, "epoch">): Round {
   return epoch * EPOCH_ROUNDS;
 }
@@ -55,7 +62,10 @@ export function blockLogOf({ epoch }: Epoch, blockLog: BlockLog, appended: (byte
   };
 }
 
-/** A runtime that has ended must send nothing, because peers would take its frames for those of the next epoch. */
+/**
+ * Returns the links for the runtime of one epoch. They drop all frames once `isCurrent` returns false, because peers would
+ * mistake the frames of a stopped runtime for those of the next epoch.
+ */
 export function linksOf({ members }: Epoch, links: Links, isCurrent: () => boolean): Links {
   return {
     send(to, channel, frame) {
@@ -74,7 +84,10 @@ export function cryptoOf({ members }: Epoch, self: EpochMember, keys: Keys): Cry
   };
 }
 
-/** The copy keeps no block of the DAG in memory. */
+/**
+ * Converts a commit of the engine to an `EpochCommit`, which names authors by their permanent member numbers instead of their
+ * positions in the committee. The result has no references to blocks of the DAG, so it does not keep them in memory.
+ */
 export function commitOf<T extends Ticket>({ epoch, members }: Epoch, commit: EngineCommit): EpochCommit<T> {
   const blocks = commit.blocks.map(({ aheadMs, author, commands, payload, round, tickets, time }) => ({
     author: members[author]!.number,
@@ -88,7 +101,10 @@ export function commitOf<T extends Ticket>({ epoch, members }: Epoch, commit: En
   return { epoch, index: commit.index, time: commit.time, digest: commit.digest, endsEpoch: commit.endsEpoch, blocks };
 }
 
-/** `applied` is called after each commit, with the log time before it. */
+/**
+ * Wraps the state machine in the interface that the runtime of one epoch uses. `applied` is called after each commit, with the
+ * log time from before that commit.
+ */
 export function machineOf<T extends Ticket>(
   epoch: Epoch,
   machine: SupervisedMachine<T>,

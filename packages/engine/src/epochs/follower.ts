@@ -18,18 +18,28 @@ import type { Batch } from "./relay.ts";
 import { HOLD_MS } from "./source.ts";
 
 const SILENCE_MS = 5000;
-/** A follower that has caught up expects an answer earlier: a source holds a request for a second, and attests within another. */
+/**
+ * How long a follower that has caught up waits for its source to answer a request for new commits. The source may hold the
+ * request for up to one second until there are new commits, and may need another second to collect the members' signatures for
+ * them. A longer wait is useless, so this timeout is shorter than the general one, `SILENCE_MS`.
+ */
 const HELD_MS_MAX = 2500;
-/** The follower changes its source after this time, because a Byzantine source could supply commits too slowly. */
+/** The time after which the follower switches to another source, because a Byzantine source could supply commits too slowly. */
 const TURN_MS = 10_000;
-/** With more bytes of queued commits, the follower confirms no piece. So the source pauses. */
+/**
+ * The total size of received but unapplied commits above which the follower stops acknowledging the data that its source sends.
+ * This backpressure makes the source pause.
+ */
 const QUEUED_BYTES_MAX = 8 * 1024 * 1024;
-/** Memory of a block besides its payload, roughly. */
+/** The approximate memory that a block uses in addition to its payload. */
 const BLOCK_BYTES = 256;
-/** The shortest time for one lap through sources that have nothing. It doubles up to its limit. */
+/**
+ * If no source has new commits, the follower takes at least this long to ask each of them once. The time doubles with each such
+ * pass, up to `PAUSE_MS_MAX`.
+ */
 const PAUSE_MS_MIN = 5;
 const PAUSE_MS_MAX = 500;
-/** An iteration applies commits for at most this time. */
+/** The maximum time that one iteration spends on applying commits. */
 const APPLY_MS_MAX = 20;
 
 type Answer = FrameOf<typeof OFFER | typeof NO_OFFER | typeof PIECE>;
@@ -39,12 +49,15 @@ interface Transfer {
   readonly source: MemberNumber;
   readonly askedAt: Millis;
   heardAt: Millis;
-  /** The time by which the source must have supplied `bytes`, without the time that these bytes may take. */
+  /**
+   * The base of the deadline by which, in Byzantine mode, the source must complete this transfer of commits. The actual deadline
+   * is later by the time that the `bytes` received so far would take at the lowest accepted transfer rate.
+   */
   dueAt: Millis;
   bytes: number;
-  /** The last commit that is applied or queued. */
+  /** The index of the last commit that the follower has applied, or has received and queued for applying. */
   index: CommitIndex;
-  /** Numbers of pieces. */
+  /** The number of data frames (pieces) received from the source. `confirmed` is the number that the follower has acknowledged. */
   received: number;
   confirmed: number;
   offered: Offered | undefined;
@@ -52,13 +65,17 @@ interface Transfer {
 
 interface Offered {
   readonly offer: FrameOf<typeof OFFER>;
-  /** The epoch in which the offer was proven. */
+  /** The epoch whose members have signed the commits that the source offers. */
   readonly epoch: number;
   readonly pieces: Uint8Array[];
   missingBytes: number;
 }
 
-/** An answer may have waited in the network, or for a process that was paused. It is at most `HOLD_MS` older than this. */
+/**
+ * Estimates when the source sent its answer to the follower's request. The estimate is the time of arrival, `now`, but at most
+ * the time of the request plus `HOLD_MS`, the longest time for which a source delays its answer. The cap is needed because the
+ * answer may have waited in the network, or for a paused process. With the cap, the estimate is at most `HOLD_MS` too late.
+ */
 const sentAt = ({ askedAt }: Transfer, now: Millis): Millis => Math.min(now, askedAt + HOLD_MS);
 
 const sizeOf = ({ blocks }: EpochCommit): number =>
@@ -71,40 +88,49 @@ interface FollowerPorts<T extends Ticket> {
   readonly keys: Keys;
   readonly loop: Loop;
   readonly trace: Tracer;
-  /** The peers that can be sources now, in ascending order. */
+  /** Returns the peers that can supply commits now, in ascending order. */
   sources(): readonly MemberNumber[];
-  /** The key of a removed member may be stolen. So that member is a source only while the epoch cannot begin without it. */
+  /**
+   * Whether this peer must not be used as a source of commits. The key of a removed member may be stolen, so such a member is
+   * used only if the new epoch cannot begin without it.
+   */
   isBarred(source: MemberNumber): boolean;
   send(to: MemberNumber, frame: Frame): void;
-  /** The source was silent, or has sent something false. */
+  /** Reports that the source has timed out, or has sent invalid data. */
   misbehaved(source: MemberNumber): void;
   verified(batch: Batch, epoch: number): void;
 }
 
 export class Follower<T extends Ticket> {
   readonly #ports: FollowerPorts<T>;
-  /** Proven commits that are not applied, oldest first. */
+  /** The commits that this follower has received and verified, but not applied yet, oldest first. */
   #queue: EpochCommit<T>[] = [];
   #queuedBytes = 0;
   #transfer: Transfer | undefined;
   #lastId = 0;
   #source: MemberNumber = -1;
   #turnEndsAt: Millis = Number.NEGATIVE_INFINITY;
-  /** Transfers without a result since the last one with a result. */
+  /** The number of consecutive requests to a source that have yielded no commits. */
   #failures = 0;
-  /** The sources whose last answer since the last snapshot was that they lack the commits. */
+  /** The sources whose latest answer was that they no longer have the requested commits. Cleared when a snapshot is restored. */
   readonly #lacking = new Set<MemberNumber>();
   #lapAt: Millis | undefined;
   #pauseUntil: Millis = 0;
   #isNewest = false;
-  /** When the state was last up to date, as the sources say, and the same with the queued commits. */
+  /**
+   * The time at which this follower's state was last up to date, according to its sources. `#queuedCurrentAt` is the value that
+   * this time will have once the queued commits are applied.
+   */
   currentAt: Millis = Number.NEGATIVE_INFINITY;
   #queuedCurrentAt: Millis = Number.NEGATIVE_INFINITY;
-  /** The position of the last snapshot. */
+  /** The epoch and the commit point of the snapshot that was restored last. */
   restoredAt: EpochPoint | undefined;
-  /** The epoch whose members have proven the last snapshot. */
+  /** The epoch whose members have attested the snapshot that was restored last. */
   restoredIn: number | undefined;
-  /** The state may be false. The follower takes only a snapshot, of any index. */
+  /**
+   * Whether this replica's state was discarded because it may be wrong. The follower then accepts no commits, only a snapshot,
+   * which may be older than the discarded state.
+   */
   isDiscarded = false;
   wakeAt: Millis = Number.POSITIVE_INFINITY;
 
@@ -116,14 +142,20 @@ export class Follower<T extends Ticket> {
     return this.#queue.length > 0;
   }
 
-  /** Whether the state includes all commits that the last source had. */
+  /**
+   * Whether this follower has applied all commits that its source had at the time of its last answer. It is false after that
+   * source has disconnected or timed out.
+   */
   get isCaughtUp(): boolean {
     return this.#isNewest && !this.hasCommits;
   }
 
   /**
-   * Whether no source has the next commit any more. In Byzantine mode, one honest member that lacks it suffices, because a
-   * Byzantine source could supply one old commit in each turn. A newer build also cannot apply a commit in which a counter has decided.
+   * Whether the follower needs a snapshot instead of single commits. That is the case if:
+   * - It has no state yet, or has discarded its state.
+   * - No source has the next commit any more. In Byzantine mode, it suffices that one honest member lacks the commit. Otherwise a
+   *   Byzantine source could keep the follower behind by supplying one old commit each time it is asked.
+   * - The result of the next commit depended on how an earlier build counted work, which this build cannot reproduce.
    */
   get needsState(): boolean {
     if (this.index === 0 || (this.#queue[0]?.hasCounterDecided === true && this.#ports.history.lacksCounts))
@@ -135,7 +167,11 @@ export class Follower<T extends Ticket> {
     return this.#failures >= sources.length && sources.some((source) => this.#lacking.has(source));
   }
 
-  /** The last commit that the follower need not fetch. The first state of a cluster may be a backup, so 0 needs a snapshot. */
+  /**
+   * The index of the last commit that the follower has applied; 0 if its state is discarded. At 0 the follower needs a snapshot.
+   * It cannot simply fetch all commits from the first one on, because a cluster that was started from a backup has data that no
+   * commit contains.
+   */
   get index(): CommitIndex {
     return this.isDiscarded ? 0 : this.#ports.history.index;
   }
@@ -146,13 +182,16 @@ export class Follower<T extends Ticket> {
     this.currentAt = this.#queuedCurrentAt = Number.NEGATIVE_INFINITY;
   }
 
-  /** Takes commits that the own runtime has made. */
+  /** Queues commits that need no further proof, such as those that this replica's own runtime has made. */
   add(commits: readonly EpochCommit<T>[]): void {
     this.#queue = this.#queue.concat(commits);
     for (const commit of commits) this.#queuedBytes += sizeOf(commit);
   }
 
-  /** Ends the transfer, and drops the commits that are not begun. */
+  /**
+   * Stops following: cancels the transfer of commits from the source, and drops the received commits that wait to be applied. A
+   * commit that is partly applied is kept.
+   */
   stop(): void {
     this.#transfer = undefined;
     this.#queue = this.#queue.filter((commit) => commit === this.#ports.history.partial);
@@ -162,7 +201,10 @@ export class Follower<T extends Ticket> {
     this.wakeAt = Number.POSITIVE_INFINITY;
   }
 
-  /** Ends the stream while a snapshot is copied. */
+  /**
+   * Cancels the current transfer of commits. Call it while a snapshot is being copied. Commits that were already received stay in
+   * the queue.
+   */
   pause(): void {
     this.#transfer = undefined;
     this.wakeAt = Number.POSITIVE_INFINITY;
@@ -173,7 +215,7 @@ export class Follower<T extends Ticket> {
     if (this.#transfer?.source === member) this.#failed(now);
   }
 
-  /** Applies queued commits up to `until`. Returns whether more can be applied at once. */
+  /** Applies queued commits up to `until`. Returns whether more commits can be applied immediately. */
   apply(until: CommitIndex): boolean {
     const { handover, history, loop } = this.#ports;
     const endsAt = loop.now() + APPLY_MS_MAX;
@@ -199,7 +241,11 @@ export class Follower<T extends Ticket> {
     return false;
   }
 
-  /** Asks for the commits up to `until`, unless a transfer is under way or commits are queued. */
+  /**
+   * Advances the fetching of commits from other replicas. If the source of the current transfer has missed its deadline, the
+   * transfer is given up. Then it asks a source for the commits up to `until`, unless a transfer is in progress or received
+   * commits still wait to be applied.
+   */
   run(now: Millis, until: CommitIndex): void {
     const transfer = this.#transfer;
     if (transfer !== undefined && this.#ports.isBarred(transfer.source)) this.#failed(now);
@@ -231,17 +277,20 @@ export class Follower<T extends Ticket> {
     }
   }
 
-  /** Whether an honest member has attested the claim. */
+  /** Whether members with more than f stake have signed the claim, so that at least one of its signers is honest. */
   isProven({ claim, signatures }: Attested): boolean {
     return isProven(this.#ports.epochs, this.#ports.keys, claim, signatures);
   }
 
-  /** Whether commits with this hash are those of the claim. */
+  /** Whether `digest`, the hash of the received commits, equals the hash that `claim` states for them. */
   isClaimed(claim: Claim, digest: Digest): boolean {
     return digest === claim.digest;
   }
 
-  /** A snapshot that the members of this epoch have proven has replaced the state. `source` has the commits after it. */
+  /**
+   * Records that a snapshot, attested by the members of `epoch`, has replaced the state. `source` is a peer that has the commits
+   * after the snapshot.
+   */
   restored(claim: Claim, epoch: number, source: MemberNumber | undefined, now: Millis): void {
     this.stop();
     this.restoredAt = pointOf(claim);
@@ -257,7 +306,7 @@ export class Follower<T extends Ticket> {
     if (confirmed < received) return Number.POSITIVE_INFINITY;
     if (offered === undefined && this.#isNewest) return askedAt + HELD_MS_MAX;
     if (this.#ports.epochs.epoch.fault.byzantine === 0) return heardAt + SILENCE_MS;
-    // Commits must arrive at 100 bytes in a millisecond.
+    // The source must supply at least 100 bytes per millisecond.
     return Math.min(heardAt + SILENCE_MS, dueAt + bytes / 100);
   }
 
@@ -282,7 +331,11 @@ export class Follower<T extends Ticket> {
     });
   }
 
-  /** Lets the source send more pieces, if the queue has room. The source is not to blame for the time without room. */
+  /**
+   * Acknowledges the data received from the source, so that the source sends more. Does nothing while the queue of unapplied
+   * commits is full. The time for which the queue was full is not the source's fault, so it is added to the time limit within
+   * which the source must finish the transfer.
+   */
   #confirm(now: Millis): void {
     const transfer = this.#transfer;
     if (transfer === undefined || transfer.confirmed === transfer.received || this.#queuedBytes > QUEUED_BYTES_MAX)

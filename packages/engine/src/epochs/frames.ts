@@ -1,4 +1,4 @@
-// Frames between supervisors. They belong to no epoch. The first byte tells the kind; the runtime uses lower numbers.
+// Frames between supervisors. They belong to no epoch. The first byte is the kind of the frame; the runtime uses lower numbers.
 
 import {
   type CommitIndex,
@@ -38,38 +38,47 @@ import {
 } from "../frame-kinds.ts";
 import type { TransferStatus } from "../supervisor-interface.ts";
 
-/** A position in a snapshot: the byte `skip` of the first entry whose key is not below `key`. */
+/** A position in a snapshot: the offset `skip`, in bytes, into the first store entry whose key is `key` or sorts after it. */
 export interface Place {
   readonly key: Uint8Array;
   readonly skip: number;
 }
 
-/** The newest epoch that a replica knows, and whether it runs that epoch. */
+/** The newest epoch that a replica knows, and whether the replica is running the protocol of that epoch. */
 export interface Position {
   readonly epoch: number;
   readonly isRunning: boolean;
 }
 
-/** The commits from `first` to `last`. With `first` 0: the state after `last`. */
+/** What an attestation is about: the commits from `first` to `last`, or the state after `last` if `first` is 0. */
 export interface Subject {
   readonly first: CommitIndex;
   readonly last: CommitIndex;
 }
 
-/** A part of the log, or the head of the chain of receipts after the entry `last`. */
+/**
+ * A request for an attestation. With the topic `log`, it is about a range of commits or a state. With the topic `chain`, it is
+ * about the hash chain of receipts, up to the entry with the number `last`.
+ */
 export interface Question extends Subject {
   readonly topic: (typeof TOPICS)[number];
 }
 
 const TOPICS = ["log", "chain"] as const;
 
-/** What members attest about a subject. */
+/**
+ * A statement that members sign to vouch for a range of commits or for a state. It identifies them by their commit indexes and
+ * their digest.
+ */
 export interface Claim extends Subject {
-  /** The digest of the state, or the hash of the hashes of the commits. */
+  /** For a claim about a state, the digest of that state. For a claim about commits, the hash over the hashes of these commits. */
   readonly digest: Digest;
-  /** The size of the commits; 0 for a state. */
+  /** For a claim about commits, the size of these commits in encoded form. It is 0 for a claim about a state. */
   readonly bytes: number;
-  /** For a state: the epoch and the commit point from which a runtime can continue. May be empty. */
+  /**
+   * In a claim about a state, the encoded epoch and commit point that belong to the state. A member needs them to continue the
+   * protocol from that state. The field may be empty.
+   */
   readonly point: Uint8Array;
 }
 
@@ -78,24 +87,31 @@ export interface Attested {
   readonly signatures: Signatures;
 }
 
-/** An entry of a manifest. The chunk begins at the end of the one before. */
+/** The entry for one chunk in the manifest of a snapshot. The chunk begins where the previous chunk ends. */
 export interface ListedChunk {
   readonly size: number;
   readonly hash: Uint8Array;
   readonly end: Place;
 }
 
-/** `more`: a part of the reply, which the next frame continues. `refused` and `overloaded`: certainly not applied. */
+/**
+ * The possible outcomes of a client request that an observer has forwarded. `more` marks a part of the reply that the next frame
+ * continues. `refused` and `overloaded` mean that the command was certainly not applied.
+ */
 const OUTCOMES = ["done", "more", "refused", "overloaded", "unknown"] as const;
 
 export type Frame =
-  /** Sent on both channels. Later frames of a runtime on that channel belong to this epoch. */
+  /**
+   * Announces the sender's epoch. Protocol frames do not name their epoch, so the receiver assigns all later ones on the same
+   * channel to this epoch. The frame is therefore sent on both channels of a link, `blocks` and `bulk`.
+   */
   | ({ readonly kind: typeof POSITION } & Position)
   | { readonly kind: typeof EPOCH_CERTIFICATE; readonly certificate: Uint8Array }
   | { readonly kind: typeof EPOCH_SIGNATURE; readonly epoch: number; readonly signature: Uint8Array }
   /**
-   * Piece 0 begins the stream `id`, and asks for the commits after `index`, up to `until` if that is not 0. Another number confirms
-   * that this many pieces have arrived.
+   * A follower's request for commits, or its acknowledgement of received data. With `piece` 0, the frame opens the stream `id`
+   * and asks for the commits after `index`, up to `until` if that is not 0. Any other value of `piece` acknowledges that this
+   * many `PIECE` frames have arrived.
    */
   | {
       readonly kind: typeof FOLLOW;
@@ -103,23 +119,39 @@ export type Frame =
       readonly piece: number;
       readonly index: CommitIndex;
       readonly until: CommitIndex;
-      /** The follower knows that it has caught up, so the source may wait for a new commit. */
+      /**
+       * Whether the source may delay its answer until it has a new commit. The follower sets it when it knows that it has caught
+       * up.
+       */
       readonly waits: boolean;
     }
-  /** The pieces of the commits follow. `isNewest`: the source had no later commit, and was up to date `ageMs` ago. */
+  /**
+   * A source's answer to a follower: announces a range of commits, with the members' signatures for them. The commits themselves
+   * follow in `PIECE` frames. `isNewest` means that the source had no later commit, and was up to date `ageMs` ago.
+   */
   | {
       readonly kind: typeof OFFER;
       readonly id: number;
       readonly claim: Claim;
       readonly signatures: Signatures;
-      /** An observer passes on the claims that it has received. These follow `claim`, and so do their bytes. */
+      /**
+       * Further ranges of commits that follow the range in `claim`, each with its own claim and signatures. The encoded commits
+       * of all ranges are sent in the same order. An observer uses this field to pass on several ranges with the signatures that
+       * it has received for them.
+       */
       readonly later: readonly Attested[];
       readonly isNewest: boolean;
-      /** The stream has no further offer. */
+      /**
+       * Whether these are the last commits that the source sends for the follower's current request. To get further commits, the
+       * follower must send a new request.
+       */
       readonly isLast: boolean;
       readonly ageMs: Millis;
     }
-  /** `isGone`: the source has later commits, but cannot supply them. Otherwise it has none. */
+  /**
+   * Answers that the source offers no commits. If `isGone` is set, the source has later commits but cannot supply them. Otherwise
+   * it has no later commits.
+   */
   | { readonly kind: typeof NO_OFFER; readonly id: number; readonly isGone: boolean; readonly ageMs: Millis }
   | {
       readonly kind: typeof PIECE;
@@ -128,9 +160,15 @@ export type Frame =
       readonly isLast: boolean;
       readonly bytes: Uint8Array;
     }
-  /** A command of an observer's client. Without bytes: a read barrier, and a request for a commit at the log time `until`. */
+  /**
+   * Forwards a command of an observer's client. If `bytes` is empty, the frame is a read barrier instead, and also asks the
+   * receiver to cause a commit at the log time `until`.
+   */
   | { readonly kind: typeof FORWARD; readonly id: number; readonly until: Millis; readonly bytes: Uint8Array }
-  /** The observer answers its client when it has applied the commit `index`. The times are those of `Runtime`. */
+  /**
+   * The result of a request that an observer has forwarded. The observer answers its client once it has applied the commit
+   * `index`. `time` is the cluster's time, and `aheadMs` is how far that time is ahead of the wall clocks, as in `Runtime`.
+   */
   | {
       readonly kind: typeof FORWARDED;
       readonly id: number;
@@ -140,23 +178,43 @@ export type Frame =
       readonly aheadMs: Millis;
       readonly bytes: Uint8Array;
     }
-  /** The observer has received a large part of a reply, with this size. */
+  /**
+   * An observer's acknowledgement that it has received `size` bytes of the reply to a forwarded request. It serves flow control:
+   * the replying replica limits its unacknowledged bytes. Parts of replies up to `SHORT_BYTES` are not acknowledged.
+   */
   | { readonly kind: typeof CONFIRM; readonly size: number }
   | ({ readonly kind: typeof ATTEST } & Question)
   | ({ readonly kind: typeof ATTESTATION; readonly signature: Uint8Array } & Question)
-  /** A learner has caught up. The receiver writes MEMBER.READY, or for a spare MEMBER.DEAD. */
+  /**
+   * Tells a member that the sender, a learner or a spare, has caught up with the log. For a learner, the member submits
+   * MEMBER.READY, so that the learner becomes a member. For a spare, it submits MEMBER.DEAD if it considers any members dead, so
+   * that the spare replaces one of them.
+   */
   | ({ readonly kind: typeof READY; readonly directory: string; readonly signature: Uint8Array } & LastCommit)
-  /** Asks for a state with the commit `indexMin` or a later one. The later frames of this transfer have the same `id`. */
+  /**
+   * Asks a source to offer a snapshot that includes at least the commit `indexMin`. The later frames of this state transfer have
+   * the same `id`.
+   */
   | {
       readonly kind: typeof TARGET_REQUEST;
       readonly id: number;
       readonly indexMin: CommitIndex;
-      /** The source pins its state each time that log time or the index passes a multiple of this number, and after this many idle milliseconds. */
+      /**
+       * The interval at which the source is asked to pin and offer a new snapshot. The number is used both as milliseconds and as
+       * a count of commits. The source pins a snapshot each time that log time or the commit index passes a multiple of this
+       * number. It also pins one after this many milliseconds without a commit.
+       */
       readonly step: number;
-      /** The receiver prefers the state that the source has pinned for it before. */
+      /**
+       * Whether the requesting replica wants to resume a transfer, and so prefers the snapshot that the source has pinned for it
+       * before.
+       */
       readonly resumes: boolean;
     }
-  /** The signature is empty if the last epoch certificate proves the state. `isHeld`: the state was pinned for an earlier request. */
+  /**
+   * A source's offer of a snapshot for a state transfer. The signature is empty if the last epoch certificate already proves the
+   * snapshot's digest. `isHeld` means that the snapshot was pinned for an earlier request.
+   */
   | {
       readonly kind: typeof TARGET;
       readonly id: number;
@@ -164,9 +222,12 @@ export type Frame =
       readonly isHeld: boolean;
       readonly signature: Uint8Array;
     }
-  /** The sender offers no state, or has closed its snapshot. */
+  /** A source's answer that it offers no snapshot, or has closed the snapshot that it offered. */
   | { readonly kind: typeof NO_TARGET; readonly id: number }
-  /** The receiver copies the offered state with this last commit. The source closes the other states, and offers no further one. */
+  /**
+   * Tells a source which of its offered snapshots the receiver will copy: the one whose last commit is `last`. The source closes
+   * the other snapshots, and offers no further ones.
+   */
   | { readonly kind: typeof CHOICE; readonly id: number; readonly last: CommitIndex }
   | { readonly kind: typeof PAGE_REQUEST; readonly id: number; readonly from: Place; readonly chunkBytes: number }
   | {
@@ -177,9 +238,15 @@ export type Frame =
     }
   | { readonly kind: typeof CHUNK_REQUEST; readonly id: number; readonly from: Place; readonly size: number }
   | { readonly kind: typeof CHUNKS; readonly id: number; readonly bytes: Uint8Array }
-  /** The receiver needs the snapshot no more. `keepsLog`: it has restored the state, and needs the blocks since then. */
+  /**
+   * Tells a source that the receiver no longer needs its snapshot. `keepsLog` means that the receiver has restored the snapshot,
+   * so the source must keep the blocks that follow it.
+   */
   | { readonly kind: typeof RELEASE; readonly id: number; readonly keepsLog: boolean }
-  /** The sender has written the state up to `place`. A source then keeps its snapshot, and each member can show the figures. */
+  /**
+   * Reports that the receiver of a state transfer has written the snapshot up to the position `place`. The report makes a source
+   * keep its snapshot pinned, and lets every member show the progress of the transfer.
+   */
   | { readonly kind: typeof PROGRESS; readonly id: number; readonly place: Place; readonly status: TransferStatus };
 
 /** The last commit in a state, and its log time. */
@@ -200,14 +267,20 @@ const KEY_BYTES_MAX = 2048;
 export const LATER_CLAIMS_MAX = 255;
 export const STEP_MIN = 128;
 export const STEP_MAX = 4096;
-/** The receiver chooses among this many states of a source: the first one that the source has offered, and the newest ones. */
+/**
+ * The number of snapshots from one source among which the receiver of a state transfer chooses: the first that the source has
+ * offered, and the newest ones.
+ */
 export const OFFERS_MAX = 3;
-/** A source keeps two states more, because it may pin two further ones while the choice is on its way. */
+/**
+ * The maximum number of snapshots that a source keeps pinned for one state transfer. That is two more than the receiver chooses
+ * from (`OFFERS_MAX`), because the source may pin two further snapshots while the receiver's choice is in transit.
+ */
 export const PINS_MAX: number = OFFERS_MAX + 2;
 export const PAGE_CHUNKS = 64;
-/** Of one request for chunks. */
+/** The maximum number of bytes that one request for snapshot chunks may ask for. */
 export const REQUESTED_BYTES_MAX: number = 1024 * 1024;
-/** Requests for chunks that may wait at a source. */
+/** The maximum number of requests for chunks that may wait at a source. */
 export const REQUESTS_MAX = 32;
 
 export function encodeFrame(frame: Frame): Uint8Array {
@@ -344,7 +417,10 @@ function writeTransferFrame(writer: Writer, frame: FrameOf<TransferKind>): void 
   }
 }
 
-/** Undefined if the bytes are not a frame of a supervisor. */
+/**
+ * Decodes a frame that the supervisor of another replica has sent to this replica's supervisor. Returns undefined if the bytes
+ * are not such a frame.
+ */
 export function decodeFrame(bytes: Uint8Array): Frame | undefined {
   const reader = new Reader(bytes);
   const frame = readFrame(reader);

@@ -1,4 +1,4 @@
-// The commands and reads of clients between two runtimes.
+// Holds the commands and reads of clients between the runtime of one epoch and that of the next.
 //
 // A command in a block of the old epoch may still be ordered up to the last commit of that epoch. If it is not, it is certainly
 // not applied, and moves to the next runtime with all later commands, in their order (safety.md, rule 22).
@@ -10,15 +10,24 @@ import type { Unfinished } from "../runtime-interface.ts";
 import type { EpochCommit } from "./history.ts";
 
 export class Handover<T extends Ticket> {
-  /** Takes new commands while the next runtime is expected soon. Closed otherwise. */
+  /**
+   * The queue for commands that clients submit between two epochs. It accepts commands while the runtime of the next epoch is
+   * expected to start soon, and refuses them otherwise.
+   */
   readonly commands: Submissions<T>;
-  /** Own blocks of one epoch with commands that are not applied, in the order of their rounds. */
+  /** This replica's blocks of the ended epoch whose commands are not applied yet, in the order of their rounds. */
   #blocks: OwnCommands<T>[] = [];
   #origin = { epoch: -1, author: -1 };
-  /** Commands that no commit can order any more. They precede those of `commands`. */
+  /**
+   * This replica's commands from the ended epoch that are certainly in no commit of that epoch, and so can safely be submitted
+   * again. They are submitted in the next epoch, ahead of the newer commands that wait in the field `commands`.
+   */
   #free: OwnCommands<T>[] = [];
   #reads: Read[] = [];
-  /** Clients wait until this time; undefined while they are refused. */
+  /**
+   * The time until which the commands and reads of clients are held for the runtime of the next epoch. After it, they fail.
+   * Undefined while no requests are held, so that new ones are refused.
+   */
   until: Millis | undefined;
 
   constructor(members: number, rules: Rules, tuning: Tuning) {
@@ -32,7 +41,10 @@ export class Handover<T extends Ticket> {
     );
   }
 
-  /** Takes what a runtime has left. Without `until`, clients are refused at once. */
+  /**
+   * Takes over the unfinished commands and reads when the runtime of an epoch has stopped. Clients wait for the next epoch until
+   * the time `until`. If it is undefined, they are refused immediately.
+   */
   begin(epoch: number, author: MemberNumber, { commands, reads }: Unfinished<T>, until: Millis | undefined): void {
     this.#origin = { epoch, author };
     this.#blocks = commands.filter(({ round }) => round > 0);
@@ -48,13 +60,19 @@ export class Handover<T extends Ticket> {
     else this.#reads.push(read);
   }
 
-  /** Gives the own blocks of a commit their tickets. */
+  /**
+   * Attaches the tickets of the waiting clients to this replica's own blocks in a commit, so that the clients get their replies.
+   */
   attach(commit: EpochCommit<T>): void {
     for (const block of this.#ownBlocksOf(commit))
       block.tickets ??= this.#blocks.find(({ round }) => round === block.round)?.tickets;
   }
 
-  /** The tickets of the commit are answered. Earlier own commands must not be applied after them. */
+  /**
+   * Call this after a commit is applied. Forgets this replica's blocks in the commit, whose clients have their replies. If
+   * earlier blocks of this replica are still not applied, fails their commands with the outcome `unknown`, because they must not
+   * be applied after later commands.
+   */
   applied(commit: EpochCommit<T>): void {
     for (const { round } of this.#ownBlocksOf(commit)) {
       const at = this.#blocks.findIndex((block) => block.round === round);
@@ -62,25 +80,37 @@ export class Handover<T extends Ticket> {
     }
   }
 
-  /** The state includes the last commit of the old epoch. */
+  /**
+   * Call this when the last commit of the ended epoch is applied. This replica's remaining blocks of that epoch can then never be
+   * committed, so their commands may be submitted again in the next epoch.
+   */
   passed(): void {
     this.#free.unshift(...this.#blocks.splice(0));
     if (this.until === undefined) this.refuse();
   }
 
-  /** This replica will not see the last commits of the old epoch. */
+  /**
+   * Fails the commands in this replica's blocks of the ended epoch with the outcome `unknown`. Call it when this replica will not
+   * see the last commits of that epoch, and so cannot tell whether they contain these blocks.
+   */
   abandon(): void {
     fail(this.#blocks.splice(0), "unknown");
   }
 
-  /** Fails the reads, and the commands that are certainly not applied. Refuses new ones. */
+  /**
+   * Stops waiting for the runtime of the next epoch. It fails the reads that are held, and those held commands that have
+   * certainly not been applied. New reads and commands are refused from now on.
+   */
   refuse(): void {
     const { commands, reads } = this.take();
     fail(commands, "not-applied");
     for (const read of reads) read.fail();
   }
 
-  /** Removes what the next runtime takes over. */
+  /**
+   * Removes and returns the commands and reads that are still unanswered after the end of an epoch, so that the runtime of the
+   * next epoch can run them.
+   */
   take(): Unfinished<T> {
     this.until = undefined;
     this.commands.closed = true;

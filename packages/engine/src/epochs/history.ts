@@ -18,17 +18,27 @@ import type { Commit, CommittedBlock, Loop, Progress, StateRestore, Ticket } fro
 import type { Keys, SupervisedMachine, SupervisorPorts } from "../supervisor-interface.ts";
 import type { Claim, Subject } from "./frames.ts";
 
-/** A commit whose authors are member numbers. */
+/**
+ * A commit in a form that is valid beyond its epoch: its blocks name their authors by member number, not by position in the
+ * committee.
+ */
 export interface EpochCommit<T extends Ticket = Ticket> extends Commit<T> {
   readonly epoch: number;
-  /** The digest that the source has after this commit, if all replicas take one there. */
+  /**
+   * The digest of the state after this commit, as reported by the source that supplied the commit. Present only for the periodic
+   * commits after which all replicas compute a digest.
+   */
   readonly stateDigest?: Digest | undefined;
-  /** Whether a counter has decided in this commit, as the source says. Undefined for a commit of the own runtime. */
+  /**
+   * Whether the counters in counted code have affected the result of this commit, by stopping a command or by raising its cost.
+   * The value comes from the source that supplied the commit. Undefined for a commit that this replica has derived from blocks
+   * itself.
+   */
   readonly hasCounterDecided?: boolean;
   readonly blocks: readonly (CommittedBlock<T> & { tickets: readonly T[] | undefined })[];
 }
 
-/** A position in the DAG of an epoch. */
+/** A commit point, together with the epoch to whose DAG it belongs. */
 export interface EpochPoint {
   readonly epoch: number;
   readonly point: CommitPoint;
@@ -36,22 +46,38 @@ export interface EpochPoint {
 
 interface Entry<T extends Ticket> {
   readonly commit: EpochCommit<T>;
-  /** Its memory, roughly. */
+  /** The approximate memory that this commit takes while it is kept in the history, in bytes. */
   readonly weight: number;
-  /** The own digest after the commit, if all replicas take one there. */
+  /**
+   * The digest of this replica's state after the commit. Present only for the periodic commits after which all replicas compute a
+   * digest.
+   */
   stateDigest: Digest | undefined;
   hasCounterDecided: boolean;
-  /** The hash and the size of its encoding, once a follower has needed them. */
+  /** The hash and the size of the encoded commit, cached once a follower has needed them. */
   encoded: { readonly hash: Uint8Array; readonly bytes: number } | undefined;
 }
 
-/** Memory of a block besides its payload. The estimate is high, so that small commits cannot fill the heap. */
+/**
+ * The estimated memory of a block in addition to its payload, in bytes. The estimate is high, so that small commits cannot fill
+ * the heap.
+ */
 const BLOCK_WEIGHT = 1024;
-/** Without a follower, the history only serves a member that misses the last commits of an epoch. */
+/**
+ * The memory limit for the recent commits that a replica keeps while it has no follower, in bytes. It is small, because these
+ * commits are then needed only by a member that has missed the last commits of an epoch.
+ */
 const RECENT_WEIGHT_MAX = 1024 * BLOCK_WEIGHT;
-/** One claim covers at most so much weight besides its first commit. */
+/**
+ * The size limit for a range of commits that is sent to a follower under one claim, in estimated bytes of memory. The first
+ * commit of the range does not count towards the limit.
+ */
 const CLAIM_WEIGHT_MAX = 2 * 1024 * 1024;
-/** With fewer differences, the source may be the replica that has diverged. The other members have told it by then. */
+/**
+ * The number of consecutive digest mismatches between an observer and its source after which the observer concludes that its own
+ * state is wrong. A single mismatch could also mean that the source is wrong. But a wrong source compares its digests with the
+ * other members too, and would have detected its error before this many mismatches.
+ */
 export const DIFFERENCES_MAX = 3;
 const NO_BYTES = new Uint8Array(0);
 
@@ -61,7 +87,10 @@ export class History<T extends Ticket> {
   readonly #loop: Loop;
   readonly #followedWeightMax: number;
   readonly #advanced: (isMembershipNew: boolean) => void;
-  /** Consecutive commits from `#first` on. The last one may be partly applied. */
+  /**
+   * The recent commits, oldest first and without gaps. The array elements before position `#first` are unused. The last commit
+   * may be only partly applied.
+   */
   #entries: (Entry<T> | undefined)[] = [];
   #first = 0;
   #weight = 0;
@@ -71,12 +100,21 @@ export class History<T extends Ticket> {
   time: Millis;
   /** When the state last changed, by the monotonic clock. */
   appliedAt: Millis = Number.NEGATIVE_INFINITY;
-  /** A peer may follow, so the history keeps more. */
+  /**
+   * Whether a peer may be a follower of this replica. If so, the replica keeps a larger number of its recent commits in memory,
+   * so that it can send them to that peer.
+   */
   isFollowed = false;
-  /** The first commits with another digest than that of their source, since the last equal digest. */
+  /**
+   * The indexes of the commits after which this replica's state digest differed from its source's, since the digests last
+   * matched. Only the first `DIFFERENCES_MAX` are kept.
+   */
   differences: readonly CommitIndex[] = [];
 
-  /** `advanced` is called after each change of the state. */
+  /**
+   * Creates the object that applies commits to the state machine and keeps the recent ones. `advanced` is called after each
+   * change of the state.
+   */
   constructor(
     { keys, loop, machine }: Pick<SupervisorPorts<T>, "keys" | "loop" | "machine">,
     followedWeightMax: number,
@@ -92,30 +130,37 @@ export class History<T extends Ticket> {
     this.time = machine.time;
   }
 
-  /** The last commit that is completely applied. */
+  /** The index of the last commit that the state machine has completely applied. */
   get index(): CommitIndex {
     this.#refresh();
     return this.#index;
   }
 
-  /** After that commit. */
+  /** The membership after the last completely applied commit. */
   get membership(): Membership {
     this.#refresh();
     return this.#membership;
   }
 
-  /** Whether this build needs to know that no counter has decided in the next commit (`order/vouchers.ts`). */
+  /**
+   * Whether this build counts the work of commands differently from the earlier build whose behavior the cluster still follows,
+   * as during an upgrade. If so, this replica may apply the next commit only after another member has confirmed that the counting
+   * did not affect the commit's result (`order/vouchers.ts`).
+   */
   get lacksCounts(): boolean {
     return this.#machine.lacksCounts === true;
   }
 
-  /** The commit that is partly applied. */
+  /** The commit that the state machine has begun to apply and has not finished, or undefined if there is none. */
   get partial(): EpochCommit<T> | undefined {
     const commit = this.#entries.at(-1)?.commit;
     return commit !== undefined && commit.index > this.index ? commit : undefined;
   }
 
-  /** Applies the next commit. Unless the result is `done`, call it again with `partial`. */
+  /**
+   * Applies the next commit, or a part of it. Unless the result is `done`, call this method again with the unfinished commit,
+   * which `partial` returns.
+   */
   apply(commit: EpochCommit<T>): Progress {
     if (commit !== this.partial) this.#add(commit);
     const progress = this.#machine.apply(commit);
@@ -140,18 +185,24 @@ export class History<T extends Ticket> {
     };
   }
 
-  /** Of the present state. No commit may be partly applied. */
+  /** Returns the digest of the current state. Do not call it while a commit is partly applied. */
   digest(): Digest {
     return this.#entry(this.index)?.stateDigest ?? this.#machine.digest();
   }
 
-  /** About the present state. No commit may be partly applied. */
+  /**
+   * Returns the claim that describes the current state by its last commit and its digest. `at` is the epoch and commit point to
+   * include in the claim, if any. Do not call this method while a commit is partly applied.
+   */
   stateClaim(at: EpochPoint | undefined): Claim {
     const point = at === undefined ? NO_BYTES : encodePoint(at);
     return { first: 0, last: this.index, bytes: 0, digest: this.digest(), point };
   }
 
-  /** Undefined if the history lacks the commits, or if they are too large. */
+  /**
+   * Returns the claim (hash and size) for the commits from `first` to `last`. Returns undefined if these commits are not all in
+   * memory, or if they are too large for one claim.
+   */
   claim({ first, last }: Subject): Claim | undefined {
     if (last < first || this.lastOfClaim(first, last) !== last) return undefined;
     const encoded = this.#range(first, last).map((entry) => {
@@ -164,7 +215,11 @@ export class History<T extends Ticket> {
     return { first, last, bytes, digest: digestOfHashes(this.#keys, hashes), point: NO_BYTES };
   }
 
-  /** The last commit up to `until` that one claim from `first` on can cover; undefined if the history lacks `first`. */
+  /**
+   * Chooses the end of a range of commits that members will sign as one claim. Returns the last commit, at most `until`, with
+   * which a range that starts at `first` stays within the size limit `CLAIM_WEIGHT_MAX`. Returns undefined if commit `first` is
+   * not in memory.
+   */
   lastOfClaim(first: CommitIndex, until: CommitIndex): CommitIndex | undefined {
     if (first > this.index || this.#entry(first) === undefined) return undefined;
     let last = first;
@@ -175,7 +230,7 @@ export class History<T extends Ticket> {
     return last;
   }
 
-  /** The bytes of the commits of a claim. */
+  /** Encodes the commits from `first` to `last` for a follower. */
   encode({ first, last }: Subject): Uint8Array {
     return concatBytes(this.#range(first, last).map(encodeCommit));
   }
@@ -205,7 +260,10 @@ export class History<T extends Ticket> {
     this.#weight += weight;
   }
 
-  /** A backup also completes a partly applied commit, so each access looks at the machine. */
+  /**
+   * Updates the cached commit index, membership and time from the state machine. Every access does this, because the state
+   * machine can advance without this class: taking a backup also completes a partly applied commit.
+   */
   #refresh(): void {
     const machine = this.#machine;
     if (machine.index === this.#index) return;
@@ -248,7 +306,7 @@ function encodeCommit({ commit, hasCounterDecided, stateDigest = "" }: Entry<Tic
   return writer.finish();
 }
 
-/** As many commits as the claim has, and their hash; undefined if the bytes are malformed. */
+/** Decodes the commits that a claim covers, and computes their hash. Returns undefined if the bytes are malformed. */
 export function decodeCommits<T extends Ticket>(
   keys: Keys,
   claim: Claim,
@@ -292,7 +350,7 @@ export function encodePoint({ epoch, point }: EpochPoint): Uint8Array {
   return writer.finish();
 }
 
-/** Reads the point of an attested claim. */
+/** Decodes the epoch and commit point in a claim about a state. Returns undefined if the claim has none. */
 export function pointOf({ point }: Pick<Claim, "point">): EpochPoint | undefined {
   if (point.length === 0) return undefined;
   const reader = new Reader(point);

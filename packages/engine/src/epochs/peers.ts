@@ -10,25 +10,35 @@ import type { EpochChain } from "./epoch-chain.ts";
 import { encodeFrame, type Frame, type Position } from "./frames.ts";
 
 export const FIRST_POSITION: Position = { epoch: 0, isRunning: true };
-/** The peer's next position asks for more. */
+/**
+ * The maximum number of epoch certificates that are sent to a peer in one batch. The peer gets the next batch when it announces
+ * the epoch that it has reached with them.
+ */
 const CERTIFICATES_AT_ONCE = 64;
-/** Large frames, and those that must not overtake them. */
+/** The kinds of frames that use the bulk channel: large frames, and frames that must not overtake them. */
 const BULK: ReadonlySet<number> = new Set([OFFER, NO_OFFER, PIECE, PAGE, CHUNKS]);
 
 export class Link {
-  /** What the peer has stated on each channel. */
+  /** For each channel of the link, the peer's last announcement of its newest epoch and of whether it is running that epoch. */
   readonly positions: Record<Channel, Position> = { blocks: FIRST_POSITION, bulk: FIRST_POSITION };
-  /** Until its first frame, the position of the peer is only assumed. */
+  /** Whether the peer has sent a frame on this link. Until then, its epoch is only assumed. */
   hasSpoken = false;
-  /** The peer has sent a false certificate. */
+  /** Whether the peer is ignored because it has sent an invalid epoch certificate. */
   isIgnored = false;
-  /** The runtime regards the link as up. */
+  /** Whether the runtime of the current epoch regards the link as up. */
   isInEpoch = false;
-  /** What this replica has stated and sent: its position, the certificates below an epoch, and its signature of an epoch's end. */
+  /**
+   * The newest epoch that this replica has announced to the peer, and whether it announced that it is running the protocol of
+   * that epoch.
+   *
+   * The next two fields also track what this replica has sent to the peer. `certificatesSent` is the first epoch whose epoch
+   * certificate has not been sent. `signatureSent` is the last epoch for whose end this replica has sent its own signature, or
+   * -1.
+   */
   stated: Position | undefined = FIRST_POSITION;
   certificatesSent = 0;
   signatureSent = -1;
-  /** The epoch whose end the peer has signed. */
+  /** The newest epoch for whose end this replica has received the peer's signature on this link; -1 if there is none. */
   signatureReceived = -1;
 
   get position(): Position {
@@ -45,9 +55,9 @@ export class Peers {
   readonly #epochs: EpochChain;
   readonly #links: Links;
   readonly linked: Map<MemberNumber, Link> = new Map();
-  /** By number, without this replica. */
+  /** The replicas that may have a link to this replica, by member number. Excludes this replica. */
   known: ReadonlyMap<MemberNumber, Peer> = new Map();
-  /** Observers that are not removed may follow this replica. */
+  /** Whether any observer that has not been removed may follow this replica. */
   hasObservers = false;
 
   constructor(epochs: EpochChain, links: Links) {
@@ -55,7 +65,10 @@ export class Peers {
     this.#links = links;
   }
 
-  /** `membership` is that of the state, which may be older or newer than the newest certificate. */
+  /**
+   * Recomputes which replicas may connect to this one, and their roles. `membership` comes from the state machine, and may be
+   * older or newer than the newest epoch certificate.
+   */
   update(membership: Membership, self: EpochMember | undefined): void {
     const { epoch, numbers, previous } = this.#epochs;
     const known = new Map<MemberNumber, Peer>();
@@ -73,7 +86,10 @@ export class Peers {
     this.known = known;
   }
 
-  /** A member accepts each observer. An observer knows its feeders, and the observers that it feeds. */
+  /**
+   * Adds the observers that this replica may have a link with to `known`. A member accepts every observer. An observer accepts
+   * only the observers from which it gets commits (its feeders), and those that get commits from it.
+   */
   #addObservers(known: Map<MemberNumber, Peer>, observers: readonly Observer[], self: EpochMember | undefined): void {
     const own = observers.find(({ number }) => number === self?.number);
     const followers = own === undefined ? observers : observers.filter(({ feeders }) => feeders.includes(own.number));
@@ -88,7 +104,10 @@ export class Peers {
     return this.known.get(member)?.role;
   }
 
-  /** Whether a peer follows the log, or is about to. An observer counts also without a link, because it will return. */
+  /**
+   * Whether any peer gets commits from this replica as a follower, or is about to. An observer counts even while it is
+   * disconnected, because it is expected to reconnect.
+   */
   get hasFollower(): boolean {
     if (this.hasObservers && this.#epochs.self !== undefined) return true;
     for (const [member, link] of this.linked) {
@@ -103,13 +122,19 @@ export class Peers {
     return role === "member" || role === "learner" || role === "observer";
   }
 
-  /** Of a source: whether it is neither a member of the newest epoch nor a feeder. */
+  /**
+   * Whether a source of commits is a former member. That is any source that is neither a member of the newest epoch nor an
+   * observer that supplies this replica.
+   */
   isFormerMember(source: MemberNumber): boolean {
     const role = this.roleOf(source);
     return role !== "member" && role !== "feeder";
   }
 
-  /** Whether an honest member is linked and runs the newest epoch, and so has the last state of the epoch before. */
+  /**
+   * Whether connected members with more than f stake are running the newest epoch. At least one of them is then honest, and has
+   * the final state of the previous epoch.
+   */
   get hasHonestRunner(): boolean {
     const { epoch, fault, members } = this.#epochs.epoch;
     const running = members.filter(({ number }) => this.linked.get(number)?.runs(epoch));
@@ -124,7 +149,7 @@ export class Peers {
     );
   }
 
-  /** The linked peers that know the newest epoch and can supply the commits after `index`, in ascending order. */
+  /** Returns the linked peers that know the newest epoch and can supply the commits after `index`, in ascending order. */
   sourcesAfter(index: CommitIndex): readonly MemberNumber[] {
     const { epoch, start } = this.#epochs.epoch;
     const isSource = ([member, { isIgnored, position }]: readonly [MemberNumber, Link]): boolean =>
@@ -141,7 +166,10 @@ export class Peers {
     if (this.linked.has(to)) this.#links.send(to, BULK.has(frame.kind) ? "bulk" : "blocks", encodeFrame(frame));
   };
 
-  /** Sends the certificates, the position and the signature that the peer lacks. */
+  /**
+   * Sends a peer the information about epochs that it has not been sent yet: the epoch certificates that it lacks, the number of
+   * this replica's current epoch, and this replica's signature for the end of that epoch, if there is one.
+   */
   inform(member: MemberNumber, link: Link, isRunning: boolean): void {
     const { epoch: current, ownSignature } = this.#epochs;
     const { epoch } = current;

@@ -17,7 +17,10 @@ import type { FrameOf } from "./frames.ts";
 
 const REQUESTS_MAX = 4096;
 const REQUEST_MS_MAX: Millis = 2500;
-/** A request is lost with its link, and a member of another epoch signs another statement. */
+/**
+ * The interval at which members are asked again to sign the hash chain of receipts. Asking once is not enough: a request is lost
+ * if its link breaks, and a member that is in another epoch returns a signature that is useless here.
+ */
 const ASK_AGAIN_MS: Millis = 250;
 
 interface ProverPorts extends CollectorPorts {
@@ -36,7 +39,7 @@ export class Prover {
   readonly #ports: ProverPorts;
   #requests: Request[] = [];
   #pending: { readonly epoch: number; readonly collection: Collection; askAt: Millis } | undefined;
-  /** The last certificate, and the length of the chain that it covers. */
+  /** The newest signatures of a quorum for the hash chain of receipts, and the number of entries that they cover. */
   #certified: (Certificate & { readonly length: number }) | undefined;
   wakeAt: Millis = Number.POSITIVE_INFINITY;
 
@@ -44,7 +47,11 @@ export class Prover {
     this.#ports = ports;
   }
 
-  /** What a member of the newest epoch signs; undefined if the state does not keep that entry. */
+  /**
+   * Returns the bytes that a member of the newest epoch signs to certify all receipts up to the one with the number `length`. The
+   * receipts form a hash chain, so one hash covers them all. Returns undefined if the state does not keep that entry of the
+   * chain.
+   */
   statement(length: number): Uint8Array | undefined {
     const { chain, cluster, epochs } = this.#ports;
     const link = chain().link(length);
@@ -73,7 +80,10 @@ export class Prover {
     this.wakeAt = this.#pending?.askAt ?? Number.POSITIVE_INFINITY;
   }
 
-  /** Returns whether the request is finished. */
+  /**
+   * Answers a client's request for a receipt if the proof is ready. Fails the request if it has timed out, or if the state no
+   * longer has its entry of the receipt chain. Returns whether the request is finished.
+   */
   #answer({ answer, entry, fromEpoch, until }: Request, now: Millis): boolean {
     const { epochs } = this.#ports;
     const chain = this.#ports.chain();
@@ -86,11 +96,15 @@ export class Prover {
     const { epoch, length, signatures } = this.#certified;
     const leaves = Array.from({ length: length - entry }, (_, at) => chain.link(entry + 1 + at)?.leaf);
     if (!leaves.every((leaf) => leaf !== undefined)) return false;
-    answer({ previous: link.previous, leaves, epoch, signatures, ends: epochs.from(fromEpoch) });
+    answer({ previous: link.previous, leaves, epoch, signatures, epochs: epochs.from(fromEpoch) });
     return true;
   }
 
-  /** Works for the oldest request. Returns whether there is a new certificate. */
+  /**
+   * Collects the members' signatures for the hash chain of receipts. The members are asked to sign the chain up to an entry that
+   * is suitable for proving the oldest receipt that a client is waiting for. Returns true if this call finds that the collected
+   * signatures have reached a quorum.
+   */
   #collect(now: Millis): boolean {
     const { chain, epochs } = this.#ports;
     const [oldest] = this.#requests;
@@ -116,7 +130,10 @@ export class Prover {
     return false;
   }
 
-  /** Also in crash mode, so that a client need not trust any single replica. */
+  /**
+   * The stake that must sign the hash chain of receipts. It is a quorum even in crash mode, so that a client need not trust any
+   * single replica.
+   */
   get stakeNeeded(): number {
     return this.#ports.epochs.committee.thresholds.quorum;
   }

@@ -1,16 +1,17 @@
-// The commits that an observer has verified, with their proofs. It passes them on unchanged, so no observer trusts another one.
+// Stores the commits that an observer has verified, with their proofs. The observer passes them on unchanged, so no observer has
+// to trust another.
 import type { CommitIndex } from "@quorate/core";
 import type { Keys } from "../supervisor-interface.ts";
 import { isProven } from "./attestations.ts";
 import type { EpochChain } from "./epoch-chain.ts";
 import { type Attested, LATER_CLAIMS_MAX } from "./frames.ts";
 
-/** The bytes of the commits of a claim. */
+/** Consecutive encoded commits, together with a claim about them and the members' signatures of that claim. */
 export interface Batch extends Attested {
   readonly bytes: Uint8Array;
 }
 
-/** Memory of a batch besides its bytes, roughly. */
+/** The approximate memory that a stored batch of commits uses in addition to the encoded commits, in bytes. */
 const BATCH_WEIGHT = 2048;
 const OFFER_BYTES_MAX = 2 * 1024 * 1024;
 
@@ -18,7 +19,11 @@ export class Relay {
   readonly #epochs: EpochChain;
   readonly #keys: Keys;
   readonly #weightMax: number;
-  /** Without gaps. `epoch` is the last one in which the signatures were checked. */
+  /**
+   * The runs of consecutive commits that this observer keeps to pass on to other observers, each with the members' signatures
+   * that prove it. They are ordered oldest first, and have no gaps between them. `epoch` is the last epoch in which the
+   * signatures of a run were verified.
+   */
   #batches: (Batch & { epoch: number })[] = [];
   #weight = 0;
 
@@ -28,7 +33,11 @@ export class Relay {
     this.#weightMax = weightMax;
   }
 
-  /** `epoch` is that in which the proof was valid. */
+  /**
+   * Stores a batch, which is a range of consecutive commits with the members' signatures for it, so that this replica can pass it
+   * on to followers. `epoch` is the epoch against whose members these signatures were verified. Drops the oldest batches above
+   * the memory limit, and all earlier batches if commits are missing before this one.
+   */
   add(batch: Batch, epoch: number): void {
     if (batch.claim.first > this.last + 1) this.clear();
     this.#batches.push({ ...batch, epoch });
@@ -37,7 +46,7 @@ export class Relay {
       this.#weight -= BATCH_WEIGHT + this.#batches.shift()!.bytes.length;
   }
 
-  /** The newest commit; 0 if there is none. */
+  /** The index of the newest stored commit; 0 if there is none. */
   get last(): CommitIndex {
     return this.#batches.at(-1)?.claim.last ?? 0;
   }
@@ -47,7 +56,10 @@ export class Relay {
     this.#weight = 0;
   }
 
-  /** The batches for one offer, from the one with the commit after `index`. None ends after `until`. */
+  /**
+   * Returns consecutive stored batches of commits to send to a follower in one answer. The first batch contains the commit after
+   * `index`. No returned batch ends after the commit `until`.
+   */
   after(index: CommitIndex, until: CommitIndex): readonly Batch[] {
     const offered: Batch[] = [];
     let [next, bytes] = [index + 1, 0];
@@ -63,7 +75,10 @@ export class Relay {
     return offered;
   }
 
-  /** Only the members of the newest epoch count as signers. */
+  /**
+   * Whether a stored batch of commits has enough valid signatures to prove it in the newest epoch. Only the members of that epoch
+   * count as signers.
+   */
   #isValid(batch: Batch & { epoch: number }): boolean {
     const { epoch } = this.#epochs.epoch;
     if (batch.epoch !== epoch && isProven(this.#epochs, this.#keys, batch.claim, batch.signatures)) batch.epoch = epoch;

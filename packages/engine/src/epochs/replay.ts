@@ -22,16 +22,23 @@ export interface ReplayOptions extends SupervisorStart {
   readonly first: Epoch;
   readonly rules: Rules;
   readonly hash: Crypto["hash"];
-  /** It must never be `waiting`. */
+  /** The state machine to which the commits are applied. Its `apply` must never return `waiting`. */
   readonly machine: SupervisedMachine;
 }
 
 export interface Replayed {
   /** The last commit that a quorum has decided. */
   readonly decided: CommitIndex;
-  /** Number of the commands that were applied after it. */
+  /**
+   * The number of commands that the replay of the block log has applied after the commit in the field `decided`. They come from
+   * blocks whose slots are still undecided in the block log. The replay applies them because clients may have got replies for
+   * them: the votes that decided the slots may just not have reached this disk.
+   */
   readonly undecided: number;
-  /** The block log has commits or epochs that the certificates or the state do not reach. */
+  /**
+   * Whether the block log has later commits or epochs that could not be applied, because the stored state and epoch certificates
+   * do not lead up to them.
+   */
   readonly hasUnread: boolean;
 }
 
@@ -64,7 +71,11 @@ export function replayLog(options: ReplayOptions): Replayed {
   };
 }
 
-/** Applies the decided commits of the epoch, and returns the others. */
+/**
+ * Replays the blocks of one epoch from the records of a block log, and applies the commits that the protocol derives from them.
+ * The protocol may leave the newest blocks undecided. The function puts those blocks into additional commits, in an order that no
+ * quorum has agreed on, and returns these commits without applying them.
+ */
 function replayEpoch(
   { hash, machine, rules }: ReplayOptions,
   records: readonly LogRecord[],

@@ -18,15 +18,29 @@ import type { Keys, SupervisorOptions } from "../supervisor-interface.ts";
 import type { EpochChain } from "./epoch-chain.ts";
 import type { Frame, FrameOf, LastCommit } from "./frames.ts";
 
-/** A report is repeated after this time. The time doubles for a learner, because the machine may refuse it for good. */
+/**
+ * The shortest time after which a replica repeats a report that it sends to the cluster by itself, such as the report that it has
+ * caught up. While a learner keeps repeating that report, the time doubles again and again, because the state machine may refuse
+ * the report permanently.
+ */
 const REPEAT_MS_MIN = 250;
 const REPEAT_MS_MAX = 60_000;
-/** The runtime refuses the command until its recovery has ended. */
+/**
+ * The interval at which a replica resubmits a command of its own, such as MEMBER.DIRECTORY, after its runtime has refused that
+ * command. The runtime refuses commands until its recovery has ended.
+ */
 const POLL_MS = 20;
 const SPARE_REPEAT_MS = 1000;
-/** A report that a partition has held back must not count when the member is alive again. */
+/**
+ * How long a report of a dead member stays valid. A report that a partition has delayed must not count when the member is alive
+ * again.
+ */
 const DEATH_REPORT_MS = 2000;
-/** The machine would refuse a commit that has needed longer to become durable. */
+/**
+ * How long a learner waits for its disk before it asks to become a member. Its request names a recent commit, which must first be
+ * durable on that disk. If this takes longer, the learner picks a newer commit, because the state machine would refuse the old
+ * one.
+ */
 const FLUSH_MS_MAX = 2000;
 
 export interface ReportTicket {
@@ -38,7 +52,7 @@ interface ReportsPorts {
   readonly epochs: Pick<EpochChain, "epoch">;
   readonly keys: Keys;
   readonly history: LastCommit;
-  /** Whether the state is durable up to this commit. If it is not, it soon will be. */
+  /** Whether the state is durable up to this commit. If it is not, the call requests a flush. */
   isDurable(index: CommitIndex): boolean;
   submit(command: Uint8Array, ticket: ReportTicket): void;
   send(to: MemberNumber, frame: Frame): void;
@@ -48,10 +62,16 @@ export class Reports {
   readonly #options: SupervisorOptions;
   readonly #ports: ReportsPorts;
   #attempts = 0;
-  /** The commit that the next request for promotion names, when it is durable. */
+  /**
+   * The commit that this learner will name in its next request to become a member, to show how far it has caught up. The request
+   * is sent once that commit is durable. If it is not durable by the time `until`, the learner's newest commit replaces it.
+   */
   #reached: (LastCommit & { readonly until: Millis }) | undefined;
   #repeatAt: Millis = Number.NEGATIVE_INFINITY;
-  /** By the number of the replica that the command is about: until when no further command is written. */
+  /**
+   * For each peer, the time until which this replica submits no further command about that peer, such as MEMBER.READY. The delay
+   * keeps the replica from repeating such a command too often.
+   */
   readonly #heldUntil = new Map<MemberNumber, Millis>();
   wakeAt: Millis = Number.POSITIVE_INFINITY;
 
@@ -60,7 +80,7 @@ export class Reports {
     this.#ports = ports;
   }
 
-  /** A learner that has caught up asks each of these members in turn for its promotion. */
+  /** Asks these members, one after the other, to promote this learner to a member. Call it once the learner has caught up. */
   askForPromotion(self: EpochMember, members: readonly MemberNumber[], now: Millis): void {
     if (members.length === 0) return;
     if (now >= this.#repeatAt) {
@@ -76,7 +96,10 @@ export class Reports {
     this.wakeAt = this.#repeatAt;
   }
 
-  /** A spare that has caught up, and misses a member, tells all other members. */
+  /**
+   * Tells the given members that this spare is ready to replace a dead member, and repeats that periodically. Call it while the
+   * spare has caught up, and at least one member of the epoch is unreachable for it.
+   */
   offerSpare(self: LearnerMember, members: readonly MemberNumber[], now: Millis): void {
     if (now >= this.#repeatAt) {
       this.#sendReady(self, members, this.#ports.history);
@@ -93,7 +116,10 @@ export class Reports {
     for (const member of members) this.#ports.send(member, { kind: READY, directory, index, time, signature });
   }
 
-  /** `time` is the cluster's. */
+  /**
+   * Submits MEMBER.DEAD, which reports that the members in `dead` are unreachable, and that `spare` is ready to replace one of
+   * them. `time` is the cluster's current time, from which the expiry of the report is computed.
+   */
   reportDead(
     self: EpochMember,
     spare: Pick<EpochMember, "directory" | "name" | "number">,
@@ -107,7 +133,10 @@ export class Reports {
     this.#write(spare.number, ["MEMBER.DEAD", this.#signed(self, ["dead", ...report]), ...report], now);
   }
 
-  /** The machine checks the signature, and that the commit is recent. */
+  /**
+   * Submits MEMBER.READY, which makes a learner that has caught up a member. The command contains the learner's signed statement
+   * of the commit that it has reached. The state machine checks that signature, and that this commit is recent.
+   */
   promote(
     { name, number }: EpochMember,
     { directory, index, signature, time }: FrameOf<typeof READY>,
@@ -116,7 +145,10 @@ export class Reports {
     this.#write(number, ["MEMBER.READY", name, directory, `${index}`, `${time}`, toHex(signature)], now);
   }
 
-  /** Call it until the state has the id of the own block log. `recorded` is the id that the state has now. */
+  /**
+   * Submits MEMBER.DIRECTORY, which stores the id of this member's block log in the replicated state. Call it repeatedly until
+   * the state has that id. `recorded` is the id that the state has now.
+   */
   recordDirectory(self: EpochMember, recorded: string, now: Millis): void {
     const { directory } = this.#options;
     this.wakeAt = now + POLL_MS;
@@ -128,7 +160,10 @@ export class Reports {
     );
   }
 
-  /** Call it until the state has this level for the replica. After a rollback, this withdraws the earlier report. */
+  /**
+   * Submits LEVEL.SUPPORT, which records the highest feature level that this replica's build supports. Call it until the state
+   * has this level for the replica. After a downgrade to an older build, the new report replaces the earlier, higher one.
+   */
   recordLevel(self: EpochMember, report: LevelSupport, isObserver: boolean, now: Millis): void {
     this.wakeAt = now + POLL_MS;
     if (this.#isHeld(self.number, now)) return;

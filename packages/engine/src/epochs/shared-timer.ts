@@ -24,7 +24,7 @@ export class SharedTimer {
     this.#arm();
   }
 
-  /** The runtime has ended, and must not be woken. */
+  /** Cancels the runtime's wake-up time, because the runtime has stopped. */
   forgetRuntime(): void {
     this.#runtime = undefined;
   }

@@ -22,20 +22,35 @@ import type { Attested, Claim, FrameOf } from "./frames.ts";
 import type { History } from "./history.ts";
 import type { Relay } from "./relay.ts";
 
-/** A member that runs its epoch holds a request for this long, until it has a new commit. */
+/**
+ * The maximum time for which a member delays its answer to a follower that asks for a commit that does not exist yet. A member
+ * waits for the commit only while it is running the protocol of its epoch.
+ */
 export const HOLD_MS: Millis = 1000;
-/** The shortest time between two offers for one follower. */
+/** The shortest time between two batches of commits that a source sends to one follower. */
 const OFFER_EVERY_MS = 10;
 const PIECE_BYTES = 256 * 1024;
-/** Pieces that the follower has not confirmed. They fill at most half of the queue of a link. */
+/**
+ * The maximum number of data frames (pieces) that a source has sent and its follower has not acknowledged. This many pieces fill
+ * at most half of a link's send queue.
+ */
 const WINDOW_PIECES = 32;
-/** After a larger offer, the follower waits longer for the next one. */
+/**
+ * The rate limit, in bytes per millisecond, for the commits that a source sends to one follower. After each batch of commits, the
+ * source pauses for the batch's size divided by this rate, in addition to the fixed pause `OFFER_EVERY_MS`.
+ */
 const OFFERED_BYTES_PER_MS = 128 * 1024;
-/** A stream has no further offer after this time, so that the follower can change its source without a loss. */
+/**
+ * The time after which a source ends a stream of commits, and the follower must ask again. This lets the follower change its
+ * source without losing data in transit.
+ */
 const STREAM_MS = 5000;
-/** A stream ends if the follower confirms no piece in this time. */
+/** The time after which a stream of commits is closed if the follower acknowledges no data. */
 const IDLE_MS = 30_000;
-/** Shares of the time for offers of commits that are new to their follower, and for repeated ones. */
+/**
+ * The fraction of its time that a source may spend on preparing commits that a follower has not requested before.
+ * `REPEATED_SHARE` is the fraction for commits that the follower requests again.
+ */
 const NEW_SHARE = 1 / 2;
 const REPEATED_SHARE = 1 / 8;
 
@@ -54,13 +69,15 @@ type Stage =
 interface Stream {
   readonly request: Request;
   readonly startedAt: Millis;
-  /** The last commit that the follower has, or that was offered. */
+  /** The last commit that the follower already has, or that the source has announced to it in this stream. */
   index: CommitIndex;
-  /** Numbers of pieces. */
+  /** The number of data frames (pieces) sent. `confirmed` is the number that the follower has acknowledged. */
   sent: number;
   confirmed: number;
   stage: Stage;
-  /** When the stage began, or sent its last piece. */
+  /**
+   * The time at which this stream of commits entered its current `stage`, or at which it last sent a data frame to the follower.
+   */
   since: Millis;
 }
 
@@ -68,24 +85,30 @@ interface SourcePorts<T extends Ticket> extends CollectorPorts {
   readonly history: History<T>;
   readonly loop: Loop;
   isRunning(): boolean;
-  /** Time since this replica was last known to be up to date. */
+  /** Returns the time since this replica was last known to be up to date. */
   ageMs(): Millis;
-  /** Defined on an observer. */
+  /** Returns the store of verified commits if this replica is an observer, and otherwise undefined. */
   relay(): Relay | undefined;
 }
 
 export class Source<T extends Ticket> {
   readonly #ports: SourcePorts<T>;
   readonly #streams = new Map<MemberNumber, Stream>();
-  /** By follower: the earliest time of its next offer. */
+  /** For each follower, the earliest time at which it may be sent the next batch of commits. */
   readonly #allowedAt = new Map<MemberNumber, Millis>();
-  /** By follower: the highest commit that any of its streams has reached. */
+  /**
+   * For each follower, the highest commit that this source has prepared for sending to it. If the follower asks for an earlier
+   * commit, it is repeating a request. The time for serving such requests is limited by a separate budget, `#repeated`.
+   */
   readonly #reached = new Map<MemberNumber, CommitIndex>();
   readonly #new: TimeBudget;
   readonly #repeated: TimeBudget;
   readonly #queue = new BudgetQueue();
   wakeAt: Millis = Number.POSITIVE_INFINITY;
-  /** A stream waits for a commit. */
+  /**
+   * Whether the request of a follower is waiting for this replica to apply another commit. If so, the supervisor must run this
+   * source again after the next commit.
+   */
   isWaiting = false;
 
   constructor(ports: SourcePorts<T>) {
@@ -114,7 +137,7 @@ export class Source<T extends Ticket> {
     for (const { stage } of this.#streams.values()) if (stage.kind === "attesting") stage.collection.take(from, frame);
   }
 
-  /** Ends the stream of a follower, if there is one. */
+  /** Ends the stream of commits that this source sends to a follower, if there is one. */
   end(follower: MemberNumber): void {
     this.#streams.delete(follower);
   }
@@ -129,12 +152,12 @@ export class Source<T extends Ticket> {
     }
   }
 
-  /** Pieces that may be under way. */
+  /** The maximum number of data frames (pieces) that may be sent to a follower without its acknowledgement. */
   get windowPieces(): number {
     return WINDOW_PIECES;
   }
 
-  /** Whether the time has come. If not, the source wakes then. */
+  /** Whether the time `at` has been reached. If not, schedules a wake-up for that time. */
   #isDue(at: Millis, now: Millis): boolean {
     if (now < at) this.wakeAt = Math.min(this.wakeAt, at);
     return now >= at;
@@ -174,7 +197,11 @@ export class Source<T extends Ticket> {
     else this.#allowedAt.set(follower, now + OFFER_EVERY_MS + bytes / OFFERED_BYTES_PER_MS);
   }
 
-  /** Returns the size of the offer; undefined if the relay lacks the commits. */
+  /**
+   * Offers a follower the next commits from `relay`, in which an observer keeps the commits that it has received together with
+   * the members' signatures for them. Only an observer uses this method. Returns the size of the commits in bytes, or undefined
+   * if `relay` no longer has them.
+   */
   #passOn(follower: MemberNumber, stream: Stream, relay: Relay, until: CommitIndex, now: Millis): number | undefined {
     const batches = relay.after(stream.index, until);
     if (batches.length === 0) return undefined;
@@ -189,7 +216,10 @@ export class Source<T extends Ticket> {
     return bytes.length;
   }
 
-  /** Returns the size of the offer; undefined if the history lacks the commits. */
+  /**
+   * Prepares the next commits for a follower, and starts to collect the members' signatures that prove them. Returns their size
+   * in bytes, or undefined if this replica no longer has these commits in memory.
+   */
   #attest(stream: Stream, until: CommitIndex, now: Millis): number | undefined {
     const { epochs, history, keys } = this.#ports;
     const first = stream.index + 1;

@@ -20,22 +20,33 @@ export class StateProof {
   readonly #blockLog: BlockLog;
   readonly #synced: () => void;
   #round: Round = 0;
-  /** Whether the block log has any record, and whether a record that limits the proof still waits for its sync. */
+  /**
+   * Whether the block log has any record yet. That matters because a state without any record counts as the remains of a lost
+   * block log. The value is `none` while there is no record of any kind, `syncing` while a record that this class has appended is
+   * not durable yet, and otherwise `written`.
+   */
   #records: "none" | "syncing" | "written" = "none";
 
-  /** `synced` is called when `mayTakeState` or `limit` may have another result. */
+  /**
+   * Creates the object that tracks for which epoch the replica's state is proven. It appends records to `blockLog`, and calls
+   * `synced` when the result of its method `mayTakeState` or `limit` may have changed.
+   */
   constructor(epochs: EpochChain, blockLog: BlockLog, synced: () => void) {
     this.#epochs = epochs;
     this.#blockLog = blockLog;
     this.#synced = synced;
   }
 
-  /** Whether the proof holds for the newest epoch. Otherwise the replica signs nothing, and runs no epoch. */
+  /**
+   * Whether the replica's state is still proven in the newest epoch. A proof stops being valid when a later epoch removes a
+   * member's key or runs in Byzantine mode. While the state is not proven, the replica signs nothing, and does not take part in
+   * the protocol.
+   */
   get isCurrent(): boolean {
     return this.#round >= firstRoundOf(this.#epochs.distrusting);
   }
 
-  /** The Byzantine bound of the epoch under whose rule the state is proven. */
+  /** The stake that may be Byzantine (f) in the epoch for which the replica's state was last proven. */
   get byzantineBound(): number {
     return this.#epochs.bounds.findLast((_, epoch) => firstRoundOf({ epoch }) <= this.#round)!;
   }
@@ -44,7 +55,7 @@ export class StateProof {
     return this.#records === "syncing";
   }
 
-  /** Takes all records that the start found. */
+  /** Determines for which epoch the replica's state is proven, from the records that were found in the block log at startup. */
   found(records: readonly LogRecord[]): void {
     if (records.length > 0) this.#records = "written";
     for (const { bytes, round } of records) {
@@ -53,15 +64,19 @@ export class StateProof {
     }
   }
 
-  /** Appends the record that the state after this commit is proven. The caller syncs the block log. */
+  /**
+   * Appends a record to the block log that says that the replica's state after the commit `index` is proven. The caller must sync
+   * the block log.
+   */
   add(index: CommitIndex): void {
     this.#round = firstRoundOf({ epoch: this.#epochs.epochOf(index + 1) });
     this.#blockLog.append(this.#round, RECORD);
   }
 
   /**
-   * Whether a replica with this last commit may take commits or a state. If the block log first needs a record, this method appends
-   * and syncs that record.
+   * Whether this replica, whose last commit is `index`, may accept commits or a snapshot from a peer. It may not while its block
+   * log is empty, because after a restart it would find a state without any records, and would conclude that it has lost its
+   * block log. If the block log is empty, this method therefore appends a record and starts a sync.
    */
   mayTakeState(index: CommitIndex): boolean {
     if (this.#records === "none") this.#writeAndSync();
@@ -69,9 +84,12 @@ export class StateProof {
   }
 
   /**
-   * Withdraws a proof that is about a later epoch than the state with this last commit. The block log can outlive the proven state
-   * or its epoch certificate. If the proof stayed, it would cover a false state that the replica takes next. Returns whether the
-   * withdrawal is durable, or unnecessary.
+   * Makes sure that the block log does not claim a proof for a later epoch than that of the current state, whose last commit is
+   * `index`. Returns false until the correction is durable, and true if none is needed.
+   *
+   * The block log records the epoch for which the replica's state is proven. That record can outlive the proven state, or its
+   * epoch certificate, if these are lost. If the record stayed, a false state that the replica accepts next would count as
+   * proven.
    */
   limit(index: CommitIndex): boolean {
     const { epoch } = this.#epochs;
@@ -82,7 +100,11 @@ export class StateProof {
     return !this.isSyncing;
   }
 
-  /** Call it before a runtime starts. The first sync of that runtime makes the record durable. */
+  /**
+   * If the block log is still empty, appends a record that says that the state is proven. Otherwise a restart would find a state
+   * with an empty block log, and would conclude that the log was lost. Call it before a runtime starts. The first sync of that
+   * runtime makes the record durable.
+   */
   beforeRuntime(): void {
     if (this.#records === "none") this.#blockLog.append(0, RECORD);
     this.#records = "written";

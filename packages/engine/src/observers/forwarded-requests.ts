@@ -1,7 +1,9 @@
-// Runs what observers forward: on a member, and on a feeder, which forwards it again.
+// Executes the commands and read barriers that observers forward. This runs on a member, and on a feeder, which forwards them
+// again.
 //
-// A replica that is behind may not know yet that an observer is removed. So commands wait for a barrier unless the state is recent.
-// Large replies wait until the observer has confirmed the earlier ones, because a link ends if too many bytes wait on it.
+// A replica that is behind may not know yet that an observer is removed. So commands wait for a barrier unless the state is
+// recent. Large replies wait until the observer has confirmed the earlier ones, because a link closes if too many bytes wait on
+// it.
 import type { CommitIndex, MemberNumber } from "@quorate/core";
 import type { FrameOf } from "../epochs/frames.ts";
 import type { Peers } from "../epochs/peers.ts";
@@ -11,9 +13,15 @@ import { REPLY_BYTES_MAX, SENT_MAX, SHORT_BYTES } from "./forwarder.ts";
 
 const PIECE_BYTES = 1024 * 1024;
 const UNCONFIRMED_BYTES_MAX = 4 * 1024 * 1024;
-/** For the replies to all observers. Above it, further large replies are lost. */
+/**
+ * The maximum total size of the unsent replies to all observers. Above this limit, further large replies are dropped, and their
+ * outcome is `unknown`.
+ */
 const UNSENT_BYTES_MAX = 128 * 1024 * 1024;
-/** The clock of an observer may be ahead. */
+/**
+ * The most by which an observer's request may advance log time beyond this replica's clock. Requests for a later time are capped,
+ * because the observer's clock may be ahead.
+ */
 const AHEAD_MS_MAX = 1000;
 const NO_BYTES = new Uint8Array(0);
 
@@ -21,19 +29,22 @@ interface ForwardingPorts extends Pick<SupervisorPorts, "execute"> {
   readonly peers: Peers;
   readonly replica: Pick<Supervisor, "advanceTime" | "aheadMs" | "read" | "time">;
   readonly waitingBytesMax: number;
-  /** The last applied commit. */
+  /** Returns the index of the last applied commit. */
   index(): CommitIndex;
-  /** Whether the state names the peer as an observer that is not removed. */
+  /** Whether the replicated state lists the peer as an observer, and that observer has not been removed. */
   isObserver(peer: MemberNumber): boolean;
-  /** Whether the state lacks no commit that is older than a few seconds. */
+  /**
+   * Whether this replica's state is at most a few seconds out of date. If not, a command that an observer has forwarded first
+   * waits for a read barrier, because an old state may not show that this observer has been removed from the cluster.
+   */
   isRecent(): boolean;
-  /** Schedules the iteration that writes the frames. */
+  /** Called after frames were queued for an observer. Schedules the iteration of the event loop that sends them. */
   sent(): void;
 }
 
-/** The requests of one link. */
+/** The state of the requests that one observer has forwarded over its current link. */
 interface Requests {
-  /** Without a result. */
+  /** The number of requests that have no result yet. */
   open: number;
   readonly unsent: FrameOf<typeof FORWARDED>[];
   unconfirmedBytes: number;
@@ -49,7 +60,10 @@ export class ForwardedRequests {
   readonly #ports: ForwardingPorts;
   readonly #requests = new Map<MemberNumber, Requests>();
   #unsentBytes = 0;
-  /** The commands that wait for a barrier. */
+  /**
+   * The commands that observers have forwarded, and that this member holds back until a read barrier completes. The member then
+   * knows whether one of these observers has been removed in the meantime.
+   */
   #held: { readonly commands: Command[]; bytes: number } | undefined;
 
   constructor(ports: ForwardingPorts) {

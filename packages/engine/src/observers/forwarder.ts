@@ -2,7 +2,7 @@
 //
 //   queued ──► sent ──► answered ──the observer applies the commit──► the client has its answer
 //
-// Commands keep their order, because the upstream changes only while no request is under way. A command is sent again only if the
+// Commands keep their order, because the upstream changes only while no request is in flight. A command is sent again only if the
 // upstream has refused it and all later commands.
 import { type CommitIndex, concatBytes, type MemberNumber, type Millis } from "@quorate/core";
 import type { Frame, FrameOf } from "../epochs/frames.ts";
@@ -12,25 +12,35 @@ import type { Forwarded } from "../supervisor-interface.ts";
 
 export const SENT_MAX = 4096;
 export const REPLY_BYTES_MAX: number = 12 * 1024 * 1024;
-/** The observer confirms only larger parts of replies. The short replies of `SENT_MAX` requests fit into the queue of a link. */
+/**
+ * The size up to which a piece of the reply to a forwarded request is sent without flow control. The observer acknowledges only
+ * longer pieces. Short replies need no flow control, because even the maximum number of them (`SENT_MAX`) fits into the send
+ * queue of a link.
+ */
 export const SHORT_BYTES = 1024;
-/** A request waits this long for an upstream, and then this long for its answer and its commit. */
+/**
+ * The maximum time that a client's request waits at an observer for a peer to which it can be forwarded. After it is forwarded,
+ * it waits at most `SENT_MS_MAX` for its answer and its commit.
+ */
 const QUEUED_MS_MAX: Millis = 3000;
 const SENT_MS_MAX: Millis = 10_000;
-/** A Byzantine upstream can acknowledge commands and drop them. So in Byzantine mode, the upstream changes after this time. */
+/**
+ * In Byzantine mode, the time after which an observer switches to another peer for forwarding requests, because a Byzantine peer
+ * can acknowledge commands and drop them.
+ */
 const TURN_MS: Millis = 10_000;
-/** Memory of a request besides its command. */
+/** The memory that a request uses in addition to its command, in bytes. */
 const REQUEST_WEIGHT = 64;
-/** An iteration answers reads for at most this time. */
+/** The maximum time that one iteration of the event loop spends on answering reads. */
 const ANSWER_MS_MAX: Millis = 10;
 const NO_BYTES = new Uint8Array(0);
 
 interface Request {
   readonly bytes: Uint8Array;
-  /** For a command. Undefined for a barrier. */
+  /** The callback that receives the result if the forwarded request is a command. Undefined if the request is a read barrier. */
   readonly answer: ((result: Forwarded) => void) | undefined;
   readonly reads: Read[];
-  /** The log time that a barrier asks for. */
+  /** For a read barrier, the log time that the cluster is asked to advance to; 0 if there is no such request. */
   time: Millis;
   until: Millis;
   isRepeated: boolean;
@@ -41,7 +51,7 @@ interface ForwarderPorts {
   readonly waitingBytesMax: number;
   upstreams(): readonly MemberNumber[];
   isByzantine(): boolean;
-  /** The last applied commit, and whether the next one is partly applied. */
+  /** Returns the index of the last applied commit, and whether the next commit is partly applied. */
   applied(): { readonly index: CommitIndex; readonly isPartial: boolean };
   setClock(time: Millis, aheadMs: Millis): void;
   send(to: MemberNumber, frame: Frame): void;
@@ -54,12 +64,18 @@ export class Forwarder {
   #answered: { readonly request: Request; readonly index: CommitIndex; readonly reply: Uint8Array }[] = [];
   #pieces: Uint8Array[] = [];
   #lastId = 0;
-  /** By id: the requests that the upstream has refused. They wait until no request is under way. */
+  /** The forwarded requests that the receiving peer has refused, with their ids. They are retried once no request is in flight. */
   readonly #refused: (readonly [number, Request])[] = [];
-  /** The last command that may be applied. */
+  /**
+   * The id of the newest forwarded command that the cluster may have applied. If a peer refuses a command with a lower id, that
+   * command is not sent again, because it could then be applied out of order.
+   */
   #takenId = 0;
   #upstream: MemberNumber | undefined;
-  /** Selects the next upstream. Observers begin at different ones. */
+  /**
+   * The round-robin counter that selects the next peer to forward requests to. Different observers start it at different values,
+   * which spreads their load.
+   */
   turn = 0;
   #turnEndsAt: Millis = 0;
   #isDraining = false;
@@ -105,7 +121,10 @@ export class Forwarder {
     }
   }
 
-  /** The commands under way may be applied or not. The barriers begin again. */
+  /**
+   * Handles the loss of the link to the peer to which the observer forwards requests. Commands in flight fail with the outcome
+   * `unknown`, because they may have been applied. Read barriers are queued again.
+   */
   linkDown(peer: MemberNumber): void {
     if (peer !== this.#upstream) return;
     const sent = [...this.#sent.values()];
@@ -143,7 +162,11 @@ export class Forwarder {
     if (answer !== undefined) this.#takenId = Math.max(this.#takenId, id);
   }
 
-  /** An upstream refuses requests while it stops or leaves. The next one gets them, unless they would follow a later command. */
+  /**
+   * Queues the forwarded requests that a peer has refused, so that they are sent to another peer. A peer refuses requests while
+   * it stops or leaves the cluster. A refused command fails instead if the cluster may already have applied a later command of
+   * this observer, because the two would then be applied out of order.
+   */
   #repeat(now: Millis): void {
     const refused = this.#refused.splice(0).sort(([a], [b]) => a - b);
     const takenId = this.#takenId;
@@ -184,7 +207,10 @@ export class Forwarder {
     }
   }
 
-  /** Answers the clients whose commit is applied. Returns whether reads are left for the next iteration. */
+  /**
+   * Delivers the results of forwarded requests to their clients. Each result comes with the index of a commit, and is delivered
+   * once the observer has applied that commit. Returns true if time ran out, and reads are left for the next iteration.
+   */
   #deliver(now: Millis): boolean {
     const { applied, loop } = this.#ports;
     for (let next = this.#answered[0]; next !== undefined; next = this.#answered[0]) {

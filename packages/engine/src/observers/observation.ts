@@ -1,4 +1,5 @@
-// The part of a supervisor that only an observer uses: its place in the state, its age, its sources, and what it forwards.
+// The part of a supervisor that only an observer uses: its entry in the membership, the age of its state, its sources, and the
+// forwarding of requests.
 import type { CommitIndex, Millis, Observer } from "@quorate/core";
 import type { EpochChain } from "../epochs/epoch-chain.ts";
 import type { Follower } from "../epochs/follower.ts";
@@ -13,9 +14,16 @@ import type { Tracer } from "../trace-events.ts";
 import { Forwarder } from "./forwarder.ts";
 import { UpstreamChoice } from "./upstream-choice.ts";
 
-/** The age of a state that no source has confirmed. */
+/**
+ * The placeholder for an unknown age. The age of an observer's state is the time since a source last confirmed that state as up
+ * to date. This value is reported if no source has done so.
+ */
 export const AGE_MS_MAX: Millis = 2 ** 40;
-/** A source holds a request for a second, so an idle observer of the second tier can be two seconds old. */
+/**
+ * An observer's state counts as up to date if it was known to be so less than this time ago. The limit must allow for an idle
+ * cluster, in which a source delays its answer to each request by a second. An observer that follows another observer is then up
+ * to two such delays behind.
+ */
 export const CURRENT_MS: Millis = 5000;
 
 interface ObservationPorts<T extends Ticket> {
@@ -28,7 +36,10 @@ interface ObservationPorts<T extends Ticket> {
   readonly peers: Peers;
   readonly tuning: Tuning;
   follower(): Follower<T>;
-  /** The times of the upstream. */
+  /**
+   * Sets the observer's clock to the cluster's time, as reported by the peer to which the observer forwards requests. `aheadMs`
+   * is how far that time is ahead of the wall clocks.
+   */
   setClock(time: Millis, aheadMs: Millis): void;
 }
 
@@ -37,9 +48,15 @@ export class Observation<T extends Ticket> {
   readonly choice: UpstreamChoice;
   readonly forwarder: Forwarder;
   readonly #relay: Relay;
-  /** Undefined unless the state names a key of this replica as an observer, also as a removed one. */
+  /**
+   * This replica's entry among the observers in the state, even if it has been removed. Undefined if the state names no key of
+   * this replica as an observer.
+   */
   self: Observer | undefined;
-  /** The state differs from that of the members. The divergence is final when the block log has it. */
+  /**
+   * The detected difference between this observer's state and that of the members; undefined if there is none. The difference is
+   * also recorded in the block log, and its flag `isFinal` is set only once that record is durable.
+   */
   divergence: Divergence | undefined;
   #wasCurrent = false;
 
@@ -63,7 +80,9 @@ export class Observation<T extends Ticket> {
     return this.self && this.#relay;
   }
 
-  /** The time since a source has confirmed that the state was up to date. */
+  /**
+   * The time that has passed since a source last confirmed that this observer's state was up to date. It is at most `AGE_MS_MAX`.
+   */
   get ageMs(): Millis {
     const { follower, loop } = this.#ports;
     return Math.min(AGE_MS_MAX, Math.floor(loop.now() - follower().currentAt));
@@ -79,7 +98,10 @@ export class Observation<T extends Ticket> {
     return this.self ? Math.min(staleAt, this.choice.wakeAt, this.forwarder.wakeAt) : Number.POSITIVE_INFINITY;
   }
 
-  /** Call it when the membership has changed, unless this replica is a member or a learner. */
+  /**
+   * Looks up this replica among the observers in the state, and updates `self`. Call it when the membership has changed, unless
+   * this replica is a member or a learner.
+   */
   findSelf(): Observer | undefined {
     const { history, keys, trace } = this.#ports;
     const before = this.self;
@@ -93,7 +115,7 @@ export class Observation<T extends Ticket> {
     return this.self;
   }
 
-  /** Call it when this replica is a member or a learner. An observer that has got a seat forwards nothing any more. */
+  /** Stops acting as an observer, including the forwarding of requests. Call it when this replica is a member or a learner. */
   end(): void {
     if (this.self === undefined) return;
     this.self = undefined;
@@ -107,7 +129,10 @@ export class Observation<T extends Ticket> {
     else this.#relay.clear();
   }
 
-  /** Returns whether the observer needs other links. */
+  /**
+   * Runs one iteration of the observer: checks whether its state has diverged, forwards its clients' requests, and chooses the
+   * peers that supply it. Returns whether the observer now needs links to different peers.
+   */
   run(now: Millis): boolean {
     const { history, trace } = this.#ports;
     if (this.self === undefined) return false;
@@ -123,7 +148,10 @@ export class Observation<T extends Ticket> {
     return isChanged;
   }
 
-  /** The first member stands for all, because a digest does not name its source. */
+  /**
+   * Records in the block log that this observer's state differs from that of the members. The record must name a member that
+   * disagrees. It always names member 0, because the observer does not know which member a received digest came from.
+   */
   #diverged(): void {
     const { history, blockLog } = this.#ports;
     const decision = { isFinal: true, differences: [{ member: 0, commit: history.differences[0]! }] };

@@ -2,15 +2,22 @@
 //
 //   feeders ──no feeder is up to date, or has the next commit──► feeders and members ──5 s without that──► feeders
 //
-// An observer with feeders has links to the members only meanwhile. At long intervals, it avoids its feeders to check them.
+// An observer with feeders has links to the members only during this fallback. At long intervals, it bypasses its feeders to
+// check them.
 import type { MemberNumber, Millis } from "@quorate/core";
 import type { EpochChain } from "../epochs/epoch-chain.ts";
 import type { Peers } from "../epochs/peers.ts";
 
-/** Time for the links to the feeders. */
+/**
+ * How long an observer waits for its feeders (the observers that supply it with commits) before it gets commits from the members
+ * instead. The wait gives the links time to come up, for example.
+ */
 const PATIENCE_MS: Millis = 1000;
 const FALLBACK_MS: Millis = 5000;
-/** While the observer is up to date, it does not ask a source that was silent or sent a false proof. */
+/**
+ * How long an observer avoids a source that has timed out or has sent an invalid proof. An observer that is not up to date still
+ * uses such a source.
+ */
 const AVOID_MS: Millis = 60_000;
 
 export class UpstreamChoice {
@@ -36,13 +43,20 @@ export class UpstreamChoice {
     return this.#isFallingBack || !this.#hasFeeders();
   }
 
-  /** The feeders that are up to date; otherwise the members that run the newest epoch. Avoided peers come last. */
+  /**
+   * Returns the peers to which the observer may forward requests: the observers that supply it with commits and are up to date,
+   * or else the members that run the newest epoch. Peers that are being avoided, for example after a timeout, are returned only
+   * if there are no others.
+   */
   upstreams(now: Millis): readonly MemberNumber[] {
     const tiers = [this.#running("feeder"), this.usesMembers ? this.#running("member") : []];
     return [...tiers.map((peers) => this.#trusted(peers, now)), ...tiers].find(({ length }) => length > 0) ?? [];
   }
 
-  /** `members` are the sources that a learner would have. */
+  /**
+   * Returns the peers from which this observer may fetch commits. Normally these are the other observers that are configured to
+   * supply it. If there are no such observers, or if they cannot supply the commits, the result also includes `members`.
+   */
   sources(members: readonly MemberNumber[], isCurrent: boolean, now: Millis): readonly MemberNumber[] {
     const all = [...this.#running("feeder"), ...(this.usesMembers ? members : [])].sort((a, b) => a - b);
     const trusted = this.#trusted(all, now);
@@ -53,7 +67,11 @@ export class UpstreamChoice {
     this.#avoidedUntil.set(source, Math.max(now + forMs, this.#avoidedUntil.get(source) ?? now));
   }
 
-  /** Returns whether `usesMembers` has changed. */
+  /**
+   * Decides whether this observer must get its commits directly from the members, because the observers that are configured to
+   * supply it (its feeders) are failing. `isSupplied` says whether it currently gets the commits that it needs. Returns whether
+   * `usesMembers` has changed.
+   */
   run(now: Millis, isSupplied: boolean): boolean {
     const hasFeeders = this.#hasFeeders();
     // An observer that is up to date has an iteration in each second, so the check needs no timer.

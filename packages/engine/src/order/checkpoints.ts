@@ -11,9 +11,12 @@ import type { CommitPoint } from "./commit.ts";
 
 export interface Checkpoint {
   readonly point: CommitPoint;
-  /** Newest own round at that time. */
+  /** The round of this member's newest own block when the checkpoint was written. */
   readonly ownRound: Round;
-  /** The horizon of the last snapshot that the replica restored. The block log lacks blocks up to this round. */
+  /**
+   * The round up to which the block log lacks blocks, because the replica restored a snapshot instead of fetching them. It is the
+   * horizon of the last restored snapshot.
+   */
   readonly gapRound: Round;
 }
 
@@ -26,7 +29,7 @@ export function encodeCheckpoint({ gapRound, ownRound, point }: Checkpoint): Uin
   return writer.finish();
 }
 
-/** Undefined if the bytes are not a checkpoint. */
+/** Decodes a checkpoint record. Returns undefined if the bytes are not a checkpoint. */
 export function decodeCheckpoint(bytes: Uint8Array, members: number): Checkpoint | undefined {
   const reader = new Reader(bytes);
   if (reader.byte() !== CHECKPOINT_RECORD) return undefined;
@@ -36,8 +39,9 @@ export function decodeCheckpoint(bytes: Uint8Array, members: number): Checkpoint
 }
 
 /**
- * The oldest commit from which the block log of an epoch can continue: a checkpoint whose blocks the block log still has. It is 0
- * if the block log has all blocks of the epoch, and `Infinity` if the block log has deleted all its checkpoints of the epoch.
+ * Returns the oldest commit from which a replica can continue with this epoch's block log: that of the oldest checkpoint whose
+ * blocks the log still has. Returns 0 if the log has all blocks of the epoch, and `Infinity` if no checkpoint of the epoch is
+ * usable.
  */
 export function oldestResumable(
   records: readonly LogRecord[],
@@ -54,9 +58,9 @@ export function oldestResumable(
 
 interface Kept {
   readonly index: CommitIndex;
-  /** Blocks of this round and below are not needed to continue from this checkpoint. */
+  /** The highest round whose blocks are not needed to continue from this checkpoint. */
   readonly horizon: Round;
-  /** The position of its record. */
+  /** The position of the checkpoint's record in the block log. */
   readonly position: number;
 }
 
@@ -71,12 +75,15 @@ export class Checkpoints {
     this.#blockLog = blockLog;
   }
 
-  /** The position from which the block log has all blocks above a round; undefined if the block log lacks any of them. */
+  /** Returns the position from which the block log has all blocks above a round, or undefined if it lacks any of these blocks. */
   find(above: Round): number | undefined {
     return above < this.#gapRound ? undefined : this.#blockLog.find(above);
   }
 
-  /** A snapshot of this commit has replaced the state. The blocks below its horizon will never be fetched. */
+  /**
+   * Records that the state was replaced by a snapshot with this commit point. This replica will never fetch the blocks below the
+   * horizon of the snapshot's last commit, so its block log has a gap there.
+   */
   restored({ round }: CommitPoint): void {
     this.#gapRound = Math.max(0, round - this.#core.rules.gcDepth);
   }
@@ -91,18 +98,20 @@ export class Checkpoints {
     this.#kept.push({ index: point.index, horizon, position });
   }
 
-  /** Takes a checkpoint that the start found in the block log. */
+  /** Registers a checkpoint that was found in the block log at startup. */
   found({ gapRound, point: { index, round } }: Checkpoint, position: number): void {
     this.#gapRound = gapRound;
     this.#kept.push({ index, horizon: Math.max(0, round - this.#core.rules.gcDepth), position });
   }
 
   /**
-   * Lets the block log delete the records that no restart will need (safety.md, rule 17). `index` is the last commit on the disk.
+   * Lets the block log delete the records that no restart will need (safety.md, rule 17). `index` is the last commit whose state
+   * is on the disk.
    *
-   * A restart can use a checkpoint only if both that record and a state with its commit have survived. So the block log keeps
-   * the blocks of the newest checkpoint for which both are durable. Otherwise a loss of power could leave a replica that cannot
-   * derive its commits, and that has forgotten its own last round and its signatures.
+   * A restart can continue from a checkpoint only if two things are durable: the checkpoint's record, and a state that includes
+   * the checkpoint's commit. So the block log keeps the blocks that are needed to continue from the newest such checkpoint. If it
+   * deleted more, a power loss could leave a replica that cannot derive its commits again, and that has forgotten its own last
+   * round and its signatures.
    */
   stateDurable(index: CommitIndex): void {
     const safe = this.#kept.findLastIndex((kept) => this.#blockLog.isDurable(kept.position) && kept.index <= index);

@@ -5,28 +5,35 @@ import type { Commit } from "../ports.ts";
 import { digestText } from "./log-digest.ts";
 
 /**
- * The state that later commits depend on, besides the blocks. It is the same on every replica after the same commit.
+ * The commit point: all that a replica needs, apart from the blocks, to derive the commits that follow a given commit. It is the
+ * same on every replica after the same commit.
  */
 export interface CommitPoint {
   readonly index: CommitIndex;
-  /** The anchor: slots up to its own are passed. Round 0 before the first commit. */
+  /**
+   * The round of the commit's anchor; 0 before the first commit. All slots up to and including the anchor's have been processed.
+   */
   readonly round: Round;
   readonly author: AuthorIndex;
-  /** Log time. */
+  /** The log time of the commit. */
   readonly time: Millis;
   readonly digestHigh: number;
   readonly digestLow: number;
   /**
-   * The anchors whose histories together contain all ordered blocks above the horizon. None is in another's history.
+   * The anchors from which a replica can tell which blocks are already committed: the histories of these anchors together contain
+   * all committed blocks above the horizon. None of these anchors is in the history of another.
    */
   readonly covering: readonly BlockRef[];
-  /** Credits of the members after this commit; see `Slots`. */
+  /**
+   * The members' credits after this commit. A credit is a score of whether a member's blocks arrive on time, and determines
+   * whether the member owns slots. See `Slots`.
+   */
   readonly credits: readonly number[];
-  /** The commit changed the owners of slots: the next slot is the first one of the next round. */
+  /** Whether the commit changed the owners of the slots. If so, the next slot is the first slot of the next round. */
   readonly ownersChanged: boolean;
 }
 
-/** The blocks that an anchor adds to the log. */
+/** A commit: the blocks that one anchor adds to the log. */
 export class EngineCommit implements Commit {
   readonly point: CommitPoint;
   readonly blocks: readonly Block[];

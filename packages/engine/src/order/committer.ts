@@ -19,17 +19,28 @@ export class Committer {
   readonly #rules: Rules;
   readonly #decider: Decider;
   readonly #digest = new LogDigest();
-  /** The blocks of `point.covering`. */
+  /**
+   * A set of committed anchors from which all committed blocks above the horizon can be reached through their parents.
+   * `point.covering` lists the references to these anchors, so that a restored replica can tell which blocks are already
+   * committed.
+   */
   #covering: Block[] = [];
-  /** Rank of the next slot in `undecidedRound`. */
+  /** The position of the next slot to process, among the slots of the round `undecidedRound`. */
   #rank = 0;
-  /** Round of the first slot that is not passed. */
+  /** The round of the first slot that has not been processed yet. */
   undecidedRound: Round = 1;
-  /** The position after the last commit. */
+  /** The commit point of the last commit, from which the committer continues. */
   point: CommitPoint;
-  /** True from a restore until the covering anchors have arrived. Only they show which blocks are ordered. */
+  /**
+   * Whether the committer has been reset to a commit point, and still waits for the anchors that `point.covering` lists to arrive
+   * in the DAG. The histories of these anchors are the blocks that are already committed. The committer makes no commits until it
+   * knows these blocks.
+   */
   isRestoring = false;
-  /** The accepted blocks above the horizon that are neither empty nor ordered, in the order of their arrival. */
+  /**
+   * The blocks in the DAG that still wait for a commit, in the order of their arrival. Only blocks above the horizon that have
+   * commands or a tick are listed.
+   */
   unordered: Block[] = [];
 
   constructor(committee: Committee, rules: Rules, dag: Dag, origin?: Origin) {
@@ -51,17 +62,20 @@ export class Committer {
     };
   }
 
-  /** Blocks of this round and below can never be ordered any more. */
+  /** The highest round whose blocks can no longer be ordered by any commit. */
   get horizon(): Round {
     return Math.max(0, this.undecidedRound - this.#rules.gcDepth);
   }
 
-  /** Call it for each block that enters the DAG. */
+  /**
+   * Adds a block to the list of blocks that wait for a commit (`unordered`), unless it has neither commands nor a tick, or is at
+   * or below the horizon. Call it for each block that enters the DAG.
+   */
   accepted(block: Block): void {
     if (!block.isEmpty && block.round > this.horizon) this.unordered.push(block);
   }
 
-  /** Passes slots as far as possible and adds the commits to `commits`. */
+  /** Processes the slots in order up to the first undecided slot, and appends the resulting commits to `commits`. */
   advance(commits: EngineCommit[]): void {
     if (this.isRestoring && !this.#findCovering()) return;
     for (
@@ -87,7 +101,10 @@ export class Committer {
     }
   }
 
-  /** Makes a commit of each unordered block, in the order of the slots. Other members may order them differently. */
+  /**
+   * Makes one commit for each block that still waits for one, in the order of the slots, without waiting for votes. This is for
+   * the replay of a stopped replica's block log. The other members may order these blocks differently.
+   */
   orderRemaining(commits: EngineCommit[]): void {
     const { members } = this.#dag;
     // Members without a slot come last.
@@ -97,7 +114,11 @@ export class Committer {
     for (const block of blocks) this.#append(block, [block], commits);
   }
 
-  /** Continues after the commit `point`, as soon as its covering anchors are accepted. The DAG must be empty. */
+  /**
+   * Resets the committer so that it continues after the commit point `point`. The DAG must be empty, so the committer cannot tell
+   * yet which blocks are already committed. It learns that from the histories of the anchors that `point.covering` lists, and
+   * makes no commit until these anchors have arrived in the DAG.
+   */
   restore(point: CommitPoint): void {
     this.point = point;
     this.#digest.high = point.digestHigh;
@@ -110,14 +131,18 @@ export class Committer {
     this.isRestoring = true;
   }
 
-  /** Removes the unordered blocks that have fallen below the horizon. */
+  /** Removes the blocks that have fallen below the horizon from the list of blocks that wait for a commit. */
   expire(): void {
     const { horizon } = this;
     if (this.unordered.some(({ round }) => round <= horizon))
       this.unordered = this.unordered.filter(({ round }) => round > horizon);
   }
 
-  /** Ends a restore if the DAG has all covering anchors: sets `inCommittedHistory` in their histories. */
+  /**
+   * Completes a restart from a commit point, by finding out which blocks of the DAG are already committed. These are the
+   * histories of the anchors that `point.covering` lists. Returns false and changes nothing while any of these anchors is missing
+   * from the DAG.
+   */
   #findCovering(): boolean {
     const { covering, round } = this.point;
     const anchors = covering.flatMap((ref) => this.#dag.get(ref.round, ref.author) ?? []);
@@ -130,12 +155,16 @@ export class Committer {
   }
 
   /**
-   * Whether this block's slot makes no commit, even if a replica commits it (safety.md, rule 8). The committer passes such a slot
-   * undecided. Otherwise an idle cluster would need two further rounds for each undecided slot, and these would have new slots.
+   * Whether committing this block's slot would add nothing to the log (safety.md, rule 8). If so, the committer moves past the
+   * slot without waiting for its decision. This lets a cluster become idle: deciding a slot needs two further rounds, whose slots
+   * would have to be decided in turn.
    *
-   * The DAG has the whole history of the block, and all of that history lies in lower rounds. So if the block is empty and no lower
-   * block is unordered, a replica that commits the slot finds nothing to order either. If a lower block is unordered, it may be in
-   * that history, and a replica that passed the slot would put that block into another commit than the other replicas do.
+   * The result is true if two conditions hold: the block has neither commands nor a tick, and no block of a lower round waits for
+   * a commit. The DAG has the block's whole history, which lies in lower rounds. So nothing in that history waits for a commit
+   * either, and a replica that does commit the slot adds nothing to the log.
+   *
+   * The second condition is needed because a waiting block may be in that history. A replica that moved past the slot would then
+   * put that block into a different commit than a replica that commits the slot.
    */
   #cannotOrderAnything({ isEmpty, round }: Block): boolean {
     if (!isEmpty) return false;
@@ -144,11 +173,12 @@ export class Committer {
   }
 
   /**
-   * Passes the slot of a committed block, and makes a commit if its history has an unordered block (safety.md, rule 9).
+   * Processes a committed slot, whose block is `anchor`. Makes a commit if the anchor's history has commands or ticks that no
+   * earlier commit contains (safety.md, rule 9).
    *
-   * The commit depends only on the commit before it and on the history of this anchor. So the horizon is counted from the anchor's
-   * round, the blocks are sorted by their rounds and authors, and a slot without a commit leaves no trace. Anything that depends on
-   * the arrival of blocks would give replicas different commits.
+   * All replicas must get the same commit. So the commit may depend only on the previous commit and on the anchor's history, and
+   * not on when blocks arrived. That is why the horizon is counted from the anchor's round, and the blocks are sorted by round
+   * and author. For the same reason, a slot that yields no commit marks no block as committed.
    */
   #commit(anchor: Block | undefined, commits: EngineCommit[]): void {
     invariant(anchor !== undefined, "rule 3: a committed block is missing from the DAG");
@@ -203,11 +233,13 @@ export class Committer {
   }
 
   /**
-   * Continues with the new owners of the slots in the round after the anchor (safety.md, rule 10).
+   * Switches to a new assignment of slots to members, starting in the round after `round`, and discards the decisions on the
+   * slots of those later rounds (safety.md, rule 10).
    *
-   * The owners follow from the commits, so all replicas change them at the same slot. But each replica has looked ahead by another
-   * number of rounds, and its indirect decisions there used anchors of the old owners. A replica that kept such a decision could
-   * differ from one that decides the same slot only now. Blocks and votes do not depend on the owners, so they stay valid.
+   * The commits determine the assignment, so all replicas switch at the same slot. But each replica may already have decided a
+   * different number of later slots, some of them through anchors of the old assignment. If it kept such a decision, it could
+   * disagree with a replica that decides the same slot under the new assignment. Blocks and votes do not depend on the
+   * assignment, so they stay valid.
    */
   #changeOwners(round: Round): void {
     this.undecidedRound = round + 1;
@@ -216,9 +248,12 @@ export class Committer {
   }
 
   /**
-   * Sets `inCommittedHistory` in the anchor's history above the horizon, and adds the newly set blocks to `reached`.
-   * Adds the covering anchors in that history to `within`. The search finds them all, because no covering anchor is in
-   * the history of another.
+   * Marks the blocks in the anchor's history that are above the horizon as committed (`inCommittedHistory`), and appends the
+   * newly marked blocks to `reached`.
+   *
+   * It also appends to `within` those anchors of `#covering` that are in this history. `#covering` lists earlier anchors whose
+   * histories together contain all committed blocks above the horizon. The search stops at blocks that are already marked, but
+   * still finds each of these anchors, because none of them is in the history of another.
    */
   #cover(anchor: Block, horizon: Round, reached: Block[], within: Block[]): void {
     anchor.inCommittedHistory = true;

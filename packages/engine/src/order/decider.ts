@@ -20,9 +20,12 @@ export class Decider {
   readonly #committee: Committee;
   readonly #dag: Dag;
   readonly #slots: Slots;
-  /** `Dag.additions` at the last evaluation. */
+  /**
+   * The number of blocks that had been added to the DAG when the slots were last evaluated. They are evaluated again only if it
+   * has changed.
+   */
   #evaluated = -1;
-  /** During `#evaluate`: each author's first block above the current round. */
+  /** Scratch space for `#evaluate`: each author's first block above the round that is being evaluated. */
   readonly #next: (Block | undefined)[];
 
   constructor(committee: Committee, dag: Dag, slots: Slots) {
@@ -32,12 +35,18 @@ export class Decider {
     this.#next = new Array<Block | undefined>(dag.members).fill(undefined);
   }
 
-  /** Whether a quorum has voted for the block, in its round or in the next one. */
+  /**
+   * Whether a quorum has voted for the block. The votes can come from blocks of the next round, or from blocks of the same round
+   * that list it in `sameRoundVotes`.
+   */
   isCommitted(block: Block): boolean {
     return block.voteStake >= this.#committee.thresholds.quorum;
   }
 
-  /** The decision on a slot of `undecidedRound`. All slots of lower rounds must be passed. */
+  /**
+   * Returns the decision on the author's slot in the round `undecidedRound`: whether the slot is committed, skipped or still
+   * undecided. The caller must have processed all slots of lower rounds.
+   */
   of(undecidedRound: Round, author: AuthorIndex): Decision {
     const state = this.#dag.at(undecidedRound);
     if (state === undefined) return UNDECIDED;
@@ -45,13 +54,16 @@ export class Decider {
     return state.decisions[author] as Decision;
   }
 
-  /** Discards the decisions above a round, because the owners have changed. */
+  /** Discards the decisions on the slots above a round, because these slots now have different owners. */
   reset(above: Round): void {
     this.#evaluated = -1;
     for (let round = above + 1; round <= this.#dag.top; round++) this.#dag.at(round)?.decisions.fill(UNDECIDED);
   }
 
-  /** Evaluates the rounds from the newest down to `undecidedRound`, so that an anchor is decided before its slots. */
+  /**
+   * Decides as many slots as possible, from the newest round down to `undecidedRound`. This order is needed because the indirect
+   * decision on a slot depends on the decisions on later slots.
+   */
   #evaluate(undecidedRound: Round): void {
     const next = this.#next.fill(undefined);
     for (let round = this.#dag.top; round >= undecidedRound; round--) {
@@ -69,13 +81,16 @@ export class Decider {
   }
 
   /**
-   * The direct rule (safety.md, rule 6). `next` is the author's first block above the round.
+   * Decides the author's slot in a round r by the direct rule (safety.md, rule 6). `next` is the author's first block above that
+   * round.
    *
-   * A quorum of votes commits the slot, and `skip` blames skip it. Both cannot happen, because quorum + skip > n, and no member both
-   * votes and blames: it has one block in round r + 1, and that block repeats its votes of round r (`repeatsVotes`). Fewer blames
-   * would do for that, but `skip` must also exclude an indirect commit.
+   * - The slot is committed if a quorum votes for its block.
+   * - It is skipped if members with the stake `thresholds.skip` blame it.
+   * - It is also skipped if `next` shows that the author made no block in round r, because then there is nothing to vote for.
    *
-   * The slot is also skipped if the author's chain passes over the round, because then it has no block for which a member could vote.
+   * The first two cannot both happen, because quorum + skip > n, and no member both votes and blames. A member has only one block
+   * in round r + 1, and that block repeats the votes that it has cast within round r (`repeatsVotes`). `thresholds.skip` is
+   * higher than this argument needs, because it must also rule out that another replica commits the slot indirectly.
    */
   #decideDirectly({ blocks, round }: RoundState, author: AuthorIndex, next: Block | undefined): Decision {
     const block = blocks[author];
@@ -89,17 +104,22 @@ export class Decider {
   }
 
   /**
-   * The indirect rule (safety.md, rule 7). The *anchor* is the first slot from round r + 2 on that is not skipped. If it is
-   * committed, the slot is committed exactly if the anchor's history has `link` stake of round r + 1 that references its block.
+   * Decides the author's slot in a round r by the indirect rule (safety.md, rule 7).
    *
-   * Another replica may have decided this slot directly, so the result must agree with that decision.
-   * - If it has committed the slot, a quorum has voted. The anchor's history has a quorum of round r + 1, so at least
-   *   2 · quorum − n = `link` stake is in both sets. Each of these members references the block in round r + 1, even if its vote
-   *   was one within round r.
-   * - If it has skipped the slot by blames, at most n − `skip` = `link` − 1 stake references the block.
+   * The *anchor* is the first slot from round r + 2 on that is not skipped. Once the anchor is committed, the blocks of round r +
+   * 1 in its history decide. If those that reference the slot's block have at least the stake `thresholds.link`, the slot is
+   * committed. Otherwise it is skipped.
    *
-   * Two replicas that both decide indirectly find the same anchor, and its history is the same on both. That is why only the history
-   * counts here, and not the further blocks that this replica happens to have.
+   * The result agrees with that of a replica that has decided the slot directly, from its votes or its blames:
+   *
+   * - If that replica has committed the slot, a quorum has voted for it. The anchor's history has the blocks of a quorum in round
+   *   r + 1. The two quorums share at least 2 · quorum − n = `link` stake. Each member in both references the slot's block in
+   *   round r + 1, even if it had already voted within round r. So this rule commits the slot too.
+   * - If that replica has skipped the slot, members with the stake `thresholds.skip` have blamed it. At most n − `skip` = `link`
+   *   − 1 stake then references the block. So this rule skips the slot too.
+   *
+   * Two replicas that both decide indirectly also agree, because they find the same anchor, with the same history. That is why
+   * only this history counts, and not the further blocks that this replica happens to have.
    */
   #decideIndirectly(round: Round, author: AuthorIndex): Decision {
     const anchor = this.#dag.at(round + WAVE)?.anchor;
@@ -109,7 +129,10 @@ export class Decider {
     return linked >= this.#committee.thresholds.link ? COMMIT : SKIP;
   }
 
-  /** The stake in `above` that references the author's block. With `reached`, counts only blocks that the last search reached. */
+  /**
+   * Returns the total stake of the authors whose blocks in the round `above` reference the block of `author` in the round before.
+   * If `reached` is true, only the blocks that the last call of `Dag.search` has visited count.
+   */
   #referenceStake(above: RoundState, author: AuthorIndex, reached: boolean): number {
     let stake = 0;
     for (const vote of above.blocks)
@@ -119,8 +142,9 @@ export class Decider {
   }
 
   /**
-   * The block of the first slot from this round on that is not skipped. It is undefined while that slot is undecided, because another
-   * replica may commit that slot, and would then use another anchor.
+   * Finds the anchor that decides the undecided slots of earlier rounds: the block of the first slot, from the round of `state`
+   * on, that is not skipped. Returns undefined while that slot is undecided. A later slot cannot be used instead, because another
+   * replica may commit the undecided slot, and would then use a different anchor.
    */
   #anchorFrom(state: RoundState, owners: readonly AuthorIndex[]): Block | undefined {
     for (const author of owners) {

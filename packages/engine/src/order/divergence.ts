@@ -17,21 +17,26 @@ import type { EpochCore } from "../core.ts";
 import type { BlockLog, Commit, LogRecord, Ports, StateMachine } from "../ports.ts";
 import { DIVERGENCE_RECORD } from "../record-kinds.ts";
 
-/** After this time without a commit, the cluster counts as idle. */
+/** The time without a commit after which the cluster counts as idle. */
 const IDLE_MS = 250;
-/** A replica that serves waits this long for the reports of members that may agree with it. */
+/**
+ * How long a replica keeps serving clients once its state digest is contested, which means that the members with a different
+ * digest have at least as much stake as those with the same digest. The delay gives the remaining members, which may agree with
+ * this replica, time to report their digests.
+ */
 const PATIENCE_MS = 3000;
-/** Own digests that are kept for members that are behind. */
+/** The number of this replica's recent state digests that are kept for comparison with members that are behind. */
 const DIGESTS_KEPT = 64;
 
-/** Why a replica does not serve. */
+/** A mismatch between this replica's state and that of other members, because of which the replica does not serve clients. */
 export interface Divergence {
   /**
-   * True: more than half of the stake has other digests, and the replica must be rebuilt. False: as much stake differs as agrees.
-   * The replica then serves again when more members agree.
+   * Whether the mismatch is permanent. If true, members with more than half of the stake have a different digest than this
+   * replica, which must then be rebuilt. If false, the members that disagree with this replica only have at least as much stake
+   * as those that agree, and the replica serves again when more members agree.
    */
   readonly isFinal: boolean;
-  /** The members with another digest, and the first commit after which that was seen. */
+  /** The members whose state digest differs, each with the first commit after which the difference was seen. */
   readonly differences: readonly { readonly member: AuthorIndex; readonly commit: CommitIndex }[];
 }
 
@@ -40,20 +45,31 @@ interface Report {
   readonly digest: Digest;
 }
 
-/** The comparison with one other member. Its size does not depend on the member's messages. */
+/**
+ * The state of the digest comparison with one other member. Its size in memory is bounded, however many reports the member sends.
+ */
 interface Peer {
   readonly stake: number;
-  /** The newest commit with equal digests. */
+  /** The newest commit after which the member's digest matched this replica's. */
   agreedAt: CommitIndex;
-  /** The first commit with different digests since then; 0 if there is none. */
+  /**
+   * The first commit later than `agreedAt` after which the member's state digest differed from this replica's; 0 if there is
+   * none.
+   */
   differsFrom: CommitIndex;
-  /** The first and the last report about commits that are not applied here yet. */
+  /**
+   * The state digests that the member has reported for commits that this replica has not applied yet, so that they cannot be
+   * compared yet. Only the first and the last of these reports are kept.
+   */
   early: Report[];
 }
 
 const NO_REPORT: Report = { index: 0, digest: "" };
 
-/** The divergence that a block log with these records holds. */
+/**
+ * Returns the last state mismatch with the other members (`Divergence`) that these records of a block log report, or undefined if
+ * they report none.
+ */
 export function divergenceIn(records: Iterable<LogRecord>): Divergence | undefined {
   let divergence: Divergence | undefined;
   for (const { bytes } of records) if (bytes[0] === DIVERGENCE_RECORD) divergence = decodeDivergence(bytes);
@@ -97,19 +113,28 @@ export class Comparison {
   readonly #peers: readonly Peer[];
   readonly #digests = new Map<CommitIndex, Digest>();
   #newest = NO_REPORT;
-  /** The last applied commit: its log time, and when it was applied. */
+  /** The log time of the last applied commit. `#appliedAt` is the monotonic time at which it was applied. */
   #logTime: Millis = 0;
   #appliedAt: Millis = Number.NEGATIVE_INFINITY;
-  /** The time since which at least as much stake differs as agrees; `Infinity` otherwise. */
+  /**
+   * The time since which the members whose state digest differs from this replica's have at least as much stake as those whose
+   * digest agrees; `Infinity` while that is not the case.
+   */
   #contestedAt: Millis = Number.POSITIVE_INFINITY;
-  /** Undefined while the replica may serve. */
+  /** The divergence that keeps this replica from serving clients; undefined while the replica may serve. */
   divergence: Divergence | undefined;
-  /** A member began or ceased to differ since the last `decide`. */
+  /**
+   * Whether, since the last call of `decide`, a member's state digest has begun to differ from this replica's, or has matched it
+   * again.
+   */
   hasNews = false;
-  /** A divergence waits for a sync. */
+  /** Whether a divergence record is waiting for a sync of the block log. */
   isWriting = false;
 
-  /** `isApplying`: whether a commit is partly applied. The state then has no digest. */
+  /**
+   * Creates the object that compares this replica's state digests with those of the other members. `isApplying` returns whether a
+   * commit is partly applied, in which case the state has no digest.
+   */
   constructor(core: EpochCore, { blockLog, machine }: Pick<Ports, "blockLog" | "machine">, isApplying: () => boolean) {
     this.#core = core;
     this.#blockLog = blockLog;
@@ -119,7 +144,9 @@ export class Comparison {
   }
 
   /**
-   * Whether the own state may be wrong. The replica then serves no snapshot, because a copy would count as agreeing.
+   * Whether this replica's state may be wrong, because too many members report different digests. The replica then serves no
+   * snapshot, because a member that copied it would report the same digest as this replica, and so make a wrong state look
+   * confirmed.
    */
   get isDoubtful(): boolean {
     return this.divergence !== undefined || this.#contestedAt < Number.POSITIVE_INFINITY;
@@ -129,7 +156,10 @@ export class Comparison {
     return this.#peers[member]!.differsFrom > 0;
   }
 
-  /** Takes a divergence that the start found in the block log. */
+  /**
+   * Loads a record that a restart has found in the block log, and that says which members' state digests differed from this
+   * replica's. So the replica does not forget a divergence when it restarts.
+   */
   found(bytes: Uint8Array): void {
     this.divergence = decodeDivergence(bytes);
     for (const peer of this.#peers) peer.differsFrom = 0;
@@ -137,21 +167,21 @@ export class Comparison {
   }
 
   /**
-   * Call it after the block log is read. The first keep-alives then carry a digest, so an idle cluster compares before it
-   * serves.
+   * Treats the cluster as idle, so that the first keep-alives carry a fresh digest of this replica's state. The members of an
+   * idle cluster then compare their states before they serve clients. Call it after the block log is read.
    */
   started(): void {
     this.#appliedAt = Number.NEGATIVE_INFINITY;
   }
 
-  /** Call it after a snapshot has replaced the state. Discards all comparisons. */
+  /** Discards all digests and comparisons. Call it after a snapshot has replaced the state. */
   replaced(): void {
     this.#digests.clear();
     this.#newest = NO_REPORT;
     for (const peer of this.#peers) Object.assign(peer, { agreedAt: 0, differsFrom: 0 });
   }
 
-  /** Call it after each commit is applied. */
+  /** Takes a digest of the state if one is due at this commit. Call it after each commit is applied. */
   applied({ index, time }: Pick<Commit, "index" | "time">, now: Millis): void {
     const isInterval = isDigestDue(this.#logTime, time);
     this.#logTime = time;
@@ -159,7 +189,7 @@ export class Comparison {
     if (isInterval || this.#isReported(index)) this.#take();
   }
 
-  /** The digest for a keep-alive. */
+  /** Returns the newest state digest, for a keep-alive. If the cluster is idle, takes a digest of the current state first. */
   newest(now: Millis): Report {
     if (now >= this.#appliedAt + IDLE_MS) this.#take();
     return this.#newest;
@@ -171,7 +201,10 @@ export class Comparison {
     else peer.early[Math.min(1, peer.early.length)] = { index, digest };
   }
 
-  /** Updates the divergence, and logs it. Returns whether it has changed. */
+  /**
+   * Decides from the members' state digests whether this replica has diverged and must refuse clients, and stores the result in
+   * `divergence`. If the result has changed, it is also written to the block log. Returns whether it has changed.
+   */
   decide(now: Millis, isServing: boolean): boolean {
     if (!this.hasNews && !this.isDoubtful) return false;
     this.hasNews = false;
@@ -191,7 +224,13 @@ export class Comparison {
     return true;
   }
 
-  /** Includes the own stake. An equal digest from before the last difference of an honest member does not count. */
+  /**
+   * Returns the stake of the members whose state digest matches this replica's, including this replica's own stake.
+   *
+   * An old match does not count, because the states may have diverged since. If members with more than f stake have begun to
+   * differ from this replica at some commit or later, at least one of them is honest. Only matches from the latest such commit on
+   * are counted.
+   */
   #agreeingStake(): number {
     const { committee, self } = this.#core;
     const isHonest = (commit: CommitIndex): boolean =>
@@ -200,7 +239,10 @@ export class Comparison {
     return committee.stakes[self]! + stakeOf(this.#peers, (peer) => peer.differsFrom === 0 && peer.agreedAt >= from);
   }
 
-  /** Repeats the divergence after a checkpoint, because the block log deletes older records. */
+  /**
+   * If a divergence (a difference between this replica and the other members) has been detected, appends its record to the block
+   * log again. Call it after a checkpoint, because the block log deletes the older records.
+   */
   keep(): void {
     if (this.divergence !== undefined) this.#write();
   }
@@ -210,7 +252,11 @@ export class Comparison {
     this.isWriting = true;
   }
 
-  /** Whether an honest member has reported a digest of this commit. Byzantine members must not cause a digest at each commit. */
+  /**
+   * Whether members with more than f stake, and so at least one honest member, have reported a state digest for this commit. This
+   * replica then computes its own digest to compare. If less stake sufficed, Byzantine members could force it to compute a digest
+   * at every commit.
+   */
   #isReported(index: CommitIndex): boolean {
     const stake = stakeOf(this.#peers, ({ early }) => early[0]?.index === index || early[1]?.index === index);
     return stake > this.#core.committee.fault.byzantine;
@@ -229,7 +275,11 @@ export class Comparison {
     }
   }
 
-  /** A member can change its position twice for each own digest, so it cannot fill the block log with divergences. */
+  /**
+   * Compares a member's reported digest with this replica's digest of the same commit, and records whether the member now agrees
+   * or differs. For each digest that this replica has computed, that status can change at most twice. The block log gets records
+   * of such changes, so the limit keeps a Byzantine member from filling that log.
+   */
   #compare(peer: Peer, { digest, index }: Report): void {
     const own = this.#digests.get(index);
     if (own === undefined || index <= peer.agreedAt || index < peer.differsFrom) return;

@@ -8,17 +8,18 @@ import type { Committer } from "./committer.ts";
 export interface GraphBlock {
   readonly author: AuthorIndex;
   readonly round: Round;
-  /** Commands in the block. */
+  /** The number of commands in the block. */
   readonly commands: number;
-  /** Authors of its parents in the round before. */
+  /** The authors of the block's parents in the previous round. */
   readonly parents: readonly AuthorIndex[];
   /** Stake of the members that vote for the block. */
   readonly votes: number;
-  /** A commit has ordered the block, or the block is empty. */
+  /** Whether the block is in the history of a committed anchor. Always true for an empty block, which has nothing to order. */
   readonly isOrdered: boolean;
 }
 
 /**
+ * The decision on a slot, as displays show it:
  * - `direct`: a quorum votes for the block.
  * - `indirect`: a later committed block shows enough votes.
  * - `empty`: the block has no commands, and all older blocks are ordered.
@@ -29,13 +30,13 @@ export type SlotState = "direct" | "indirect" | "empty" | "skipped" | "open";
 
 export interface GraphRound {
   readonly round: Round;
-  /** By author; null without a block. */
+  /** The blocks of the round, indexed by author; null for an author without a block. */
   readonly blocks: readonly (GraphBlock | null)[];
-  /** By author; null if the author owns no slot in the round. */
+  /** The state of each author's slot, indexed by author; null if the author owns no slot in the round. */
   readonly slots: readonly (SlotState | null)[];
 }
 
-/** The rounds from `from` on, as one replica sees them. */
+/** Describes the rounds of the DAG from round `from` on, as this replica sees them. */
 export function graphOf(committee: Committee, dag: Dag, committer: Committer, from: Round): readonly GraphRound[] {
   const rounds: GraphRound[] = [];
   for (let round = Math.max(from, dag.floor + 1); round <= dag.top; round++) {

@@ -27,21 +27,31 @@ import type { Loop, Read } from "../ports.ts";
 interface Barrier {
   readonly id: number;
   readonly reads: readonly Read[];
-  /** The newest round of each member that has answered. */
+  /** For each member that has answered this read barrier, the round of its newest block. */
   readonly rounds: (Round | undefined)[];
-  /** By member: the blocks that must be ordered. Undefined until the member's newest block has arrived. */
+  /**
+   * For each member, the blocks that this replica must commit before it counts that member's answer to the read barrier. An
+   * answer names the member's newest block. The list has the uncommitted blocks in the history of that block and of the blocks
+   * for which it votes. Undefined until the named block has arrived.
+   */
   readonly unordered: (readonly Block[] | undefined)[];
-  /** Set when the blocks of a read quorum are ordered: the commit that must be applied. */
+  /**
+   * The commit that must be applied before the reads are answered. Undefined until enough members have answered the read barrier,
+   * and the blocks on which their answers depend are committed.
+   */
   commit: CommitIndex | undefined;
   resendAt: Millis;
-  /** A read quorum had answered by the last resend, and its blocks were not ordered. */
+  /**
+   * Whether the read barrier already had answers from enough members at its last retry, but could not complete, because the
+   * blocks on which those answers depend were not committed yet.
+   */
   isStalled: boolean;
 }
 
 const RESEND_MS = 100;
 /**
- * An iteration answers reads for at most this time. Servers can then send large replies before more are made, and disconnect
- * clients that do not read them.
+ * The maximum time that one iteration of the event loop spends on answering reads. The limit bounds the memory for replies:
+ * between iterations, servers can send the replies so far, and disconnect clients that do not read them.
  */
 const ANSWER_MS_MAX = 10;
 
@@ -50,11 +60,14 @@ export class Reads {
   readonly #send: (to: AuthorIndex, message: Message) => void;
   #reads: Read[] = [];
   #barriers: Barrier[] = [];
-  /** The ids begin again with each process and epoch. No answer crosses either boundary (`Links`, and safety.md, rule 25). */
+  /**
+   * The id of the newest read barrier. Ids start again from 1 in each process and each epoch. That is safe because an answer
+   * never reaches a later process or epoch than the one that asked (`Links`, and safety.md, rule 25).
+   */
   #lastId = 0;
-  /** Reads whose barrier is passed, in their order. */
+  /** The reads that have passed their barrier and wait for their answer, in order. */
   #passed: Read[] = [];
-  /** The newest commit that one of those barriers has demanded. */
+  /** The highest commit that a completed read barrier has required. Reads may be answered only from a state that includes it. */
   #passedCommit: CommitIndex = 0;
 
   constructor(core: EpochCore, send: (to: AuthorIndex, message: Message) => void) {
@@ -62,14 +75,16 @@ export class Reads {
     this.#send = send;
   }
 
-  /** Whether reads can be answered in the next iteration. */
+  /** Whether any reads have completed their read barrier and are ready to be answered by the event loop. */
   get isWaiting(): boolean {
     return this.#passed.length > 0;
   }
 
   /**
-   * Whether a read waits for blocks that only further rounds can order. An honest block may vote for a Byzantine block
-   * whose history has an old unordered block. An idle cluster would never reference either of them.
+   * Whether a linearizable read is waiting for blocks that will be committed only if the members make further rounds. That can
+   * happen if an honest member's block votes for a block of a Byzantine member, whose history has an old, uncommitted block. The
+   * read must wait for these blocks. But an idle cluster makes no new block that references them, so without further rounds the
+   * read would wait forever.
    */
   get needRounds(): boolean {
     return this.#barriers.some(({ commit, isStalled }) => isStalled && commit === undefined);
@@ -89,7 +104,7 @@ export class Reads {
   }
 
   /**
-   * Starts a barrier for the new reads, and answers the reads whose barrier is passed. `applied` is the last applied
+   * Starts a read barrier for the new reads, and answers the reads whose barrier is complete. `applied` is the last applied
    * commit; undefined while a commit is partly applied.
    */
   run(loop: Loop, applied: CommitIndex | undefined): void {
@@ -117,7 +132,7 @@ export class Reads {
     for (const read of this.takeAll()) read.fail();
   }
 
-  /** Removes the reads without an answer. */
+  /** Removes and returns all reads that have not been answered. */
   takeAll(): readonly Read[] {
     const reads = [...this.#passed, ...this.#barriers.flatMap((barrier) => barrier.reads), ...this.#reads];
     this.#passed = [];
@@ -156,9 +171,12 @@ export class Reads {
   }
 
   /**
-   * Whether the answers of a read quorum each have nothing left to order (safety.md, rule 21). If so, sets the commit that the state
-   * must include. With fewer answers, all of them could come from members that have not voted for an acknowledged write. A block
-   * below the horizon counts as ordered, because this replica has passed each slot that could order it.
+   * Whether the reads behind a read barrier know which commit they must see (safety.md, rule 21). If so, it stores that commit in
+   * the barrier.
+   *
+   * Each member answers the barrier by naming its newest block. An answer counts once the blocks on which the named block depends
+   * are committed, or are at or below the horizon, where no later commit can contain them. The answers of a read quorum (2f + c +
+   * 1 stake) must count. With less stake, all answers could come from members that have not voted for an acknowledged write.
    */
   #isOrdered(barrier: Barrier): boolean {
     if (barrier.commit !== undefined) return true;
@@ -176,7 +194,11 @@ export class Reads {
     return barrier.commit !== undefined;
   }
 
-  /** The unordered blocks in these histories. Other unordered blocks may have arrived too late ever to be ordered. */
+  /**
+   * Returns the blocks that are in the histories of `blocks` and still wait for a commit. A linearizable read waits only for
+   * these. It does not wait for uncommitted blocks outside of these histories, because those may have arrived too late ever to be
+   * committed.
+   */
   #unorderedIn(blocks: readonly Block[]): readonly Block[] {
     const { dag, committer } = this.#core;
     if (committer.unordered.length === 0) return [];
@@ -184,7 +206,10 @@ export class Reads {
     return committer.unordered.filter((block) => dag.isReached(block));
   }
 
-  /** The blocks of the same round that this block lists. They may be committed although no block references them yet. */
+  /**
+   * Returns the blocks of the same round that this block votes for. Such votes can commit a block before any later block has it
+   * as a parent.
+   */
   #votedFor({ round, sameRoundVotes }: Block): readonly Block[] {
     const { committee, dag } = this.#core;
     return committee.members.flatMap((_, member) =>
@@ -192,7 +217,10 @@ export class Reads {
     );
   }
 
-  /** Whether the member's block is accepted, and with it the blocks of its round that it votes for. */
+  /**
+   * Whether the DAG has the block of `author` in `round`, and also all blocks that this block votes for within its own round
+   * (`sameRoundVotes`). Always true for a round at or below the horizon.
+   */
   #isHere(author: AuthorIndex, round: Round): boolean {
     const { committee, dag, committer } = this.#core;
     if (round <= committer.horizon) return true;

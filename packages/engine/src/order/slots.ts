@@ -6,16 +6,27 @@ import type { Dag } from "../dag/dag.ts";
 import { hasMember } from "../dag/mask.ts";
 import type { Rules } from "../options.ts";
 
-/** Rounds directly below an anchor are not counted: a single author chooses which votes it shows there. */
+/**
+ * The number of most recent rounds that a commit leaves out when it scores whether the members' blocks were on time. These scores
+ * decide which members own slots. The rounds are counted down from that of the commit's anchor, inclusive. They are left out
+ * because the anchor's author alone chooses which votes for these rounds appear in the anchor's history, so it could make other
+ * members seem late.
+ */
 export const SLOT_LAG = 3;
 
-/** Rounds from a slot to the first one that may be its anchor, and so decide it indirectly. */
+/**
+ * The minimum distance, in rounds, between a slot and an anchor that decides it. If the votes and blames for a slot of round r do
+ * not decide that slot, the first anchor from round r + `WAVE` on decides it indirectly.
+ */
 export const WAVE = 2;
 
 export class Slots {
   readonly #committee: Committee;
   readonly #rules: Rules;
-  /** One whole number for each member, never 0. Members with a positive credit own slots. */
+  /**
+   * The credit of each member: a whole number, never 0, that rises with blocks on time and falls with late blocks. Members with a
+   * positive credit own slots.
+   */
   credits: readonly number[];
   #rotations: readonly (readonly AuthorIndex[])[] = [];
 
@@ -26,7 +37,7 @@ export class Slots {
     this.use(this.credits);
   }
 
-  /** The owners of a round's slots, in order. The first one stays the same for a whole wave. */
+  /** Returns the owners of a round's slots, in the order of the slots. The order rotates by one member every `WAVE` rounds. */
   of(round: Round): readonly AuthorIndex[] {
     return this.#rotations[Math.floor(round / WAVE) % this.#rotations.length]!;
   }
@@ -35,7 +46,10 @@ export class Slots {
     return this.#rotations[0]!.includes(member);
   }
 
-  /** Sets the credits. Returns whether the owners changed. */
+  /**
+   * Sets the members' credits (their scores for punctual blocks), and recomputes which members own slots. Returns whether the
+   * owners have changed.
+   */
   use(credits: readonly number[]): boolean {
     if (credits === this.credits && this.#rotations.length > 0) return false;
     this.credits = credits;
@@ -48,8 +62,9 @@ export class Slots {
   }
 
   /**
-   * The credits after a commit, from the history of its anchor alone; the same array if none has changed. `before`: round of the
-   * previous commit's anchor.
+   * Computes the members' credits after a commit. A credit rises for each round in which the member's block was on time, and
+   * falls otherwise. Only the history of the commit's anchor is used, so that all replicas get the same result. `before` is the
+   * round of the previous commit's anchor. Returns the same array if no credit has changed.
    */
   count(dag: Dag, anchor: Block, before: Round): readonly number[] {
     const { slotDrop, slotRegain, gcDepth } = this.#rules;
@@ -70,7 +85,8 @@ export class Slots {
   }
 
   /**
-   * Whether a quorum of the next round references the member's block. Counts only blocks that the last search reached.
+   * Whether the member's block of this round was on time: blocks of a quorum in the next round reference it. Counts only the
+   * blocks in the anchor's history, which the caller has marked with `Dag.search`.
    */
   #isInTime(dag: Dag, round: Round, member: AuthorIndex): boolean {
     const block = dag.get(round, member);
@@ -83,7 +99,10 @@ export class Slots {
   }
 }
 
-/** Members with a positive credit. If these hold too little stake, members with the highest credits join them. */
+/**
+ * Returns the members that own slots. `credits` has each member's score for sending its blocks on time, and the members with a
+ * positive score own slots. If they hold less stake than `stakeMin`, the members with the next highest scores are added.
+ */
 export function ownersOf(credits: readonly number[], stakes: readonly number[], stakeMin: number): AuthorIndex[] {
   const ranked = credits.map((_, member) => member).sort((a, b) => credits[b]! - credits[a]! || a - b);
   const owners: AuthorIndex[] = [];

@@ -14,17 +14,30 @@ import { type Block, isProposal } from "../dag/block.ts";
 import type { Tracer } from "../trace-events.ts";
 import type { PayloadSource } from "./submissions.ts";
 
-/** How the next own block relates to the earlier ones. */
+/**
+ * Says whether this member's next block continues from the member's previous block. After the loss of its block log, the member
+ * may not know that block.
+ */
 export type Chain =
-  /** The next block follows the newest one. */
+  /** The member's next block continues from the member's newest block, as usual. */
   | { readonly kind: "intact" }
-  /** The block log may lack own blocks. The member makes and signs no block. */
+  /**
+   * The block log may lack blocks that this member has made, for example after a lost disk. So the member neither makes nor signs
+   * a block.
+   */
   | { readonly kind: "unknown" }
-  /** The next block carries the flag `recovered`, and has at least this round. */
+  /**
+   * The member's next block need not reference its previous block, because the member may not know that block or may be unable to
+   * reference it. The next block then has the flag `recovered`, which tells the other members so, and must be in round `roundMin`
+   * or later.
+   */
   | { readonly kind: "broken"; readonly roundMin: Round };
 
 const INTACT: Chain = { kind: "intact" };
-/** With long round trips, the horizon takes minutes to pass a withdrawn block. Its commands fail after this time. */
+/**
+ * The maximum time that the commands of a withdrawn proposal wait for a result, before they fail with the outcome `unknown`. A
+ * withdrawn block can still be committed until it falls below the horizon, and with long round trips that takes minutes.
+ */
 const WITHDRAWN_MS_MAX = 5000;
 
 export class OwnBlocks {
@@ -34,12 +47,15 @@ export class OwnBlocks {
   #round: Round = 0;
   #durableRound: Round = 0;
   #newest: Block | undefined;
-  /** Blocks that wait for a sync, oldest first. */
+  /** This member's own blocks that are appended to the block log but not synced yet, oldest first. */
   #written: Block[] = [];
   #proposed: Block | undefined;
-  /** Rounds of withdrawn blocks, and until when their tickets wait. Oldest first. */
+  /**
+   * The proposals that this member has withdrawn, oldest first. Each entry has the round of the block, and the time until which
+   * the block's commands wait for a commit. After that time, they fail with the outcome `unknown`.
+   */
   readonly #withdrawn: { readonly round: Round; readonly until: Millis }[] = [];
-  /** Blocks whose tickets wait, and that no commit has ordered. */
+  /** This member's blocks that are in no commit yet, and whose commands still wait for a result. */
   #unordered: Block[] = [];
   #isLogShort = false;
 
@@ -67,27 +83,43 @@ export class OwnBlocks {
     return this.#newest;
   }
 
-  /** The least time stamp of the next block. A block may have been withdrawn because its stamp was too far ahead. */
+  /**
+   * The lowest timestamp that this member's next block may have. Normally it is the timestamp of its previous block.
+   *
+   * It is 0 after the member has lost its disk, or has withdrawn a proposal that got no certificate. The other members may have
+   * refused the previous block because its timestamp was too far ahead, and the next block must then be able to use an earlier
+   * one.
+   */
   get timeMin(): Millis {
     return this.#chain.kind === "intact" ? (this.#newest?.time ?? 0) : 0;
   }
 
-  /** Byzantine mode: the durable block that waits for its certificate. */
+  /**
+   * Byzantine mode: this member's own proposal that is durable in the block log and waits for its certificate; undefined if there
+   * is none.
+   */
   get proposed(): Block | undefined {
     return this.#proposed;
   }
 
-  /** Whether blocks wait for a sync. */
+  /** Whether any of this member's own blocks are waiting for a sync of the block log. */
   get isWriting(): boolean {
     return this.#written.length > 0;
   }
 
-  /** Whether this member needs more rounds: for its first block after a broken chain, or to order its commands. */
+  /**
+   * Whether this member needs the cluster to make more rounds. It does if it has commands in blocks that are not committed yet.
+   * It also does after it has withdrawn a proposal or lost its disk, because it may make its next block only in a later round.
+   */
   get needsRounds(): boolean {
     return this.#chain.kind === "broken" || this.#unordered.length > 0;
   }
 
-  /** Whether the next block may carry commands: no earlier ones wait in a block that is withdrawn or below the horizon. */
+  /**
+   * Whether this member's next block may carry commands. It may not while earlier commands of this member wait in a block that
+   * was withdrawn or has fallen below the horizon. Those commands have to go into a later block, and new commands could be
+   * applied before them.
+   */
   takesCommands(horizon: Round): boolean {
     const round = this.#unordered[0]?.round;
     return round === undefined || (round > horizon && !this.#unordered.some(this.#isWithdrawn));
@@ -95,12 +127,15 @@ export class OwnBlocks {
 
   readonly #isWithdrawn = (block: Block): boolean => this.#withdrawn.some(({ round }) => round === block.round);
 
-  /** Whether another member has an own block that the block log lacks, and no recovery has begun yet. */
+  /**
+   * Whether this member has found that its block log is incomplete, and has not begun a recovery yet. The log is incomplete if
+   * another member has a block that this member has made, but the log lacks that block.
+   */
   get isLogShort(): boolean {
     return this.#isLogShort;
   }
 
-  /** Adds a new own block. The chain is then intact. */
+  /** Registers a block that this member has just made. Its next block continues from this one. */
   made(block: Block): void {
     invariant(block.round > this.#round, "rule 1: the rounds of own blocks must increase");
     this.#chain = INTACT;
@@ -110,7 +145,10 @@ export class OwnBlocks {
     if (block.tickets !== undefined) this.#unordered.push(block);
   }
 
-  /** Removes and returns the blocks up to this round, which a sync has made durable. */
+  /**
+   * Records that a sync has made this member's own blocks up to the round `upTo` durable. Removes these blocks from the list of
+   * those that wait for a sync, and returns them.
+   */
   synced(upTo: Round): readonly Block[] {
     const later = this.#written.findIndex(({ round }) => round > upTo);
     const durable = this.#written.splice(0, later < 0 ? this.#written.length : later);
@@ -119,12 +157,18 @@ export class OwnBlocks {
     return durable;
   }
 
-  /** Byzantine mode: a durable block waits for its certificate, unless a recovery has begun since the block was made. */
+  /**
+   * Byzantine mode: makes a durable own block the current proposal, which waits for its certificate. Does nothing if a recovery
+   * has begun since the block was made.
+   */
   propose(block: Block): void {
     if (this.#chain.kind === "intact") this.#proposed = block;
   }
 
-  /** Records that an own block of this round exists, for example in the block log of an earlier start. */
+  /**
+   * Records that this member already has a durable block in this round, for example one that a restart has found in the block
+   * log. `block` is that block, if the caller has it.
+   */
   found(round: Round, block?: Block): void {
     this.#durableRound = Math.max(this.#durableRound, round);
     if (round < this.#round) return;
@@ -132,13 +176,16 @@ export class OwnBlocks {
     this.#newest = block ?? this.#newest;
   }
 
-  /** Call it after the block log is read. If the newest block is a proposal, it waits for its certificate again. */
+  /** Proposes the newest own block again if it has no certificate yet. Call it after the block log is read. */
   resume(): void {
     const newest = this.#newest;
     if (newest?.round === this.#round && isProposal(newest.bytes!)) this.propose(newest);
   }
 
-  /** Takes another member's report that it has an own block of this round. */
+  /**
+   * Handles another member's report that it has this member's block of this round. Sets `isLogShort` if the local block log lacks
+   * that block.
+   */
   reported(round: Round): void {
     const chain = this.#chain;
     // After a broken chain, an earlier block does no harm if the next one lies two rounds above it (safety.md, rule 4).
@@ -146,11 +193,14 @@ export class OwnBlocks {
       this.#isLogShort = true;
   }
 
-  /** An own block entered the DAG: after its sync or its certificate, from the block log, or from another member. */
+  /**
+   * Records that a block of this member has entered the DAG. That happens when a new block is durable or certified, when the
+   * block log is read at the start, or when another member sends the block.
+   */
   accepted(block: Block): void {
     if (block.round === this.#proposed?.round) this.#proposed = undefined;
     if (this.#isWithdrawn(block)) this.#trace("withdrawn-certified", { round: block.round });
-    // A certified block is another object than its proposal.
+    // A certified block is a different object from its proposal, so move the tickets over.
     const at = this.#unordered.findIndex(({ round }) => round === block.round);
     const made = this.#unordered[at];
     if (made !== undefined && made !== block && equalBytes(made.digest, block.digest)) {
@@ -162,21 +212,28 @@ export class OwnBlocks {
     this.found(block.round, block);
   }
 
-  /** Call it when the block log may lack own blocks. */
+  /**
+   * Stops this member from making or signing blocks until a recovery has ended. Call it when the block log may lack blocks that
+   * this member has made.
+   */
   becomeUnknown(): void {
     this.#chain = { kind: "unknown" };
     this.#isLogShort = false;
     this.#proposed = undefined;
   }
 
-  /** The next block may leave out earlier ones. Members sign such a block only two rounds above the last one. */
+  /**
+   * Allows this member's next block to omit the reference to its previous block, as is needed after a lost disk or a withdrawn
+   * proposal. The next block will be in round `roundMin` or later. It will also be at least two rounds above the previous block,
+   * because other members would not sign it otherwise.
+   */
   becomeBroken(roundMin: Round): void {
     this.#chain = { kind: "broken", roundMin: Math.max(roundMin, this.#round + 2) };
   }
 
   /**
-   * Byzantine mode: withdraws the proposal. Members may have signed it, so it can still be certified and ordered. Its commands stay
-   * with it until it is ordered or below the horizon.
+   * Byzantine mode: stops proposing this member's current block. Members may have signed it, so it can still be certified and
+   * committed. Its commands are therefore not submitted again unless the block falls below the horizon.
    */
   withdraw(roundMin: Round, now: Millis): void {
     invariant(this.#proposed !== undefined, "only a proposal can be withdrawn");
@@ -188,7 +245,8 @@ export class OwnBlocks {
   }
 
   /**
-   * Call it after the committer has advanced. Resubmits or fails the commands of blocks that were not ordered in time.
+   * Resubmits or fails the commands of this member's blocks that were not committed in time. Call it after new slots have been
+   * decided.
    */
   advanced(horizon: Round, now: Millis): void {
     this.submitAgain(horizon);
@@ -200,11 +258,12 @@ export class OwnBlocks {
   }
 
   /**
-   * Resubmits the commands of own blocks at or below the horizon. If later own commands were ordered first, the earlier
-   * commands fail instead. While later own commands can still be ordered, the earlier commands wait.
+   * Resubmits the commands of this member's blocks that have fallen to the horizon or below without being committed. That is safe
+   * because no commit can contain such a block (safety.md, rule 22). A block above the horizon could still be committed, so
+   * resubmitting its commands could apply them twice.
    *
-   * No commit can order a block at or below the horizon (safety.md, rule 22). Above it, a late commit could still order the first
-   * block, and the commands would be applied twice.
+   * A member's commands must keep their order. So if a later block of this member has been committed, the commands of the
+   * earlier, uncommitted blocks fail instead. And while a later block can still be committed, nothing is resubmitted.
    */
   submitAgain(horizon: Round): void {
     const unordered = this.#unordered;
@@ -223,12 +282,16 @@ export class OwnBlocks {
     }
   }
 
-  /** Removes the blocks whose tickets wait, and that no commit has ordered. */
+  /** Removes and returns this member's blocks that are in no commit, and whose commands still wait for a result. */
   takeUnordered(): readonly Block[] {
     return this.#unordered.splice(0);
   }
 
-  /** Fails all tickets, because this replica will not learn their result. `ordered`: blocks of commits that are not applied. */
+  /**
+   * Fails the pending commands in this member's own blocks with the outcome `unknown`, because this replica will not learn their
+   * results. That covers the blocks that are not in a commit yet, and those in `ordered`, which are the blocks of the commits
+   * that are not applied yet.
+   */
   abandon(ordered: readonly Block[]): void {
     this.#fail([...ordered, ...this.#unordered.splice(0)], "unknown");
   }

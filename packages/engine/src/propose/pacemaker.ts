@@ -5,33 +5,61 @@
 import type { AuthorIndex, Committee, Millis, Round } from "@quorate/core";
 import type { Dag } from "../dag/dag.ts";
 
-/** The inputs of `Pacemaker.next`, besides the DAG. */
+/** The inputs of `Pacemaker.next`, in addition to the DAG. */
 export interface PacemakerInputs {
-  /** Newest own block, durable or not. */
+  /** The round of the newest own block, durable or not. */
   readonly ownRound: Round;
-  /** Least round that is allowed after a lost disk or a withdrawal. */
+  /**
+   * The lowest round that this member's next block may have. It matters after the member has lost its disk or has withdrawn a
+   * proposal, because the member must then skip rounds.
+   */
   readonly roundMin: Round;
-  /** An own block is not durable yet. */
+  /** Whether an own block is not durable yet, or in Byzantine mode still waits for its certificate. */
   readonly isWriting: boolean;
-  /** Round of the first slot that is not passed. */
+  /** The round of the first slot that the ordering of commits has not moved past yet. */
   readonly undecidedRound: Round;
   /** Number of own commands that wait for a block. */
   readonly commands: number;
-  /** The next block should carry a tick. */
+  /** Whether the next block should be a tick, which forces a commit. */
   readonly isTicking: boolean;
-  /** Blocks are unordered, or a member or a read needs more rounds. */
+  /**
+   * Whether further rounds are needed, because blocks still wait for a commit, or because a recovering member or a read waits for
+   * more rounds.
+   */
   readonly isNeeded: boolean;
 }
 
-/** Bounds of `Pacemaker.batchMs`. */
+/**
+ * The lower limit of the time that a member waits for more commands or blocks, so that they share one round
+ * (`Pacemaker.batchMs`). `BATCH_MS_MAX` is the upper limit.
+ */
 const BATCH_MS_MIN: Millis = 2;
 const BATCH_MS_MAX: Millis = 8;
 /**
- * Clients usually send their next command as soon as they are answered. A block waits until this share of them has done so.
- * Otherwise most commands would miss the block, and take one round more.
+ * The fraction of the clients answered by the last commit for whose next commands this member waits briefly before it makes its
+ * next block. Clients usually send their next command as soon as they get a reply. Without the wait, most of these commands would
+ * miss the block, and take one round more.
  */
 const RETURNING_SHARE = 0.9;
-/** The replica waits only for members that made a block in this number of recent rounds. */
+/**
+ * The number of this member's own commands up to which a commit counts as small.
+ *
+ * After a commit, the member normally delays its next block until the clients that have just got their replies send their next
+ * commands. That delay also holds back the member's votes. It is useless if the clients send their next commands to a different
+ * replica, as etcd's client does. So after a small commit, the member waits only if clients have recently sent it their next
+ * commands promptly.
+ */
+const FEW_COMMANDS = 3;
+/**
+ * The threshold for `#returnRate`, the fraction of recent commits after which a client promptly sent a new command. It matters
+ * after a commit with at most `FEW_COMMANDS` of this member's commands. The member then delays its next block to wait for new
+ * commands only if the fraction is above this threshold.
+ */
+const RETURN_RATE_MIN = 0.75;
+/**
+ * Before this replica makes a block, it may wait for the blocks of other members. It waits only for a member that has made a
+ * block in this many recent rounds.
+ */
 const RECENT_ROUNDS = 3;
 
 export class Pacemaker {
@@ -39,22 +67,39 @@ export class Pacemaker {
   readonly #self: AuthorIndex;
   readonly #dag: Dag;
   readonly #linked: boolean[];
-  /** By member: the round up to which no own block waits for the member's blocks. */
+  /** For each member, the round up to which this replica makes its blocks without waiting for that member's blocks. */
   readonly #passedUpTo: Round[];
-  /** Usual time of a message to another member, and of a sync. */
+  /** The typical delay of a message to another member. `#syncMs` is the typical duration of a sync. */
   #messageMs: Millis = 1;
   #syncMs: Millis = 1;
-  /** Duration of all iterations since the last own block, and its moving average. */
+  /**
+   * The time that this replica has spent working since its last own block. `#roundWorkMs` is the moving average of that time per
+   * block.
+   */
   #workMs: Millis = 0;
   #roundWorkMs: Millis = 0;
   #wantedRound: Round = 0;
   #wantedSince: Millis = 0;
-  /** Own commands that were committed since the last block, and when the last of them was. */
+  /**
+   * The number of own commands that were committed since the last own block. `#committedAt` is the time of the last such commit.
+   */
   #committed = 0;
   #committedAt: Millis = 0;
-  /** Duration of all iterations. */
+  /**
+   * How often clients promptly send their next command to this member, from 0 to 1. Each commit of this member's commands gives
+   * one sample: 1 if a new command arrives within `batchMs` after the commit, and 0 if none does. The value is a moving average
+   * of these samples.
+   */
+  #returnRate = 1;
+  /**
+   * Whether this member's commands were just committed, and the pacemaker has not yet measured whether their clients quickly send
+   * new commands. That measurement updates `#returnRate`. It is made when a client sends a new command, or when `batchMs` has
+   * passed without one.
+   */
+  #isReturnPending = false;
+  /** The total time that the runtime has spent working, summed over all iterations of its loop. */
   workedMs: Millis = 0;
-  /** Of this member and the linked ones. */
+  /** The total stake of this member and of the members that are linked to it. */
   linkedStake: number;
   /** When to call `next` again; `Infinity` if only an input can change the result. */
   wakeAt: Millis = Number.POSITIVE_INFINITY;
@@ -68,12 +113,12 @@ export class Pacemaker {
     this.#passedUpTo = committee.members.map(() => 0);
   }
 
-  /** By member: whether its link is up. */
+  /** For each member, whether its link is up. */
   get linked(): readonly boolean[] {
     return this.#linked;
   }
 
-  /** Usual time until a block counts at another member. */
+  /** The typical time until another member can use a block of this member: one message delay, or two in Byzantine mode. */
   get messageMs(): Millis {
     return this.#messageMs;
   }
@@ -83,12 +128,19 @@ export class Pacemaker {
     this.#linked[member] = isLinked;
   }
 
-  /** Up to this round, own blocks do not wait for the member's blocks. */
+  /**
+   * Stops waiting for the blocks of `member` in the rounds up to `upTo`. In those rounds, this replica makes its own blocks
+   * without them.
+   */
   pass(member: AuthorIndex, upTo: Round): void {
     this.#passedUpTo[member] = upTo;
   }
 
-  /** Sets the usual time of one message. In Byzantine mode a block counts after two: a proposal and signatures. */
+  /**
+   * Updates `messageMs`, the time that a block of this member takes until another member can use it. `ms` is the measured delay
+   * of one message. In Byzantine mode, the time is twice that delay, because a block needs two messages: the proposal, and then
+   * the signatures.
+   */
   measuredMessage(ms: Millis): void {
     this.#messageMs = this.#committee.fault.byzantine > 0 ? 2 * ms : ms;
   }
@@ -103,26 +155,34 @@ export class Pacemaker {
   }
 
   /**
-   * How long to wait for expected commands, blocks or proposals, so that they share one round. Within its bounds, the
-   * wait is as long as the work for another round.
+   * How long this member waits for further commands, blocks or proposals that it expects soon, so that one round handles them
+   * together. The wait equals this replica's average working time per round, kept between `BATCH_MS_MIN` and `BATCH_MS_MAX`.
    */
   get batchMs(): Millis {
     return Math.min(BATCH_MS_MAX, Math.max(BATCH_MS_MIN, this.#roundWorkMs));
   }
 
-  /** Reports that own commands are committed. Their clients are about to get replies. */
+  /**
+   * Records that this many of this member's own commands have been committed. Their clients are about to get replies, and may
+   * then send new commands.
+   */
   committed(commands: number, now: Millis): void {
     this.#committed += commands;
     this.#committedAt = now;
+    this.#isReturnPending = true;
   }
 
-  /** Clears `wakeAt`. While the member may make no block, a past time would wake it in a busy loop. */
+  /**
+   * Clears `wakeAt`, the time at which the member wants to check again whether to make a block. Call it while the member may make
+   * no block at all. Otherwise that time would pass and stay in the past, and the event loop would wake up continuously.
+   */
   cancelWait(): void {
     this.wakeAt = Number.POSITIVE_INFINITY;
   }
 
-  /** The round for which to make a block now; 0 for none. */
+  /** Returns the round in which to make a block now, or 0 if no block is due. */
   next(now: Millis, inputs: PacemakerInputs): Round {
+    if (this.#isReturnPending) this.#measureReturn(now, inputs.commands);
     const round = this.#next(now, inputs);
     if (round === 0) return 0;
     this.#committed = 0;
@@ -147,14 +207,39 @@ export class Pacemaker {
     if (round < tip) return round;
     const until = Math.max(
       this.#isReady(round) ? now : this.#membersUntil(now, round, isWanted),
-      commands < this.#committed * RETURNING_SHARE ? this.#committedAt + this.batchMs : now,
+      this.#expectsCommands(commands) ? this.#committedAt + this.batchMs : now,
     );
     if (now >= until) return round;
     this.wakeAt = until;
     return 0;
   }
 
-  /** The end of the wait for the blocks of other members. */
+  /**
+   * Updates `#returnRate`, which measures how often a client sends a new command promptly after a commit. A commit counts as a
+   * success if a command arrives within `batchMs`, and otherwise as a failure. It counts whether or not this member has delayed a
+   * block to wait for that command.
+   */
+  #measureReturn(now: Millis, commands: number): void {
+    const isLate = now >= this.#committedAt + this.batchMs;
+    if (!isLate && commands === 0) return;
+    this.#returnRate += ((isLate ? 0 : 1) - this.#returnRate) / 16;
+    this.#isReturnPending = false;
+  }
+
+  /**
+   * Whether more commands are likely to arrive soon from the clients that have just got their replies. `commands` is the number
+   * that has arrived so far.
+   */
+  #expectsCommands(commands: number): boolean {
+    if (commands >= this.#committed * RETURNING_SHARE) return false;
+    return this.#committed > FEW_COMMANDS || this.#returnRate > RETURN_RATE_MIN;
+  }
+
+  /**
+   * Returns the time until which this member waits for other members' blocks before it makes its own block in this round. If
+   * `isWanted` is false, the round is needed only to commit earlier blocks. The wait is then longer, because blocks that are in
+   * transit usually do that.
+   */
   #membersUntil(now: Millis, round: Round, isWanted: boolean): Millis {
     if (this.#wantedRound !== round) {
       this.#wantedRound = round;
@@ -165,7 +250,10 @@ export class Pacemaker {
     return this.#wantedSince + (isWanted ? Math.max(this.batchMs, usual / 4) : usual * 3);
   }
 
-  /** Whether all active members have a block in the round before, or a quorum already has blocks in this round. */
+  /**
+   * Whether this member need not wait for other members before it makes its block for this round. That is the case if all
+   * connected, recently active members have a block in the round before, or if a quorum already has blocks in this round.
+   */
   #isReady(round: Round): boolean {
     const { thresholds } = this.#committee;
     if ((this.#dag.at(round)?.stake ?? 0) >= thresholds.quorum) return true;

@@ -7,70 +7,89 @@ import type { Rules, Tuning } from "../options.ts";
 import type { CommandWriter, Ticket } from "../ports.ts";
 
 const BUFFER_BYTES_MIN = 512;
-/** The limit for waiting bytes is the amount that the cluster commits in this time. */
+/**
+ * The longest time that an accepted command should wait for its commit. To achieve that, the queue accepts only as many bytes as
+ * the cluster currently commits in this time.
+ */
 const WAIT_MS_MAX = 2000;
 const MEASURED_MS = 200;
-/** Limit for the commands of all members in one round, so that no commit blocks a replica for long. */
+/** The maximum number of commands of all members together in one round, so that no commit blocks a replica for long. */
 const ROUND_COMMANDS_MAX = 6000;
 
-/** In Byzantine mode, members sign no block with more commands. So a higher limit needs a feature level. */
+/**
+ * Returns the maximum number of commands in one block. In Byzantine mode, members refuse to sign a block with more commands. So
+ * all members must agree on the limit, and raising it needs a new feature level.
+ */
 export const blockCommandsMax = (members: number): number => Math.ceil(ROUND_COMMANDS_MAX / members);
 
 /** The commands of one future block. */
 export interface Payload {
   readonly buffer: Uint8Array;
-  /** Where the commands begin; the header ends here. */
+  /** The offset in `buffer` at which the commands begin. The block's header ends at this offset. */
   readonly start: number;
   readonly end: number;
   readonly tickets: readonly Ticket[];
 }
 
-/** Commands that move to another runtime. */
+/**
+ * A group of commands that this replica's clients have submitted, and that one epoch's runtime hands over to the runtime of the
+ * next epoch.
+ */
 export interface OwnCommands<T extends Ticket> {
-  /** The round of the own block with the commands; 0 if no commit can order them. */
+  /** The round of this member's block that contains the commands; 0 if they are in no block that could still be committed. */
   readonly round: Round;
   readonly payload: Uint8Array;
   readonly tickets: readonly T[];
 }
 
-/** The core's source of commands. */
+/** The queue from which the protocol (`EpochCore`) takes the commands for this member's blocks. */
 export interface PayloadSource {
   /** Number of commands that wait for a block. */
   readonly count: number;
   /** Takes the commands for the next block. */
   take(): Payload | undefined;
-  /** Puts the commands of a block that can never be ordered at the head of the queue. */
+  /** Puts the commands of a block that can never be committed back at the head of the queue. */
   again(payload: Uint8Array, tickets: readonly Ticket[]): void;
-  /** Releases the bytes of commands that have failed. */
+  /**
+   * Reports that commands of this total size have failed, so that they no longer count towards the limit for uncommitted
+   * commands.
+   */
   abandoned(bytes: number): void;
 }
 
 export class Submissions<T extends Ticket> implements CommandWriter<T>, PayloadSource {
   readonly bytesMax: number;
   readonly #waitingBytesMax: number;
-  /** The current limit for `waitingBytes`. It falls if commits are slow. */
+  /**
+   * The current limit for `waitingBytes`, the total size of the submitted commands that are not committed yet. It is lowered if
+   * the measured commit rate is too low to commit that many bytes within `WAIT_MS_MAX`.
+   */
   #limit: number;
-  /** While full blocks wait: the start of the measurement, and the bytes committed since then. */
+  /**
+   * The running measurement of how fast this member's commands are committed: the time at which it began, and the bytes committed
+   * since then. The rate is measured only while enough commands wait to fill whole blocks.
+   */
   #measured: { readonly since: Millis; bytes: number } | undefined;
   readonly #commandsMax: number;
   readonly #added: () => void;
-  /** Room for the largest header. */
+  /** The offset at which the commands begin in the buffer for a future block. It leaves room for the largest block header. */
   readonly #start: number;
   buffer: Uint8Array;
   #end: number;
   #tickets: T[] = [];
-  /** Full payloads that wait for a block, oldest first. */
+  /** The buffers of commands that have reached the size of one block, and wait to be put into blocks, oldest first. */
   #full: Payload[] = [];
   #waitingBytes = 0;
-  /** Set while the replica refuses commands. */
+  /** Whether the replica currently refuses new commands. */
   closed = true;
   /**
-   * While set, no block takes commands, so they can still fail as `not-applied`. Set without a quorum, while
-   * commits wait for the state machine, and at the limit of `PayloadRateLimit`.
+   * Whether waiting commands are kept out of blocks for now. A command that is in no block can still fail with the definite
+   * outcome `not-applied`. True while there is no quorum, while commits wait for the state machine, and while this member is at
+   * its rate limit.
    */
   isHeld = false;
 
-  /** `added` is called after each new command. */
+  /** Creates the queue of the commands that wait for a block. `added` is called after each new command. */
   constructor(members: number, rules: Rules, tuning: Tuning, added: () => void) {
     this.#added = added;
     this.bytesMax = rules.payloadBytesMax - COMMAND_OVERHEAD;
@@ -89,12 +108,15 @@ export class Submissions<T extends Ticket> implements CommandWriter<T>, PayloadS
     return this.#waitingBytes >= this.#limit;
   }
 
-  /** Bytes of all commands that are not committed yet. */
+  /** The total size of the submitted commands that are not committed yet. */
   get waitingBytes(): number {
     return this.#waitingBytes;
   }
 
-  /** Releases the bytes of committed commands, and adapts the limit to the rate of commits. */
+  /**
+   * Records that `bytes` of this member's submitted commands are committed, and so no longer count as waiting. It also adapts the
+   * limit on the bytes of waiting commands to the measured rate at which commands are committed.
+   */
   committed(bytes: number, now: Millis): void {
     this.#waitingBytes -= bytes;
     if (this.#waitingBytes < this.bytesMax) {
@@ -148,7 +170,7 @@ export class Submissions<T extends Ticket> implements CommandWriter<T>, PayloadS
     for (const { tickets } of this.drain()) for (const ticket of tickets) ticket.fail("not-applied");
   }
 
-  /** Removes all commands that no block carries. */
+  /** Removes and returns all commands that are not in a block yet. */
   drain(): readonly OwnCommands<T>[] {
     const commands: OwnCommands<T>[] = [];
     for (let next = this.#next(); next !== undefined; next = this.#next()) {
@@ -159,7 +181,10 @@ export class Submissions<T extends Ticket> implements CommandWriter<T>, PayloadS
     return commands;
   }
 
-  /** Adds the commands of an earlier runtime, also above the limit. */
+  /**
+   * Queues commands that the replica had accepted before this runtime started, and that the previous runtime has not committed.
+   * They are queued even if they exceed the limit on the total size of waiting commands.
+   */
   carry({ payload, tickets }: OwnCommands<T>): void {
     let at = 0;
     for (const ticket of tickets) {

@@ -12,23 +12,35 @@ import type { Checkpoints } from "../order/checkpoints.ts";
 import type { LogRecord, Ports } from "../ports.ts";
 import type { Budgets } from "./budgets.ts";
 
-/** Each search is charged as this many bytes, even if it finds no block. */
+/**
+ * The fixed cost, in bytes, that is charged to a member's budget each time that this replica searches for blocks for it, even if
+ * the search finds none.
+ */
 const SEARCH_BYTES = 4096;
 
 interface Want {
   readonly rounds: readonly Round[];
   readonly position: number;
-  /** The parts that the answer may still have, this one included. */
+  /**
+   * The number of batches of blocks that this replica may still send in answer to the request, including the current one. Each
+   * batch has up to `Tuning.bulkBytesMax` bytes.
+   */
   readonly parts: number;
 }
 
 /** The unanswered requests of one member. */
 interface Requests {
-  /** A newer request replaces an older one. */
+  /**
+   * The member's pending request for the blocks that it lacks in a range of rounds (`WANT`). A newer request replaces an older
+   * one.
+   */
   want: Want | undefined;
-  /** Single blocks, in order. */
+  /** The single blocks that the member has requested (`FETCH`), in order. */
   blocks: Block[];
-  /** Byzantine mode, by author: the member asked for a block that is not here yet. It gets each new block up to that round. */
+  /**
+   * Byzantine mode: the member's requests for future blocks, which this replica does not have yet, by author. When this replica
+   * gets a new block of such an author, above round `after` and up to round `upTo`, it forwards the block to the member.
+   */
   readonly ahead: Map<AuthorIndex, { after: Round; upTo: Round }>;
   isReading: boolean;
 }
@@ -36,9 +48,12 @@ interface Requests {
 interface AnswersOptions {
   readonly budgets: Budgets;
   readonly checkpoints: Checkpoints;
-  /** Bytes of one part of an answer. */
+  /** The size of one part of an answer to a member's request for missing blocks (`WANT`). */
   readonly bytesMax: number;
-  /** Called after each read of the block log: `run` can then serve the next request. */
+  /**
+   * Called after each read of the block log has finished. The callback must schedule a call of `Answers.run`, which can then
+   * serve the next request.
+   */
   readDone(): void;
 }
 
@@ -74,7 +89,10 @@ export class Answers {
     }));
   }
 
-  /** A member asks for single blocks. If its queue is full, it must ask again. */
+  /**
+   * Handles a member's request for individual blocks, by queueing these blocks to be sent. Each member's queue is limited. Blocks
+   * that do not fit into it are dropped, and the member must ask again.
+   */
   fetch(from: AuthorIndex, refs: readonly BlockRef[]): void {
     const { committee, dag } = this.#core;
     const { ahead, blocks } = this.#requests[from]!;
@@ -90,7 +108,10 @@ export class Answers {
     }
   }
 
-  /** A member asks for the blocks above these rounds, by author, oldest first. */
+  /**
+   * Stores a member's request for missing blocks, which `run` answers later, oldest blocks first. The request names a round for
+   * each author, and asks for all blocks of that author above the round.
+   */
   want(from: AuthorIndex, want: Want): void {
     this.#requests[from]!.want = want;
   }
@@ -140,7 +161,11 @@ export class Answers {
     else this.#sendAbove(to, want);
   }
 
-  /** Ends a part after which more blocks follow. The next part needs no request, which would cost a round trip. */
+  /**
+   * Continues the answer to a member's request for missing blocks. Call it after sending one part of the answer, if more blocks
+   * follow. If the request allows a further part, the method queues that part, which saves a round trip. Otherwise it tells the
+   * member to ask again.
+   */
   #continue(to: AuthorIndex, { parts, position, rounds }: Want): void {
     if (parts > 1) this.#requests[to]!.want ??= { rounds, position, parts: parts - 1 };
     else this.#send(to, { kind: SYNC_DONE, outcome: MORE, position });
@@ -160,8 +185,10 @@ export class Answers {
   }
 
   /**
-   * For a member that has the author's blocks up to `round`: the round above which it lacks blocks; `Infinity` if it
-   * lacks none. The result exceeds `round` if the author made no blocks in the deleted rounds.
+   * Determines which blocks of `author` to send to a member that has them up to `round`. Returns the round above which to send
+   * them, or `Infinity` if this replica has no newer block of that author. Usually the result is `round` itself. It is higher if
+   * the rounds directly after `round` are no longer in memory, but the author is known to have made no blocks in them. Skipping
+   * these rounds saves a read of the block log.
    */
   lacksAbove(round: Round, author: AuthorIndex): Round {
     const { dag } = this.#core;
@@ -172,7 +199,10 @@ export class Answers {
     return block === undefined || block.recovered ? round : block.round - 1;
   }
 
-  /** Returns false, and sends nothing, if the oldest block is not in memory. */
+  /**
+   * Answers a member's request for missing blocks (`WANT`) from the DAG in memory, and sends one part (a batch of limited size)
+   * of that answer. Returns false, and sends nothing, if the oldest needed block is not in memory.
+   */
   #sendFromMemory(to: AuthorIndex, { parts, rounds }: Want, above: Round): boolean {
     const { dag } = this.#core;
     const blocks: Block[] = [];
@@ -225,7 +255,10 @@ export class Answers {
     });
   }
 
-  /** Sends blocks, each author's in order. In Byzantine mode most of them need no signatures. */
+  /**
+   * Sends blocks, which must be in order of rounds for each author. In Byzantine mode, most of them are sent without signatures,
+   * because the certificate of a later block of the same author also proves them.
+   */
   #sendBlocks(to: AuthorIndex, blocks: readonly Block[]): void {
     const next = new Map<AuthorIndex, Block>();
     const frames = blocks.map(({ bytes }) => bytes!);
@@ -239,7 +272,11 @@ export class Answers {
     for (const frame of frames) this.#sendFrame(to, frame);
   }
 
-  /** For a stripped block: the author's next blocks, up to the first one with a certificate. */
+  /**
+   * Returns the blocks that a peer needs to verify a block that is stored without signatures. These are the author's next blocks,
+   * up to the first one with a certificate, because the signatures of a block also prove its author's previous block. The result
+   * is empty for a block that has its own signatures.
+   */
   #proofOf({ author, isStripped, round }: Block): readonly Block[] {
     const proof: Block[] = [];
     for (let above = round + 1; isStripped && above <= lastRoundOfChain(round); above++) {

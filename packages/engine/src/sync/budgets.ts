@@ -5,17 +5,22 @@ import type { Tuning } from "../options.ts";
 import type { Tracer } from "../trace-events.ts";
 
 /**
- * - `bytes`: bytes of blocks that are read from the block log or sent for the member.
- * - `certificates`: certificates from the member that were checked, and whose blocks were not kept.
+ * A kind of work that this replica does for another member, and that is limited per second for each member:
+ *
+ * - `bytes`: reading blocks from the block log for that member, or sending blocks to it, counted in bytes.
+ * - `certificates`: checking certificates from that member for blocks that are then not kept.
  */
 export type Resource = "bytes" | "certificates";
 
-/** A member that was idle may spend the budget of this much time at once. */
+/** The burst size of each budget, as a time: a member that was idle may use at once as much as its rate allows in this time. */
 const BURST_MS: Readonly<Record<Resource, Millis>> = { bytes: 50, certificates: 1000 };
 const CERTIFICATES_PER_SECOND = 100;
 
 interface Account {
-  /** The time at which the budget has paid for all requests so far. */
+  /**
+   * The time at which the member's rate limit will have covered all work that this replica has done for the member so far. Each
+   * request moves this time forward by its cost divided by the allowed rate.
+   */
   paidAt: Millis;
   isExhausted: boolean;
 }
@@ -38,7 +43,10 @@ export class Budgets {
     this.#trace = trace;
   }
 
-  /** Whether the member has budget left. */
+  /**
+   * Whether this replica may spend more of `resource` (bytes or certificates) on the member now, without exceeding that member's
+   * rate limit.
+   */
   allows(member: AuthorIndex, resource: Resource, now: Millis): boolean {
     const account = this.#accounts[member]![resource];
     if (now >= account.paidAt) account.isExhausted = false;
@@ -48,7 +56,10 @@ export class Budgets {
     return false;
   }
 
-  /** The time from which the member has budget left. */
+  /**
+   * Returns the time from which this replica may again do work of the kind `resource` for the member, without exceeding that
+   * member's budget.
+   */
   allowedAt(member: AuthorIndex, resource: Resource): Millis {
     return this.#accounts[member]![resource].paidAt - BURST_MS[resource];
   }

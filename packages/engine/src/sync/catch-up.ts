@@ -5,27 +5,42 @@ import type { EpochCore } from "../core.ts";
 import { WANT } from "../frame-kinds.ts";
 import { GONE, type Message, MORE, type Outcome, PARTS_MAX } from "../messages.ts";
 
-/** After this time without an answer, the replica asks the next source. */
+/**
+ * While this replica fetches missing blocks from a member, the time without an answer after which it asks the next member
+ * instead.
+ */
 const TIMEOUT_MS = 500;
-/** After this time, the replica changes the source in any case. A Byzantine source could answer slowly without end. */
+/**
+ * The longest time for which a replica that is catching up fetches blocks from one member. It then switches to another member in
+ * any case, because a Byzantine member could answer slowly forever.
+ */
 const TURN_MS = 10_000;
 /**
- * In Byzantine mode a source is interrupted after this time, unless the DAG grows at the rate below. Otherwise a source could fill
- * each of its turns with useless blocks, and the quorum may be waiting for this member. An honest source may first have to read a
- * long part of its block log that this member has already. So an interrupted turn continues at the same position after the other sources.
+ * In Byzantine mode, the initial time that a member gets to supply missing blocks to this replica, before the replica switches to
+ * another member. The member gets one more millisecond for every `BYTES_PER_MS` bytes of blocks that the replica accepts. Without
+ * this limit, a Byzantine member could send useless blocks for the whole of `TURN_MS`, while the quorum may be waiting for this
+ * replica.
+ *
+ * An honest member can also exceed this time, because it may first have to read many blocks of its block log that this replica
+ * already has. So when the replica returns to that member after trying the others, the member continues its answer at the
+ * position where it was interrupted.
  */
 const UNEARNED_MS = 1000;
 const BYTES_PER_MS = 100;
-/** The pause between a complete answer and the next request. */
+/** The pause between a member's complete answer to a request for missing blocks and this replica's next such request. */
 const PAUSE_MS = 20;
-/** After a faster answer, the next one may have twice as many parts; after a slower one, half as many. */
+/**
+ * The target duration of one answer to a request for missing blocks. After a faster answer, the next request asks for twice as
+ * much data; after a slower one, for half as much.
+ */
 const ANSWER_MS = 2000;
 
 const REPLAY_MS_MIN = 30_000;
 
 /**
- * How long a source keeps the blocks since a snapshot whose transfer took `stateMs`. A receiver that needs longer for the blocks
- * than for the snapshot cannot catch up.
+ * Returns how long a source keeps the blocks that follow a snapshot, so that the receiver can fetch them. That is `stateMs`, the
+ * time that the transfer of the snapshot took, but at least `REPLAY_MS_MIN`. Keeping them longer would not help, because a
+ * receiver that needs longer for the blocks than for the snapshot cannot catch up.
  */
 export function replayMs(stateMs: Millis): Millis {
   return Math.max(REPLAY_MS_MIN, stateMs);
@@ -34,29 +49,52 @@ export function replayMs(stateMs: Millis): Millis {
 export class CatchUp {
   readonly #core: EpochCore;
   readonly #send: (to: AuthorIndex, message: Message) => void;
-  /** Newest round by author that each member reported. */
+  /** For each member, the newest round of each author that the member has reported. */
   readonly #reported: (readonly Round[])[];
-  /** The highest round that each linked member reported, also if it cannot supply the blocks. */
+  /** The highest round that each linked member has reported, even if the member cannot supply the blocks. */
   readonly #highest: Round[];
-  /** A member may have more blocks. While this is false, iterations skip the comparison. */
+  /**
+   * Whether another member may have blocks that this replica lacks. While this is false, the replica saves the work of comparing
+   * its own rounds with those of the other members in each iteration of the event loop.
+   */
   #isBehind = false;
   #source: AuthorIndex | undefined;
-  /** The position at which the source continues in its block log; 0 for the first needed block. */
+  /**
+   * The position in the block log of the member that supplies the missing blocks, from which that member should continue to send
+   * them; 0 to start at the first needed block.
+   */
   #position = 0;
   #asked: readonly Round[] = [];
   #askedAt: Millis = 0;
   #heardAt: Millis = 0;
   #parts = 1;
-  /** When the turn of the source began or continued, `acceptedBytes` of the core at that time, and when the turn ends. */
+  /**
+   * The progress of the current turn, which is the period in which this replica fetches its missing blocks from one member. `at`
+   * is the time at which the turn began or resumed, and `endsAt` the time at which it ends. `bytes` is the total size of all
+   * blocks that had been added to the DAG at the time `at`, from which the bytes supplied in this turn are computed.
+   */
   #turn = { at: 0, bytes: 0, endsAt: 0 };
-  /** By source: where its next turn continues, and the time that this turn has. */
+  /**
+   * For each member that was interrupted while it sent missing blocks to this replica: the position in its block log from which
+   * it continues when it is asked again, and the time that it then has left for sending.
+   */
   readonly #interrupted = new Map<AuthorIndex, { position: number; readonly leftMs: Millis }>();
-  /** By source: the number of its turns that have ended in the middle of an answer, since this replica was last up to date. */
+  /**
+   * This replica fetches missing blocks from one member at a time, and each member gets a turn of limited length. For each
+   * member, this counts the turns that ended in the middle of its answer, since this replica was last up to date.
+   */
   readonly #unfinishedTurns = new Map<AuthorIndex, number>();
   #lastSource = -1;
-  /** Members that answered `GONE` since the last restore, with the own commit index and their round at that time. */
+  /**
+   * The members that have answered a request for missing blocks with `GONE`, which means that they have deleted these blocks.
+   * Each entry has this replica's commit index and the member's highest round at the time of the answer. Only answers since the
+   * last restore of a snapshot count.
+   */
   readonly #forgotten = new Map<AuthorIndex, { readonly index: CommitIndex; readonly round: Round }>();
-  /** After a restore: the time until which its sources keep the blocks since the snapshot. */
+  /**
+   * The time until which the members that supplied the last restored snapshot keep the blocks that follow that snapshot. Until
+   * then, this replica asks for another snapshot only if no member can supply those blocks (see `needsState`).
+   */
   #replayUntil: Millis = 0;
   #keepers: readonly AuthorIndex[] = [];
   #pauseUntil: Millis = 0;
@@ -79,7 +117,10 @@ export class CatchUp {
     return (this.#reported[member]![author] ?? 0) >= round;
   }
 
-  /** The number of rounds by which an honest member is ahead of this replica. */
+  /**
+   * The number of rounds by which this replica is certainly behind at least one honest member, according to the rounds that the
+   * members have reported.
+   */
   get roundsBehind(): Round {
     const { committee, dag, committer } = this.#core;
     const reported = this.#highest.map((round, member) => ({ round, member }));
@@ -98,12 +139,18 @@ export class CatchUp {
     if (this.#source === member) this.#source = undefined;
   }
 
-  /** Whether this replica waits for an answer of the member. No frame changes the order of the sources. */
+  /**
+   * Whether this replica is currently fetching missing blocks from this member. Only this replica selects that member; a peer
+   * cannot take the role by sending frames.
+   */
   isSource(member: AuthorIndex): boolean {
     return member === this.#source;
   }
 
-  /** Takes the `SYNC_DONE` of the source's answer. */
+  /**
+   * Handles the frame (`SYNC_DONE`) with which the supplying member ends its answer, and asks for more blocks if that member has
+   * any.
+   */
   ended(from: AuthorIndex, outcome: Outcome, position: number, now: Millis): void {
     // A slow source may have been asked twice. To continue both answers would double the traffic.
     if (outcome === MORE && position > 0 && position <= this.#position) return;
@@ -122,13 +169,20 @@ export class CatchUp {
     }
   }
 
-  /** Takes a `SYNC_DONE` that arrives after the turn of its sender. Otherwise a slow source would repeat the same part in each turn. */
+  /**
+   * Handles the frame that ends a member's answer to a request for blocks (`SYNC_DONE`), if this replica has meanwhile begun to
+   * ask another member. It remembers the position that the answer has reached in the first member's block log, so that a later
+   * request can continue there. Otherwise a slow member would send the same blocks each time that it is asked.
+   */
   endedLate(from: AuthorIndex, outcome: Outcome, position: number): void {
     const interrupted = this.#interrupted.get(from);
     if (interrupted !== undefined && outcome === MORE) interrupted.position = Math.max(interrupted.position, position);
   }
 
-  /** Call it after a restore. The `keepers` keep the blocks since the snapshot until `replayUntil`. */
+  /**
+   * Resets the catch-up after a snapshot has been restored. `keepers` are members that have supplied the snapshot. They keep the
+   * blocks that follow the snapshot until the time `replayUntil`, so that this replica can fetch them.
+   */
   restored(replayUntil: Millis, keepers: readonly AuthorIndex[]): void {
     this.#forgotten.clear();
     this.#interrupted.clear();
@@ -138,9 +192,12 @@ export class CatchUp {
   }
 
   /**
-   * Whether the replica needs a snapshot, because an honest member has deleted the needed blocks. Shortly after a
-   * restore, all sources must have deleted them: another snapshot would take as long, and leave this member as far
-   * behind.
+   * Whether the replica needs a snapshot to catch up. Normally that is the case once an honest member has deleted blocks that the
+   * replica still lacks.
+   *
+   * Shortly after the replica has restored a snapshot, all members that could supply these blocks must have deleted them. A
+   * second snapshot is unlikely to help then: copying it would take as long as copying the first, so the replica would end up
+   * just as far behind.
    */
   needsState(now: Millis): boolean {
     if (this.#forgotten.size === 0) return false;
@@ -155,14 +212,24 @@ export class CatchUp {
     return this.#sources().every(hasForgotten);
   }
 
-  /** A later commit alone does not void a `GONE`: a Byzantine member could supply a few old blocks after each one. */
+  /**
+   * Whether the member has answered that it has deleted the blocks that this replica needs (`GONE`), and that answer still
+   * applies. The answer stops applying once this replica has both made a new commit and reached the round at which the member was
+   * when it answered.
+   *
+   * A new commit alone is not enough. A Byzantine member could otherwise supply a few old blocks after each such answer, and so
+   * keep this replica from ever fetching the snapshot that it needs.
+   */
   #hasForgotten(member: AuthorIndex): boolean {
     const { dag, committer } = this.#core;
     const gone = this.#forgotten.get(member);
     return gone !== undefined && (gone.index === committer.point.index || dag.top < gone.round);
   }
 
-  /** Call it for each received block. A block from the source restarts the timeout. */
+  /**
+   * Handles a block that has arrived from the member `from`. If this replica is fetching missing blocks from that member, the
+   * timeout for the member's answer starts again. Call it for each received block.
+   */
   progress(from: AuthorIndex, now: Millis): void {
     if (from === this.#source) this.#heardAt = now;
   }
@@ -201,10 +268,13 @@ export class CatchUp {
   }
 
   /**
-   * Whether the next turn of the source continues its unfinished answer.
+   * Decides how to ask the member `source` for missing blocks in its next turn. This replica fetches blocks from one member at a
+   * time, and calls this method when that member's turn has ended in the middle of its answer. Returns true to continue that
+   * answer where it stopped, and false to request a new answer from the start.
    *
-   * A new answer repairs a gap, and shows whether the source has deleted the needed blocks. But the source may have to read more than
-   * a turn's worth of known blocks before the first useful one. So it begins a new answer after 1, 2, 4 and 8 turns, and so on.
+   * A new answer resends blocks that were lost, and shows whether the member has deleted the needed blocks. But the member must
+   * then read again past the blocks that this replica already has, which may take more than one turn. So a new answer begins only
+   * after the 1st, 2nd, 4th and 8th unfinished turn, and so on.
    */
   continuesAnswer(source: AuthorIndex): boolean {
     const turns = (this.#unfinishedTurns.get(source) ?? 0) + 1;
@@ -216,7 +286,10 @@ export class CatchUp {
     this.#interrupted.set(source, { position: this.#position, leftMs });
   }
 
-  /** When the replica leaves the source, unless more blocks arrive. */
+  /**
+   * The time at which this replica stops fetching missing blocks from the current member and asks another one, unless more blocks
+   * arrive before then.
+   */
   get #dueAt(): Millis {
     return Math.min(this.#heardAt + TIMEOUT_MS, this.#turn.endsAt, this.#turn.at + this.earnedMs);
   }
@@ -236,8 +309,10 @@ export class CatchUp {
   }
 
   /**
-   * By author, the round up to which no block is needed: that of its newest block, or the horizon. A block with the flag
-   * `recovered` can leave out an older one, so a block below the newest one may be missing.
+   * Returns, for each author, the round above which this replica asks other members for that author's blocks. Normally it is the
+   * round of the author's newest block in the DAG. If an older block of the author is missing, it is the round below that block.
+   * Such a gap is possible because a block with the flag `recovered` need not reference its author's earlier blocks. The result
+   * is never below the horizon.
    */
   #rounds(): Round[] {
     const { committee, dag, blockManager, committer } = this.#core;
@@ -247,13 +322,16 @@ export class CatchUp {
     return rounds.map((round) => Math.max(round, committer.horizon));
   }
 
-  /** Chooses the sources in round-robin order. */
+  /**
+   * Returns the next member to ask for missing blocks, or undefined if no linked member has any. The members that have such
+   * blocks are chosen in round-robin order.
+   */
   #chooseSource(): AuthorIndex | undefined {
     const sources = this.#sources();
     return sources.find((member) => member > this.#lastSource) ?? sources[0];
   }
 
-  /** The linked members that have blocks which this replica lacks. */
+  /** Returns the linked members that have blocks that this replica lacks. */
   #sources(): readonly AuthorIndex[] {
     const { dag, blockManager, pacemaker } = this.#core;
     const own = this.#rounds();

@@ -58,7 +58,10 @@ export class Fetcher {
     }
   }
 
-  /** Never the same member twice in a row while another one is linked. */
+  /**
+   * Chooses the member to ask for a missing block in this attempt. Never chooses the same member twice in a row while another
+   * member is linked.
+   */
   #peerFor({ author, holder }: MissingBlock, attempt: number): AuthorIndex | undefined {
     const { linked } = this.#core.pacemaker;
     const others = [...linked.keys()].filter((member) => member !== holder && member !== author);

@@ -16,7 +16,10 @@ import type { Message } from "../messages.ts";
 import { RECOVERY_RECORD } from "../record-kinds.ts";
 import type { SyncedBlockLog } from "../synced-block-log.ts";
 
-/** The second byte of a record of the recovery. */
+/**
+ * The value of the second byte of a recovery record in the block log if the record says that a recovery has begun. `ENDED` is the
+ * value if it says that the recovery has ended.
+ */
 const BEGUN = 1;
 const ENDED = 0;
 
@@ -27,41 +30,57 @@ interface Reply {
 
 type State =
   | { readonly kind: "none" }
-  /** Collects the replies of the other members, and the blocks that these report. */
+  /**
+   * The first phase of a recovery. The member asks the other members which blocks they have, and collects their replies and the
+   * blocks that these replies name.
+   */
   | { readonly kind: "asking"; readonly replies: Map<AuthorIndex, Reply> }
-  /** Waits until the DAG reaches the round of the first own block. */
+  /** The member waits until the DAG reaches the round of its first new block. */
   | { readonly kind: "rejoining" }
-  /** The first own block and the end of the recovery wait for a sync. */
+  /**
+   * The member has written its first new block, and the record that ends the recovery, to the block log. It waits for the sync
+   * that makes them durable.
+   */
   | { readonly kind: "writing"; readonly round: Round };
 
 const RESEND_MS = 200;
-/** Another member's request expires after this time. */
+/**
+ * How long this replica remembers that another member is recovering from a lost disk, after that member's last request. The
+ * recovering member repeats its request every `RESEND_MS`.
+ */
 const REQUEST_MS = 5 * RESEND_MS;
 
 /**
- * The highest round in which a member can have made or signed a block before it lost its disk (safety.md, rule 19). `highest` is the
- * highest round that a read quorum of other members has named for its own blocks since the loss. An answer needs no id to be that
- * fresh, because a process gets no frame that was sent to an earlier one (`Links`) or in another epoch (rule 25).
+ * Returns the highest round in which a member can have made or signed a block before it lost its disk (safety.md, rule 19). After
+ * the loss, the member asks the others for the rounds of their newest blocks, until it has as many answers as a read barrier
+ * needs (a read quorum). `highest` is the highest round in these answers.
  *
- * A block of round x references a quorum of round x − 1, whose blocks were durable at their authors. That quorum shares an honest
- * member with the read quorum, and that member has named at least x − 1. So x is at most `highest` + 1.
+ * Suppose that the member made or signed a block of round x. That block references blocks of a quorum in round x − 1, which were
+ * durable at their authors. One honest member of that quorum is also among those that answered, and it has reported at least x −
+ * 1. So x is at most `highest` + 1.
+ *
+ * The answers carry no request id, but they cannot be from before the loss: a process never receives a frame that was sent to an
+ * earlier process (`Links`) or in another epoch (rule 25).
  */
 const lastUsedRound = (highest: Round): Round => highest + 1;
 
 /**
- * The lowest round for the first block after a lost disk (safety.md, rule 19). It is `highest` + 3 in crash mode, which is all that
- * safety needs, and `highest` + 4 in Byzantine mode.
+ * Returns the lowest round in which a member may make a block after it has lost its disk (safety.md, rule 19). `highest` is the
+ * highest round that the other members have reported for their own blocks.
  *
- * The member may have a block in round `highest` + 1, so a second one there would be an equivocation. It must also leave out the round
- * after it. The lost block may list other blocks of its round, and always votes for itself. It can still reach a replica, which then
- * commits a slot with one of those votes. A block of the next round would have to repeat the votes (`repeatsVotes`), but the member
- * does not know them. So that block could blame a committed slot, and let an anchor skip it. A block two rounds later casts no vote
- * and no blame for those slots.
+ * In crash mode, the result is `highest` + 3. Safety requires the member to skip two rounds:
  *
- * The further round in Byzantine mode serves progress. The member cannot sign a proposal up to round `highest` + 1, nor one of the
- * next round whose author has left that round out. Such an author withdraws its proposal, and for its next block it needs a quorum of
- * round `highest` + 3 that does not include itself. A member counts as failed until its recovery ends. If that happened in round
- * `highest` + 3, another member could fail before this quorum exists. A block in round `highest` + 4 proves that it exists.
+ * - In round `highest` + 1, it may already have made a block, so a second one would be an equivocation.
+ * - In round `highest` + 2, its block would have to repeat the votes of that lost block (`repeatsVotes`), which the member no
+ *   longer knows. The lost block has voted for itself and maybe for other blocks of its round, and a replica that receives it can
+ *   commit a slot with such a vote. A block that fails to repeat the vote would blame that slot, and could let an anchor skip it.
+ *   Blocks of later rounds neither vote for these slots nor blame them.
+ *
+ * In Byzantine mode, the result is `highest` + 4, to ensure progress. The member cannot sign a proposal up to round `highest` +
+ * 1, nor a proposal of round `highest` + 2 whose author has skipped round `highest` + 1. Such an author withdraws its proposal,
+ * and can continue only when the other members have a quorum of blocks in round `highest` + 3. So the recovery must not end
+ * before that quorum exists: once the member no longer counts as failed, another member may fail, and the quorum might never
+ * form. A block in round `highest` + 4 proves that the quorum exists.
  */
 const firstSafeRound = (highest: Round, isByzantine: boolean): Round => lastUsedRound(highest) + (isByzantine ? 3 : 2);
 
@@ -71,17 +90,29 @@ export class Recovery {
   readonly #send: (to: AuthorIndex, message: Message) => void;
   readonly #known: (lastRound: Round) => void;
   #state: State = { kind: "none" };
-  /** Whether the newest record of the recovery in the block log is `BEGUN`. */
+  /**
+   * Whether the block log shows an unfinished recovery: its newest recovery record says that a recovery has begun (`BEGUN`), and
+   * not that it has ended.
+   */
   #isBegunInLog = false;
-  /** The position of the newest record of the recovery that this process has appended. */
+  /** The position in the block log of the newest recovery record that this process has appended. */
   #position = 0;
   #askAt: Millis = 0;
-  /** By member: when its request for rounds expires. */
+  /**
+   * The members that recover from a lost disk and have asked the others to make further rounds, each with the time at which its
+   * request expires.
+   */
   readonly #requests = new Map<AuthorIndex, Millis>();
-  /** By member: the time until which it counts as recovering. */
+  /**
+   * For each member that has sent a recovery request, the time until which this replica's status reports that member as
+   * recovering. Each further request extends the time.
+   */
   readonly #recovering = new Map<AuthorIndex, Millis>();
 
-  /** `known` is called with the highest round that this member can have taken part in. */
+  /**
+   * Creates the object that runs this member's recovery after a lost disk. It calls `known` once it has found the highest round
+   * in which this member can have taken part before the loss.
+   */
   constructor(
     core: EpochCore,
     blockLog: SyncedBlockLog,
@@ -94,17 +125,20 @@ export class Recovery {
     this.#known = known;
   }
 
-  /** From a lost disk until the first own block after it is durable. */
+  /** Whether a recovery is in progress: from the detection of a lost disk until the first new own block is durable. */
   get isActive(): boolean {
     return this.#state.kind !== "none" || this.#core.own.isLogShort;
   }
 
-  /** Whether a restart would find no recovery to continue. An assertion uses it, so it must not depend on `#state`. */
+  /**
+   * Whether the durable part of the block log shows that no recovery is in progress, so that a restart would not continue one.
+   * The value is derived from the log and not from `#state`, because an assertion uses it as an independent check.
+   */
   get isEndedOnDisk(): boolean {
     return !this.#isBegunInLog && this.#blockLog.isDurable(this.#position);
   }
 
-  /** Whether another member needs rounds to end its recovery. */
+  /** Whether another member is recovering, and needs the cluster to make more rounds before it can make its first block. */
   get areRoundsRequested(): boolean {
     return this.#requests.size > 0;
   }
@@ -115,36 +149,46 @@ export class Recovery {
     return least;
   }
 
-  /** Begins a recovery, because the block log may lack own blocks. */
+  /** Begins a recovery. Call it if the block log may lack blocks that this member has made, for example after a lost disk. */
   begin(): void {
     this.#write(BEGUN, 1);
     this.#becomeAsking();
     this.#core.trace("recovery-started", {});
   }
 
-  /** Takes a record of the recovery from the block log. */
+  /** Reads a recovery record that was found in the block log at startup. */
   found(bytes: Uint8Array): void {
     this.#isBegunInLog = bytes[1] === BEGUN;
   }
 
-  /** Call it after the block log is read. Continues a recovery that an earlier start did not end. */
+  /** Continues a recovery that an earlier process did not finish. Call it after the block log is read. */
   resume(): void {
     if (this.isActive || !this.#isBegunInLog) return;
     this.#becomeAsking();
     this.#core.trace("recovery-resumed", {});
   }
 
-  /** Appends `BEGUN` again, because the block log will delete the records up to this round. */
+  /**
+   * Keeps the record of an unfinished recovery in the block log. Call it before the log deletes the records up to round `upTo`.
+   * If a recovery has begun and not ended, the method appends the record of its beginning again, with a higher round, so that a
+   * restart still finds it.
+   */
   keep(upTo: Round): void {
     if (this.#isBegunInLog) this.#write(BEGUN, upTo + 1);
   }
 
-  /** Call it after own blocks are appended to the block log, and before their sync begins. */
+  /**
+   * Ends the recovery once this member has made its first new block, by appending a record of that to the block log. Call it
+   * after the member's own blocks are appended to the block log, and before their sync begins.
+   */
   appended(): void {
     if (this.#state.kind === "rejoining" && this.#core.own.chain.kind === "intact") this.#becomeWriting();
   }
 
-  /** Takes the request of a recovering member. That member may need more rounds for its first block. */
+  /**
+   * Records that the member `from` is recovering from a lost disk. `needsRounds` means that it asks the cluster to keep making
+   * blocks, until the round is reached in which it may make its own first block.
+   */
   requested(from: AuthorIndex, needsRounds: boolean, now: Millis): void {
     this.#recovering.set(from, now + REQUEST_MS);
     if (needsRounds) this.#requests.set(from, now + REQUEST_MS);
@@ -206,8 +250,9 @@ export class Recovery {
   }
 
   /**
-   * The highest own round of the members that have replied; undefined until they form a read quorum. A reply counts only when the
-   * blocks that it names have arrived. Otherwise a Byzantine member could name a round that the cluster never reaches.
+   * Returns the highest round that the replying members have reported for their own blocks. Returns undefined until they have the
+   * stake of a read quorum (2f + c + 1). A reply counts only when the blocks that it names have arrived. Otherwise a Byzantine
+   * member could report a round that the cluster never reaches, and the recovery would wait for it forever.
    */
   #highestRound(replies: ReadonlyMap<AuthorIndex, Reply>): Round | undefined {
     const { committee, dag, committer } = this.#core;

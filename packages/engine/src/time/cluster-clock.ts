@@ -6,46 +6,78 @@
 import { type AuthorIndex, type Committee, honestStake, type Millis } from "@quorate/core";
 import type { RoundTrip } from "./round-trips.ts";
 
-/** Byzantine mode: the largest lead of a block's time stamp over the cluster's time. */
+/** Byzantine mode: the maximum by which a block's timestamp may be ahead of the cluster's time. */
 export const STAMP_AHEAD_MS_MAX = 1000;
-/** If the clocks go back, blocks in transit stay valid for this time. */
+/**
+ * How long a member in Byzantine mode remembers the highest time that the clocks have shown, if they are then set back. The
+ * member checks the timestamps of proposals against that time, so proposals that were already in transit stay valid.
+ */
 const REACHED_MS = 10_000;
-/** A message is assumed to have taken at most this time: one direction may have taken most of a long round trip. */
+/**
+ * The longest transit time that is assumed for a message when a peer's clock is estimated from it. Normally half the round trip
+ * is assumed. For a long round trip that could be far too much, because the other direction may have caused most of the delay.
+ */
 const TRANSIT_MS_MAX = 250;
-/** Speed of log time while it is ahead of the wall clocks. */
+/**
+ * The speed of log time, relative to real time, while log time is ahead of the wall clocks. It is below 1 so that the wall clocks
+ * catch up.
+ */
 const COUNT_RATE = 0.95;
-/** The largest error of estimates in log time. The count excludes it, because such errors would otherwise add up. */
+/**
+ * How far log time may be ahead of the true time just because the estimates of the members' clocks are inexact. A member that
+ * extrapolates log time with its monotonic clock (`ClusterClock.count`) starts this far below the time of the last commit.
+ * Otherwise these errors would add up from commit to commit.
+ */
 const ERROR_MS_MAX = 500;
-/** While log time is ahead, a commit records the count after this time, because a restart counts on from the last commit. */
+/**
+ * The interval at which commits are forced while log time is ahead of the wall clocks. In that state, each member measures the
+ * passing time with its monotonic clock, and a restarted member continues from the time of the last commit. Regular commits
+ * therefore limit how much of that time a restart loses.
+ */
 const RECORD_COUNT_MS = 2000;
-/** If the known clocks disagree after a start, the replica waits this long for the unknown clocks. */
+/** How long a replica waits after its start for the clocks of the remaining members, if the known clocks disagree. */
 const UNKNOWN_CLOCKS_MS = 1000;
-/** The wall clock of a member without a link is assumed to lose this share of the time: the local clock may run fast. */
+/**
+ * The fraction of the elapsed time by which the estimate of a disconnected member's wall clock is set back. The estimate advances
+ * with the local clock, which may run fast.
+ */
 const DRIFT_MAX = 0.001;
-/** Wall clocks show whole milliseconds, so equal clocks can seem to differ. */
+/**
+ * The difference below which two clocks count as equal. Wall clocks show whole milliseconds, so equal clocks can seem to differ.
+ */
 const EQUAL_MS = 2;
 
-/** How long the wall clocks need to reach a log time that is `aheadMs` ahead. */
+/** Returns how long the wall clocks need to catch up with a log time that is `aheadMs` ahead. */
 export function catchUpMs(aheadMs: Millis): Millis {
   return aheadMs / (1 - COUNT_RATE);
 }
 
-/** The times that more than half of all stake has reached, by the clocks that one member knows. */
+/**
+ * One member's estimate of the time that the clocks of a majority of the stake have reached, for two kinds of clock. `wall` is
+ * for the members' wall clocks. `count` is for their estimates of log time, which each member advances with its monotonic clock
+ * (`ClusterClock.count`).
+ */
 export interface Majority {
   readonly wall: Millis;
   readonly count: Millis;
 }
 
-/** One kind of clock of the other members. Each is kept relative to a local monotonic clock, which does not jump. */
+/**
+ * Tracks one kind of clock of the other members: either their wall clocks, or their extrapolations of log time
+ * (`ClusterClock.count`). Each clock is stored as an offset from the local monotonic clock, which does not jump.
+ */
 class Clocks {
   readonly #committee: Committee;
   readonly #ownStake: number;
   readonly offsets: (Millis | undefined)[];
-  /** Latest first. */
+  /** The offsets of the known clocks with their members' stake, sorted so that the clock furthest ahead comes first. */
   #known: readonly { readonly offset: Millis; readonly stake: number }[] = [];
-  /** The result of `reached` that each linked member has reported. */
+  /**
+   * For each connected member, that member's latest report of the time that the clocks of a majority of the stake have reached.
+   * Each time is stored as an offset from the local monotonic clock.
+   */
   readonly reports = new Map<AuthorIndex, Millis>();
-  /** Includes the own stake. */
+  /** The total stake of the members whose clock is known, including this member. */
   knownStake: number;
 
   constructor(committee: Committee, self: AuthorIndex) {
@@ -64,15 +96,25 @@ class Clocks {
     this.knownStake = this.#known.reduce((sum, { stake }) => sum + stake, this.#ownStake);
   }
 
-  /** Whether clocks that are not known could decide between the known ones. */
+  /**
+   * Whether the cluster's time is still uncertain. That is the case if some members' clocks are unknown, and a known clock is
+   * well ahead of the time that a majority has reached. The unknown clocks might be ahead too, and would then change that time.
+   */
   isOpen(base: Millis, own: Millis): boolean {
     if (this.knownStake === this.#committee.thresholds.total) return false;
     return Math.max(own, ...this.#known.map(({ offset }) => base + offset)) > this.agreed(base, own) + ERROR_MS_MAX;
   }
 
   /**
-   * As `reached`, or the later time that an honest member reports. That member may know clocks that left before this one started.
-   * If the two stamped different times, a lock that begins in a block of one would end with the next anchor of the other.
+   * Returns the time that the clocks of a majority have reached. `own` is this member's clock, and `base` is the local time to
+   * which the offsets of the other clocks are added.
+   *
+   * Each member also reports its own result to the others. If this member does not know all clocks, it uses a later reported time
+   * instead, provided that enough members to include an honest one have reported at least that time. These members may know the
+   * clocks of members that went down before this one started.
+   *
+   * The reports keep the members' times close together. If one member's time were behind another's, a lock that is taken in a
+   * block of the first member could expire as soon as a block of the second member is committed.
    */
   agreed(base: Millis, own: Millis): Millis {
     const reached = this.reached(base, own);
@@ -86,7 +128,11 @@ class Clocks {
     return reached;
   }
 
-  /** The latest time that more than half of all stake has reached. An unknown clock has reached no time. */
+  /**
+   * Returns the latest time that the clocks of members with more than half of all stake have reached. `own` is this member's
+   * clock, and `base` is the local time to which the offsets of the other members' clocks are added. A member whose clock is
+   * unknown does not count towards that half.
+   */
   reached(base: Millis, own: Millis): Millis {
     const half = this.#committee.thresholds.total / 2;
     let withOwn = this.#ownStake > half ? own : Number.NEGATIVE_INFINITY;
@@ -104,20 +150,37 @@ export class ClusterClock {
   readonly #quorum: number;
   readonly #walls: Clocks;
   readonly #counts: Clocks;
-  /** The members whose link has ended, and up to when their clocks are corrected for drift. */
+  /**
+   * The members whose link is down. While no measurement arrives from a member, the estimate of its wall clock is lowered
+   * gradually, to allow for clock drift. Each member maps to the time up to which that has been done.
+   */
   readonly #silent = new Map<AuthorIndex, Millis>();
-  /** Log time may be so far ahead of right clocks. */
+  /**
+   * How far log time may be ahead of correct wall clocks in normal operation. Only a larger lead is treated as a jump of log
+   * time.
+   */
   readonly #marginMs: Millis;
-  /** The own count when the monotonic clock showed 0. */
+  /**
+   * The offset with which the method `count` estimates the current log time from the monotonic clock. The estimate is this offset
+   * plus `COUNT_RATE` times the monotonic time.
+   */
   #countOffset: Millis = Number.NEGATIVE_INFINITY;
   #logTime: Millis = 0;
-  /** The last result of `time`, minus the monotonic clock. */
+  /** The cluster's time minus the local monotonic clock, as of the last call of `time`. */
   #timeOffset: Millis | undefined;
-  /** The time at which the clocks of a quorum were first known. */
+  /**
+   * The local monotonic time at which this replica first had estimates of the wall clocks of a quorum. The wait for the remaining
+   * clocks (`UNKNOWN_CLOCKS_MS`) counts from this time.
+   */
   #knownAt: Millis | undefined;
-  /** The latest result of `reached`, and when that was. */
+  /**
+   * The highest time that `reached` has recently returned as the basis for checking timestamps, and the monotonic time at which
+   * it did.
+   */
   #latest = { time: Number.NEGATIVE_INFINITY, at: 0 };
-  /** How far log time is ahead of the wall clocks after a jump; otherwise 0. As of the last call of `time`. */
+  /**
+   * How far log time was ahead of the members' wall clocks at the last call of `time`. It is 0 unless log time has jumped ahead.
+   */
   aheadMs: Millis = 0;
 
   constructor(committee: Committee, self: AuthorIndex) {
@@ -128,10 +191,14 @@ export class ClusterClock {
   }
 
   /**
-   * The member's clock showed `wall` when it sent a message, at some time within the last round trip. After a slow round trip the
-   * estimate from before is better. It is replaced only if the message contradicts it, because then a clock was changed.
+   * Updates the estimate of a member's wall clock from a message. That clock showed `wall` when the member sent the message, at
+   * some time within the last round trip. So the message gives a range for the clock's current value.
    *
-   * One direction may have taken most of the round trip. So if the message allows it, both clocks count as equal.
+   * If the round trip was unusually slow, this range is wide, and the previous estimate is kept as long as it lies in the range.
+   * An estimate outside the range means that a clock was changed.
+   *
+   * If the local wall clock (`ownWall`) lies in the range, the two clocks are taken to be equal. The middle of the range would be
+   * no better, because the delay need not be the same in both directions.
    */
   measured(member: AuthorIndex, wall: Millis, now: Millis, trip: RoundTrip | undefined, ownWall?: Millis): void {
     this.#silent.delete(member);
@@ -153,7 +220,12 @@ export class ClusterClock {
   }
 
   /**
-   * The times that this member reports. They exclude the reports of other members, which would otherwise never expire.
+   * Returns the two times that this member reports to the others. `wall` is the wall-clock time that a majority of the members
+   * has reached. `count` is the same for the log time, which each member extrapolates from its last commit with its monotonic
+   * clock.
+   *
+   * The result uses only this member's own measurements of the members' clocks. If it also used the majority times that the
+   * others report, members would pass an old value back and forth forever.
    */
   majority(now: Millis, wall: Millis): Majority {
     return {
@@ -162,20 +234,28 @@ export class ClusterClock {
     };
   }
 
-  /** Takes the result of another member's `majority`. */
+  /**
+   * Stores another member's report of the times that, as far as that member knows, the clocks of a majority of the stake have
+   * reached. `wall` is the time of the wall clocks, and `count` is log time as the members extrapolate it.
+   */
   reported(member: AuthorIndex, { count, wall }: Majority, now: Millis): void {
     this.#walls.reports.set(member, wall - now);
     this.#counts.reports.set(member, count - COUNT_RATE * now);
   }
 
-  /** Takes the result of another member's `count`. */
+  /** Stores another member's report of its extrapolated log time (see `count`). */
   counted(member: AuthorIndex, count: Millis, now: Millis): void {
     this.#counts.set(member, count - COUNT_RATE * now);
   }
 
   /**
-   * Limits the member's clock to the majority's time. A fast clock of an absent member must not later form a majority
-   * with other wrong clocks. Its count ends, because it would follow the local clock, whatever the speed of that clock.
+   * Handles the loss of the link to a member, by adjusting the two clocks that this replica tracks for that member.
+   *
+   * The estimate of the member's wall clock is lowered to at most the time that a majority of the clocks has reached. Otherwise
+   * the fast clock of an absent member could later form a majority with other wrong clocks.
+   *
+   * The member's extrapolation of log time (see `count`) is forgotten, unless log time is ahead of the wall clocks. Without new
+   * reports from the member, that value would just advance with the local clock, even if the local clock runs at the wrong speed.
    */
   linkDown(member: AuthorIndex, now: Millis, wall: Millis): void {
     this.#walls.reports.delete(member);
@@ -189,18 +269,22 @@ export class ClusterClock {
     this.#walls.set(member, Number.isFinite(offset) ? offset : undefined);
   }
 
-  /** Takes the log time of the last commit. */
+  /** Records the log time of the last commit, from which this member extrapolates log time (see `count`). */
   committed(logTime: Millis, now: Millis): void {
     this.#logTime = logTime;
     this.#countOffset = Math.max(this.#countOffset, logTime - this.#marginMs - COUNT_RATE * now);
   }
 
-  /** Log time, counted on with the monotonic clock. It stays behind right wall clocks, unless log time has jumped. */
+  /**
+   * Returns this member's estimate of the current log time, computed without a wall clock. The estimate starts slightly below the
+   * log time of a commit, and from there advances with the monotonic clock, a little slower than real time. So it stays behind
+   * correct wall clocks, unless log time has jumped ahead of them.
+   */
   count(now: Millis): Millis {
     return Math.max(0, this.#countOffset + COUNT_RATE * now);
   }
 
-  /** The cluster's time; undefined until the clocks of a parent quorum are known. */
+  /** Returns the cluster's time, or undefined until the clocks of a quorum are known. */
   time(now: Millis, wall: Millis): Millis | undefined {
     if (this.#walls.knownStake < this.#quorum) return undefined;
     this.#knownAt ??= now;
@@ -214,20 +298,27 @@ export class ClusterClock {
     return time;
   }
 
-  /** The time that a commit would have now, in whole milliseconds. Cheap enough for each command. */
+  /** Returns the time that a commit would have now, in whole milliseconds. It is cheap enough to call for each command. */
   estimate(now: Millis, wall: Millis): Millis {
     const time = this.#timeOffset === undefined ? wall : now + this.#timeOffset;
     return Math.max(this.#logTime, Math.abs(time - wall) < EQUAL_MS ? wall : Math.floor(time));
   }
 
-  /** The log time at which a commit is needed, if the next deadline of the state is this one. */
+  /**
+   * Returns the log time at which the next commit is needed. Normally that is `deadline`, the next deadline of the state machine.
+   * While log time is ahead of the wall clocks, it is at most `RECORD_COUNT_MS` after the last commit.
+   */
   commitAt(deadline: Millis): Millis {
     return this.aheadMs > 0 ? Math.min(deadline, this.#logTime + RECORD_COUNT_MS) : deadline;
   }
 
   /**
-   * Byzantine mode: a time that the own clock or the cluster's time shows, or has shown shortly before. Each quorum includes a
-   * member whose own clock is right.
+   * Byzantine mode: returns the time against which this member checks the timestamps of proposals before it signs them. That is
+   * the highest of three times: its own wall clock, its extrapolation of log time, and the time that the clocks of a majority
+   * have reached. If this maximum falls, the method keeps returning the earlier, higher result for `REACHED_MS`.
+   *
+   * If this member's own clock is ahead, it may sign a timestamp that is too late. That is safe, because a certificate needs a
+   * quorum, and each quorum includes a member whose clock is right.
    */
   reached(now: Millis, wall: Millis): Millis {
     const time = Math.max(wall, this.count(now), this.time(now, wall) ?? 0);
@@ -235,7 +326,7 @@ export class ClusterClock {
     return this.#latest.time;
   }
 
-  /** The member's wall clock minus the local one; undefined without a link. */
+  /** Returns the member's wall clock minus the local wall clock, or undefined if the member has no link. */
   offset(member: AuthorIndex, now: Millis, wall: Millis): Millis | undefined {
     const offset = this.#walls.offsets[member];
     return offset === undefined || this.#silent.has(member) ? undefined : offset + now - wall;

@@ -7,16 +7,17 @@ interface Times {
   readonly heldMs: Millis;
 }
 
-/** How long the answer to a message took. */
+/** One measured round trip to another member. */
 export interface RoundTrip {
   readonly ms: Millis;
-  /** The round trip took no longer than the moving average. */
+  /** Whether this round trip took no longer than the moving average of the round trips to the same member. */
   readonly isUsual: boolean;
 }
 
 /**
- * Timers for repeated requests are multiples of the usual time of a message. After a pause of the process, keep-alives seem to have
- * taken as long as the pause, and the timers would run for minutes.
+ * The upper limit for the estimated delay of a message (`messageMs`). The timers for repeated requests are multiples of that
+ * estimate. After a pause of the process, keep-alives seem to have taken as long as the pause, so without the limit the timers
+ * would run for minutes.
  */
 const MESSAGE_MS_MAX = 250;
 
@@ -25,7 +26,7 @@ export class RoundTrips {
   readonly #self: AuthorIndex;
   readonly #last: ({ readonly sentAt: Millis; readonly receivedAt: Millis } | undefined)[];
   readonly #roundTripMs: (Millis | undefined)[];
-  /** Usual time of a message to enough members for a quorum. */
+  /** The typical one-way delay for a message to reach enough members for a quorum. */
   messageMs: Millis = 1;
 
   constructor(committee: Committee, self: AuthorIndex) {
@@ -35,13 +36,19 @@ export class RoundTrips {
     this.#roundTripMs = committee.members.map(() => undefined);
   }
 
-  /** The times to include in a `HEADS` for this member. */
+  /**
+   * Returns the timestamps to include in a keep-alive (`HEADS`) for this member, from which the member computes the round-trip
+   * time.
+   */
   stamp(to: AuthorIndex, now: Millis): Times {
     const last = this.#last[to];
     return { sentAt: now, echo: last?.sentAt ?? 0, heldMs: last === undefined ? 0 : now - last.receivedAt };
   }
 
-  /** Returns the round trip that the message ends, if any. */
+  /**
+   * Processes the timestamps of a received keep-alive (`HEADS`). Returns the measured round trip if the keep-alive echoes one of
+   * this replica's timestamps.
+   */
   received(from: AuthorIndex, { echo, heldMs, sentAt }: Times, now: Millis): RoundTrip | undefined {
     this.#last[from] = { sentAt, receivedAt: now };
     if (echo === 0) return undefined;
@@ -52,7 +59,7 @@ export class RoundTrips {
     return { ms, isUsual: ms <= usual };
   }
 
-  /** Undefined until it is measured. */
+  /** Returns the average round-trip time to a member, or undefined until it has been measured. */
   of(member: AuthorIndex): Millis | undefined {
     return this.#roundTripMs[member];
   }

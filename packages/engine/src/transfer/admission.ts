@@ -1,37 +1,53 @@
-// Chooses the replicas without a seat that may have a lease. A turn lasts across renewals of the lease.
+// Chooses which non-members may hold a snapshot lease. Each admitted peer has a turn, which lasts across renewals of the lease.
 //
-// If all turns are taken, the peer that has had the least time is next. So a receiver soon has a turn at all members at once,
-// and peers that renew their leases cannot keep it out.
+// If all turns are taken, the peer that has had the least time is next. So a receiver soon has a turn at all members at the same
+// time, and peers that renew their leases cannot keep it out.
 import type { MemberNumber, Millis } from "@quorate/core";
 
 const TURNS_MAX = 16;
-/** No other peer ends a turn within this time, plus the time for the bytes that the present lease has read. */
+/**
+ * How long a peer may copy snapshots from this source before it has to give way to a waiting peer. Peers have to wait because
+ * only `TURNS_MAX` non-members may copy at the same time. The time is extended in proportion to the bytes that the source has
+ * read for the peer's current snapshot.
+ */
 const TURN_MS: Millis = 30_000;
 const BYTES_PER_MS = 100;
-/** A peer waits for this long after its last request. A receiver repeats its request earlier. */
+/**
+ * How long a peer that waits for permission to copy a snapshot stays in the queue after its last request. A peer that is still
+ * interested repeats its request before this time is over.
+ */
 const WAIT_MS: Millis = 15_000;
 
 interface AdmissionPorts {
-  /** The bytes of progress that the lease of the peer has read; undefined without a lease. */
+  /**
+   * Returns how many bytes this source has read from the snapshot that it has pinned for the peer. Bytes that were read
+   * repeatedly count only once. Returns undefined if no snapshot is pinned for the peer, or if the peer has become a member.
+   */
   readBytes(peer: MemberNumber): number | undefined;
-  /** Ends the lease of the peer. */
+  /** Ends the peer's state transfer, and releases the snapshot that is pinned for it. */
   revoke(peer: MemberNumber): void;
 }
 
 export class Admission {
   readonly #ports: AdmissionPorts;
-  /** When each present turn began. */
+  /** For each peer that is currently admitted to copy a snapshot, the time at which it was admitted. */
   readonly #turns = new Map<MemberNumber, Millis>();
-  /** When each waiting peer last asked. */
+  /** For each peer that waits for permission to copy a snapshot, the time of its last request. */
   readonly #waiting = new Map<MemberNumber, Millis>();
-  /** The length of the ended turns of each peer, since a turn was last free and not wanted. */
+  /**
+   * For each peer, the total time for which it was admitted to copy snapshots in the past. Peers with less time are admitted
+   * first. The totals are reset whenever a place is free and no peer waits.
+   */
   readonly #endedMs = new Map<MemberNumber, Millis>();
 
   constructor(ports: AdmissionPorts) {
     this.#ports = ports;
   }
 
-  /** Whether the peer has a turn. If not, it waits. */
+  /**
+   * Whether the peer may copy a snapshot from this replica now. Only a limited number of peers may do so at the same time. If the
+   * peer is not one of them and cannot become one, it is queued.
+   */
   admits(peer: MemberNumber, now: Millis): boolean {
     for (const other of this.#overdue(now)) if (this.#ports.readBytes(other) === undefined) this.#end(other, now);
     for (const [other, askedAt] of this.#waiting) if (now >= askedAt + WAIT_MS) this.#waiting.delete(other);

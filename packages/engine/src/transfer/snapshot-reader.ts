@@ -21,9 +21,12 @@ export class SnapshotReader {
   #pieces: Iterator<Uint8Array> | undefined;
   #piece: Uint8Array = NO_BYTES;
   #entries = new Reader(NO_BYTES);
-  /** Of the present entry; undefined after the last one. */
+  /** The key of the current entry; undefined after the last entry. */
   #key: Uint8Array | undefined;
-  /** Offsets in the piece: of the present entry, and of the next byte. */
+  /**
+   * The offset of the current store entry in `#piece`, the batch of entries that is being read. `#at` is the offset of the next
+   * byte to read.
+   */
   #start = 0;
   #at = 0;
 
@@ -31,12 +34,12 @@ export class SnapshotReader {
     this.#snapshot = snapshot;
   }
 
-  /** Where the last read has ended; undefined at the end of the snapshot. */
+  /** The position at which the last read ended; undefined at the end of the snapshot. */
   get place(): Place | undefined {
     return this.#key && { key: this.#key.slice(), skip: this.#at - this.#start };
   }
 
-  /** Returns fewer bytes at the end of the snapshot. */
+  /** Reads `size` bytes from the given position. Returns fewer bytes at the end of the snapshot. */
   read({ key, skip }: Place, size: number): Uint8Array {
     if (this.#key === undefined || !equalBytes(key, this.#key)) {
       this.#pieces = this.#snapshot.piecesFrom(key)[Symbol.iterator]();

@@ -1,9 +1,9 @@
-// Copies one target from all of its sources.
+// Copies one snapshot, the target, from all of its sources.
 //
 //   pages of the manifest ──► chunks, from a local state or from a source ──► verified ──► written in order
 //
-// A page counts when more than f stake has sent the same one. The copy parses and stores no chunk whose hash is not in such a page.
-// Each source answers its requests in order, so the answers name no place.
+// A page counts when more than f stake has sent the same one. The copy parses and stores no chunk whose hash is not in such a
+// page. Each source answers its requests in order, so the answers need not name a position.
 import { equalBytes, type MemberNumber, type Millis, toHex } from "@quorate/core";
 import {
   encodeFrame,
@@ -20,16 +20,28 @@ import type { Tracer } from "../trace-events.ts";
 import { FIRST_PLACE, SnapshotReader } from "./snapshot-reader.ts";
 import type { Target } from "./target-search.ts";
 
-/** Chunks that are requested, or that wait in memory for an earlier one. */
+/**
+ * The maximum number of chunks in progress: those that are being fetched, or that wait in memory until an earlier chunk is
+ * written.
+ */
 const OPEN_CHUNKS_MAX = 128;
-/** The manifest may be so far ahead of the copy. */
+/**
+ * The maximum number of chunks that the receiver of a snapshot knows from the manifest, but has not begun to fetch. At this
+ * limit, it requests no further page of the manifest.
+ */
 const LISTED_CHUNKS_MAX = 32_768;
-/** Half of the queue of a link. */
+/**
+ * The maximum number of snapshot bytes that may be requested from one source and not received yet. It is half the limit of a
+ * link's send queue.
+ */
 const WINDOW_BYTES_MAX = 8 * 1024 * 1024;
-/** Another source is asked too after this time, or after three times its own time for an answer. */
+/**
+ * The minimum time before an unanswered request for a chunk is also sent to a second source. If three times the second source's
+ * response time is longer, the receiver waits that long instead.
+ */
 const LATE_MS_MIN: Millis = 250;
 const PAGE_LATE_MS: Millis = 1000;
-/** An iteration hashes and writes chunks for at most this time. */
+/** The maximum time that one iteration spends on hashing and writing chunks. */
 const WORK_MS_MAX: Millis = 10;
 
 export type Supply = FrameOf<typeof PAGE | typeof CHUNKS>;
@@ -45,12 +57,15 @@ export interface CopyPorts {
 export interface CopyOptions {
   readonly target: Target;
   readonly restore: StateRestore;
-  /** States on the own disk that may have some of the chunks. */
+  /**
+   * The states on the local disk from which matching chunks can be taken instead of being fetched: the replica's old state, and
+   * the remains of an interrupted transfer.
+   */
   readonly locals: readonly StateSnapshot[];
   readonly chunkBytes: number;
-  /** A source is dropped if it owes an answer for this long. */
+  /** The time after which a source with an unanswered request is dropped. */
   readonly silenceMs: Millis;
-  /** Whether the word of these sources proves a page. */
+  /** Whether a page of the manifest can be trusted if all of these sources have sent the same page. */
   proves(sources: readonly MemberNumber[]): boolean;
 }
 
@@ -58,37 +73,43 @@ interface Chunk {
   readonly from: Place;
   readonly size: number;
   readonly hash: Uint8Array;
-  /** Verified, and not written yet. */
+  /** The chunk's content, from when it is verified until it is written. */
   bytes: Uint8Array | undefined;
   isHere: boolean;
   askedAt: Millis;
-  /** The sources that owe this chunk. */
+  /** The sources that were asked for this chunk. */
   readonly asked: Set<Source>;
 }
 
 interface Page {
   readonly from: Place;
   readonly askedAt: Millis;
-  /** The hash of each answer. */
+  /** For each source that has sent this page of the manifest, the hash of the page as that source has sent it. */
   readonly answers: Map<MemberNumber, string>;
-  /** When the copy first needed this page. A new link does not change that time. */
+  /** The time at which the receiver first needed this page of the manifest. It is not reset when a source reconnects. */
   neededAt?: Millis;
 }
 
 interface Source {
   readonly number: MemberNumber;
   requests: { readonly chunks: readonly Chunk[]; readonly size: number; readonly at: Millis }[];
-  /** The page that the source owes, and since when. */
+  /** The page that the source was asked for and has not sent yet. `pageAskedAt` is the time of that request. */
   page: Page | undefined;
   pageAskedAt: Millis;
-  /** Bytes that may be requested at a time. It tends to twice the rate times the round trip. */
+  /**
+   * The flow-control window: the number of bytes that may be requested from this source at a time. It adapts towards twice the
+   * product of the source's transfer rate and its round-trip time.
+   */
   window: number;
-  /** The last and the shortest time for an answer. */
+  /** The source's last response time. `answerMsMin` is its shortest response time. */
   answerMs: Millis;
   answerMsMin: Millis;
-  /** Its last answer, or the request that it has got while it owed none. */
+  /**
+   * The start of the source's timeout: the time of its last answer, or of a later request that was sent while none was
+   * outstanding.
+   */
   heardAt: Millis;
-  /** While its link is down: when the copy stops waiting for it. */
+  /** The time at which the copy gives up on this source if its link stays down. Undefined while the link is up. */
   lostAt: Millis | undefined;
   bytes: number;
 }
@@ -101,10 +122,13 @@ export class StateCopy {
   #sources: Source[] = [];
   /** The next page of the manifest; undefined after the last one. */
   #page: Page | undefined;
-  /** Chunks in order: first the open ones, then the listed ones. */
+  /** The chunks that are being fetched or wait to be written, in order. The chunks in `#listed` follow them. */
   readonly #open: Chunk[] = [];
   readonly #listed: Chunk[] = [];
-  /** The proven pages, and the time for which the copy has waited for them. */
+  /**
+   * The number of pages of the manifest that enough sources have confirmed. `#pagesMs` is the total time for which the receiver
+   * has waited for them.
+   */
   #pages = 0;
   #pagesMs: Millis = 0;
   #listedBytes = 0;
@@ -124,7 +148,7 @@ export class StateCopy {
     return this.#sources.map(({ number }) => number);
   }
 
-  /** The first byte that is not written. */
+  /** The position of the first byte of the snapshot that is not written yet. */
   get place(): Place {
     return this.#open[0]?.from ?? this.#page?.from ?? FIRST_PLACE;
   }
@@ -155,19 +179,30 @@ export class StateCopy {
     });
   }
 
-  /** The source has closed its snapshot. */
+  /**
+   * Stops using a member as a source of this transfer, because that member has answered that it no longer keeps the snapshot
+   * pinned.
+   */
   refused(member: MemberNumber): void {
     const source = this.#find(member);
     if (source !== undefined) this.#drop(source, "snapshot-source-lost");
   }
 
-  /** By how much the waits for the manifest exceed this time for each page so far, the present one included. */
+  /**
+   * Returns by how many milliseconds the snapshot's manifest, which arrives in pages, is behind schedule. The schedule allows
+   * `pageMs` for each page so far, including the one that is awaited now. The result is the total time spent waiting for these
+   * pages, minus that allowance. It is 0 if no page is awaited.
+   */
   manifestDelayMs(pageMs: Millis, now: Millis): Millis {
     const neededAt = this.#page?.neededAt;
     return neededAt === undefined ? 0 : this.#pagesMs + now - neededAt - (this.#pages + 1) * pageMs;
   }
 
-  /** The copy waits for the link at most for as long as it has worked, because that work may be lost without the source. */
+  /**
+   * Handles the loss of the link to a source. The receiver waits for that source to reconnect, because without it the transfer
+   * may have to start again. The wait is at most as long as the transfer has taken so far, since starting again would cost no
+   * more than that.
+   */
   linkDown(member: MemberNumber, now: Millis): void {
     const source = this.#find(member);
     if (source === undefined) return;
@@ -189,7 +224,11 @@ export class StateCopy {
     if (!isTrue) this.#drop(source, "snapshot-refused");
   }
 
-  /** `stuck`: the remaining sources cannot complete the copy. `complete` also if the restore has failed. */
+  /**
+   * Advances the state transfer: writes received chunks and sends requests. Returns `stuck` if the remaining sources cannot
+   * complete the transfer. Returns `complete` when all chunks are written, and also if writing has failed; the caller learns of
+   * the failure when it finishes the restore.
+   */
   run(now: Millis): "copying" | "complete" | "stuck" {
     this.wakeAt = Number.POSITIVE_INFINITY;
     for (const source of this.#sources)
@@ -207,8 +246,8 @@ export class StateCopy {
   }
 
   /**
-   * Whether these bytes of a source are those of the manifest (safety.md, rule 27). The digest of the whole state would also show a
-   * false chunk, but only after this replica had parsed and stored it.
+   * Whether the bytes from a source match the chunk's size and hash in the manifest (safety.md, rule 27). The digest of the whole
+   * state would also reveal a false chunk, but only after this replica had parsed and stored it.
    */
   isChunk(chunk: Pick<Chunk, "hash" | "size">, bytes: Uint8Array): boolean {
     return this.#matches(chunk, bytes);
@@ -233,7 +272,10 @@ export class StateCopy {
     return Math.min(source.heardAt, this.#pageDueAt(source)) + silenceMs;
   }
 
-  /** From then on, the source gets no further request for chunks, and its chunks do not excuse the missing page. */
+  /**
+   * Returns the time at which the page of the manifest that was requested from this source is overdue. From then on, the source
+   * gets no further requests for chunks, and sending chunks no longer extends its timeout.
+   */
   #pageDueAt({ page, pageAskedAt }: Source): Millis {
     return page === undefined ? Number.POSITIVE_INFINITY : pageAskedAt + this.options.silenceMs;
   }
@@ -255,7 +297,10 @@ export class StateCopy {
     this.#ports.send(source.number, frame);
   }
 
-  /** Writes the chunks that are next in order, and opens further ones. Returns false if the restore has failed. */
+  /**
+   * Writes the received chunks that are next in order to the store, and moves further chunks of the manifest to the list of those
+   * to fetch. Returns false if writing has failed.
+   */
   #work(now: Millis): boolean {
     const [open, listed] = [this.#open, this.#listed];
     for (;;) {
@@ -281,13 +326,19 @@ export class StateCopy {
     return chunk;
   }
 
-  /** Whether the answers so far can prove the page, together with those that these sources have not given yet. */
+  /**
+   * Whether enough sources can still agree on this page of the manifest for it to be trusted. Counts the answers so far, and
+   * assumes that those of `sources` that have not answered yet will agree.
+   */
   #mayBeProven({ answers }: Page, sources: readonly Source[]): boolean {
     const open = sources.map(({ number }) => number).filter((number) => !answers.has(number));
     return ["", ...answers.values()].some((hash) => this.options.proves([...open, ...sendersOf(answers, hash)]));
   }
 
-  /** A page costs its source a scan. So the sources take turns, and only as many are asked as the proof needs. */
+  /**
+   * Requests a page of the manifest. A source must read and hash all chunks of a page, which is costly. So the sources take
+   * turns, and only as many are asked as must agree on the page.
+   */
   #askForPage(page: Page, linked: readonly Source[], now: Millis): void {
     const { chunkBytes, target } = this.options;
     page.neededAt ??= now;
@@ -331,7 +382,10 @@ export class StateCopy {
     return true;
   }
 
-  /** Fills the window of the source with requests for consecutive chunks. */
+  /**
+   * Requests further chunks from the source, until the outstanding bytes reach its flow-control window. Consecutive chunks share
+   * a request.
+   */
   #askForChunks(source: Source, now: Millis): void {
     const { id } = this.options.target;
     const lateMs = Math.max(LATE_MS_MIN, 3 * source.answerMs);

@@ -14,25 +14,46 @@ import type { SnapshotProblem, SupervisedMachine, TransferStatus } from "../supe
 import { type CopyPorts, StateCopy, type Supply } from "./state-copy.ts";
 import { type Answer, type Need, type SearchPorts, type Target, TargetSearch } from "./target-search.ts";
 
-/** Each failed copy doubles the time for which a source may be silent, because a narrow link may be the cause. */
+/**
+ * How long a source may leave a request unanswered in the first attempt of a state transfer. Each failed attempt doubles the
+ * time, up to `SILENCE_MS_MAX`, because a slow link may be the cause.
+ */
 const SILENCE_MS_MIN: Millis = 5000;
 const SILENCE_MS_MAX: Millis = 20_000;
-/** Byzantine sources could supply chunks slowly, or list them for ever. Each copy that takes too long doubles this limit. */
+/**
+ * The time limit for a state transfer whose sources may all be Byzantine. Such sources could supply chunks slowly, or send an
+ * endless manifest. Each attempt that takes too long doubles the limit.
+ */
 const DOUBTFUL_MS: Millis = 10_000;
-/** The time for each page of a manifest that needs such sources, and the delay that all pages together may have. These double too. */
+/**
+ * The time that the receiver of a snapshot allows for each page of the manifest. It abandons the transfer if the pages together
+ * are later than that by more than `MANIFEST_DELAY_MS`. Both times double after each attempt that takes too long.
+ *
+ * The limit applies only if the sources have at most 2f stake. The honest sources may then be too few to prove a page, so
+ * Byzantine sources can delay each page.
+ */
 const PAGE_MS: Millis = 1000;
 const MANIFEST_DELAY_MS: Millis = 5000;
-/** The pause after a copy that the machine has refused. The own disk may be full. */
+/**
+ * The pause before the next attempt, after the state machine has refused a copied snapshot. An immediate retry would be useless
+ * if the cause is a full disk.
+ */
 const PAUSE_MS: Millis = 1000;
 export const REPORT_EVERY_MS: Millis = 1000;
-/** If the replica needs no state for this long after its start, it deletes the part that an earlier start has copied. */
+/**
+ * How long a partly copied snapshot that an earlier process has left on the disk is kept after startup. If the replica needs no
+ * snapshot in this time, it deletes those data.
+ */
 const LEFTOVER_MS: Millis = 30_000;
 
 interface ReceiverPorts<T extends Ticket> extends SearchPorts, CopyPorts {
   readonly history: History<T>;
   readonly machine: SupervisedMachine<T>;
   readonly tuning: Tuning;
-  /** Makes the commit point of the claim durable in the block log. `done` may run before this returns. */
+  /**
+   * Writes the commit point of a snapshot, which `claim` contains, to the block log, and calls `done` when it is durable. `done`
+   * may run before this function returns.
+   */
   keepPoint(claim: Claim, done: () => void): void;
 }
 
@@ -44,16 +65,29 @@ export class StateReceiver<T extends Ticket> {
   readonly #ports: ReceiverPorts<T>;
   readonly #search: TargetSearch;
   #copy: StateCopy | undefined;
-  /** Defined when the copy is complete. The state is replaced only after its commit point is durable. */
+  /**
+   * Tracks the write of the copied snapshot's commit point to the disk. It is undefined until the snapshot is copied completely.
+   * The snapshot replaces the replica's state only once `isDurable` is true.
+   */
   #point: { isDurable: boolean } | undefined;
-  /** Only one source speaks for the manifest. */
+  /**
+   * Whether the current state transfer copies from a single source, and uses that source's manifest although no other member has
+   * confirmed it. This is allowed only if an epoch certificate contains the digest of the snapshot, because the complete copy can
+   * then be checked against that digest.
+   */
   #isSingle = false;
-  /** Defined if all sources of the copy may be Byzantine: when their time is over. */
+  /**
+   * The deadline of the state transfer if its sources may all be Byzantine; undefined if at least one source is sure to be
+   * honest.
+   */
   #doubtfulUntil: Millis | undefined;
-  /** The factor for the limits of time. It doubles after each copy that took too long, because its sources may be honest and slow. */
+  /**
+   * The factor by which the time limits of a state transfer are multiplied. It doubles after each attempt that took too long,
+   * because the sources may be honest but slow.
+   */
   #patience = 1;
   #lastSingle: MemberNumber = -1;
-  /** Copies that have failed since the last complete one. */
+  /** The number of state transfers that have failed since the last one that was completed. */
   #failures = 0;
   #pauseUntil: Millis = Number.NEGATIVE_INFINITY;
   #reportAt: Millis = Number.NEGATIVE_INFINITY;
@@ -87,7 +121,10 @@ export class StateReceiver<T extends Ticket> {
     this.#search.resumes = state !== undefined;
   }
 
-  /** The replica needs no state, or must not take the one that it copies. */
+  /**
+   * Aborts the search for a snapshot, and any transfer in progress. Call it when the replica needs no snapshot, or must not use
+   * the snapshot that it is copying.
+   */
   stop(now: Millis): void {
     this.#copy?.options.restore.abort();
     this.#endCopy();
@@ -96,7 +133,10 @@ export class StateReceiver<T extends Ticket> {
     this.wakeAt = this.#leftover?.until ?? Number.POSITIVE_INFINITY;
   }
 
-  /** The process ends. The sources keep their snapshots, and the disk keeps the copied part, for the next start. */
+  /**
+   * Stops copying the snapshot because the process exits. The sources keep their snapshots, and the part that is already copied
+   * stays on the disk, so that the next start can continue the copy.
+   */
   close(): void {
     this.#endCopy();
   }
@@ -118,7 +158,10 @@ export class StateReceiver<T extends Ticket> {
     else if (frame.kind === NO_TARGET && frame.id === copy?.options.target.id) copy.refused(from);
   }
 
-  /** Call it while the replica needs a state or copies one. Returns the target if it has replaced the state. */
+  /**
+   * Advances the search for a snapshot, and then its transfer. Returns the snapshot's description once it has replaced the state.
+   * Call it while the replica needs or copies a snapshot.
+   */
   run(now: Millis, need: Need): Restored | undefined {
     this.wakeAt = this.#pauseUntil;
     if (now < this.#pauseUntil) return undefined;
@@ -183,17 +226,22 @@ export class StateReceiver<T extends Ticket> {
   }
 
   /**
-   * Whether the copy must give up a manifest that depends on sources which may be Byzantine.
+   * Whether the state transfer must be abandoned because its manifest arrives too slowly, and Byzantine sources may be the cause.
    *
-   * Each page needs more than f stake. If the sources have at most 2f, their Byzantine members can hold up each page, by silence, by
-   * slow answers or by new links. The receiver cannot tell which source is to blame, so it limits the time for all of them together.
+   * Sources with more than f stake must agree on each page of the manifest. If all sources together have at most 2f stake, the
+   * honest ones alone may have too little for that. A Byzantine source can then delay every page, by staying silent, answering
+   * slowly or reconnecting. The receiver cannot tell which source is to blame, so it limits the total delay of the manifest.
    */
   isManifestLate(copy: StateCopy, now: Millis): boolean {
     if (this.#search.hasHonestProof(copy.options.target.epoch, copy.sources)) return false;
     return copy.manifestDelayMs(this.#patience * PAGE_MS, now) > this.#patience * MANIFEST_DELAY_MS;
   }
 
-  /** The newest epoch counts, because a source may have become Byzantine since the choice of the target. */
+  /**
+   * Whether a state transfer has exceeded its time limit. The limit applies only while the sources have so little stake that all
+   * of them may be Byzantine. Their stake is taken from the newest epoch, because a source may have lost its stake since the
+   * snapshot was chosen.
+   */
   isLate({ sources, startedAt }: StateCopy, now: Millis): boolean {
     if (this.#search.isHonest(this.#ports.epochs.epoch, sources)) this.#doubtfulUntil = undefined;
     else this.#doubtfulUntil ??= now + Math.max(this.#patience * DOUBTFUL_MS, now - startedAt);
@@ -217,7 +265,8 @@ export class StateReceiver<T extends Ticket> {
       sources: sources.join(),
       manifest: isSingle ? "unproven" : "proven",
     });
-    // A snapshot would complete a partly applied commit at once.
+    // Do not use a state with a partly applied commit as a local source, because taking its snapshot would complete that commit
+    // immediately.
     const own = history.index > 0 && history.partial === undefined ? [machine.snapshot()] : [];
     const leftover = this.#leftover === undefined ? [] : [{ ...this.#leftover.state, close: () => undefined }];
     this.#copy = new StateCopy(

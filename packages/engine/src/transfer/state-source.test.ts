@@ -35,7 +35,10 @@ function sourceOf(
   } as unknown as ConstructorParameters<typeof StateSource>[0]);
 }
 
-/** An observer sends a request every 20 s. Returns the minutes for which the source keeps its snapshot. */
+/**
+ * Simulates the source of a state transfer, which has pinned a snapshot for an observer. Every 20 s, the observer sends the
+ * request that `requestOf` returns. Returns the number of minutes until the source releases the snapshot.
+ */
 function minutesKept(requestOf: (nth: number) => StateRequest): number {
   let isOpen = true;
   const source = sourceOf(() => {
@@ -87,8 +90,10 @@ it("tiny reads and reports of progress extend a lease to an hour at most", () =>
 });
 
 /**
- * Hostile observers send a request each second. From second 100 on, an honest one asks until it has a lease, and then reads
- * 128 KiB each second for a minute. Returns the seconds that it has waited, and whether it has kept the lease.
+ * Simulates an honest observer that competes with `count` hostile observers for a *lease*: the source of a state transfer pins a
+ * snapshot for the holder of a lease. Each hostile observer sends a request every second. From second 100 on, the honest observer
+ * asks until it has a lease, and then reads 128 KiB each second for a minute. Returns the seconds that it waited, and whether it
+ * kept the lease.
  */
 function besideHostile(count: number, requestOf: (second: number) => StateRequest) {
   const [honest, size] = [9, 128 * 1024];

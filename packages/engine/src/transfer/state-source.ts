@@ -42,18 +42,28 @@ import { FIRST_PLACE, isBefore, SnapshotReader } from "./snapshot-reader.ts";
 import { REPORT_EVERY_MS } from "./state-receiver.ts";
 import { isCertifiedState, targetStatement } from "./target-search.ts";
 
-/** A receiver gets two snapshots in a second, and four at once. */
+/**
+ * The average interval at which a source may pin new snapshots for one receiver. Together with `SNAPSHOT_BURST_MS`, it allows two
+ * per second, and a burst of four.
+ */
 const SNAPSHOT_EVERY_MS: Millis = 500;
 const SNAPSHOT_BURST_MS: Millis = 1500;
 const RESUMPTIONS_MAX = 2;
-/** A lease keeps its snapshot for at most this long, plus a millisecond for each byte of progress that the source has read. */
+/**
+ * The base limit on how long a source keeps a snapshot pinned for one receiver. The receiver cannot extend this time merely by
+ * reporting progress. The limit grows only by one millisecond for each byte of the snapshot that the source reads for this
+ * receiver, not counting repeated reads.
+ */
 const UNPAID_MS_MAX: Millis = 3_600_000;
-/** An iteration scans about this many bytes. The rate limit counts a quarter of them. */
+/**
+ * The approximate number of bytes of a snapshot that a source reads and hashes at a time to build the manifest. Only a quarter of
+ * these bytes (`SCAN_WEIGHT`) count towards the rate limit for sending snapshots.
+ */
 const SCAN_BYTES = 1024 * 1024;
 const SCAN_WEIGHT = 0.25;
-/** Each request counts as at least this many bytes. */
+/** The minimum number of bytes that each request is charged against the rate limit. */
 const REQUEST_BYTES_MIN = 4096;
-/** The share of its time that a source spends on all receivers together. */
+/** The fraction of its time that a source may spend on all receivers together. */
 const SHARE = 1 / 2;
 const BURST_MS: Millis = 2;
 const NO_BYTES = new Uint8Array(0);
@@ -64,7 +74,10 @@ export type StateRequest = FrameOf<
 
 interface Cursor {
   readonly reader: SnapshotReader;
-  /** A read is progress if it begins here or later. Undefined after the last byte. */
+  /**
+   * The furthest position in the snapshot that the receiver has read up to; undefined once it has read the last byte. A read
+   * counts as progress of the transfer only if it begins here or later, so reading the same part again does not count.
+   */
   reached: Place | undefined;
 }
 
@@ -79,26 +92,35 @@ interface Opened {
   readonly send: Cursor;
   page: { from: Place; readonly chunkBytes: number; readonly chunks: ListedChunk[] } | undefined;
   readonly requests: FrameOf<typeof CHUNK_REQUEST>[];
-  /** Pages and chunks take turns. */
+  /** Whether a request for a page of the manifest is served next. Such requests alternate with those for chunks. */
   isPageNext: boolean;
 }
 
 interface Lease {
   id: number;
-  /** The chosen state. Until the choice, the first offered one. */
+  /**
+   * The claim that describes the snapshot that the receiver has chosen. Until the receiver chooses, it describes the first
+   * snapshot that was offered.
+   */
   claim: Claim;
-  /** Until the choice: the newest of the further offered states. */
+  /**
+   * The most recent snapshots that were offered to the receiver after the first one. They stay pinned until the receiver has
+   * chosen one.
+   */
   readonly later: Pinned[];
-  /** The epoch in which this replica has vouched for the state. */
+  /** The epoch in which this replica has attested the snapshot. */
   readonly epoch: number;
   readonly openedAt: Millis;
   until: Millis;
-  /** The bytes that the source has read for the first time. */
+  /** The number of bytes of the snapshot that the source has read for this receiver, not counting repeated reads. */
   readBytes: number;
   resumptions: number;
-  /** The lease ends when the block log has grown to this many bytes. */
+  /**
+   * The total number of bytes appended to the block log (`StateSource.logBytes`) above which the source ends this state transfer.
+   * The source must keep all blocks after the snapshot for the receiver, so this limit bounds the size of its block log.
+   */
   logBytesMax: number;
-  /** Undefined after the release. */
+  /** The open snapshot and its pending requests; undefined after the receiver has released the snapshot. */
   opened: Opened | undefined;
 }
 
@@ -108,28 +130,34 @@ interface SourcePorts<T extends Ticket> extends CollectorPorts {
   readonly machine: SupervisedMachine<T>;
   readonly trace: Tracer;
   readonly tuning: Tuning;
-  /** The position of the present state; undefined without a runtime. */
+  /** Returns the epoch and commit point of the current state; undefined while this replica runs no epoch. */
   at(): EpochPoint | undefined;
-  /** Whether the peer may have the state, and this replica may supply it. */
+  /** Whether the peer is allowed to get a snapshot, and this replica is in a condition to supply one. */
   mayServe(peer: MemberNumber): boolean;
 }
 
 export class StateSource<T extends Ticket> {
   readonly #ports: SourcePorts<T>;
-  /** The requests for which this replica still offers states. */
+  /** The requests of the receivers that have not chosen a snapshot yet, so that this replica keeps offering newer ones. */
   readonly #waiting = new Map<MemberNumber, FrameOf<typeof TARGET_REQUEST>>();
-  /** The lease that was served last comes last. */
+  /**
+   * For each receiver of a state transfer, the snapshot that this source has pinned for it, with the limits on how long it stays
+   * pinned (a `Lease`). The map is in round-robin order, so the receiver that was served last comes last.
+   */
   readonly #leases = new Map<MemberNumber, Lease>();
-  /** By receiver: the earliest time of its next snapshot. */
+  /** For each receiver, the earliest time at which its next snapshot may be pinned. */
   readonly #allowedAt = new Map<MemberNumber, Millis>();
   readonly #reports = new Map<MemberNumber, { readonly status: TransferStatus; readonly at: Millis }>();
   readonly #budget: TimeBudget;
-  /** A peer that has got a seat needs no turn any more. */
+  /**
+   * Limits the number of non-members for which this source pins a snapshot at the same time. A peer that has become a member no
+   * longer counts against that limit.
+   */
   readonly #admission = new Admission({
     readBytes: (peer) => (this.#isMember(peer) ? undefined : this.#leases.get(peer)?.readBytes),
     revoke: (peer) => this.#revoke(peer),
   });
-  /** The owner adds the size of each record that it appends to the block log. */
+  /** The total size of the records that have been appended to the block log. The supervisor adds the size of each record. */
   logBytes = 0;
   wakeAt: Millis = Number.POSITIVE_INFINITY;
 
@@ -138,12 +166,15 @@ export class StateSource<T extends Ticket> {
     this.#budget = new TimeBudget(ports.loop, SHARE, BURST_MS);
   }
 
-  /** A receiver waits for a state. */
+  /** Whether a replica has asked this source for a snapshot, and has not yet chosen one of the offered snapshots. */
   get isWaiting(): boolean {
     return this.#waiting.size > 0;
   }
 
-  /** The block log must keep the blocks after this commit. */
+  /**
+   * Returns the oldest commit of any snapshot that a member is copying, or has just copied, from this replica. The block log must
+   * keep all blocks after that commit, so that the member can catch up. Returns `Infinity` if there is no such snapshot.
+   */
   pinnedIndex(now: Millis): CommitIndex {
     this.#expire(now);
     let least = Number.POSITIVE_INFINITY;
@@ -179,7 +210,10 @@ export class StateSource<T extends Ticket> {
     if (opened !== undefined) forgetRequests(opened);
   }
 
-  /** Call it after each flush. The store cannot use the space of replaced entries again while a snapshot is open. */
+  /**
+   * Ends the transfer with the oldest pinned snapshot if the store's file is growing too large for the disk. While a snapshot is
+   * pinned, the store cannot reuse the space of replaced entries. Call it after each flush.
+   */
   flushed(): void {
     const { machine, trace } = this.#ports;
     if (!machine.outgrowsDisk()) return;
@@ -195,7 +229,12 @@ export class StateSource<T extends Ticket> {
     for (const peer of this.#leases.keys()) this.#end(peer);
   }
 
-  /** Call it after each commit of the runtime. All members see the same commits, and so pin the same state. */
+  /**
+   * Offers the state after a commit to the receivers that wait for a snapshot. Call it after each commit; `timeBefore` is the log
+   * time before that commit. Each receiver has requested an interval, `step`. The state is pinned and offered to it if log time
+   * has passed a multiple of `step`, or if the commit's index is such a multiple. This rule depends only on the commits, so all
+   * members pin the same state.
+   */
   applied(timeBefore: Millis, at: EpochPoint, now: Millis): void {
     const { index, time } = this.#ports.history;
     for (const [peer, request] of this.#waiting) {
@@ -227,7 +266,10 @@ export class StateSource<T extends Ticket> {
     }
   }
 
-  /** A member cannot use a state without its commit point. After a start, the point exists only when the runtime has read the block log. */
+  /**
+   * Whether a snapshot cannot be offered to this peer yet, because the commit point of the current state is unknown. A member
+   * cannot use a snapshot without that point. After a restart, the point is known only once the runtime has read the block log.
+   */
   awaitsPoint(peer: MemberNumber): boolean {
     const { at, epochs, history } = this.#ports;
     return this.#isMember(peer) && history.index > epochs.epoch.start && at() === undefined;
@@ -238,7 +280,10 @@ export class StateSource<T extends Ticket> {
     return (lease?.later.at(-1) ?? lease)?.claim.last ?? -1;
   }
 
-  /** Always true. A canary of the simulator replaces this getter, to show that a single offer lets the transfer stall. */
+  /**
+   * Whether the source keeps offering newer snapshots after the first one; always true. A canary of the simulator overrides this
+   * getter, to show that a transfer can stall if each source offers only one snapshot.
+   */
   get offersAgain(): boolean {
     return true;
   }
@@ -329,7 +374,11 @@ export class StateSource<T extends Ticket> {
     else send(peer, { kind: NO_TARGET, id });
   }
 
-  /** Returns whether this replica may vouch for the state, and has offered it. */
+  /**
+   * Offers the peer the snapshot that `claim` describes, and returns whether the offer was sent. It is sent only if the peer may
+   * copy a snapshot now, and if this replica can vouch for the claim, either by signing it or because an epoch certificate names
+   * that state.
+   */
   #offer(peer: MemberNumber, id: number, claim: Claim, isHeld: boolean, now: Millis): boolean {
     const { epochs, keys, mayServe, send, sign } = this.#ports;
     const isOfEpoch = claim.last > epochs.epoch.start;
@@ -340,7 +389,7 @@ export class StateSource<T extends Ticket> {
     return isOffered;
   }
 
-  /** Offers the present state, and keeps a snapshot of it. */
+  /** Pins a snapshot of the current state for the peer, and offers that snapshot to the peer. */
   #pin(peer: MemberNumber, { id }: FrameOf<typeof TARGET_REQUEST>, at: EpochPoint | undefined, now: Millis): void {
     const { epochs, history, machine, trace, send, tuning } = this.#ports;
     const { epoch, start } = epochs.epoch;
@@ -366,7 +415,10 @@ export class StateSource<T extends Ticket> {
     this.#leases.set(peer, { id, claim, later: [], epoch, openedAt: now, opened, resumptions: 0, ...limits });
   }
 
-  /** Does one unit of work. The source then rests for as long as the work took, and keeps to its rate. */
+  /**
+   * Serves one request of a receiver, for a page of the manifest or for chunks. Before the next request, the source pauses for as
+   * long as the work took, or longer if its rate limit requires that.
+   */
   #serve(peer: MemberNumber, lease: Lease, now: Millis): void {
     const { loop, send, tuning } = this.#ports;
     const opened = lease.opened!;
@@ -386,7 +438,10 @@ export class StateSource<T extends Ticket> {
     this.#leases.set(peer, lease);
   }
 
-  /** Continues the requested page, and sends it if it is complete. Returns the bytes that it has read. */
+  /**
+   * Reads more of the pinned snapshot to build the page of its manifest that the peer has requested, and sends that page if it is
+   * complete. Returns the number of bytes read.
+   */
   #scan(peer: MemberNumber, lease: Lease, now: Millis): number {
     const { keys, send } = this.#ports;
     const opened = lease.opened!;
@@ -416,7 +471,10 @@ export class StateSource<T extends Ticket> {
     return bytes;
   }
 
-  /** The receiver may take all its chunks from elsewhere. */
+  /**
+   * Keeps the snapshot pinned for longer if the receiver reports that it has copied more of it. The source has to rely on this
+   * report, because the receiver may fetch all its chunks from other sources.
+   */
   #noteProgress(lease: Lease, cursor: Cursor, place: Place, now: Millis): void {
     if (cursor.reached === undefined || !isBefore(cursor.reached, place)) return;
     cursor.reached = place;

@@ -19,7 +19,11 @@ const POINT = {
 };
 const BYTE = Uint8Array.of(1);
 
-/** Member 3 of four searches at the longest step. One member may be Byzantine. */
+/**
+ * Creates the object with which member 3 searches for a snapshot to copy from the other three members, and lets it send its first
+ * requests. One of the four members may be Byzantine. The search asks for offers at its longest interval, `STEP_MAX`. Each
+ * argument lists the sources of an earlier state transfer that failed.
+ */
 function searchOf(...failed: (readonly number[])[]) {
   const members = [A, B, C, 3].map((number) => ({ number, stake: 1, publicKey: BYTE }));
   const epoch = { epoch: 0, start: 0, members, fault: { crash: 0, byzantine: 1 } } as unknown as Epoch;

@@ -9,7 +9,11 @@ import { describe, expect, it } from "vitest";
 const QUINT = createRequire(import.meta.url).resolve("@informalsystems/quint/dist/src/cli.js");
 const MODEL = fileURLToPath(new URL("epochs.qnt", import.meta.url));
 const STEPS = 50;
-/** A search ends at the first violation. The rarest one took 890 samples with seed 1. */
+/**
+ * The maximum number of random executions that the Quint simulator tries when a test expects it to find a violation of an
+ * invariant in a deliberately broken model. It stops at the first violation. With seed 1, the rarest violation took 890
+ * executions.
+ */
 const SEARCH_SAMPLES = 20_000;
 
 const FIRST_CANARIES = [

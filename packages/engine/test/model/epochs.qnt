@@ -6,7 +6,7 @@ module epochs {
   // Hashes have no collisions here, so a state is also its digest and its manifest, and a chunk is its hash.
   type State = { index: int, chunks: List[int] }
 
-  // `start` is the state that the End of the epoch before names. Each member has the stake 1.
+  // `start` is the state that the epoch certificate of the epoch before names. Each member has the stake 1.
   type Epoch = { members: Set[Replica], f: int, start: State }
 
   // `epoch` is the epoch of the state's last commit, as far as the signer knows.
@@ -18,7 +18,7 @@ module epochs {
   type Phase = Idle | Asking | Fetching
 
   type Local = {
-    // The newest epoch that the replica knows from the chain of Ends.
+    // The newest epoch that the replica knows from the chain of epoch certificates.
     epoch: int,
     // The lowest f under which the replica accepts data.
     minimum: int,
@@ -35,13 +35,13 @@ module epochs {
   // Each `without…` action below starts a run that lacks one of these rules.
   type Rule = NoRule | StateProof | SignedEpoch | Minimum | Nonce | ChunkCheck | LagCheck | DurableRequest
 
-  pure val FOUNDERS = Set("a", "b", "c", "d")
+  pure val INITIAL_MEMBERS = Set("a", "b", "c", "d")
   pure val LEARNER = "e"
-  pure val REPLICAS = FOUNDERS.union(Set(LEARNER))
+  pure val REPLICAS = INITIAL_MEMBERS.union(Set(LEARNER))
   pure val CHUNKS = Set(0, 1)
   pure val FORGED = -1
   pure val MISSING = -2
-  // A request for promotion may be so many commits old.
+  // A request for promotion may be this many commits old.
   pure val LAG_MAX = 1
 
   // Even commits write the first chunk, and odd commits the second.
@@ -63,7 +63,7 @@ module epochs {
   // The last commit. Consensus within an epoch is assumed, so there is one true log.
   var latest: int
   var chain: List[Epoch]
-  // The committee that the last commit has chosen, until a quorum has signed the End.
+  // The committee that the last commit has chosen, until a quorum has signed the epoch certificate.
   var sealed: Set[{ members: Set[Replica], f: int }]
   // These replicas sign anything with their keys of all epochs. The model keeps no signature and no state for them.
   var byzantine: Set[Replica]
@@ -73,7 +73,7 @@ module epochs {
   var requests: Set[{ index: int, epoch: int }]
   // Only for witnesses and invariants: the notable events of the run.
   var events: Set[str]
-  // Only for sampling: these replicas seldom get true commits and Ends, so that runs reach the transfers.
+  // Only for sampling: these replicas seldom get true commits and epoch certificates, so that runs reach the transfers.
   var remote: Set[Replica]
 
   // What a replica knows, and what it trusts
@@ -100,7 +100,7 @@ module epochs {
 
   def isCurrent(local: Local): bool = local.epoch == newest and local.memory.state.index == latest and serves(local)
 
-  // The last End proves its state. Any other state needs more than f members of the newest known committee.
+  // The last epoch certificate proves its state. Any other state needs more than f members of the newest known committee.
   def isAttested(local: Local, state: State): bool = {
     val epoch = chain[local.epoch]
     val signers = attestations
@@ -182,7 +182,7 @@ module epochs {
     }
   }
 
-  // Honest members write their state to disk and sign it. A quorum for one state is the End.
+  // Honest members write their state to disk and sign it. A quorum for one state is the epoch certificate.
   action endEpoch = {
     nondet committee = sealed.oneOf()
     nondet state = Set(trueState(latest), forgedState(latest)).oneOf()
@@ -221,10 +221,10 @@ module epochs {
   }
 
   // A target of the epoch before is given up. Its chunks stay.
-  action learnEnd(replica: Replica, local: Local): bool =
+  action learnEpoch(replica: Replica, local: Local): bool =
     all { local.epoch < newest, update(replica, { ...local, epoch: local.epoch + 1, phase: Idle }, Set()) }
 
-  // A state that has reached the last End stays only if that End names it.
+  // A state that has reached the last epoch certificate stays only if that epoch certificate names it.
   action proveState(replica: Replica, local: Local): bool = {
     val state = local.memory.state
     val start = chain[local.epoch].start
@@ -238,7 +238,7 @@ module epochs {
     }
   }
 
-  // Without a proof, a replica applies no commit after the last End that it knows.
+  // Without a proof, a replica applies no commit after the last epoch certificate that it knows.
   action applyCommits(replica: Replica, local: Local): bool = {
     val last = if (local.epoch < newest) chain[local.epoch + 1].start.index else latest
     val index = if (isProven(local)) last else chain[local.epoch].start.index
@@ -279,7 +279,7 @@ module epochs {
     val kept = range(0, 2).foldl([], (chunks, k) =>
       chunks.append(if (Set(local.stored[k], own.chunks[k]).contains(state.chunks[k])) state.chunks[k] else MISSING))
     val start = chain[local.epoch].start
-    // The newest committee does not prove a state before its epoch: a signer that has missed the End names the same epoch.
+    // The newest committee does not prove a state before its epoch: a signer that has missed the epoch certificate names the same epoch.
     val provenIn = if (state == start or state.index > start.index) local.epoch else 0
     val isOld = keepsBound(local.epoch) and state != start and state.index < local.floor
     update(
@@ -313,7 +313,7 @@ module epochs {
     }
   }
 
-  // The Ends, the target and its stored chunks are durable. Applied commits may not be.
+  // The epoch certificates, the target and its stored chunks are durable. Applied commits may not be.
   action restart(replica: Replica, local: Local): bool = all {
     local.memory != local.disk or local.phase == Fetching,
     locals' = REPLICAS.mapBy(r => {
@@ -341,7 +341,7 @@ module epochs {
       omitted' = rule,
       remote' = far,
       latest' = 0,
-      chain' = [{ members: FOUNDERS, f: f, start: trueState(0) }],
+      chain' = [{ members: INITIAL_MEMBERS, f: f, start: trueState(0) }],
       sealed' = Set(),
       byzantine' = Set(),
       locals' = REPLICAS.mapBy(_ =>
@@ -375,7 +375,7 @@ module epochs {
         all { dice == 4 or chain[newest].f == 0, changeFaultModel },
         all { dice == 5, removeMember },
         all { dice <= 6, setMinimum(replica, local) },
-        all { isReached, learnEnd(replica, local) },
+        all { isReached, learnEpoch(replica, local) },
         all { isReached, applyCommits(replica, local) },
         all { dice == 7 or dice == 12, restart(replica, local) },
         all { dice == 8 or dice == 9, local.phase != Idle, askForTarget(replica, local) },
@@ -392,7 +392,7 @@ module epochs {
   // A replica serves a true state if the newest epoch that it knows still keeps its bound.
   invariant servesTrueState = honestWith(l => not(isTrue(l.memory.state)) and serves(l) and keepsBound(l.epoch)) == Set()
 
-  // With a minimum that covers all Byzantine replicas, it does so whichever Ends it has missed.
+  // With a minimum that covers all Byzantine replicas, it does so whichever epoch certificates it has missed.
   invariant minimumProtects = honestWith(l => l.minimum >= byzantine.size() and not(isTrue(l.memory.state)) and serves(l)) == Set()
 
   invariant endsAreTrue = isTrue(chain[newest].start)
@@ -414,6 +414,6 @@ module epochs {
   observation resumedTransfer = events.contains("transfer resumed")
   observation installedBesideByzantineMember = events.contains("installed beside a Byzantine member")
   observation promotedBesideByzantineMember = chain[newest].members.contains(LEARNER) and byzantineIn(chain[newest]) != Set()
-  // The known limit: without a minimum, a replica that has missed an End can serve a false state.
+  // The known limit: without a minimum, a replica that has missed an epoch certificate can serve a false state.
   observation servedFalseStateInOldEpoch = honestWith(l => not(isTrue(l.memory.state)) and serves(l)) != Set()
 }

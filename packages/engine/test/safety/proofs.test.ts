@@ -1,4 +1,4 @@
-// Rules 24, 27 and 28 of docs/safety.md: whose signatures prove the end of an epoch, a commit or a state.
+// Rules 24, 27 and 28 of docs/safety.md: which members' signatures prove the end of an epoch, a commit or a state.
 import {
   decodeEpochCertificate,
   type Epoch,
@@ -7,6 +7,7 @@ import {
   epochEndStatement,
   type FaultBounds,
   firstEpoch,
+  SIGNATURE_BYTES,
 } from "@quorate/core";
 import { toyKey, toyKeys } from "@quorate/sim";
 import { describe, expect, it } from "vitest";
@@ -29,7 +30,10 @@ const CLAIM: Claim = { first: 0, last: 20, bytes: 0, digest: "00", point: new Ui
 const signaturesOf = (members: readonly number[], statement: Uint8Array) =>
   new Map(members.map((member) => [member, KEYS.sign(toyKey(member, 0), statement)]));
 
-/** The chain of member 0 in the first epoch, and the end of that epoch. The next epoch lacks member 4. */
+/**
+ * Returns the `EpochChain` in which member 0 tracks the epochs, while the first epoch is still the current one. Also returns the
+ * statement that ends this epoch and names the next committee, which does not include member 4.
+ */
 function create(fault: FaultBounds): { epochs: EpochChain; end: EpochEnd } {
   const members = STAKES.map((stake, at) => ({ name: `m${at}`, stake, publicKey: toyKey(at, 0) }));
   const first = firstEpoch({ members, fault });
@@ -46,6 +50,12 @@ function create(fault: FaultBounds): { epochs: EpochChain; end: EpochEnd } {
 const certificateOf = (end: EpochEnd, signers: readonly number[], signed = end, cluster = CLUSTER): Uint8Array =>
   encodeEpochCertificate({ ...end, signatures: signaturesOf(signers, epochEndStatement(cluster, signed)) });
 
+function withLastSignerTwice(certificate: Uint8Array, signers: number): Uint8Array {
+  const signerBytes = 1 + SIGNATURE_BYTES;
+  const count = certificate.length - signers * signerBytes - 1;
+  return Uint8Array.of(...certificate.with(count, signers + 1), ...certificate.subarray(-signerBytes));
+}
+
 describe.each([CRASH, BYZANTINE])("an epoch certificate with %j", (fault) => {
   const { end, epochs } = create(fault);
 
@@ -53,6 +63,8 @@ describe.each([CRASH, BYZANTINE])("an epoch certificate with %j", (fault) => {
     ["four of six stake", certificateOf(end, [1, 2, 4]), "valid"],
     ["three of six stake", certificateOf(end, [1, 2, 3]), "false"],
     ["three of six stake and a stranger", certificateOf(end, [1, 2, 3, 5]), "false"],
+    ["four of six stake and a stranger, which clients refuse", certificateOf(end, [1, 2, 4, 5]), "false"],
+    ["a repeated signer, which clients refuse", withLastSignerTwice(certificateOf(end, [1, 2, 4]), 3), "false"],
     ["signatures for another state", certificateOf(end, [1, 2, 4], { ...end, digest: "01" }), "false"],
     [
       "signatures for another last commit",

@@ -5,7 +5,11 @@ import { expect, it } from "vitest";
 import { Reads } from "../../src/order/reads.ts";
 import { RandomView, randomGraph } from "../random-graph.ts";
 
-/** Returns the commits that the reader lacked at first, if its read was answered. Throws if the read is stale. */
+/**
+ * Lets one replica commit part of a random DAG, and then runs a linearizable read on a second replica. Throws if the read misses
+ * one of those commits. Returns the number of commits that the second replica lacked when the read began, or 0 if the read was
+ * not answered.
+ */
 function readAfterWrite(seed: number): number {
   const rng = createRng(seed);
   const graph = randomGraph(rng);

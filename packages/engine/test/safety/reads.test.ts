@@ -5,7 +5,10 @@ import { ScriptedCluster, type Setup } from "./scripted-cluster.ts";
 
 const FIVE: Setup = { stakes: [1, 1, 1, 1, 1] };
 
-/** Begins a read. Its `index` is the last commit in the state from which it was answered. */
+/**
+ * Begins a linearizable read on member 0. In the returned object, `answer` delivers another member's response to the read
+ * barrier. `index` is undefined while the read waits, and then becomes the index of the last commit that the read sees.
+ */
 function beginRead(cluster: ScriptedCluster) {
   const read = { index: undefined as number | undefined, answer };
   cluster.runtime.read({ ready: () => void (read.index = cluster.machine.index), fail: () => undefined });

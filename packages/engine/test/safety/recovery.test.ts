@@ -3,7 +3,7 @@ import { describe, expect, it } from "vitest";
 import { FRONTIER, FRONTIER_REQUEST, RECOVERY, RECOVERY_REQUEST } from "../../src/frame-kinds.ts";
 import { ScriptedCluster, type Setup } from "./scripted-cluster.ts";
 
-/** Member 0 has lost its disk, and has the first five rounds of the others. */
+/** Returns a cluster in which member 0 has lost its disk, and has then received the other members' blocks of rounds 1 to 5. */
 function afterLoss(setup?: Setup): ScriptedCluster {
   const cluster = new ScriptedCluster(setup);
   cluster.restart("lost-disk");
@@ -15,7 +15,7 @@ function reply(cluster: ScriptedCluster, from: number, round: number): void {
   cluster.send(from, { kind: RECOVERY, round, rounds: cluster.committee.members.map(() => 0) });
 }
 
-/** The number of read barriers and recoveries that member 0 answers now. */
+/** Sends member 0 a read barrier request and a recovery request, and returns how many of the two it answers. */
 function answers(cluster: ScriptedCluster): number {
   const count = (): number => cluster.messages(FRONTIER).length + cluster.messages(RECOVERY).length;
   const before = count();

@@ -16,34 +16,38 @@ const cryptoOf = (self: AuthorIndex) => createToyCrypto({ self, seed: 1 });
 const NO_SIGNATURES = new Uint8Array(0);
 
 export interface Setup {
-  /** Default: three members, or four with `byzantine`. */
+  /** The stake of each member. Default: three members, or four with `byzantine`, with equal stakes. */
   readonly stakes?: readonly number[];
-  /** Whether one stake may be Byzantine. Otherwise as much stake as possible may crash. */
+  /** Whether the cluster tolerates a Byzantine stake of 1. Otherwise it tolerates as much crashed stake as possible. */
   readonly byzantine?: boolean;
   readonly rules?: Partial<Rules>;
 }
 
-/** A block of another member. By default it follows the round before, and references all members but member 0. */
+/**
+ * The description of a block that the test makes in the name of another member, and sends to member 0, the only member that
+ * really runs. By default, the block follows its author's block of the previous round, and its parents are the blocks of all
+ * members except member 0.
+ */
 export interface Draft {
   readonly parents?: readonly AuthorIndex[];
-  /** The other blocks of its round for which it votes. */
+  /** The authors of the other blocks in the same round for which this block votes. */
   readonly votes?: readonly AuthorIndex[];
   readonly weakParents?: readonly { readonly author: AuthorIndex; readonly round: Round }[];
   readonly previous?: Round;
   readonly previousDigest?: Uint8Array;
   readonly recovered?: boolean;
-  /** With a tick, a block is not empty. */
+  /** Whether the block has a tick, which makes it count as not empty even without commands. */
   readonly tick?: boolean;
-  /** Tells two blocks of the same round apart. */
+  /** The block's timestamp. Tests vary it to make two different blocks for the same author and round. */
   readonly time?: number;
 }
 
-/** A state machine that only notes its commits. */
+/** A fake state machine that only records the commits that it is given. */
 class Machine {
   readonly commits: Commit[] = [];
   nextDeadline = Number.POSITIVE_INFINITY;
   index = 0;
-  /** The commit that ends the epoch. */
+  /** The index of the commit that ends the epoch. */
   sealedAt = Number.POSITIVE_INFINITY;
   progress: Progress = "done";
 
@@ -69,7 +73,7 @@ export class ScriptedCluster {
   readonly machine = new Machine();
   runtime!: Runtime;
   records: LogRecord[] = [];
-  /** While this is set, a sync ends only with `finishSync`. */
+  /** Whether syncs of the disk stay pending until the test calls `finishSync`. */
   holdsSyncs = false;
   readonly #rules: Rules;
   readonly #digests = new Map<string, Uint8Array>();
@@ -92,14 +96,17 @@ export class ScriptedCluster {
     this.#start(false);
   }
 
-  /** Starts the member again. After a kill, the page cache still has the records that were not synced. */
+  /** Restarts member 0 after the given failure. Unsynced records survive a kill, because they are still in the page cache. */
   restart(after: "kill" | "power-loss" | "lost-disk"): void {
     if (after !== "kill") this.records = this.records.filter(({ position }) => position <= this.#durable);
     if (after === "lost-disk") [this.records, this.machine.index] = [[], 0];
     this.#start(after === "lost-disk");
   }
 
-  /** Lets some milliseconds pass. The other members answer only keep-alives. */
+  /**
+   * Runs member 0, the only real member, for `ms` simulated milliseconds. The other members are played by the test, and meanwhile
+   * send nothing but answers to keep-alive messages.
+   */
   run(ms = 20): void {
     for (const end = this.#now + ms; this.#now < end; this.#now++) {
       const timer = this.#timer;
@@ -118,12 +125,12 @@ export class ScriptedCluster {
     done?.();
   }
 
-  /** Delivers a frame or a message in the name of a member. */
+  /** Delivers a frame or a message from member `from` to member 0, without advancing time. */
   post(from: AuthorIndex, what: Uint8Array | Message): void {
     this.runtime.receive(from, what instanceof Uint8Array ? what : encodeMessage(what));
   }
 
-  /** Delivers it, and lets the runtime work. */
+  /** Delivers a frame or a message from member `from` to member 0, and then lets the runtime process it. */
   send(from: AuthorIndex, what: Uint8Array | Message): void {
     this.post(from, what);
     this.run();
@@ -134,7 +141,7 @@ export class ScriptedCluster {
     this.run();
   }
 
-  /** The bytes of a block. In Byzantine mode it is a proposal. */
+  /** Encodes a block without signatures. In Byzantine mode, such a block is only a proposal. */
   proposal(author: AuthorIndex, round: Round, draft: Draft = {}): Uint8Array {
     const { parents = round === 1 ? [] : this.others, previous = round - 1, votes = [], ...rest } = draft;
     const members = this.committee.members.length;
@@ -151,7 +158,10 @@ export class ScriptedCluster {
     return this.#isByzantine ? withSignatures(content, NO_SIGNATURES) : content;
   }
 
-  /** The block as it counts: in Byzantine mode with the signatures of these members. */
+  /**
+   * Turns a block without signatures into the form in which members accept it. In Byzantine mode, it adds a certificate with the
+   * signatures of `signers`. In crash mode, it returns the block unchanged.
+   */
   certified(proposal: Uint8Array, signers: readonly AuthorIndex[] = this.others): Uint8Array {
     if (!this.#isByzantine) return proposal;
     const { author, content, round } = new Block(proposal, this.committee.members.length);
@@ -162,25 +172,25 @@ export class ScriptedCluster {
     );
   }
 
-  /** A member's signature for these proposals. */
+  /** Returns the message in which `member` signs all of these proposals with one signature. */
   signature(member: AuthorIndex, ...proposals: readonly Uint8Array[]) {
     const { hash, sign } = cryptoOf(member);
     const digests = concatBytes(proposals.map((proposal) => hash(proposal.subarray(0, -2))));
     return { kind: SIGNATURE, digests, signature: sign(hash(digests)) } as const;
   }
 
-  /** Sends a block that counts. */
+  /** Sends member 0 a block of this author, with a certificate in Byzantine mode. */
   sendBlock(author: AuthorIndex, round: Round, draft?: Draft): void {
     this.send(author, this.certified(this.proposal(author, round, draft)));
   }
 
-  /** Sends the blocks of all other members in these rounds. */
+  /** Sends member 0 the blocks of all other members, for each round from `first` to `last`. */
   sendRounds(first: Round, last: Round, draft?: Draft): void {
     for (let round = first; round <= last; round++)
       for (const author of this.others) this.sendBlock(author, round, draft);
   }
 
-  /** Sends a proposal, and returns whether member 0 signs it. */
+  /** Sends a proposal from the member `from` to member 0, the replica under test, and returns whether member 0 signs it. */
   signs(from: AuthorIndex, proposal: Uint8Array): boolean {
     this.send(from, proposal);
     return this.hasSigned(proposal);
@@ -202,7 +212,7 @@ export class ScriptedCluster {
     return frames.map(({ frame }) => decodeMessage(frame, this.committee.members.length) as never);
   }
 
-  /** The own blocks that member 0 has sent to member 1 since its start, one of each round. */
+  /** The blocks that member 0 has made and sent to member 1 since its start, one for each round. */
   get ownBlocks(): readonly Block[] {
     const frames = this.#sent.filter(({ frame, to }) => to === 1 && frame[0] === BLOCK_KIND && frame[2] === 0);
     const blocks = frames.map(({ frame }) => new Block(frame, this.committee.members.length));
@@ -274,7 +284,11 @@ export class ScriptedCluster {
     };
   }
 
-  /** A member makes no block before it knows the clocks of a quorum. So the others answer each keep-alive with the same clock. */
+  /**
+   * Records a frame that member 0, the member under test, sends to another member. If the frame is a keep-alive message, it also
+   * answers in the name of that member. These answers are needed because a member makes no block before it knows the clocks of a
+   * quorum. Each answer reports the same time as member 0's clock.
+   */
   #take(to: AuthorIndex, frame: Uint8Array): void {
     this.#sent.push({ to, frame });
     const heads = frame[0] === HEADS ? decodeMessage(frame, this.committee.members.length) : undefined;

@@ -1,10 +1,13 @@
-// Rules 11 to 13 and 16 of docs/safety.md: what a member signs, and which certificates it believes.
+// Rules 11 to 13 and 16 of docs/safety.md: which proposals a member signs, and which certificates it accepts.
 import { describe, expect, it } from "vitest";
 import { Block, withoutSignatures, withSignatures } from "../../src/dag/block.ts";
 import { encodeSignatures } from "../../src/dag/certificate.ts";
 import { type Draft, ScriptedCluster } from "./scripted-cluster.ts";
 
-/** Round 1 is complete, and member 0 has signed the block of member 1, which votes for that of member 2. */
+/**
+ * Returns a Byzantine-mode cluster in which round 1 is complete. Member 0 has signed the block of member 1, which votes for the
+ * block of member 2.
+ */
 function afterFirstRound(stakes = [1, 1, 1, 1, 1, 1]): ScriptedCluster {
   const cluster = new ScriptedCluster({ byzantine: true, stakes });
   for (const author of cluster.others.slice(1)) cluster.sendBlock(author, 1);

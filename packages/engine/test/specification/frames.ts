@@ -23,7 +23,10 @@ const clocks = { wall: 1e12, count: 1e12 };
 const KINDS = { ...kinds };
 type Kinds = typeof KINDS;
 
-/** The type needs one entry for each kind. */
+/**
+ * The type of a table with one sample frame for each kind of frame, keyed by the name of the kind. The compiler reports an error
+ * if a kind has no sample.
+ */
 type Samples<Item extends { readonly kind: number }> = {
   readonly [Name in keyof Kinds as Kinds[Name] extends Item["kind"] ? Name : never]: Omit<
     Extract<Item, { readonly kind: Kinds[Name] }>,

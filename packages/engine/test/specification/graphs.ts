@@ -25,16 +25,19 @@ import { Committer } from "../../src/order/committer.ts";
 import { randomDag } from "../random-dag.ts";
 import { FIRST_TIME, Signers, signAs } from "./signers.ts";
 
-/** Rounds at the end in which all members reference all blocks. They decide each earlier slot. */
+/**
+ * The number of extra rounds at the end of a generated DAG. In these rounds, every block references all blocks of the round
+ * before, so that every earlier slot gets decided.
+ */
 const CLOSING_ROUNDS = 3;
 
-/** Invalid bytes, by the reason. */
+/** The bytes of invalid blocks, keyed by the reason why each block is invalid. */
 type Cases = Readonly<Record<string, Uint8Array>>;
 
 export function makeGraph(seed: number, isByzantine: boolean, rounds: number) {
   const rng = createRng(seed);
   const signers = new Signers(rng, isByzantine);
-  const { committee, ends, genesis } = signers;
+  const { committee, epochs, genesis } = signers;
   const [slotDrop, slotRegain] = [1 + rng.integer(3), 1 + rng.integer(4)];
   const rules = { ...DEFAULT_RULES, ...genesis.limits, slotDrop, slotRegain };
   const specs = close(randomDag(rng, committee, { rounds, weakDepth: rules.weakDepth }), committee);
@@ -43,13 +46,13 @@ export function makeGraph(seed: number, isByzantine: boolean, rounds: number) {
   const { forged, malformed } = writer.invalidAfter(specs.at(-1)!);
   return {
     genesis: toHex(encodeGenesis(genesis)),
-    ends: ends.map((end) => toHex(encodeEpochCertificate(end))),
+    epochs: epochs.map((end) => toHex(encodeEpochCertificate(end))),
     slotDrop,
     slotRegain,
     blocks: blocks.map(toHex),
     commits: commitsOf(blocks, Object.values(malformed), signers, rules).map(describe),
     invalidBlocks: named({ ...malformed, ...forged }),
-    invalidEnds: named(ends.length === 0 ? {} : invalidEnds(signers, ends[0]!)),
+    invalidEpochs: named(epochs.length === 0 ? {} : invalidEpochs(signers, epochs[0]!)),
   };
 }
 
@@ -86,7 +89,10 @@ class BlockWriter {
     return block;
   }
 
-  /** Blocks of the next round, each of which breaks one rule. */
+  /**
+   * Returns invalid variants of the block that the same author could make in the next round. Each variant breaks one rule. Those
+   * in `malformed` have an invalid content, and those in `forged` an invalid certificate.
+   */
   invalidAfter({ author, round, sameRoundVotes }: BlockSpec): Record<"malformed" | "forged", Cases> {
     const next = {
       author,
@@ -166,7 +172,10 @@ class BlockWriter {
       : withSignatures(content, this.#certificate(content, authors));
   }
 
-  /** Each signer also signs some recent blocks. */
+  /**
+   * Returns the encoded certificate in which the members `authors` sign the block `content`. One signature can cover several
+   * blocks, so each signature here also covers a random choice of recent blocks.
+   */
   #certificate(content: Uint8Array, authors: readonly number[]): Uint8Array {
     const [rng, signers] = [this.#rng, this.#signers];
     const recent = [...this.#digests.values()].slice(-2);
@@ -188,7 +197,7 @@ const randomCommand = (rng: Rng): Uint8Array =>
     clientSignature: undefined,
   });
 
-function invalidEnds(signers: Signers, end: EpochCertificate): Cases {
+function invalidEpochs(signers: Signers, end: EpochCertificate): Cases {
   const numbers = [...end.signatures.keys()];
   const signed = (signing: readonly number[], header = end, cluster?: Uint8Array) =>
     encodeEpochCertificate(signers.signEnd(header, signing, cluster));
@@ -201,17 +210,21 @@ function invalidEnds(signers: Signers, end: EpochCertificate): Cases {
   };
 }
 
-/** The blocks take the path of received blocks, except for the check of their signatures. */
+/**
+ * Returns the commits that the engine derives from the encoded `blocks`. The engine processes the blocks as if it had received
+ * them, except that it does not check their signatures. Throws if the engine rejects one of `blocks` or accepts one of
+ * `malformed`.
+ */
 function commitsOf(
   blocks: readonly Uint8Array[],
   malformed: readonly Uint8Array[],
-  { committee, ends }: Signers,
+  { committee, epochs }: Signers,
   rules: Rules,
 ): EngineCommit[] {
-  const end = ends.at(-1);
+  const end = epochs.at(-1);
   const dag = new Dag(committee);
   const committer = new Committer(committee, rules, dag, end && { ...end, index: end.next.start });
-  const blockManager = new BlockManager(committee, -1, dag, {
+  const blockManager = new BlockManager(committee, dag, {
     horizon: () => 0,
     accepted: (block) => committer.accepted(block),
   });

@@ -262,7 +262,7 @@ def slots(graph, owners, first_round):
     return ((round, owners[(round // 2 + rank) % k]) for round in rounds for rank in range(k))
 
 
-# Verdicts
+# Decisions
 COMMIT, SKIP, UNDECIDED = "commit", "skip", "undecided"
 
 
@@ -412,13 +412,13 @@ def read_end(data):
     return epoch, header, signatures
 
 
-def verify_end(data, genesis, epoch):
+def verify_epoch_certificate(data, genesis, epoch):
     next_epoch, header, signatures = read_end(data)
-    require(next_epoch.number == epoch.number + 1, f"the End names the epoch {next_epoch.number}")
+    require(next_epoch.number == epoch.number + 1, f"the epoch certificate names the epoch {next_epoch.number}")
     authors = {member.number: author for author, member in enumerate(epoch.committee.members)}
     numbers = [number for number, _ in signatures]
-    require(len(authors.keys() & numbers) == len(numbers), "a signer of the End is no member, or appears twice")
-    require(epoch.committee.is_quorum(map(authors.get, numbers)), "the signers of the End hold no quorum")
+    require(len(authors.keys() & numbers) == len(numbers), "a signer of the epoch certificate is no member, or appears twice")
+    require(epoch.committee.is_quorum(map(authors.get, numbers)), "the signers of the epoch certificate hold no quorum")
     message = b"quorate end 1\0" + genesis.G.hex().encode() + b"\0" + header
     for number, signature in signatures if genesis.has_cryptography else []:
         verify(epoch.committee.members[authors[number]].key, signature, message)
@@ -499,14 +499,14 @@ def check_graph(vector):
     # The simulator, from which graphs are recorded, has no real hashes and signatures.
     genesis = within("genesis", read_genesis, bytes.fromhex(vector["genesis"]), "recorded" not in vector)
     epoch = genesis.epoch
-    for i, end in enumerate(vector["ends"]):
-        epoch = within(f"ends[{i}]", verify_end, bytes.fromhex(end), genesis, epoch)
+    for i, end in enumerate(vector["epochs"]):
+        epoch = within(f"epochs[{i}]", verify_epoch_certificate, bytes.fromhex(end), genesis, epoch)
     graph = Graph(genesis, epoch)
     for i, block in enumerate(vector["blocks"]):
         within(f"blocks[{i}]", graph.add, bytes.fromhex(block))
     compare_commits(list(Log(graph, vector["slotDrop"], vector["slotRegain"]).commits()), vector)
     check_refusals(vector, "invalidBlocks", graph.validate)
-    check_refusals(vector, "invalidEnds", lambda data: verify_end(data, genesis, genesis.epoch))
+    check_refusals(vector, "invalidEpochs", lambda data: verify_epoch_certificate(data, genesis, genesis.epoch))
 
 
 def check_file(path):
@@ -518,7 +518,7 @@ def check_file(path):
     for frame in frames:
         within(f"frame {frame['name']}", check_frame, frame)
     commits = sum(len(graph["commits"]) for graph in graphs)
-    refusals = sum(len(graph["invalidBlocks"]) + len(graph["invalidEnds"]) for graph in graphs)
+    refusals = sum(len(graph["invalidBlocks"]) + len(graph["invalidEpochs"]) for graph in graphs)
     return f"ok: {len(graphs)} graphs, {commits} commits, {refusals} refusals, {len(frames)} frames"
 
 

@@ -14,7 +14,10 @@ import { Block, isProposal, readWord } from "../../src/dag/block.ts";
 import { blocksIn } from "../../src/dag/block-record.ts";
 import { DEFAULT_RULES } from "../../src/options.ts";
 
-/** More than the smallest `gcDepth` of the random scenarios. */
+/**
+ * The number of rounds in a simulated run whose blocks and commits are recorded as test data. It is larger than the smallest
+ * `gcDepth` that the random scenarios use, so that the horizon advances in some runs.
+ */
 const ROUNDS = 30;
 const SIZES = [3, 4, 4, 4, 5, 5, 7];
 
@@ -52,8 +55,10 @@ export function recordRun(seed: number) {
     level: LEVEL_MAX,
     limits,
   });
-  const ends = run.replicas.map(({ disk }) => disk.certificates).reduce((a, b) => (b.length > a.length ? b : a));
-  const epochs = [first, ...ends.map((bytes) => decodeEpochCertificate(bytes)!.next)];
+  const certificates = run.replicas
+    .map(({ disk }) => disk.certificates)
+    .reduce((a, b) => (b.length > a.length ? b : a));
+  const epochs = [first, ...certificates.map((bytes) => decodeEpochCertificate(bytes)!.next)];
   const graphs = epochs.map((epoch, number) => {
     const authorOf = (member: number): number => epoch.members.findIndex((one) => one.number === member);
     const { stakes, thresholds } = createCommittee(epoch);
@@ -67,9 +72,9 @@ export function recordRun(seed: number) {
     return {
       recorded: `seed ${seed}, epoch ${number}`,
       // The epoch certificate discards the later commits, and Byzantine members or clients may still write when the run ends.
-      mayHaveMoreCommits: number < ends.length || !isAtRest,
+      mayHaveMoreCommits: number < certificates.length || !isAtRest,
       genesis: toHex(genesis),
-      ends: ends.slice(0, number).map(toHex),
+      epochs: certificates.slice(0, number).map(toHex),
       slotDrop,
       slotRegain,
       blocks: distinct(blocks).map(({ bytes }) => toHex(bytes!)),
@@ -80,13 +85,16 @@ export function recordRun(seed: number) {
           blocks: blocks.map(({ author, round }) => [round, authorOf(author)]),
         })),
       invalidBlocks: [],
-      invalidEnds: [],
+      invalidEpochs: [],
     };
   });
   return graphs.filter(({ commits }) => commits.length > 0);
 }
 
-/** The last copy of each block, if possible with a certificate, and parents first. */
+/**
+ * Removes duplicate blocks, and sorts parents before children. It keeps the last copy of each block, and prefers a copy with a
+ * certificate.
+ */
 function distinct(blocks: readonly Block[]): Block[] {
   const copies = blocks.toSorted((a, b) => a.round - b.round || Number(b.isStripped) - Number(a.isStripped));
   return [...new Map(copies.map((block) => [`${block.round} ${block.author}`, block])).values()];

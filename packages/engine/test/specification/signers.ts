@@ -19,10 +19,13 @@ import {
 import type { Rng } from "@quorate/sim";
 
 const sha256 = (bytes: Uint8Array): Uint8Array => new Uint8Array(createHash("sha256").update(bytes).digest());
-/** PKCS #8 for an Ed25519 key, up to its seed. */
+/** The bytes of an Ed25519 private key in PKCS #8 format that precede the key's seed. */
 const KEY_PREFIX = fromHex("302e020100300506032b657004220420");
 const MEMBERS_MAX = 7;
-/** By the number of the member. Each epoch certificate replaces one member. */
+/**
+ * The private keys of the test cluster, indexed by member number. There are two more keys than the largest committee has members,
+ * because each change of epoch in the test vectors replaces one member by a new one.
+ */
 const KEYS: readonly KeyObject[] = Array.from({ length: MEMBERS_MAX + 2 }, (_, number) => {
   const key = Buffer.from(concatBytes([KEY_PREFIX, new Uint8Array(32).fill(number + 1)]));
   return createPrivateKey({ key, format: "der", type: "pkcs8" });
@@ -33,7 +36,7 @@ export const signAs = (number: number, bytes: Uint8Array): Uint8Array => sign(nu
 
 export class Signers {
   readonly genesis: Genesis;
-  readonly ends: EpochCertificate[] = [];
+  readonly epochs: EpochCertificate[] = [];
   readonly #genesisHash: Uint8Array;
 
   constructor(rng: Rng, isByzantine: boolean) {
@@ -59,7 +62,7 @@ export class Signers {
   }
 
   get epoch(): Epoch {
-    return this.ends.at(-1)?.next ?? firstEpoch(this.genesis);
+    return this.epochs.at(-1)?.next ?? firstEpoch(this.genesis);
   }
 
   get committee(): Committee {
@@ -70,7 +73,7 @@ export class Signers {
     return sha256(concatBytes([this.#genesisHash, bytes]));
   }
 
-  /** Authors that hold a quorum, but not without the last one. */
+  /** Returns a random list of members that together form a quorum, but no longer do so without the last one in the list. */
   quorum(rng: Rng): number[] {
     const { stakes, thresholds } = this.committee;
     let stake = 0;
@@ -105,7 +108,7 @@ export class Signers {
     };
     const header = { next, time: FIRST_TIME + epoch, digest: toHex(this.hash(Uint8Array.of(epoch))) };
     const numbers = this.quorum(rng).map((author) => members[author]!.number);
-    this.ends.push(this.signEnd(header, numbers));
+    this.epochs.push(this.signEnd(header, numbers));
   }
 }
 

@@ -15,12 +15,15 @@ const SIGMA = [
   "0123456789abcdef", "ea489fd61c02b753", "b8c052fdae367194", "7931dcbe265a40f8", "905724afe1bc683d",
   "2c6a0b834d75fe19", "c51fed4a0763928b", "db7ec13950f4862a", "6fe9b308c2d714a5", "a2847615fb9e3cd0",
 ].map(digits);
-/** The columns and the diagonals of the state, as positions of halves. */
+/** The columns and diagonals of the BLAKE2b state, as indexes into its array of 32-bit halves. */
 const LANES = ["048c", "159d", "26ae", "37bf", "05af", "16bc", "278d", "349e"].flatMap(digits).map((word) => 2 * word);
 
 const roundsOf = (input: Uint8Array): number => (input.length === INPUT_BYTES ? viewOf(input).getUint32(0) : 0);
 
-/** Each word of 64 bits is two numbers: the low half, then the high half. */
+/**
+ * The precompile for the BLAKE2b compression function. It stores each 64-bit word as two numbers: the low half, then the high
+ * half.
+ */
 export const blake2: Precompile = {
   gas: roundsOf,
   steps: (input) => 100 + 2 * roundsOf(input),
@@ -47,7 +50,10 @@ export const blake2: Precompile = {
   },
 };
 
-/** The function G. `x` and `y` are positions in the message. */
+/**
+ * Applies the mixing function G of BLAKE2b to four words of `state`. Their offsets are the four entries of `LANES` that begin at
+ * `lane`. `x` and `y` are the offsets of the two words of `message` that are mixed in.
+ */
 function mix(state: Int32Array, lane: number, message: Int32Array, x: number, y: number): void {
   const a = LANES[lane]!;
   const b = LANES[lane + 1]!;

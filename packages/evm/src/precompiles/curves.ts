@@ -8,7 +8,7 @@ import { concatBytes } from "@noble/hashes/utils.js";
 import { fromBigInt, padded, toBigInt } from "../bytes.ts";
 import type { Precompile } from "./precompile.ts";
 
-/** The encoding of a coordinate. */
+/** The binary encoding of one coordinate of a point on an elliptic curve: its size, and the functions that decode and encode it. */
 interface Coordinate<T> {
   readonly bytes: number;
   read(bytes: Uint8Array): T;
@@ -28,7 +28,7 @@ function extension(half: number, first: keyof Fp2, second: keyof Fp2): Coordinat
 class Group<T> {
   readonly Point: WeierstrassPointCons<T>;
   readonly coordinate: Coordinate<T>;
-  /** Of a point. */
+  /** The size of an encoded point. */
   readonly bytes: number;
 
   constructor(Point: WeierstrassPointCons<T>, coordinate: Coordinate<T>) {
@@ -37,7 +37,7 @@ class Group<T> {
     this.bytes = 2 * coordinate.bytes;
   }
 
-  /** Undefined if the point is not on the curve. */
+  /** Decodes the point at `start`. Returns undefined if the point is not on the curve. */
   read(input: Uint8Array, start: number): WeierstrassPoint<T> | undefined {
     const { Point, coordinate } = this;
     const { Fp } = Point;
@@ -64,7 +64,7 @@ class Group<T> {
     return left && right && this.write(left.add(right));
   }
 
-  /** The sum of points, each multiplied by the scalar that follows it. */
+  /** Computes a multi-scalar multiplication: the sum of the input's points, each multiplied by the scalar that follows it. */
   sumOfProducts(input: Uint8Array): Uint8Array | undefined {
     let sum = this.Point.ZERO;
     for (let at = 0; at < input.length; at += this.bytes + 32) {
@@ -95,7 +95,10 @@ const exactly =
   (input) =>
     input.length === bytes ? run(input) : undefined;
 
-/** For an input of at least `least` items with `bytes` each. `gas` and `steps` get their number. */
+/**
+ * Creates a precompile whose input is a list of at least `least` items of `bytes` bytes each. `gas` and `steps` receive the
+ * number of items.
+ */
 function repeated(bytes: number, least: number, gas: (n: number) => number, steps: (n: number) => number, run: Run) {
   return {
     gas: ({ length }) => gas(Math.floor(length / bytes)),
@@ -122,7 +125,10 @@ export const BN254: readonly Precompile[] = [
 const BLS_G1 = new Group(bls12_381.G1.Point, plain(64));
 const BLS_G2 = new Group(bls12_381.G2.Point, extension(64, "c0", "c1"));
 
-/** Thousandths of the price of a product, by the number of products. The last entry also applies to larger numbers. */
+/**
+ * The gas price of one scalar multiplication in the group G1 of BLS12-381, in thousandths of the full price (EIP-2537). The entry
+ * at index k − 1 applies to a call with k multiplications. The last entry also applies to larger calls.
+ */
 const G1_DISCOUNTS = [
   1000, 949, 848, 797, 764, 750, 738, 728, 719, 712, 705, 698, 692, 687, 682, 677, 673, 669, 665, 661, 658, 654, 651,
   648, 645, 642, 640, 637, 635, 632, 630, 627, 625, 623, 621, 619, 617, 615, 613, 611, 609, 608, 606, 604, 603, 601,
@@ -178,7 +184,7 @@ export const BLS12: readonly Precompile[] = [
     (pairs) => 50_000 + 50_000 * pairs,
     (input) => checkPairing(bls12_381, BLS_G1, BLS_G2, input),
   ),
-  // The library's type asks for an array, but its code for one value.
+  // The library declares an array parameter, but its code expects a single value.
   mapping(BLS_G1, 5500, 7500, (value) => bls12_381.G1.mapToCurve(value as never)),
   mapping(BLS_G2, 23_800, 25_000, ({ c0, c1 }) => bls12_381.G2.mapToCurve([c0, c1])),
 ];

@@ -10,7 +10,10 @@ import { BLS12, BN254 } from "./curves.ts";
 import { modexp } from "./modexp.ts";
 import type { Precompile } from "./precompile.ts";
 
-/** Between the times of the native library and of JavaScript. */
+/**
+ * The steps for recovering the signer of a secp256k1 signature. A replica does this either with a native library or in
+ * JavaScript, and the value lies between the running times of the two.
+ */
 export const RECOVER_STEPS = 1000;
 
 const ecrecover: Precompile = {
@@ -44,7 +47,7 @@ function linear(gas: number, wordGas: number, wordSteps: number, run: (input: Ui
   };
 }
 
-/** Only blobs need it. */
+/** A stub for the KZG point evaluation precompile, which always fails. Only blob transactions need it. */
 const kzg: Precompile = { gas: () => 50_000, steps: () => 0, run: () => undefined };
 
 const BEFORE_OSAKA = [

@@ -7,7 +7,7 @@ const OPERAND_BYTES_MAX = 1024;
 
 const read = (input: Uint8Array, start: number, length: number): bigint => toBigInt(padded(input, start, length));
 
-/** The lengths of the base, the exponent and the modulus. */
+/** Reads the lengths of the base, the exponent and the modulus from the input. */
 function lengthsOf(input: Uint8Array): readonly [number, number, number] {
   return [Number(read(input, 0, 32)), Number(read(input, 32, 32)), Number(read(input, 64, 32))];
 }

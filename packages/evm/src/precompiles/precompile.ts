@@ -5,11 +5,11 @@ interface Rules {
   readonly usesCancun: boolean;
 }
 
-/** A contract that is part of the EVM. */
+/** A precompiled contract: a contract that the EVM implements natively instead of in bytecode. */
 export interface Precompile {
   gas(input: Uint8Array, rules: Rules): number;
-  /** Only called if the gas is paid. */
+  /** Returns the steps that `run` costs for this input. It is called only after the gas is paid. */
   steps(input: Uint8Array): number;
-  /** Undefined: the input is invalid, and the call fails. */
+  /** Returns the output of the contract, or undefined if the input is invalid, which fails the call. */
   run(input: Uint8Array, rules: Rules): Uint8Array | undefined;
 }

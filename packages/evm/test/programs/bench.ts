@@ -97,7 +97,10 @@ function setUp(chain: Chain): Readonly<Record<string, Call>> {
   };
 }
 
-/** Without decoding and signatures. Each side has its best of several rounds. */
+/**
+ * Measures the CPU time of transactions in this EVM and in EthereumJS, excluding decoding and signature checks. Each transaction
+ * is measured several times in each EVM, and the shortest time counts.
+ */
 export async function benchExecution(): Promise<readonly object[]> {
   const chain = new Chain();
   const rows = [];
@@ -123,7 +126,10 @@ export async function benchExecution(): Promise<readonly object[]> {
   return rows;
 }
 
-/** Loops. Each turn starts with a large word on the stack. */
+/**
+ * The EVM bytecode of the loop bodies whose CPU time is measured, by the name of the opcode that they exercise. Each iteration
+ * starts with a large 256-bit number on the stack.
+ */
 const LOOPS: Readonly<Record<string, string>> = {
   JUMPDEST: "5b".repeat(100),
   MUL: "80800250".repeat(50),
@@ -139,7 +145,9 @@ const LOOPS: Readonly<Record<string, string>> = {
   CREATE: "61c0005f5ff050",
 };
 
-/** A step should take at most half a microsecond. */
+/**
+ * Measures the CPU time per step for the slowest opcodes and for the precompiles. A step should take at most half a microsecond.
+ */
 export function benchSteps(): readonly object[] {
   const chance = new Chance("steps");
   const measure = (name: string, body: string, data: Uint8Array) => {

@@ -8,7 +8,7 @@ import { PRECOMPILE_INPUTS } from "../precompile-inputs.ts";
 import { BLOCK, dump, Oracle } from "./oracle.ts";
 import { RandomWorld } from "./random-world.ts";
 
-/** Opcodes and precompiles that no transaction reaches. */
+/** The maximum number of opcodes and precompiles that the random transactions may leave unused. */
 const UNUSED_MAX = scaled({ small: 30, all: 30, long: 0 });
 const TRANSACTIONS = scaled({ small: 300, all: 300, long: 100_000 });
 const PER_WORLD = 20;

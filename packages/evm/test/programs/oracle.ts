@@ -26,7 +26,7 @@ const header = { number, timestamp, coinbase, gasLimit, baseFeePerGas: baseFee, 
 const block = createBlock({ header }, { common, skipConsensusFormatValidation: true });
 
 class OracleState extends SimpleStateManager {
-  /** The library leaves the code and the storage. */
+  /** Deletes an account together with its code and storage, which EthereumJS would leave behind. */
   override async deleteAccount(address: OracleAddress): Promise<void> {
     await super.deleteAccount(address);
     await this.clearStorage(address);
@@ -36,7 +36,11 @@ class OracleState extends SimpleStateManager {
 
 export class Oracle {
   readonly vm: VM;
-  /** Version 10.1 takes all gas if a creation reverts with data that begin with 0xEF. EIP-3541 concerns only deployed code. */
+  /**
+   * Whether a transaction has hit a known defect of EthereumJS 10.1, so that its result cannot serve as a reference. If a
+   * contract creation reverts with data that begin with 0xEF, EthereumJS consumes all gas. That is wrong, because the ban on this
+   * byte in EIP-3541 concerns only code that is deployed.
+   */
   hasMetDefect = false;
   readonly #state: OracleState;
 
@@ -55,7 +59,7 @@ export class Oracle {
     };
   }
 
-  /** Starts with a copy of `source`. */
+  /** Creates an EthereumJS VM whose state starts as a copy of `source`. */
   static async open(source: MemoryState): Promise<Oracle> {
     const state = new OracleState({ common });
     for (const [name, { nonce, balance, codeHash }] of source.accounts) {
@@ -77,7 +81,7 @@ export class Oracle {
     return new Oracle(await createVM({ common, stateManager: state, blockchain }), state);
   }
 
-  /** If `from` is given, the signature is ignored. */
+  /** Decodes a transaction for EthereumJS. If `from` is given, it is the sender, and the signature is ignored. */
   decode(raw: Uint8Array, from?: Address): TypedTransaction {
     const options = { common, freeze: false };
     const transaction = raw[0]! < 0x80 ? createTxFromRLP(raw, options) : createLegacyTxFromRLP(raw, options);
@@ -85,12 +89,12 @@ export class Oracle {
     return transaction;
   }
 
-  /** Rejects if the transaction is invalid. */
+  /** Runs a transaction in EthereumJS. Rejects if the transaction is invalid. */
   run(tx: TypedTransaction): Promise<RunTxResult> {
     return runTx(this.vm, { tx, block });
   }
 
-  /** One sorted line for each account and slot. */
+  /** Returns the state as sorted lines of text, one for each account and each storage slot. */
   dump(): readonly string[] {
     const accounts = [...this.#state.accountStack.at(-1)!].flatMap(([address, account]) =>
       account === undefined
@@ -104,7 +108,7 @@ export class Oracle {
   }
 }
 
-/** In the format of `Oracle.dump`. */
+/** Returns a `MemoryState` as lines of text in the format of `Oracle.dump`, so that the two states can be compared. */
 export function dump({ accounts, storage }: MemoryState): readonly string[] {
   return [
     ...[...accounts].map(

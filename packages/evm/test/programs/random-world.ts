@@ -13,7 +13,7 @@ const USERS = [1n, 2n, 3n].map((secret) => {
   return { key, address: toHex(keccak(secp256k1.getPublicKey(key, false).subarray(1)).subarray(12)) };
 });
 const CONTRACTS = [0, 1, 2, 3, 4].map((at) => toAddress(0xc0de00n + BigInt(at)));
-/** Calls the precompile that the value names, and logs the result. */
+/** The address of a helper contract. It calls the precompile whose address is the transaction's value, and logs the result. */
 const RELAY = toAddress(0xc0deffn);
 const ADDRESSES = [
   ...CONTRACTS,
@@ -28,7 +28,11 @@ const ENDS = /^(STOP|RETURN|REVERT|INVALID|SELFDESTRUCT)$/;
 const STATEMENTS = OPCODES.filter(({ name }) => !ENDS.test(name));
 const STATEFUL = OPCODES.filter(({ name }) => /^(.STORE|.LOAD|\w*CALL|CALLCODE|CREATE2?)$/.test(name));
 
-/** The operands of opcodes, from the top of the stack: address, gas, key, memory offset or length, value, zero. Others get words. */
+/**
+ * The kinds of operands that the generator of random programs pushes for each opcode. Each entry has a pattern for the names of
+ * opcodes, and one letter for each operand, from the top of the stack: address (a), gas (g), storage key (k), memory offset or
+ * length (m), value (v) and zero (z). Other operands are random 256-bit words.
+ */
 const OPERANDS: readonly (readonly [RegExp, string])[] = [
   [/^(CALL|CALLCODE)$/, "gavmmmm"],
   [/^(DELEGATE|STATIC)CALL$/, "gammmm"],
@@ -66,7 +70,10 @@ export class RandomWorld {
     this.state.put(RELAY, { nonce: 1n, code: Uint8Array.from(relay) });
   }
 
-  /** `from` is undefined if the signature is real. */
+  /**
+   * Returns a random encoded transaction. If its signature is a placeholder, `from` names the sender; if the signature is real,
+   * `from` is undefined.
+   */
   transaction(isAlwaysSigned = false): { readonly raw: Uint8Array; readonly from: Address | undefined } {
     const chance = this.#chance;
     const { address, key } = chance.pick(USERS);
@@ -138,7 +145,10 @@ export class RandomWorld {
     return [...operands.reverse().flat(), code, ...this.#chance.bytes(Number(/^PUSH(\d+)/.exec(name)?.[1] ?? 0))];
   }
 
-  /** Adds each result to a sum at the bottom of the stack, and logs the sum. `depth` limits nested creations. */
+  /**
+   * Returns random EVM bytecode. The code adds the result of each operation to a sum at the bottom of the stack, and finally logs
+   * the sum, so that a wrong result shows in the log. `depth` limits nested contract creations.
+   */
   #program(length: number, depth: number): number[] {
     const chance = this.#chance;
     const code = ops("PUSH0");

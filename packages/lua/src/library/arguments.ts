@@ -45,7 +45,10 @@ export class Arguments {
     return number;
   }
 
-  /** Cut off towards zero; what does not fit into 52 bits becomes the nearest such integer. */
+  /**
+   * Returns an argument as an integer, truncated towards zero. A value outside of the safe integers becomes the nearest safe
+   * integer.
+   */
   integer(position: number, fallback?: number): number {
     const number = Math.trunc(this.number(position, fallback));
     if (Number.isNaN(number)) return 0;
@@ -83,7 +86,8 @@ export function library(runtime: Runtime, functions: Readonly<Record<string, Lib
 export function bind(runtime: Runtime, name: string, run: LibraryFunction): LuaFunction {
   return (...values) => {
     runtime.tick();
-    // No function keeps this object, and the stack limits the calls that are under way.
+    // The bytes of this object can be released immediately: no function keeps it, and the stack limits the calls that are in
+    // progress.
     const mark = markBytes();
     const args = new Arguments(runtime, name, values);
     releaseBytes(mark);
@@ -91,7 +95,10 @@ export function bind(runtime: Runtime, name: string, run: LibraryFunction): LuaF
   };
 }
 
-/** V8 copies the characters of a shorter string. A longer one can keep its parts in memory, or the string of which it is a part. */
+/**
+ * The length below which V8 always stores a string as a separate copy of its characters. A longer string may only reference the
+ * strings from which it was concatenated, or the string of which it is a substring, and then keeps those in memory.
+ */
 const FLAT_LENGTH = 13;
 const FLAT_STRING_BYTES = 32;
 const RESULTS_BYTES = 48;
@@ -100,8 +107,11 @@ const isSmall = (value: LuaResult): boolean =>
   typeof value === "string" ? value.length < FLAT_LENGTH : typeof value !== "object" && typeof value !== "function";
 
 /**
- * As `library`, for functions that change no table. If such a function has called no function of the script, only its results can keep
- * its objects in memory. So a call with small results gets its bytes back, and a long loop does not reach the limit of allocation.
+ * Returns a table of library functions, as `library` does, for functions that change no Lua table.
+ *
+ * These functions get their memory refunded, so that a long loop of calls does not reach the allocation limit. If a call has not
+ * called back into the script, and returns only numbers, booleans, nil or short strings, then everything else that it has
+ * allocated is garbage. Such a call is charged only for the memory of its results.
  */
 export function pureLibrary(runtime: Runtime, functions: Readonly<Record<string, LibraryFunction>>): LuaTable {
   const releasing =
@@ -120,10 +130,16 @@ export function pureLibrary(runtime: Runtime, functions: Readonly<Record<string,
   return library(runtime, Object.fromEntries(Object.entries(functions).map(([name, run]) => [name, releasing(run)])));
 }
 
-/** Memory of a replaced part, besides its text. */
+/**
+ * The bytes that are charged to a script's memory limit for each match that a string replacement replaces, in addition to the
+ * length of the new text.
+ */
 const REPLACED_BYTES = 32;
 
-/** As `String.replace` with a global pattern that matches no empty text. Counts each match before it searches the next one. */
+/**
+ * Replaces all matches like `String.replace`, and charges each replacement to the script's memory limit before it searches for
+ * the next match. The pattern must be global, and must not match an empty text.
+ */
 export function replaceEach(
   runtime: Runtime,
   text: string,

@@ -7,7 +7,10 @@ import { bind, type LibraryFunction } from "./arguments.ts";
 
 const IDENTITY_BYTES = 256;
 
-/** Numbers of tables and functions in the order in which scripts print them: addresses would differ on each replica. */
+/**
+ * Assigns a serial number to each table or function when a script first converts it to a string. The number is shown in place of
+ * the memory address that Lua shows, because an address would differ on each replica.
+ */
 export class Identities {
   #numbers = new WeakMap<object, number>();
   #last = 0;
@@ -47,7 +50,10 @@ export function toDisplay(runtime: Runtime, identities: Identities, value: LuaVa
 
 const COMPILE_STEPS = 2000;
 const COMPILE_STEPS_PER_BYTE = 16;
-/** Lua cuts longer names of chunks off. */
+/**
+ * The maximum length of the name that error messages show for code that a script compiles with `load` or `loadstring`. Lua
+ * truncates longer names.
+ */
 const CHUNK_BYTES_MAX = 59;
 
 export type CompileFunction = (source: string, chunk: string) => LuaFunction;

@@ -3,7 +3,7 @@ import type { Runtime } from "../runtime.ts";
 import type { LuaTable } from "../table.ts";
 import { type Arguments, type LibraryFunction, pureLibrary } from "./arguments.ts";
 
-/** The lowest 32 bits of a number. */
+/** Returns the argument at `position`, rounded to an integer and reduced to its lowest 32 bits. */
 function bits(args: Arguments, position: number): number {
   const value = args.number(position);
   const rounded = Math.round(value);

@@ -8,7 +8,7 @@ import { library, replaceEach } from "./arguments.ts";
 const DEPTH_MAX = 1000;
 const NULL = new Userdata("null");
 
-/** Settings that scripts may change. Each script begins with the defaults. */
+/** The settings of the `cjson` library that a script may change. Each script begins with the defaults. */
 interface Settings {
   encodeDepth: number;
   decodeDepth: number;
@@ -133,7 +133,7 @@ function encode(runtime: Runtime, settings: Settings, value: LuaValue, parts: st
   } else throw runtime.error(`Cannot serialise ${typeName(value)}: type not supported`);
 }
 
-/** Length of a table that is an array; 0 for all others. */
+/** Returns the length of a table that is encoded as a JSON array, or 0 for any other table. */
 function arrayLength(runtime: Runtime, { sparse }: Settings, table: LuaTable): number {
   let [largest, count] = [0, 0];
   for (let entry = table.next(undefined, runtime.tick); entry; entry = table.next(entry[0], runtime.tick)) {
@@ -153,7 +153,7 @@ function arrayLength(runtime: Runtime, { sparse }: Settings, table: LuaTable): n
 const NUMBER = /-?(?:inf(?:inity)?|nan|0[xX][0-9a-fA-F]+|\d+(?:\.\d*)?(?:[eE][-+]?\d+)?)/iy;
 const SPACE = /[ \t\n\r]*/y;
 
-/** Names of tokens in error messages. */
+/** The names by which a JSON syntax error refers to the token that it found, each with the pattern that recognizes the token. */
 const TOKENS: readonly (readonly [pattern: RegExp, name: string])[] = [
   [/^$/, "T_END"],
   [/^{/, "T_OBJ_BEGIN"],
@@ -198,7 +198,10 @@ class Decoder {
     return char === "{" ? this.#object(depth + 1) : this.#array(depth + 1);
   }
 
-  /** Not a part of `#value`, whose frame has to be small enough for `DEPTH_MAX` levels. */
+  /**
+   * Parses `true`, `false`, `null` or a number. This is separate from `#value`, whose stack frame must be small enough for
+   * `DEPTH_MAX` levels of recursion.
+   */
   #wordOrNumber(): LuaValue {
     for (const [word, value] of [
       ["true", true],
@@ -316,7 +319,7 @@ class Decoder {
   }
 }
 
-/** The UTF-8 bytes of a code point, one character each. */
+/** Encodes a code point as UTF-8. The result has one character per byte. */
 function utf8(code: number): string {
   if (code < 0x80) return String.fromCharCode(code);
   if (code < 0x800) return String.fromCharCode(0xc0 | (code >> 6), 0x80 | (code & 63));

@@ -101,7 +101,7 @@ function formatFloat(value: number, conversion: string, precision: number, keepZ
   return conversion === "e" ? formatExponent(value, precision) : formatGeneral(value, precision, keepZeros);
 }
 
-/** As C converts a double to a 64-bit integer; outside of its range, the smallest integer. */
+/** Converts a double to a 64-bit integer, as C does. NaN and values out of range become the smallest integer. */
 function toInt64(value: number): bigint {
   if (Number.isNaN(value) || Math.abs(value) >= 2 ** 63) return -(2n ** 63n);
   return BigInt(Math.trunc(value));

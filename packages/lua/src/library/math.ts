@@ -9,7 +9,7 @@ const LN2_LOW = 1.9082149292705877e-10;
 const HALF_PI_HIGH = 1.5707963267341256;
 const HALF_PI_LOW = 6.077100506506192e-11;
 
-/** x · 2^exponent, for results in any range. */
+/** Returns x · 2^exponent, even if 2^exponent itself is outside the range of a double. */
 function scale(x: number, exponent: number): number {
   // Beyond these exponents, every result is 0 or infinite.
   exponent = Math.max(-3000, Math.min(3000, exponent));
@@ -25,7 +25,7 @@ function powerOfTwo(exponent: number): number {
   return exponent < 0 ? 1 / power : power;
 }
 
-/** x = mantissa · 2^exponent with a mantissa from 0.5 to 1. */
+/** Splits x so that x = mantissa · 2^exponent, where the magnitude of the mantissa is from 0.5 to 1. */
 export function split(x: number): readonly [mantissa: number, exponent: number] {
   if (x === 0 || !Number.isFinite(x)) return [x, 0];
   let [mantissa, exponent] = [Math.abs(x), 0];
@@ -85,7 +85,7 @@ export function power(base: number, exponent: number): number {
   return exp(exponent * log(base));
 }
 
-/** Sine and cosine. */
+/** Returns the sine and the cosine of x. */
 export function circle(x: number): readonly [sine: number, cosine: number] {
   if (!Number.isFinite(x)) return [NaN, NaN];
   const quarter = Math.round(x / (Math.PI / 2));
@@ -111,7 +111,7 @@ export function circle(x: number): readonly [sine: number, cosine: number] {
 function atan(x: number): number {
   if (x < 0) return -atan(-x);
   if (x > 1) return Math.PI / 2 - atan(1 / x);
-  // Twice tan of the half angle: the series then converges quickly.
+  // Halve the angle until its tangent is small, so that the series converges quickly.
   let [value, factor] = [x, 1];
   for (; value > 0.1; factor *= 2) value /= 1 + Math.sqrt(1 + value * value);
   const square = value * value;
@@ -138,7 +138,7 @@ const slow =
     return run(args, runtime);
   };
 
-/** `random` returns numbers from 0 to 1, the same ones on every replica. */
+/** Creates the `math` library. `random` must return numbers from 0 to 1, and the same numbers on every replica. */
 export function createMath(runtime: Runtime, random: { next(): number; seed(value: number): void }): LuaTable {
   const table = pureLibrary(runtime, {
     abs: of(Math.abs),

@@ -7,14 +7,14 @@ import { type Arguments, library } from "./arguments.ts";
 
 const view = new DataView(new ArrayBuffer(8));
 
-/** The first `size` bytes of the shared view. */
+/** Returns the first `size` bytes of this file's scratch buffer, `view`, as a string with one character per byte. */
 function viewText(size: number): string {
   let text = "";
   for (let at = 0; at < size; at++) text += String.fromCharCode(view.getUint8(at));
   return text;
 }
 
-/** An unsigned integer, most significant byte first. */
+/** Encodes an unsigned integer as a big-endian binary string of `size` bytes. */
 function integerText(value: bigint, size: number): string {
   view.setBigUint64(0, BigInt.asUintN(64, value << BigInt(64 - 8 * size)));
   return viewText(size);
@@ -26,7 +26,10 @@ function readInteger(text: string, at: number, size: number): bigint {
   return value;
 }
 
-/** The result of 0/0 in Redis on x64. The bits of a NaN in JavaScript depend on the processor and on optimized code. */
+/**
+ * The bytes that encode NaN as a 4-byte and as an 8-byte float. They are the bytes that Redis on x64 produces for 0/0. They are
+ * fixed, because the bits of a NaN in JavaScript depend on the processor and on whether the code is optimized.
+ */
 const NAN_TEXT = { 4: "\xff\xc0\0\0", 8: "\xff\xf8\0\0\0\0\0\0" };
 
 function floatText(value: number, size: 4 | 8): string {
@@ -43,7 +46,7 @@ function readFloat(text: string, at: number, size: 4 | 8): number {
 
 // MessagePack
 
-/** Tables nested deeper are packed as nil. */
+/** The maximum nesting depth of Lua tables that are encoded as MessagePack. Tables that are nested deeper are encoded as nil. */
 const NESTING_MAX = 16;
 const READ_DEPTH_MAX = 190;
 
@@ -123,7 +126,7 @@ function packTable(runtime: Runtime, table: LuaTable, nesting: number): string {
     runtime.allocate(ENTRY_BYTES);
     entries.push(entry);
   }
-  const isArray = entries.length === table.length;
+  const isArray = entries.every(([key], at) => key === at + 1);
   const parts = entries.map(([key, value]) => {
     const packed = pack(runtime, value, nesting + 1);
     return isArray ? packed : pack(runtime, key, nesting + 1) + packed;
@@ -242,12 +245,12 @@ const SIZES: Readonly<Record<string, number>> = { b: 1, h: 2, i: 4, l: 8, t: 8, 
 interface Field {
   readonly code: string;
   readonly size: number;
-  /** Bytes that are skipped first. */
+  /** The number of alignment bytes before the field. */
   readonly padding: number;
   readonly isLittle: boolean;
 }
 
-/** Reads a format: `<` `>` `=` set the byte order, `!` the alignment. */
+/** Parses a `struct` format string and yields its fields. `<`, `>` and `=` set the byte order, and `!` sets the alignment. */
 function* fieldsOf(runtime: Runtime, args: Arguments, offset: () => number): Generator<Field> {
   const format = args.string(1);
   let isLittle = true;
@@ -329,7 +332,7 @@ export function createStruct(runtime: Runtime): LuaTable {
           values.push(value);
           at = end + 1;
         } else if (code === "c") {
-          // Without a size, the value before is the length.
+          // With size 0, the previously unpacked value is the length.
           const length = size === 0 ? values.pop() : size;
           if (typeof length !== "number") throw args.error(1, "format 'c0' needs a previous size");
           need(length);

@@ -13,7 +13,10 @@ export class Matcher {
   readonly #runtime: Runtime;
   readonly source: string;
   readonly #pattern: string;
-  /** Start and length of each capture; `POSITION` for `()`, `OPEN` until it is closed. */
+  /**
+   * The start and length of each capture. The length is `POSITION` for a position capture `()`, and `OPEN` for a capture that is
+   * not yet closed.
+   */
   #captures: { start: number; length: number }[] = [];
   #depth = 0;
 
@@ -23,7 +26,7 @@ export class Matcher {
     this.#pattern = pattern;
   }
 
-  /** Matches at a place. Returns the end of the match, or -1. */
+  /** Matches the pattern at the offset `start`. Returns the end of the match, or -1 if there is no match. */
   matchAt(start: number): number {
     this.#captures = [];
     this.#depth = 0;
@@ -166,7 +169,7 @@ export class Matcher {
     }
   }
 
-  /** Where the character class that begins at `p` ends. */
+  /** Returns the index after the character class that begins at index `p` of the pattern. */
   #classEnd(p: number): number {
     const pattern = this.#pattern;
     const first = pattern[p++];
@@ -200,7 +203,10 @@ export class Matcher {
     }
   }
 
-  /** Whether a character is in the set from `[` at `p` to `]` at `end`. */
+  /**
+   * Whether the character `code` is in a set such as `[a-z]`. `p` and `end` are the indexes of the set's opening and closing
+   * brackets in the pattern.
+   */
   #inSet(code: number, p: number, end: number): boolean {
     const pattern = this.#pattern;
     this.#runtime.work(Math.floor((end - p) / SET_BYTES_PER_STEP));
@@ -230,7 +236,10 @@ const CLASSES: Readonly<Record<string, (code: number) => boolean>> = {
   z: (c) => c === 0,
 };
 
-/** `%a`, `%d` and so on; a capital letter is the complement, and any other character stands for itself. */
+/**
+ * Whether a character is in a class such as `%a` or `%d`. A capital letter names the complement of the class. Any character that
+ * names no class matches only itself.
+ */
 function isInClass(code: number, className: number): boolean {
   const letter = String.fromCharCode(className);
   const contains = CLASSES[letter.toLowerCase()];

@@ -6,9 +6,12 @@ import { type Arguments, bind, type LibraryFunction, pureLibrary, replaceEach } 
 import { format } from "./format.ts";
 import { Matcher } from "./patterns.ts";
 
-/** Memory of a part of the result of `gsub`, besides its text. */
+/**
+ * The bytes that are charged to a script's memory limit for each piece from which `string.gsub` builds its result, in addition to
+ * the length of the piece.
+ */
 const PART_BYTES = 16;
-/** Memory of the iterator of `gmatch`. */
+/** The bytes that are charged to a script's memory limit for the iterator that `string.gmatch` returns. */
 const ITERATOR_BYTES = 384;
 const REVERSED_BYTES = 4096;
 const SPECIALS = /[\^$*+?.([%-]/;
@@ -101,7 +104,7 @@ export function createString(runtime: Runtime, toDisplay: (value: LuaValue) => s
   return table;
 }
 
-/** In parts, because an array of all characters takes eight times the memory of the string. */
+/** Reverses a string. It works in chunks, because an array of all characters would take eight times the memory of the string. */
 function reversed(text: string): string {
   let result = "";
   for (let at = 0; at < text.length; at += REVERSED_BYTES)
@@ -114,7 +117,7 @@ function reversed(text: string): string {
   return result;
 }
 
-/** Negative positions count from the end. */
+/** Converts a Lua string index to a position from the start. Negative indexes count from the end. */
 function position(at: number, length: number): number {
   if (at >= 0) return at;
   return -at > length ? 0 : length + at + 1;
@@ -159,7 +162,7 @@ function substitute(runtime: Runtime, args: Arguments): [string, number] {
   return [runtime.string(parts.join("")), count];
 }
 
-/** Puts captures into a replacement text. */
+/** Substitutes the captures for `%0` to `%9` in a replacement string of `gsub`. */
 function expand(runtime: Runtime, matcher: Matcher, text: string, whole: string): string {
   return replaceEach(runtime, runtime.scanned(text), /%.?/gs, (found) => {
     const digit = found.slice(1);

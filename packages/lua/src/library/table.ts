@@ -77,7 +77,7 @@ export function createTable(runtime: Runtime): LuaTable {
         runtime.tick();
         return before === undefined ? runtime.lt(a, b, runtime.site) : isTrue(one(runtime.callback(before, [a, b])));
       };
-      // The copies count until the end, because the comparison can sort again.
+      // The copies count against the memory limit until the sort ends, because the comparison function can start another sort.
       const copiedBytes = ELEMENT_BYTES * table.length;
       runtime.allocate(copiedBytes);
       for (const [at, value] of mergeSort(table.array, isLess).entries()) runtime.rawSet(table, at + 1, value);
@@ -87,7 +87,7 @@ export function createTable(runtime: Runtime): LuaTable {
   });
 }
 
-/** Sorts the same way on every engine, also if the comparison contradicts itself. */
+/** Returns a sorted copy. The result is the same on every JavaScript engine, even if the comparison function is inconsistent. */
 function mergeSort(values: readonly LuaValue[], isLess: (a: LuaValue, b: LuaValue) => boolean): readonly LuaValue[] {
   let from = [...values];
   let to: LuaValue[] = new Array(from.length);

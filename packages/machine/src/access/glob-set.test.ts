@@ -2,7 +2,7 @@ import { expect, it } from "vitest";
 import { globOf } from "../base/glob.ts";
 import { GlobSet } from "./glob-set.ts";
 
-/** All texts of up to so many parts. */
+/** Returns all strings that consist of at most `most` of the given parts. */
 const textsOf = (parts: readonly string[], most: number): string[] =>
   most === 0 ? [""] : ["", ...textsOf(parts, most - 1).flatMap((text) => parts.map((part) => text + part))];
 

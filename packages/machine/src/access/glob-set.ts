@@ -1,18 +1,26 @@
-// Compares a name with many patterns in one pass. Servers and feeds compare names with a user's patterns where no budget counts the work,
-// so the time for each byte of a name must be small for all patterns.
+// Compares a name with many patterns in one pass. Servers and feeds compare names with a user's patterns where no budget counts
+// the work, so the time for each byte of a name must be small for all patterns.
 //
-// A pattern has a bit for each of its symbols that is no star, and one for its end. A bit is set if the symbols before it match the part
-// of the name that was read. A star keeps the bit behind it set. So a byte of the name takes one operation for 32 bytes of patterns.
+// A pattern has a bit for each of its symbols that is not a star, and one for its end. A bit is set if the symbols before it
+// match the part of the name that was read. A star keeps the bit after it set. So a byte of the name takes one operation for 32
+// bytes of patterns.
 import type { ByteString } from "../base/byte-string.ts";
 import { symbolsOf } from "../base/glob.ts";
 
-/** The rows of the table: first the bits that each byte passes, then these. */
+/**
+ * The row numbers of the matcher's bit table, which has a column for each position in the patterns. Rows 0 to 255 mark the
+ * positions that match each byte value. `ANY` marks the positions that match every byte, `STARS` those after a `*`, and `STARTS`
+ * the first position of each pattern. `ROWS` is the number of rows.
+ */
 const [ANY, STARS, STARTS, ROWS] = [256, 257, 258, 259];
 
 export class GlobSet {
   readonly #words: number;
   readonly #table: Int32Array;
-  /** The last bit of each pattern. */
+  /**
+   * For each pattern, the position of its last bit in the bit vector with which `some` tracks all partial matches. After the
+   * whole name is read, that bit is set if the pattern matches.
+   */
   readonly #ends: number[] = [];
 
   constructor(patterns: readonly ByteString[]) {
@@ -35,7 +43,10 @@ export class GlobSet {
     }
   }
 
-  /** Whether the name matches a pattern whose index passes the test. */
+  /**
+   * Whether the name matches at least one of the patterns. Only patterns for whose index the filter `counts` returns true are
+   * considered.
+   */
   some(name: ByteString, counts: (index: number) => boolean): boolean {
     const [table, words] = [this.#table, this.#words];
     const [any, stars] = [ANY * words, STARS * words];

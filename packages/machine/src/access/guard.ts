@@ -1,6 +1,6 @@
 // The keys of users, and the members to which users are bound. `features/replies/admission.ts` enforces both.
 //
-// A cluster is guarded if it is in Byzantine mode and has users. Only leaving Byzantine mode ends that.
+// A cluster is in signed-command mode if it is in Byzantine mode and has users. Only leaving Byzantine mode ends that.
 //
 // A binding names a seat. The seat of a member is its number, or the seat of the member of the same name that it has replaced. So a
 // member that only takes the name of a removed one gets none of its users.
@@ -17,9 +17,12 @@ export interface Binding {
   readonly seat: number;
 }
 
-/** A user has keys or bindings, never both. */
+/**
+ * How a user's commands are authenticated in signed-command mode: by the user's public keys, or by the members to which the user
+ * is bound. A user never has both.
+ */
 export interface Trust {
-  /** Ed25519 public keys, in hex. */
+  /** The user's Ed25519 public keys, in hex. */
   readonly keys: readonly ByteString[];
   readonly bindings: readonly Binding[];
 }
@@ -36,10 +39,16 @@ const TRUST = "ak";
 const SEAT = "as";
 
 export class Guard {
-  /** The commands that this process has refused, by the name of their author. */
+  /**
+   * The number of commands that this process has refused under the rules of signed-command mode, by the name of the member whose
+   * block contained them.
+   */
   readonly refused: Map<string, number> = new Map();
   readonly #parts: GuardParts;
-  /** Valid while its record is the current one. */
+  /**
+   * A cache of the last record with a user's keys and bindings that was decoded. It is used only if the requested record is equal
+   * to `record`.
+   */
   #decoded: { readonly record: ByteString; readonly trust: Trust } | undefined;
 
   constructor(parts: GuardParts) {
@@ -50,7 +59,10 @@ export class Guard {
     return this.#parts.members.isByzantine && this.#parts.users.revision > 0;
   }
 
-  /** Costs no steps, because the record has a small limit. */
+  /**
+   * Returns a user's public keys, and the members to which the user is bound. It costs no steps, because the record has a small
+   * size limit.
+   */
   trustOf(user: string): Trust {
     const record = this.#parts.batch.peek(TRUST + utf8(user));
     if (record === undefined) return NO_TRUST;
@@ -72,8 +84,14 @@ export class Guard {
   }
 
   /**
-   * Whether a server would let the client in again, or the sign-in outlasts the changes since its stamp. `SYSTEM` is a client of a
-   * cluster that had no users. Costs no steps.
+   * Whether a client's sign-in as `user` is still valid. The check costs no steps. `usersRevision` is the version of the users
+   * that the server had read when it authenticated the client.
+   *
+   * The sign-in has ended if the user with this name was created after that version. If that version may have been out of date
+   * (`isConfirmed` is false), the sign-in has also ended if the user has lost a secret since.
+   *
+   * A client that connected while the cluster had no users is signed in as `SYSTEM`. That sign-in stays valid as long as clients
+   * may do everything without signing in, and the cluster is not in signed-command mode.
    */
   holdsSignIn(user: string, { isConfirmed, usersRevision }: SignInStamp): boolean {
     const { users } = this.#parts;
@@ -82,12 +100,15 @@ export class Guard {
     return (users.idOf(user) ?? 0) <= usersRevision && (isConfirmed || users.revokedAt(user) <= usersRevision);
   }
 
-  /** Whether the user must not use the category `admin`, although its permissions may include it. */
+  /**
+   * Whether the user must not run commands of the category `admin`, even if its permissions include them. In signed-command mode,
+   * this applies to every user without a signing key.
+   */
   isBarredFromAdministration(user: string): boolean {
     return this.isOn && !this.hasKeys(user);
   }
 
-  /** Whether a member in Byzantine mode needs a signature of this user to write a command in its name. */
+  /** Whether the user has public keys. If so, in Byzantine mode, a command in this user's name needs the user's signature. */
   hasKeys(user: string): boolean {
     return this.trustOf(user).keys.length > 0;
   }
@@ -105,7 +126,11 @@ export class Guard {
     return SEAT + varint(member) + this.#parts.members.cluster.id;
   }
 
-  /** In the backup of another cluster, the numbers mean other members. There, a binding counts for the first member of its name. */
+  /**
+   * Decodes the record with a user's public keys and the members to which the user is bound. The record identifies members by
+   * number. If it comes from another cluster's backup, those numbers mean other members here, so the user is bound to this
+   * cluster's initial members of the same names instead.
+   */
   #unpack(record: ByteString): Trust {
     const { first, id } = this.#parts.members.cluster;
     const from = new Unpacker(record);

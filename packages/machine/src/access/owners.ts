@@ -9,15 +9,22 @@ import { DEFAULT_USER } from "./user-rules.ts";
 import type { Users } from "./users.ts";
 
 export interface Owner {
-  /** The principal that has stored the work. */
+  /** The name of the principal that has created the timer, vote, session or other stored work. */
   readonly name: string;
-  /** Of the user; `NO_USER` if no user had the name. */
+  /** The id of the user named `name` at the time when the work was stored; `NO_USER` if no user had that name. */
   readonly id: number;
-  /** For `SYSTEM`: the cluster had users. Otherwise: no member could have stored the work in this name without the user's key. */
+  /**
+   * Whether it is proven that this owner has created the stored work, such as a timer. If the owner is a user, this is true if
+   * the user had a signing key, so that no member could create the work in the user's name. If the owner is the principal
+   * `SYSTEM`, it is true if the cluster had users, so that the work cannot have come from an anonymous client.
+   */
   readonly isProven: boolean;
 }
 
-/** A user `default` with this id has existed since the cluster has users. */
+/**
+ * The id of the first user that is created in a cluster. If the user named `default` has this id, it is that first user, and was
+ * not dropped and created again since.
+ */
 const FIRST_USER = 1;
 
 export const packOwner = ({ name, id, isProven }: Owner): ByteString =>
@@ -28,7 +35,10 @@ export function unpackOwner(from: Unpacker): Owner {
   return { name, id: Math.floor(number / 2), isProven: number % 2 === 1 };
 }
 
-/** No method costs steps. */
+/**
+ * Determines who owns stored work, such as a timer, a vote or a session, and with which user's permissions that work runs now. No
+ * method costs steps.
+ */
 export class Owners {
   readonly #users: Users;
   readonly #guard: Guard;
@@ -38,7 +48,7 @@ export class Owners {
     this.#guard = guard;
   }
 
-  /** The owner of work that this user stores now. */
+  /** Returns the `Owner` to store with an object that the user `name` creates now, such as a timer. */
   of(name: string): Owner {
     if (name === SYSTEM) return { name, id: NO_USER, isProven: this.#users.revision > 0 };
     return { name, id: this.idOf(name), isProven: this.#guard.hasKeys(name) };
@@ -48,12 +58,16 @@ export class Owners {
     return this.#users.idOf(name) ?? NO_USER;
   }
 
-  /** Whether the present user of this name is the owner. */
+  /** Whether the current user with the name `user` is the owner, and not merely a later user of the same name. */
   is({ id, name }: Pick<Owner, "id" | "name">, user: string): boolean {
     return name === user && (name === SYSTEM || id === this.idOf(name));
   }
 
-  /** The user whose permissions the stored work has now; `DROPPED` if it has none. */
+  /**
+   * Returns the principal with whose permissions this owner's stored work, such as a timer, runs now. Returns `DROPPED`, which
+   * has no permissions, if the owner no longer exists or can no longer be trusted. For example, signed-command mode does not
+   * trust work that was stored before its user had a signing key, because a member could have forged it.
+   */
   userOf(owner: Owner): string {
     const { isProven, name } = owner;
     // A member could store work without a user in an open cluster, and for a password user that has a key now.
@@ -64,7 +78,10 @@ export class Owners {
     return this.continuesOpenCluster(DEFAULT_USER) ? DEFAULT_USER : DROPPED;
   }
 
-  /** Whether the clients of the cluster without users have become this user. */
+  /**
+   * Whether this user inherits the stored work, such as timers, that anonymous clients created while the cluster had no users.
+   * Only the cluster's first user does, and only if it is named `default`.
+   */
   continuesOpenCluster(user: string): boolean {
     return user === DEFAULT_USER && this.idOf(user) === FIRST_USER;
   }

@@ -25,12 +25,16 @@ export function denialReply({ object, reason }: Denial): ErrorReply {
   return (reason === "key" ? accessErrors.noKeyPermission : accessErrors.noChannelPermission).reply();
 }
 
-/** Counts the work of long comparisons. If `step` returns and `stepsLeft` is negative, the name matches no pattern. */
+/**
+ * The object that is charged for the steps of matching a key or channel against a user's patterns. `step` may throw at a limit.
+ * If it returns and `stepsLeft` is negative, access to the key or channel is denied.
+ */
 type Steps = { step(count: number): void; readonly stepsLeft?: number };
 
 /**
- * The steps for one check outside of the machine, where no budget ends it. The machine counts the same steps, so at its default limit it
- * refuses such a command too.
+ * Counts the steps of a permission check that runs outside of the state machine, where there is no meter. The check denies access
+ * once it has used the default step limit of a command. That refuses no additional command under the default limit: the state
+ * machine charges the same steps for its own check, so the command would exceed its limit there too.
  */
 export class UnpaidSteps implements Steps {
   stepsLeft: number = DEFAULT_CONFIG.stepsPerCommand;
@@ -45,7 +49,10 @@ const NO_WORDS: Arguments = [];
 
 export class Permissions {
   readonly user: User;
-  /** Whether the arguments of a command can change the result, so that a check of its name is not enough. */
+  /**
+   * Whether the user's permission to run a command can depend on the command's arguments, so that checking the command's name is
+   * not enough.
+   */
   readonly dependsOnArguments: boolean;
   readonly #selectors: readonly CompiledSelector[];
 
@@ -55,7 +62,12 @@ export class Permissions {
     this.dependsOnArguments = this.#selectors.some((selector) => selector.dependsOnArguments);
   }
 
-  /** Returns why the user may not run a command. Without `words`, it checks only the name. If all selectors deny, it returns the denial of the one that permitted most. */
+  /**
+   * Returns why the user may not run a command, or undefined if the user may. Without `words`, it checks only the command's name.
+   *
+   * A user has one or more sets of rules (selectors), and one set must permit the whole command. If none does, the result is the
+   * denial by the set that permitted the most keys or channels.
+   */
   denialOf(command: KnownCommand, words: Arguments = NO_WORDS, steps: Steps = new UnpaidSteps()): Denial | undefined {
     const { enabled, tenant } = this.user;
     let furthest: Progress | undefined;
@@ -71,7 +83,10 @@ export class Permissions {
     return furthest ?? { reason: "command", object: nameOf(command, words) };
   }
 
-  /** Whether the user has the category `admin`. A rule for single commands does not count. */
+  /**
+   * Whether the user's rules permit the whole command category `admin`. Permission for single administrative commands is not
+   * enough.
+   */
   get isAdministrator(): boolean {
     const { enabled, tenant } = this.user;
     return enabled && tenant === 0 && this.#selectors.some((selector) => selector.permitsAdministration);
@@ -82,12 +97,12 @@ export class Permissions {
     return selectors[0]!.commands.join() === "+@all" && tenant === 0;
   }
 
-  /** Whether a selector has this permission for the key. */
+  /** Whether any of the user's sets of rules (selectors) grants this kind of access to the key. */
   mayAccess(key: ByteString, access: KeyAccess, steps: Steps = new UnpaidSteps()): boolean {
     return this.#selectors.some((selector) => selector.permitsKey(key, access, steps));
   }
 
-  /** Whether one selector permits the command, and has this permission for the key. */
+  /** Whether one of the user's sets of rules (selectors) both permits the command and grants this kind of access to the key. */
   permitsKey(command: KnownCommand, key: ByteString, access: KeyAccess, steps: Steps = new UnpaidSteps()): boolean {
     const names = namesOf(command, NO_WORDS);
     return this.#selectors.some((each) => each.permitsCommand(names, NO_WORDS) && each.permitsKey(key, access, steps));
@@ -103,7 +118,10 @@ function nameOf(command: KnownCommand, words: Arguments): string {
   return command.rules?.alias ?? (subcommand === "" ? name : `${name}|${subcommand}`);
 }
 
-/** The names by which a rule can refer to a command, with its own name first. They exclude `@all`, and its name with a first argument. */
+/**
+ * Returns the names by which a rule can refer to a command: its own name first, then its categories and aliases. The list
+ * excludes `@all`, and the form `name|argument`.
+ */
 function coveringNames(command: KnownCommand, words: Arguments): readonly string[] {
   const categories = ruleCategories(command, subcommandOf(command, words)).map((category) => `@${category}`);
   const alias = command.rules?.alias;
@@ -111,19 +129,25 @@ function coveringNames(command: KnownCommand, words: Arguments): readonly string
   return [command.name.toLowerCase(), ...categories, ...aliases];
 }
 
-/** A cache of the names of commands without subcommands. All users share it, so a check leaves nothing in a user's memory. */
+/**
+ * For each command without subcommands, a cache of the names by which a permission rule can refer to it. All users share the
+ * cache, so a permission check adds nothing to the memory of a user.
+ */
 const knownNames = new WeakMap<KnownCommand, readonly string[]>();
 
 function namesOf(command: KnownCommand, words: Arguments): readonly string[] {
   let names = knownNames.get(command);
   if (names !== undefined) return names;
-  // The categories come from the module, and only a replica without the answer asks for them.
+  // This is uncounted, because the categories come from the module's code, which runs only on replicas with a cache miss.
   names = uncounted(() => coveringNames(command, words));
   if (command.subcommands === undefined) knownNames.set(command, names);
   return names;
 }
 
-/** Whether these rules for commands permit the command. Users and panels have such rules. */
+/**
+ * Whether a list of rules such as `+get` and `-@admin` permits the command. The last rule that matches decides. Users and panels
+ * have such lists.
+ */
 export function rulesPermit(rules: readonly ByteString[], command: KnownCommand, words: Arguments = NO_WORDS): boolean {
   const names = coveringNames(command, words);
   return lastRulePermits(rules, [...names, `${names[0]}|${firstArgument(words)}`]);
@@ -132,19 +156,28 @@ export function rulesPermit(rules: readonly ByteString[], command: KnownCommand,
 const lastRulePermits = (rules: readonly ByteString[], names: readonly string[]): boolean =>
   rules.findLast((rule) => rule.slice(1) === "@all" || names.includes(rule.slice(1)))?.[0] === "+";
 
-/** The denial of one selector. `at` is the number of keys or channels that the selector has permitted before. */
+/**
+ * The reason why one of a user's sets of ACL rules denies a command, and how far the check got. `at` is the number of the
+ * command's keys or channels that this set permitted before the denied one.
+ */
 interface Progress extends Denial {
   readonly at: number;
 }
 
 interface Pattern extends KeyPattern {
-  /** Whether the pattern ends with a star. It then also matches each name that begins with a matching name. */
+  /**
+   * Whether the pattern ends with a star. If such a pattern matches a name, it also matches every longer name that begins with
+   * that name.
+   */
   readonly isOpenEnded: boolean;
 }
 
-/** The patterns of a selector for keys, or those for channels. */
+/** The key patterns, or the channel patterns, of one set of permission rules. */
 class Patterns {
-  /** Whole names, and prefixes without their star. */
+  /**
+   * The patterns that need no glob matching. Such a pattern is either an exact name, or a prefix followed by `*`, which is stored
+   * without that `*`.
+   */
   readonly #plain: readonly Pattern[];
   readonly #globs: readonly Pattern[];
   readonly #globBytes: number;
@@ -163,7 +196,10 @@ class Patterns {
     this.#set = this.#globs.length === 0 ? undefined : new GlobSet(this.#globs.map(({ pattern }) => pattern));
   }
 
-  /** Counts the steps for comparing the name with all patterns. Few short patterns cost none. */
+  /**
+   * Whether any of the patterns grants this access to the key or channel `name`. Charges `steps` for comparing the name with all
+   * patterns; a few short patterns cost no step.
+   */
   permit(name: ByteString, access: KeyAccess, steps: Steps): boolean {
     const globs = this.#globs;
     const comparisons = 4 * (this.#plain.length + globs.length) + this.#globBytes * name.length;
@@ -196,11 +232,14 @@ class CompiledSelector {
   #compiledKeys: Patterns | undefined;
   #compiledChannels: Patterns | undefined;
   readonly #hasAllKeys: boolean;
-  /** The commands that a rule names with a first argument. */
+  /** The names of the commands for which there is a rule with a first argument, such as `client` for `+client|id`. */
   readonly #withArgument: ReadonlySet<string>;
-  /** The position of the last rule with each name. No budget counts a check, so it must not read all rules. */
+  /**
+   * For each command or category that the rules name, the index of the last such rule. The map saves a permission check from
+   * scanning all rules, which matters because no step limit bounds that work.
+   */
   readonly #positions: ReadonlyMap<string, number>;
-  /** The position of the last rule for `@all`. */
+  /** The index of the last rule that names all commands (`+@all` or `-@all`); -1 if there is none. */
   readonly #allAt: number;
 
   constructor(selector: Selector) {
@@ -214,7 +253,10 @@ class CompiledSelector {
     this.permitsAdministration = lastRulePermits(commands, ["@admin", "@dangerous", "@slow"]);
   }
 
-  /** The patterns are compiled at their first use, because each change of a user loads all users. */
+  /**
+   * The compiled key patterns of this set of rules. They are compiled on first use, because each change of one user reloads all
+   * users, and compiling all their patterns each time would be slow.
+   */
   get #keys(): Patterns {
     this.#compiledKeys ??= new Patterns(this.#selector.keys.map((rule) => keyPatternOf(rule)!));
     return this.#compiledKeys;
@@ -227,7 +269,10 @@ class CompiledSelector {
     return this.#compiledChannels;
   }
 
-  /** Whether the rules permit a command. `names` is the result of `namesOf`. */
+  /**
+   * Whether this set of rules permits a command, regardless of its keys and channels. `names` are the names by which a rule can
+   * refer to the command: its own name first, then its categories and aliases.
+   */
   permitsCommand(names: readonly string[], words: Arguments): boolean {
     const { commands } = this.#selector;
     let last = this.#allAt;
@@ -264,7 +309,10 @@ class CompiledSelector {
     return this.#keys.permitAll(access);
   }
 
-  /** As in Redis, a subscription to a pattern needs a rule with the same pattern. */
+  /**
+   * Checks the channels that a command names against the user's rules. Returns the denial for the first forbidden channel, or
+   * undefined if all are allowed. As in Redis, a subscription to a pattern needs a rule with exactly the same pattern.
+   */
   #checkChannels(kind: "first" | "all" | "patterns", words: Arguments, steps: Steps): Progress | undefined {
     const { channels } = this.#selector;
     if (channels.includes(ALL_CHANNELS_RULE)) return undefined;

@@ -1,6 +1,6 @@
-// What the rules of users see of a command: its names, its categories, and how it uses keys and channels.
+// The properties of a command that permission rules refer to: its names, its categories, and how it uses keys and channels.
 //
-// Rules have the categories of Redis, so that a rule means here what it means there.
+// Rules have the categories of Redis, so that a rule means the same here as in Redis.
 
 import type { ByteString } from "../base/byte-string.ts";
 import type { Arguments, KeyAccess, KnownCommand } from "../base/command.ts";
@@ -11,7 +11,7 @@ export function subcommandOf({ subcommands }: KnownCommand, words: Arguments): s
   return subcommands !== undefined && (word === "help" || subcommands.includes(word)) ? word : "";
 }
 
-/** Longer than the name of any command with its subcommand. */
+/** The maximum length of a command name in a rule. It is longer than the name of any command with its subcommand. */
 export const RULE_NAME_BYTES_MAX = 128;
 
 export const firstArgument = (words: Arguments): ByteString =>

@@ -7,17 +7,23 @@ import type { KnownCommands } from "../base/command.ts";
 import { PATTERN_BYTES_MAX } from "../base/glob.ts";
 import { RULE_NAME_BYTES_MAX, ruleCategories } from "./rule-facts.ts";
 
-/** A command is permitted if one selector permits it with all its keys and channels. */
+/**
+ * One set of ACL rules for commands, keys and channels. A command is permitted if one selector permits it with all its keys and
+ * channels.
+ */
 export interface Selector {
-  /** `+get`, `-@admin`, `+client|id`, in lower case. The last rule that covers a command decides; without one, the command is denied. */
+  /**
+   * The rules for commands, in lower case, such as `+get`, `-@admin` or `+client|id`. The last rule that covers a command
+   * decides; without one, the command is denied.
+   */
   readonly commands: readonly ByteString[];
-  /** `~pattern`, `%R~pattern` or `%W~pattern`. */
+  /** The rules for keys: `~pattern`, `%R~pattern` or `%W~pattern`. */
   readonly keys: readonly ByteString[];
-  /** `&pattern` */
+  /** The rules for channels, in the form `&pattern`. */
   readonly channels: readonly ByteString[];
 }
 
-/** A new rule is compared with all earlier ones. */
+/** The steps that are charged for adding one permission rule. They pay for comparing the new rule with all earlier ones. */
 export const RULE_STEPS = 15;
 
 export const ALL_KEYS_RULE = "~*";
@@ -32,7 +38,9 @@ export const rulesOf = ({ channels, commands, keys }: Selector): readonly ByteSt
   ...commands,
 ];
 
-/** The reverse of `rulesOf`. */
+/**
+ * Groups a flat list of permission rules into the rules for commands, for keys and for channels. It is the inverse of `rulesOf`.
+ */
 export function selectorOf(rules: readonly ByteString[]): Selector {
   const starting = (signs: string): ByteString[] => rules.filter((rule) => signs.includes(rule[0]!));
   return { commands: starting("+-"), keys: starting("~%"), channels: starting("&") };
@@ -44,14 +52,14 @@ export interface KeyPattern {
   readonly pattern: ByteString;
 }
 
-/** Undefined if the rule is not about keys. */
+/** Parses a rule for keys, such as `%R~pattern`. Returns undefined if the rule is not about keys. */
 export function keyPatternOf(rule: ByteString): KeyPattern | undefined {
   const [head, letters = "rw"] = /^(?:%([rw]{1,8}))?~/i.exec(rule) ?? [];
   if (head === undefined) return undefined;
   return { reads: /r/i.test(letters), writes: /w/i.test(letters), pattern: rule.slice(head.length) };
 }
 
-/** Whether a pattern is more than a whole name, or a prefix with a star. */
+/** Whether a pattern needs glob matching, because it is neither a whole name nor a prefix followed by a star. */
 export const isGlob = (pattern: ByteString): boolean => /[?[\\]|\*./s.test(pattern);
 
 const LONG_FORMS: ReadonlyMap<string, ByteString> = new Map([
@@ -66,7 +74,10 @@ export const isRule = (word: ByteString): boolean =>
   /^(?:[-+~%&]|reset(?:keys|channels)$)/i.test(word) ||
   LONG_FORMS.has(word.slice(0, RULE_NAME_BYTES_MAX).toLowerCase());
 
-/** `shown` is the text for errors. */
+/**
+ * Returns a copy of a set of permission rules (`selector`) with the rule `word` applied. Throws if the rule is invalid; the error
+ * message quotes the rule as `shown`.
+ */
 export function withRule(selector: Selector, word: ByteString, table: KnownCommands, shown: ByteString): Selector {
   if (word.length > PATTERN_BYTES_MAX || /[\0-\x20]/.test(word)) throw accessErrors.ruleSyntax(shown);
   const lower = word.toLowerCase();
@@ -98,7 +109,10 @@ function withChannels(rules: readonly ByteString[], rule: ByteString, shown: Byt
   return rules.includes(rule) ? rules : [...rules, rule];
 }
 
-/** Removes the rules that the new one overrides completely. */
+/**
+ * Returns the permission rules `rules` with the command rule `rule`, such as `+get` or `-@all`, added at the end. Earlier rules
+ * that the new rule overrides completely are left out.
+ */
 function withCommands(rules: readonly ByteString[], rule: ByteString): readonly ByteString[] {
   const name = rule.slice(1);
   if (name === "@all") return [rule];
@@ -106,7 +120,7 @@ function withCommands(rules: readonly ByteString[], rule: ByteString): readonly 
   return [...rules.filter((each) => each.slice(1) !== name && !each.startsWith(`${name}|`, 1)), rule];
 }
 
-/** A rule with a misspelled name would deny nothing. */
+/** Throws unless a rule names a known command or category, because a rule with a misspelled name would deny nothing. */
 function checkName(rule: ByteString, table: KnownCommands, shown: ByteString): void {
   const name = rule.slice(1).toLowerCase();
   const names = ruleNamesIn(table);
@@ -121,7 +135,7 @@ function checkName(rule: ByteString, table: KnownCommands, shown: ByteString): v
 
 const knownNames = new WeakMap<KnownCommands, ReadonlySet<string>>();
 
-/** Commands, subcommands, and categories with their `@`. */
+/** Returns all names that a rule may use: commands, subcommands, and categories with their `@`. */
 export function ruleNamesIn(table: KnownCommands): ReadonlySet<string> {
   let known = knownNames.get(table);
   if (known !== undefined) return known;

@@ -10,10 +10,14 @@ import type { RateLimits } from "../cluster/rate-limits.ts";
 import { SYSTEM } from "./principals.ts";
 import type { Users } from "./users.ts";
 
-/** The lowest setting. Administrators must still be able to change it. */
+/** The lowest step limit that can be set. It must leave administrators enough steps to change it again. */
 export const STEP_LIMIT_MIN = 20_000;
 
-/** At its rate limit, a member pays for one command in this time. Its other clients wait meanwhile, and must not time out. */
+/**
+ * Bounds the step limit of one command: the limit is at most the steps that the rate limit of the submitting member allows in
+ * this many seconds. After a command that uses all these steps, that member's other clients wait for up to this time, so it must
+ * be shorter than their time-outs.
+ */
 const REPAYMENT_SECONDS = 4;
 
 interface StepLimitParts {
@@ -33,8 +37,9 @@ export class StepLimits {
   }
 
   /**
-   * The limit of the cluster for a command that this member pays for. Without a setting, it follows the rate limit of that member
-   * alone, so a member with little stake lowers no limit of the others.
+   * Returns the cluster's step limit for one command of the member `payer`. In Byzantine mode, unless a limit is configured, it
+   * is derived from that member's own rate limit. So a member with little stake, and thus a low rate limit, does not lower the
+   * step limit of the others.
    */
   ofCluster(payer: MemberNumber): number {
     const { rateLimits, config, members, meta } = this.#parts;
@@ -43,7 +48,10 @@ export class StepLimits {
     return Math.min(config.stepsPerCommand, Math.max(config.stepsPerByzantineCommand, affordable));
   }
 
-  /** For a command in the log, of a timer, or of a hook. `own` is the limit of its definition. */
+  /**
+   * Returns the step limit for a command that a block, a timer or a hook runs as `user`. `own` is the limit in the command's
+   * definition, if it has one; it replaces the cluster's limit.
+   */
   ofCommand(user: string, payer: MemberNumber, own?: number): StepLimit {
     return this.#lowest(own ?? this.ofCluster(payer), user);
   }

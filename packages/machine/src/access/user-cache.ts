@@ -4,12 +4,16 @@
 import { ByteMap } from "../base/byte-map.ts";
 import type { User } from "./user.ts";
 
-/** The limit for `memoryOf` of all users together. */
+/** The maximum memory of all users together, as `memoryOf` estimates it. */
 export const USERS_BYTES_MAX: number = 4 * 1024 * 1024;
-/** The size of the cache, which has room for outdated entries. Otherwise each change of a user could empty it. */
+/**
+ * The size limit of the cache of decoded users, which is emptied when it reaches this limit. The limit is higher than the maximum
+ * size of all users together, because the old entry of a changed user still counts towards it. Without that extra room, each
+ * change of a user could empty the cache.
+ */
 const BYTES_MAX = 1.25 * USERS_BYTES_MAX;
 const USER_BYTES = 1024;
-/** The memory of a rule besides its bytes: its string, and the object of its compiled form. */
+/** The memory of one permission rule, not counting its text: the string's overhead, and the object of its compiled form. */
 const RULE_BYTES = 192;
 
 export function memoryOf(user: User | undefined): number {
@@ -30,7 +34,10 @@ export class UserCache<Value> {
     return this.#values.has(name);
   }
 
-  /** Adds an entry. Its size is that of `user`, because the value keeps the user in memory. */
+  /**
+   * Adds an entry to the cache. `user` is the user that `value` keeps in memory, and the estimated size of that user counts as
+   * the size of the entry.
+   */
   set(name: string, value: Value, user: User | undefined): void {
     const bytes = memoryOf(user);
     if (this.#bytes + bytes > BYTES_MAX) this.clear();

@@ -9,17 +9,23 @@ import { isPasswordHash, type User } from "./user.ts";
 
 const RULES_MAX = 512;
 const SELECTORS_MAX = 16;
-/** The limit for the size of all patterns of a user. One command must be able to read all users. */
+/** The maximum total size of a user's key and channel patterns. It is limited so that a single command can still read all users. */
 const PATTERNS_BYTES_MAX = 32 * 1024;
-/** The limit for the size of the patterns that are not names or prefixes. A comparison with them takes about 0.3 µs for each byte. */
+/**
+ * The maximum total size of a user's patterns that are neither whole names nor prefixes. A comparison with such patterns takes
+ * about 0.3 µs for each byte.
+ */
 const GLOBS_BYTES_MAX = 2 * 1024;
 
-/** Clients that have not signed in act as this user, if it needs no password. */
+/** The name of the default user. Clients that have not signed in act as this user, if it needs no password. */
 export const DEFAULT_USER = "default";
 
 type Rules = Pick<User, "enabled" | "nopass" | "passwords" | "tokens" | "selectors">;
 
-/** The settings of a new user, and of a user after `reset`. */
+/**
+ * The settings of a new user, and of a user after the ACL rule `reset`: the user is disabled, and has no passwords, tokens or
+ * permissions.
+ */
 export const CLOSED: Rules = {
   enabled: false,
   nopass: false,
@@ -28,7 +34,7 @@ export const CLOSED: Rules = {
   selectors: [NOTHING],
 };
 
-/** What all clients may do while there are no users. */
+/** The settings that apply to all clients while there are no users: everything is permitted, without a password. */
 export const OPEN: Rules = {
   ...CLOSED,
   enabled: true,
@@ -58,7 +64,10 @@ function checkRuleCount({ selectors }: User): void {
     throw accessErrors.tooManyRules(RULES_MAX, SELECTORS_MAX);
 }
 
-/** A selector can be one word, or the words from `(` to `)`. */
+/**
+ * Splits the arguments of a command into permission rules. A group of rules in parentheses (a selector) can span several
+ * arguments, from `(` to `)`; those arguments are joined into one rule.
+ */
 function joinSelectors(words: Arguments): readonly ByteString[] {
   const rules: ByteString[] = [];
   for (let at = 0; at < words.length; at++) {
@@ -70,7 +79,10 @@ function joinSelectors(words: Arguments): readonly ByteString[] {
   return rules;
 }
 
-/** The rules that have no parameter. */
+/**
+ * For each ACL rule that takes no parameter, such as `on` or `nopass`, the fields of a user that the rule sets, with their new
+ * values.
+ */
 const CHANGES: ReadonlyMap<string, Partial<Rules>> = new Map<string, Partial<Rules>>([
   ["on", { enabled: true }],
   ["off", { enabled: false }],
@@ -103,7 +115,7 @@ function changeOf({ passwords, selectors }: User, rule: ByteString, table: Known
   }
 }
 
-/** The text of an error must not contain the hash. */
+/** Returns the password hash in a `#hash` or `!hash` rule. Throws if it is invalid; the error must not contain the hash. */
 function hashIn(rule: ByteString): ByteString {
   const text = rule.slice(1);
   const hash = /^[0-9a-f]{64}$/.test(text) ? SHA256 + text : text;

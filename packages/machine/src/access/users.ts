@@ -17,7 +17,10 @@ import { memoryOf, USERS_BYTES_MAX, UserCache } from "./user-cache.ts";
 import { CLOSED, DEFAULT_USER } from "./user-rules.ts";
 
 export interface StoredUser extends User {
-  /** The revision of the users that has created this one. No later user gets it. */
+  /**
+   * The user's id. It is the value of the counter of user changes (`Users.revision`) at which the user was created, so no later
+   * user gets the same id.
+   */
   readonly id: number;
 }
 
@@ -32,7 +35,10 @@ const NAMES_END = endOf(NAMES);
 
 const NO_PERMISSIONS = new Permissions({ ...CLOSED, name: DROPPED, stepsMax: 0, tenant: 0 });
 
-/** The commands of `quorate vote`. The rule for VOTE.OPEN names the panel. */
+/**
+ * The commands that the operators may run, which are those that `quorate vote` needs. They may use VOTE.OPEN only for the panel
+ * of the operators.
+ */
 const OPERATOR_COMMANDS = [
   `vote.open|${OPERATOR}`,
   ..."vote.ballots vote.cast vote.get vote.list vote.result vote.wait".split(" "),
@@ -58,14 +64,14 @@ interface Decoded {
 
 export class Users {
   readonly #batch: Batch;
-  /** By name. An entry is valid while its record is the current one. */
+  /** A cache of decoded users, by name. An entry is valid only while its record equals the stored record. */
   readonly #decoded = new UserCache<Decoded>();
 
   constructor(batch: Batch) {
     this.#batch = batch;
   }
 
-  /** The number of changes of users so far. */
+  /** The number of times that any user was created, changed or removed. */
   get revision(): number {
     const record = this.#batch.peek(REVISION);
     return record === undefined ? 0 : new Unpacker(record).varint();
@@ -77,8 +83,10 @@ export class Users {
   }
 
   /**
-   * Undefined while there are no users: all clients may do everything. To look a user up costs no steps, so a script has the same
-   * budget with every user.
+   * Returns the permissions of a user. Returns undefined while there are no users, because all clients may then do everything.
+   *
+   * The look-up costs no steps. Otherwise the permission checks for a script's commands would use up a part of the script's step
+   * limit, and that part would depend on the user.
    */
   permissionsOf(name: string): Permissions | undefined {
     const stored = this.#decode(name)?.permissions;
@@ -86,7 +94,7 @@ export class Users {
     return name === OPERATOR ? OPERATOR_PERMISSIONS : NO_PERMISSIONS;
   }
 
-  get isOpenBesideOthers(): boolean {
+  get isOpenDespiteOthers(): boolean {
     const user = this.#peek(DEFAULT_USER);
     return user?.enabled === true && user.nopass && this.list(2).length > 1;
   }
@@ -99,18 +107,27 @@ export class Users {
     return user.enabled && user.nopass && permissions.mayRunEverything && !permissions.dependsOnArguments;
   }
 
-  /** The last revision that has removed a way to sign in as this user; 0 if none has. */
+  /**
+   * Returns the value of the counter of user changes (`revision`) at which this user last lost a password, a token or a key; 0 if
+   * that never happened.
+   */
   revokedAt(name: string): number {
     const record = this.#batch.peek(REVOKED + utf8(name));
     return record === undefined ? 0 : new Unpacker(record).varint();
   }
 
-  /** Call it before the change of the user is written. */
+  /**
+   * Records that this user loses a password, a token or a key in the next revision of the users. Call it before the changed user
+   * is written, because that write begins the next revision.
+   */
   revoke(name: ByteString): void {
     this.#batch.put(REVOKED + name, varint(this.revision + 1));
   }
 
-  /** Makes servers read the users again, after a change outside of their records. A cluster without users stays one. */
+  /**
+   * Increments the counter of user changes, which makes servers read the users again. Call it after a change that affects users
+   * but is stored outside of their records. Does nothing in a cluster without users.
+   */
   touch(): void {
     if (this.revision > 0) this.#changed();
   }

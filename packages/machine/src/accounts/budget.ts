@@ -19,86 +19,137 @@ import { POSTPONED } from "./postponed.ts";
 import { COMPILED_MAX, SCRIPT_BYTES_MAX, scriptSize } from "./script-size.ts";
 
 /**
- * What a command may use although the others of its commit have used everything. Plain commands and the scripts of job
- * queues need less: they are not postponed.
+ * The steps, written bytes and read bytes that a command may use even if earlier commands have spent the commit budget. Plain
+ * commands and the scripts of job queues need less than this, so they never have to wait for a later commit.
  */
 const STEPS_MIN = 1024;
 const BYTES_MIN = 16 * 1024;
 const READ_BYTES_MIN = 128 * 1024;
-/** More steps for each byte of a command, so that clients that load data at the same time do not exceed the limit together. */
+/**
+ * The extra steps that a command may use for each byte of its arguments, even if the commit budget is spent. This allowance lets
+ * many clients load data at the same time without their commands being postponed.
+ */
 const STEPS_PER_OWN_BYTE = 2;
 const STEPS_PER_OWN_WORD = 4;
 const OWN_STEPS_MAX = 200_000;
-/** Memory of a changed record besides its bytes, until it is in the store. */
+/**
+ * The memory that is charged for each written record on top of its bytes. It is the overhead of keeping the record in memory
+ * until it is in the store.
+ */
 const RECORD_BYTES = 256;
-/** If the commands of a commit have written this many times its limit, further data is postponed: the memory would not suffice. */
+/**
+ * The hard limit on the bytes that the commands of one commit may write, as a multiple of `writtenBytesPerCommit`, the bytes of
+ * the commit budget. Between the budget and this limit, each command may still write enough bytes to store its own arguments.
+ * Beyond this limit, commands that store further data are postponed to a later commit, because the memory would not suffice.
+ */
 const OVERDRAFT = 2;
-/** A written record is also hashed and stored. */
+/** The fixed steps for writing a record. They also pay for hashing and storing it. */
 const WRITE_STEPS = 12;
 const REWRITE_STEPS = 3;
 const REWRITTEN_BYTES_PER_STEP = 512;
-/** The first small records that a command reads are not counted. The steps bound the memory of very short ones. */
+/**
+ * The number of small records that a unit of work may read without being charged for their memory. After this many reads, the
+ * unit is charged for the memory of each further record that has at least `LOADED_BYTES_MIN` bytes. Smaller records are never
+ * charged, because the step limit already bounds how many of them a unit can read.
+ */
 const FREE_LOADS = 1024;
 const LOADED_BYTES_MIN = 32;
-/** A loop takes a few nanoseconds for each byte. */
+/** The number of bytes that a loop over a string may process for one step. Such a loop takes a few nanoseconds for each byte. */
 const BYTES_PER_STEP = 128;
 const UNPACKED_PER_STEP = 4;
 
-/** A unit costs a step for this many ticks, unless it has declared more steps. Large ordinary commands use at most 30 for a step. */
+/**
+ * The number of ticks that are worth one step. Ticks are the function calls and loop iterations that counted code counts
+ * automatically, while steps are charged explicitly. A unit of work pays the higher of the two amounts. Large ordinary commands
+ * use at most 30 ticks per step, so they pay only their explicit steps.
+ */
 export const TICKS_PER_STEP = 128;
-/** The ticks of this many steps cost nothing, so that a small command has the price that it declares. */
+/**
+ * The part of a unit's automatically counted work (function calls and loop iterations) that is free, expressed in steps. With it,
+ * a small command costs exactly the steps that its code charges explicitly.
+ */
 const FREE_STEPS = 64;
-/** Beside the records of a large command, a query or another command may allocate at least this share of its limit. */
+/**
+ * The fraction of the configured allocation limit that a query or command always gets. Its actual limit is the configured one
+ * minus the size of the records that the current commit has written, because those records still fill the heap, but never less
+ * than this fraction.
+ */
 const ALLOCATION_SHARE_MIN = 1 / 8;
-/** A passive capture may allocate this much, even if its command has nothing left. */
+/**
+ * The bytes that a passive change capture may allocate even if its command has reached the allocation limit. Such a capture
+ * records changes of keys, as a feed does, and must not make the command fail.
+ */
 const PASSIVE_ALLOCATION_MIN = 1024 * 1024;
 
-/** After this many steps of a command, the budget calls `onLong`. */
+/** The number of steps after which a command counts as long, and the budget calls `onLong`. */
 const LONG_STEPS = 100_000;
 
-/** The highest limit of steps. Such a command takes about ten seconds. */
+/** The highest step limit that can be set. A command with this many steps takes about ten seconds. */
 export const STEP_LIMIT_MAX = 20_000_000;
-/** For a signature that the replica checks with its native library. */
+/** The steps for verifying one signature with the replica's native library. */
 export const SIGNATURE_STEPS = 300;
 
-/** For hashes in plain JavaScript. */
+/** The bytes that one step pays for when SHA-1 or SHA-256 is computed in plain JavaScript. */
 export const SHA1_BYTES_PER_STEP = 32;
 export const SHA256_BYTES_PER_STEP = 16;
 
-/** Counts the work that a module does itself. A function throws `OverBudget` if the running unit of work exceeds a limit. */
+/**
+ * The meter as a module sees it: the module calls these methods to charge for the work that it does itself. A method throws
+ * `OverBudget` if the running unit of work exceeds a limit.
+ */
 export interface Meter {
   /** The steps that the running work may still use. */
   readonly stepsLeft: number;
-  /** The bytes of large records that the running work may still read. */
+  /** The bytes of large records (above 4 KiB) that the running unit of work may still read. */
   readonly readBytesLeft: number;
-  /** Counts steps; by default one. A step takes about half a microsecond. */
+  /** Charges `count` steps; by default one. A step takes about half a microsecond. */
   step(count?: number): void;
-  /** Counts a loop over the bytes of strings. By default, a step pays for 128 bytes. */
+  /** Charges the steps for a loop over `bytes` bytes of strings. By default, one step pays for 128 bytes. */
   chargeScan(bytes: number, bytesPerStep?: number): void;
-  /** Counts a small object that the unit keeps in memory, once for each `identity`. The first 1,024 of them are free. */
+  /**
+   * Charges for the memory of a small object that the unit of work keeps. Repeated calls with the same `identity` are charged
+   * once. The first 1,024 calls of a unit are free.
+   */
   chargeMemory(identity: unknown, bytes: number): void;
-  /** Counts values of a record before they are unpacked. The reply counts them too, but only if the command succeeds. */
+  /**
+   * Charges the steps for decoding this many values from a record; call it before decoding. Values are also charged when they are
+   * returned in a reply, but that is not enough, because a command that fails has no such reply.
+   */
   unpack(values?: number): void;
-  /** Tells the replica that the work takes long. An interpreter calls it if it counts its own steps for a long time before `step`. */
+  /**
+   * Reports to the replica that the running unit of work takes long. `step` does that automatically, so this method is for an
+   * interpreter that adds up its steps for a long time before it calls `step`.
+   */
   reportLong(): void;
 }
 
 /** The steps that one unit of work may use. */
 export interface StepLimit {
   readonly steps: number;
-  /** The error for work that needs more. It names the setting. */
+  /** Returns the error for work that needs more steps than the limit. The error names the setting to change. */
   exceeded(steps: number): ErrorReply;
 }
 
 /** How a unit of work uses the commit budget. */
 export type BudgetClass =
-  /** A command of the log gets what is left of the commit budget. If it needs more after the large command, it is postponed. */
+  /**
+   * The class of limits for a command in the log. The commands of one commit share the commit budget. The first command that
+   * needs more than what is left of that budget may exceed it, and is called the commit's "large" command. Each further command
+   * gets only what is left, and is postponed to a later commit if it needs more.
+   */
   | "share"
-  /** A stored command gets its whole limits, and the commit budget counts it afterwards. Its caller first checks that budget. */
+  /**
+   * The budget class of a command that was stored earlier and runs now, such as that of a timer or a vote. It gets the full
+   * limits of a command, however little is left of the commit budget, and its work is deducted from that budget afterwards. So
+   * the caller must first check that the commit budget is not spent.
+   */
   | "whole"
-  /** A query has a commit budget of its own. */
+  /** The class of a query. It gets a fresh budget of the size of a commit budget, and uses nothing of the current commit's. */
   | "query"
-  /** Deadlines and hooks finish what commands have begun. They get the highest limits, and what those commands have used. */
+  /**
+   * The budget class of deadlines and hooks. They get the highest limits. The steps and bytes that the commit's commands have
+   * used are added to these limits, because deadlines and hooks finish the work that those commands have begun.
+   */
   | "background";
 
 export interface Cost {
@@ -110,19 +161,29 @@ const NO_COST: Cost = { steps: 0, bytes: 0 };
 const NO_COUNTS = { ticks: 0, bytes: 0 };
 const NO_WORDS: readonly ByteString[] = [];
 
-/** What the commands of a commit, or one query, have left together. */
+/** The budget that the commands of one commit share. A query has one of its own. */
 class CommitBudget {
   steps: number;
   bytes: number;
   readBytes: number;
   scriptBytes = SCRIPT_BYTES_MAX;
-  /** No command was large yet. */
+  /**
+   * Whether the next command may exceed this budget. One command in each commit may do so, and is called the commit's large
+   * command. The flag becomes false when a command has exceeded the budget.
+   */
   mayBeLarge = true;
-  /** Including the large command. */
+  /**
+   * The steps that the commit's commands have used, including the one command in each commit that may exceed the commit budget.
+   * `usedBytes` is the same total for the memory of records, and `allocatedBytes` for allocated memory.
+   */
   usedSteps = 0;
   usedBytes = 0;
   allocatedBytes = 0;
-  /** The sizes of the large records that were read, by key, and their sum. They must fit into the cache, because they are free now. */
+  /**
+   * The sizes of the large records that this commit has read, by key; `recordsBytes` is their sum. Reading a record in this map
+   * again is free, because the record is assumed to be in the cache. To keep that assumption true, the map is cleared when its
+   * records would no longer fit into the cache.
+   */
   records: Map<ByteString, number> | undefined = undefined;
   recordsBytes = 0;
   scripts: ByteSet | undefined = undefined;
@@ -138,16 +199,22 @@ class CommitBudget {
   }
 }
 
-/** The work of the passive captures of one unit. */
+/**
+ * The work that passive change captures have done inside one unit of work. Such a capture records changes of keys, as a feed
+ * does, and has its own limits so that it cannot make the unit fail.
+ */
 interface Passive {
   steps: number;
-  /** The part that the limits of the unit have not counted. */
+  /**
+   * The part of `steps` that does not count against the step limit of the unit of work whose changes were recorded. It is still
+   * added to the cost of that unit when the unit ends. `extraBytes` is the same for bytes.
+   */
   extraSteps: number;
   extraBytes: number;
   readonly byRank: Cost[];
 }
 
-/** What one unit of work may still use. */
+/** The steps and bytes that one unit of work may still use. */
 class UnitBudget implements TallyHost {
   steps = 0;
   bytes = 0;
@@ -157,24 +224,45 @@ class UnitBudget implements TallyHost {
   bytesGranted = 0;
   readBytesGranted = 0;
   scriptBytesGranted = 0;
-  /** The command is large if it uses more. */
+  /**
+   * The number of steps up to which the command counts as ordinary. In each commit, one command may use more, even beyond the
+   * commit budget; it is called the commit's "large" command. `ordinaryBytes` is the same threshold for bytes.
+   */
   ordinarySteps = 0;
   ordinaryBytes = 0;
-  /** The unit has its whole limits. Otherwise it is postponed if it exceeds them. */
+  /**
+   * Whether the unit of work got its full limits. If not, it got only the rest of the commit budget, and is postponed to a later
+   * commit if it needs more.
+   */
   isWhole = true;
-  /** The commit budget was spent when the unit began. */
+  /**
+   * Whether the commit budget was already used up when this unit of work began. If so, a command that tries to start nested work
+   * with full limits, such as the commands of a vote, is postponed.
+   */
   isLate = false;
-  /** With fewer steps left, the unit is long. From then on 0. */
+  /**
+   * When the unit's remaining steps fall below this number, the replica is told that the unit takes long. It is set to 0 after
+   * that report.
+   */
   longAt = 0;
   freeLoads = FREE_LOADS;
-  /** The objects that `chargeMemory` has counted. The key of a record has the value that the unit has read last. */
+  /**
+   * The objects whose memory has been charged to this unit of work, so that each is charged only once. A record of the store is
+   * listed by its key, and the map's value is then the content that the unit has last read from that record.
+   */
   loaded: Map<unknown, ByteString | undefined> | undefined = undefined;
-  /** Unpacked values that make no whole step yet. */
+  /** The number of values that were decoded from records but are not charged yet, because together they cost less than one step. */
   unpaidValues = 0;
-  /** Counts the ticks and allocations. Undefined only between units. */
+  /**
+   * The counters with which counted code measures this unit of work: its function calls, loop iterations and allocated memory.
+   * Undefined only in the budget that applies while no unit of work is running.
+   */
   tally: Tally | undefined = undefined;
   passive: Passive | undefined = undefined;
-  /** Of an outermost command: what the units inside it have left together. */
+  /**
+   * The budget that all units of work nested inside this command share. It is as large as a commit budget. Only a command that is
+   * not nested itself has one.
+   */
   inner: CommitBudget | undefined = undefined;
   readonly budgetClass: BudgetClass;
   readonly limit: StepLimit;
@@ -214,37 +302,77 @@ class UnitBudget implements TallyHost {
 }
 
 export const BACKGROUND_LIMIT: StepLimit = { steps: STEP_LIMIT_MAX, exceeded: errors.backgroundSteps.reply };
-/** For a fixed amount of work, and for the records that the kernel writes about a unit that has ended. */
+/**
+ * A practically unlimited number of steps or bytes. It is the limit for work that has a fixed size anyway, and for the records
+ * that the kernel writes about a unit of work that has ended.
+ */
 const AMPLE = 2 ** 40;
 
 export class Budget implements Meter {
-  /** Called once in a unit of work that takes long. It must not use the machine. */
+  /**
+   * A callback that is called once during a unit of work that exceeds `LONG_STEPS` steps. It runs in the middle of that unit, so
+   * it must not use the state machine.
+   */
   onLong: (() => void) | undefined;
-  /** Called when a unit exceeds the limit of a counter. It must not use the machine. */
+  /**
+   * Called when a unit of work exceeds the limit of one of the counters in counted code: `ticks` counts function calls and loop
+   * iterations, and `bytes` counts allocated memory. `isStopped` says whether the unit is stopped for that. The callback must not
+   * use the state machine.
+   */
   onCounterExceeded: ((counter: Counter, isStopped: boolean) => void) | undefined;
-  /** Called when a unit pays for more steps than it has declared. It must not use the machine. */
+  /**
+   * Called when the automatic counters show that a unit of work has done more work than its code has charged, so that the unit
+   * pays `counted` steps instead of `declared`. It must not use the state machine.
+   */
   onCostRaised: ((declared: number, counted: number) => void) | undefined;
-  /** The ticks and the allocated bytes of the units of this commit. Tests add them to the digest. */
+  /**
+   * The totals that the counters in counted code have measured for the units of work of this commit: `ticks` (function calls and
+   * loop iterations) and allocated `bytes`. Tests add them to the digest.
+   */
   counts: Readonly<Record<Counter, number>> = NO_COUNTS;
-  /** Whether a counter has stopped a unit of this commit, or raised its cost. Another build may give such a commit another result. */
+  /**
+   * Whether the automatic counters in counted code have stopped a unit of work of this commit, or raised its cost. The counts
+   * depend on the compiled code, so another build of Quorate may get another result for such a commit.
+   */
   hasCounterDecided = false;
-  /** The steps of all units that this process has ended. Only a difference is the same on all replicas. */
+  /**
+   * The total steps of all units of work that have ended in this process. The total differs between replicas, so use only
+   * differences: the same work increases it by the same amount on all replicas.
+   */
   stepsUsed = 0;
-  /** The part of `stepsUsed` that passive captures have used. */
+  /**
+   * The part of `stepsUsed` that passive change captures have used. Such a capture records changes of keys, as a feed does, and
+   * cannot make the command that changes them fail.
+   */
   passiveSteps = 0;
-  /** The same for the bytes by which records have grown, also if that was undone. Only complete while `countsGrowth`. */
+  /**
+   * The total bytes by which records have grown in this process, even if the growth was undone. It counts writes only while
+   * `countsGrowth` is set.
+   */
   grownBytes = 0;
   countsGrowth = false;
-  /** As `stepsUsed`, for the bytes of written records and of large records that were read. */
+  /**
+   * The total bytes of written records, and of large records that were read, in this process. The total differs between replicas,
+   * so use only the difference between two readings.
+   */
   recordBytes = 0;
   readonly #config: MachineConfig;
-  /** Between units. No code of a feature runs on it. */
+  /**
+   * The meter that is charged while no unit of work runs, for example when metrics read the state. No code of a feature runs
+   * while this meter is active.
+   */
   readonly #idle: UnitBudget;
-  /** Of the running unit. */
+  /** The budget of the running unit of work. */
   #unit: UnitBudget;
-  /** `#unit`, or that of a passive capture inside it. */
+  /**
+   * The budget to which work is charged now. Normally it is `#unit`, the budget of the running unit of work. While a feed or
+   * another passive change capture records a change of a key, it is that capture's separate budget.
+   */
   #meter: UnitBudget;
-  /** Otherwise only the declared steps apply to the units of the commit. The counters always stop a query. */
+  /**
+   * Whether the automatic counters in counted code may stop the units of work of this commit, or raise their cost. If not, only
+   * the steps that the code charges explicitly apply. The counters can always stop a query.
+   */
   #countersDecide = true;
   #isInQuery = false;
 
@@ -265,7 +393,11 @@ export class Budget implements Meter {
     this.#refillIdle();
   }
 
-  /** The records of the commit are in the store now, or they are few. */
+  /**
+   * Resets the count of the bytes that a commit's commands have written. Call it at the end of the commit. During the commit, the
+   * written records are still in memory, so their bytes reduce the memory limit of queries and of some commands. Afterwards that
+   * is no longer necessary, because the records have been flushed to the store unless they are few.
+   */
   endCommit(): void {
     this.#idle.commitBudget.usedBytes = 0;
   }
@@ -284,63 +416,88 @@ export class Budget implements Meter {
     return this.#meter.readBytes;
   }
 
-  /** Whether the running work is a command. Its sender learns of a refusal; expiry and eviction cannot be refused. */
+  /**
+   * Whether the running work is a command, and so can be refused. Background work such as expiry and eviction has no sender, and
+   * cannot be refused.
+   */
   get isInCommand(): boolean {
     return this.#unit.budgetClass !== "background";
   }
 
-  /** Steps that the running unit has used, without its passive captures. */
+  /**
+   * The steps that the running unit of work has used itself, without those that passive change captures (such as feeds) have used
+   * to record its changes.
+   */
   get ownSteps(): number {
     const { passive, steps, stepsGranted } = this.#unit;
     return stepsGranted - steps - (passive === undefined ? 0 : passive.steps - passive.extraSteps);
   }
 
-  /** Steps that the commands of this commit have used, including stored commands. */
+  /** The steps that the commands of this commit have used, including commands that timers and votes have run. */
   get usedSteps(): number {
     return this.#unit.commitBudget.usedSteps;
   }
 
-  /** Size of the records that the commands of this commit have written, including stored commands. */
+  /** The size of the records that the commands of this commit have written, including commands that timers and votes have run. */
   get usedBytes(): number {
     return this.#unit.commitBudget.usedBytes;
   }
 
-  /** Size of the records that the commands of this commit have written, up to what commands that are not large can write. */
+  /**
+   * The size of the records that the commands of this commit have written, but at most twice the commit budget for written bytes.
+   * Ordinary commands together cannot write more than that cap; only the one command per commit that may exceed the commit budget
+   * can.
+   */
   get writtenBytes(): number {
     return Math.min(this.#unit.commitBudget.usedBytes, OVERDRAFT * this.#config.writtenBytesPerCommit);
   }
 
-  /** Whether the next command gets its whole limits. Otherwise it is postponed if it exceeds what it gets. */
+  /**
+   * Whether the next command may exceed the commit budget, which one command per commit may do. If not, the command is postponed
+   * to a later commit if it needs more than what is left.
+   */
   get mayBeLarge(): boolean {
     return this.#unit.commitBudget.mayBeLarge;
   }
 
-  /** Whether the running unit has its whole limits. */
+  /**
+   * Whether the running unit of work may use its full limits on steps and bytes. It is false for a command that may use only what
+   * is left of the commit budget.
+   */
   get isWhole(): boolean {
     return this.#unit.isWhole;
   }
 
-  /** Whether work that can wait for the next commit should do so. */
+  /** Whether the commit budget is spent, so that work that can wait for the next commit should do so. */
   get isSpent(): boolean {
     return this.#unit.commitBudget.isSpent;
   }
 
-  /** Whether this commit has read as many bytes of large records as it may. */
+  /**
+   * Whether the commands of this commit have used up their limit on the total size of the large records that they read
+   * (`readBytesPerCommit`).
+   */
   get hasReadAll(): boolean {
     return this.#unit.commitBudget.readBytes <= 0;
   }
 
-  /** The last command was the large one of this commit. */
+  /**
+   * Treats the last command as the "large" command of this commit, which is the one command of each commit that may exceed the
+   * commit budget. After this call, no further command of the commit may exceed the budget.
+   */
   countAsLarge(): void {
     this.#unit.commitBudget.mayBeLarge = false;
   }
 
-  /** Counts a record that the machine has read for a command, but outside of it. */
+  /** Charges the commit budget for a record that the machine has read for a command, but outside of the command's unit of work. */
   chargeDiskReadOutside(bytes: number): void {
     this.#unit.commitBudget.readBytes -= bytes;
   }
 
-  /** Gives a unit of work its meter, until `end`. A command may always store its `words`, unless the commit has far exceeded its budget. */
+  /**
+   * Starts a unit of work with its own meter, which lasts until `end`. A command always gets enough steps and bytes to store its
+   * own arguments (`words`), unless the commit has far exceeded its budget.
+   */
   begin(budgetClass: BudgetClass, limit: StepLimit, words: readonly ByteString[] = NO_WORDS): void {
     const outer = this.#unit;
     const commitBudget = budgetClass === "query" ? new CommitBudget(this.#config) : outer.commitBudget;
@@ -362,7 +519,10 @@ export class Budget implements Meter {
     meter.tally = new Tally(meter, TICKS_PER_STEP * (meter.stepsGranted + FREE_STEPS), bytes);
   }
 
-  /** Ends the tally of a meter. Returns its steps: the declared ones, or more if its ticks stand for more. */
+  /**
+   * Stops the automatic counters of a unit of work, and returns the steps that the unit costs. These are the steps that its code
+   * has charged explicitly or, if that is more, the equivalent of its counted function calls and loop iterations.
+   */
   #endTally(meter: UnitBudget): number {
     const tally = meter.tally!;
     tally.end();
@@ -381,7 +541,10 @@ export class Budget implements Meter {
     return counted;
   }
 
-  /** Returns the error for a unit that has exceeded the limit of a counter, or undefined if the counters do not decide. */
+  /**
+   * Handles a unit of work that has exceeded a limit of the automatic counters, on work (`ticks`) or on allocated memory
+   * (`bytes`). Returns the error that stops the unit, or undefined if those limits are not enforced in this commit.
+   */
   counterExceeded(counter: Counter, limit: StepLimit): OverBudget | undefined {
     const isStopped = this.#isInQuery || this.#countersDecide;
     this.hasCounterDecided ||= isStopped && !this.#isInQuery;
@@ -393,7 +556,7 @@ export class Budget implements Meter {
     );
   }
 
-  /** The counters of the running work. */
+  /** The automatic counters of the running code's function calls, loop iterations and allocated memory. */
   get tally(): Tally {
     return this.#meter.tally!;
   }
@@ -428,7 +591,7 @@ export class Budget implements Meter {
     );
   }
 
-  /** Ends the running unit, and counts its work. */
+  /** Ends the running unit of work, and charges its steps and bytes to the commit budget. */
   end(): void {
     const meter = this.#unit;
     const { passive, commitBudget } = meter;
@@ -456,8 +619,11 @@ export class Budget implements Meter {
   }
 
   /**
-   * Call it before a command starts a unit with whole limits. If earlier commands have spent the commit budget, the command is
-   * postponed. If its own earlier units have used as much, it fails.
+   * Checks that the running command may start a nested unit of work that gets its own full limits, such as the commands of a
+   * vote. Throws in two cases:
+   *
+   * - The commit budget was already spent when the command began. The command is then postponed.
+   * - The command's earlier nested units have together used as much as a commit budget. The command then fails.
    */
   checkCommitBudget(): void {
     const command = this.#outermostCommand;
@@ -465,7 +631,9 @@ export class Budget implements Meter {
     if (command?.inner?.isSpent === true) throw new OverBudget(errors.tooMuchInnerWork.reply());
   }
 
-  /** Runs a function that changes no record, with a meter of its own. */
+  /**
+   * Calls `run` with a separate meter that has the step limit `limit`, and returns its result. `run` must not change any record.
+   */
   child<T>(limit: StepLimit, run: () => T): T {
     this.begin("whole", limit);
     try {
@@ -477,15 +645,23 @@ export class Budget implements Meter {
     }
   }
 
-  /** What the passive capture of this rank has used in the running unit. */
+  /**
+   * Returns the steps and bytes that one passive change capture (such as a feed) has used to record the changes of the running
+   * unit of work. `rank` is the position of the capture among those of its database.
+   */
   usedByCapture(rank: number): Cost {
     return this.#unit.passive?.byRank[rank] ?? NO_COST;
   }
 
   /**
-   * Runs a passive capture, which must not make the running unit fail. Returns undefined if it exceeds `most`; the caller then
-   * undoes it. The commit budget and the payers count the work. If that budget is too small for it, the unit is postponed.
-   * Without `most`, the work has a fixed size.
+   * Calls `run` with a separate meter. It is for a passive change capture: code that records changes of keys, as a feed does, and
+   * must not make the running unit of work fail. `rank` is the position of the capture among those of its database.
+   *
+   * `most` limits the steps and bytes that `run` may use; omit it only for work of a fixed size. If `run` needs more, the method
+   * returns undefined, and the caller must undo the changes that `run` has made.
+   *
+   * The work is charged to the commit budget and to the payers. If the commit budget is too small for it, the running unit of
+   * work is postponed to a later commit.
    */
   runPassive<T>(rank: number, most: Cost | undefined, run: () => T): T | undefined {
     const [outer, { isWhole }] = [this.#meter, this.#unit];
@@ -522,7 +698,10 @@ export class Budget implements Meter {
     }
   }
 
-  /** Runs a part of the running command, and then forgets its work. */
+  /**
+   * Runs a part of the running command as a trial: afterwards, all step and byte counts are restored, as if that part had not
+   * run.
+   */
   rehearse<T>(run: () => T): T {
     const unit = this.#unit;
     const { counts, grownBytes, passiveSteps, recordBytes, stepsUsed } = this;
@@ -562,7 +741,10 @@ export class Budget implements Meter {
     this.step(Math.ceil(bytes / bytesPerStep));
   }
 
-  /** Counts a large record as if it came from the disk. */
+  /**
+   * Charges for reading a large record from the disk. It does so whether or not the record was cached, so that all replicas
+   * charge the same.
+   */
   chargeDiskRead(key: ByteString, bytes: number): void {
     const meter = this.#meter;
     this.recordBytes += bytes;
@@ -583,12 +765,18 @@ export class Budget implements Meter {
     records.set(key, bytes);
   }
 
-  /** As `chargeDiskRead`, unless this commit or query has read the record before: then it is in the cache. */
+  /**
+   * Charges the running unit of work for reading a large record from the disk. It charges nothing if this commit or query has
+   * read the record before, because the record is then in the cache.
+   */
   chargeDiskReadOnce(key: ByteString, bytes: number): void {
     if (this.bytesRead(key) === 0) this.chargeDiskRead(key, bytes);
   }
 
-  /** The size of a large record that this commit or query has read; 0 for others. */
+  /**
+   * Returns the size of the record with this key, if it is a large record and the current commit or query has already read it.
+   * Otherwise returns 0.
+   */
   bytesRead(key: ByteString): number {
     return this.#meter.commitBudget.records?.get(key) ?? 0;
   }
@@ -599,7 +787,10 @@ export class Budget implements Meter {
     this.step(Math.floor(unpaid / UNPACKED_PER_STEP));
   }
 
-  /** Counts a script as if no replica had compiled it before this commit. */
+  /**
+   * Charges the size of a script against the commit's limit for scripts, once per commit and script. It charges for compiling the
+   * script even if this replica has it cached, so that all replicas charge the same.
+   */
   useScript(source: ByteString): void {
     const meter = this.#meter;
     const scripts = (meter.commitBudget.scripts ??= new ByteSet());
@@ -615,7 +806,10 @@ export class Budget implements Meter {
     meter.scriptBytes -= bytes;
   }
 
-  /** `isRewrite`: the unit has written the record before. Only its last value is hashed and stored. */
+  /**
+   * Charges the steps and memory for writing a record. `isRewrite` says that the unit of work has written the record before; that
+   * costs fewer steps, because only the last value is hashed and stored.
+   */
   write(bytes: number, isRewrite = false): void {
     this.recordBytes += bytes;
     this.#hold(bytes + RECORD_BYTES);
@@ -623,7 +817,10 @@ export class Budget implements Meter {
     else this.step(WRITE_STEPS + Math.ceil(bytes / BYTES_PER_STEP));
   }
 
-  /** A record that the unit has written is no longer in memory. */
+  /**
+   * Gives back to the running unit of work the memory that it was charged for writing a record of `bytes` bytes. Call it when
+   * that version of the record is no longer kept in memory, because a later write has replaced it.
+   */
   free(bytes: number): void {
     this.#meter.bytes += bytes + RECORD_BYTES;
     this.#meter.tally?.hold(-bytes - RECORD_BYTES);
@@ -639,8 +836,11 @@ export class Budget implements Meter {
   }
 
   /**
-   * Counts a small record that the kernel has read: a cache, or a short part of the record, can keep it in memory. The record counts
-   * once, but the store makes a new string for each read. So the caller must use the result, which is the string of the first read.
+   * Charges the memory of a small record that the kernel has read, because a cache or a substring can keep the record in memory.
+   *
+   * The caller must use the returned string instead of `record`. The store makes a new string for each read, but a record is
+   * charged only once. So for a repeated read, the method returns the string of the first read, and only one copy stays in
+   * memory.
    */
   chargeSmallRead(key: ByteString, record: ByteString): ByteString {
     this.chargeMemory(key, record.length);

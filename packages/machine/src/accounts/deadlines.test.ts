@@ -4,7 +4,10 @@ import { Batch } from "../store/batch.ts";
 import { MemoryStore } from "../store/memory-store.ts";
 import { Deadlines } from "./deadlines.ts";
 
-/** Several deadlines of two timer queues have the same time. */
+/**
+ * Returns the test deadline with this number. Five consecutive numbers are due at the same time. Consecutive numbers alternate
+ * between two owners, so that the deadlines go into two queues.
+ */
 const deadlineOf = (number: number) => ({
   tenant: 0,
   owner: number % 2,

@@ -1,5 +1,5 @@
 // All deadlines, in log time. Each tenant, owner and kind has a timer queue, in which the deadlines are ordered by time. So timer
-// queues can take turns (run/due-deadlines.ts), and all deadlines of a dropped owner lie behind one prefix.
+// queues can be served in turn (run/due-deadlines.ts), and all deadlines of a dropped owner share one key prefix.
 //
 //   x tenant owner kind time id
 
@@ -12,11 +12,14 @@ import type { Batch } from "../store/batch.ts";
 import { SUBJECT_BYTES_MAX, type Suspensions } from "./suspensions.ts";
 
 export interface TimerQueueName {
-  /** The database of a tenant; 0: none. */
+  /** The number of the database of the tenant that the deadlines belong to; 0 if they belong to no tenant. */
   readonly tenant: number;
-  /** The id of a user; `NO_USER` for keys, and for work of the cluster. */
+  /**
+   * The id of the user that owns the deadlines in this queue. It is `NO_USER` for the deadlines at which keys expire, and for the
+   * cluster's own work.
+   */
   readonly owner: number;
-  /** The name of a `BuiltInDeadline`. */
+  /** The kind of the deadlines in this queue, given as the name of the `BuiltInDeadline` that defines that kind. */
   readonly kind: string;
 }
 
@@ -26,11 +29,14 @@ export interface Deadline extends TimerQueueName {
 }
 
 const DEADLINES = "x";
-/** Deadlines that one read of a timer queue brings into memory, and the most that stay there. */
+/**
+ * The number of deadlines that are read from the store at a time. `EARLIEST_MAX` is the most deadlines of one timer queue that
+ * are cached in memory.
+ */
 const PAGE = 16;
 const EARLIEST_MAX = 64;
 
-/** The beginning of the keys of a tenant's deadlines, or of those of one owner in it. */
+/** Returns the key prefix of a tenant's deadlines, or of the deadlines of one owner in that tenant. */
 export const deadlinesPrefix = (tenant: number, owner?: number): ByteString =>
   DEADLINES + varint(tenant) + (owner === undefined ? "" : varint(owner));
 
@@ -43,7 +49,11 @@ export function deadlineOf(key: ByteString): Deadline {
   return { tenant: from.varint(), owner: from.varint(), kind: from.sized(), at: from.u48(), id: from.rest() };
 }
 
-/** Its fields are only a cache. To refill it reads records, so only code between units of work may ask for `next`. */
+/**
+ * The deadlines of one tenant, owner and kind, ordered by time. They are records in the store, and this object only caches the
+ * earliest ones. Reading `next` may refill the cache from the store. Do that only between units of work, because a unit would be
+ * charged for reads that only some replicas make.
+ */
 export class TimerQueue implements TimerQueueName {
   readonly tenant: number;
   readonly owner: number;
@@ -51,15 +61,16 @@ export class TimerQueue implements TimerQueueName {
   readonly prefix: ByteString;
   readonly #batch: Batch;
   /**
-   * The times at the start of the timer queue, by key. Locks add and remove the earliest deadline all the time, and to read the
-   * timer queue takes longer than such a command. A deadline that is missing here is not before `#restFrom`.
+   * A cache of the earliest deadlines: their times, by key. Every deadline that is missing here is due at `#restFrom` or later.
+   * The cache exists because lock commands add and remove the earliest deadline all the time, and reading it from the store takes
+   * longer than such a command.
    */
   readonly #earliest = new Map<ByteString, Millis>();
-  /** Undefined after the earliest deadline was removed. */
+  /** The cached time of the earliest deadline. Undefined after that deadline was removed. */
   #next: Millis | undefined;
   #restFrom: Millis = Number.POSITIVE_INFINITY;
 
-  /** An empty timer queue. */
+  /** Creates an empty timer queue. */
   constructor(batch: Batch, name: TimerQueueName) {
     this.#batch = batch;
     this.tenant = name.tenant;
@@ -74,7 +85,10 @@ export class TimerQueue implements TimerQueueName {
     return this.#next;
   }
 
-  /** The keys of the next deadlines that log time has reached, after a key. */
+  /**
+   * Returns the store keys of deadlines that are due at `time`, one page at a time. `after` is the last key of the previous page,
+   * or undefined for the first page.
+   */
   due(time: Millis, after: ByteString | undefined): ByteString[] {
     return this.#read(after === undefined ? this.prefix : `${after}\0`, this.prefix + u48(time + 1));
   }
@@ -115,13 +129,22 @@ export class TimerQueue implements TimerQueueName {
 }
 
 export class Deadlines {
-  /** While due deadlines run: the keys that they have added. Those wait for the next commit. */
+  /**
+   * While the state machine runs the deadlines that are due, this set collects the keys of new deadlines. Those must wait for the
+   * next commit. Undefined at other times.
+   */
   added: Set<ByteString> | undefined;
   readonly #batch: Batch;
   readonly #suspensions: Pick<Suspensions, "remove">;
-  /** By prefix. It contains each timer queue that has a deadline. */
+  /**
+   * The queues of deadlines, by the prefix of their keys in the store. There is one queue for each combination of tenant, owner
+   * and kind, and the map contains each queue that has a deadline.
+   */
   readonly #timerQueues = new Map<ByteString, TimerQueue>();
-  /** Since the last mark. */
+  /**
+   * The queues of deadlines that have changed since `mark` last made all changes final. Each queue caches its earliest deadlines,
+   * so if the changes are undone, the caches of these queues must be dropped.
+   */
   readonly #changed = new Set<TimerQueue>();
 
   constructor(batch: Batch, suspensions: Pick<Suspensions, "remove">) {
@@ -143,7 +166,7 @@ export class Deadlines {
     timerQueue.added(key, deadline.at);
   }
 
-  /** Also if it is suspended. */
+  /** Removes a deadline, even if it is suspended because its work has failed. */
   remove(deadline: Deadline): void {
     const timerQueue = this.#timerQueueOf(deadline, prefixOf(deadline));
     const key = timerQueue.prefix + u48(deadline.at) + deadline.id;
@@ -152,7 +175,10 @@ export class Deadlines {
     this.#suspensions.remove(key);
   }
 
-  /** The first deadline whose key has this prefix. */
+  /**
+   * Returns the first deadline, in the order of the store's keys, whose key begins with `prefix` and is not below `from`. Returns
+   * undefined if there is none.
+   */
   first(prefix: ByteString, from: ByteString = prefix): Deadline | undefined {
     const [entry] = this.#batch.range({ from, to: endOf(prefix), limit: 1 });
     return entry && deadlineOf(entry[0]);
@@ -162,7 +188,10 @@ export class Deadlines {
     return this.#batch.peek(key) !== undefined;
   }
 
-  /** What run/due-deadlines.ts keeps about the turns of timer queues. No undo changes it. */
+  /**
+   * The encoded counts that determine which timer queue runs its due deadlines next, so that the queues take turns.
+   * run/due-deadlines.ts encodes and maintains this value. Undoing a unit of work does not restore its earlier value.
+   */
   get turns(): ByteString {
     return this.#batch.peek(TURNS_KEY) ?? "";
   }
@@ -171,19 +200,22 @@ export class Deadlines {
     if (record !== this.turns) this.#batch.set(TURNS_KEY, record || undefined);
   }
 
-  /** The timer queues with deadlines, in an order that differs between replicas. Only between units of work. */
+  /** The timer queues that have deadlines, in an order that differs between replicas. Read it only between units of work. */
   get timerQueues(): Iterable<TimerQueue> {
     for (const timerQueue of this.#timerQueues.values())
       if (timerQueue.next === Infinity) this.#timerQueues.delete(timerQueue.prefix);
     return this.#timerQueues.values();
   }
 
-  /** No earlier change will be undone. */
+  /**
+   * Makes the changes of deadlines so far final. `rollback` drops the cached deadlines of each timer queue that has changed since
+   * the last call of this method. Call it when the changes can no longer be undone.
+   */
   mark(): void {
     if (this.#changed.size > 0) this.#changed.clear();
   }
 
-  /** Changes since the last mark were undone. */
+  /** Drops the caches of the timer queues that have changed since the last `mark`. Call it when those changes were undone. */
   rollback(): void {
     for (const timerQueue of this.#changed) timerQueue.forget();
   }

@@ -1,4 +1,4 @@
-// A batch that counts the reads and writes of commands, so that none does too much.
+// A batch that charges the reads and writes of commands to the budget, so that no command does too much work.
 import { type ByteString, copyOf } from "../base/byte-string.ts";
 import type { Range } from "../base/byte-tree.ts";
 import { SMALL_RECORD_BYTES } from "../base/layout.ts";
@@ -8,7 +8,10 @@ import type { Budget } from "./budget.ts";
 
 const READ_STEPS = 3;
 const DELETE_STEPS = 6;
-/** A record of a range is also merged, decoded and often returned. */
+/**
+ * The steps that a range read costs for each record that it returns. Besides the read, they pay for merging the record with the
+ * pending writes, for decoding it, and often for returning it in a reply.
+ */
 const RANGE_STEPS = 4;
 
 export class LimitedBatch extends Batch {
@@ -52,7 +55,11 @@ export class LimitedBatch extends Batch {
     super.delete(key);
   }
 
-  /** A large record stays counted: short parts of it can keep it in memory. */
+  /**
+   * Decides whether the undo log may forget an intermediate value: one that the running command has written and then overwritten.
+   * If so, the value's memory is refunded to the command. A large value is kept and stays charged, because substrings of it may
+   * keep it in memory anyway.
+   */
   protected override tryDrop(key: ByteString, value: ByteString | undefined): boolean {
     if (value === undefined) return true;
     if (value.length > SMALL_RECORD_BYTES) return false;

@@ -32,65 +32,94 @@ const FIELDS = [
   ...DATABASE_FIELDS,
 ] as const;
 
-/** See keys/derived-indexes.ts. */
+/** The definition of a set of records that a module derives from some keys, such as a search index. See keys/derived-indexes.ts. */
 export interface DerivedIndex {
-  /** Unique in the cluster. */
+  /** The id of the derived index, which is unique in the cluster. */
   readonly id: number;
   readonly module: string;
   readonly name: ByteString;
-  /** It covers the keys of this type that begin with one of the prefixes. `all` makes it a change capture. */
+  /**
+   * The type of the keys that the index covers; they must also begin with one of `prefixes`. With `all`, the index is a change
+   * capture: it records the changes of keys of every type, as a feed does.
+   */
   readonly type: KeyType | "all";
   readonly prefixes: readonly ByteString[];
-  /** The log time from which it has scheduled work; 0: none. */
+  /** The log time at which the index's scheduled work is due; 0 if it has none. */
   readonly dueAt: Millis;
-  /** What the module keeps about a change capture. */
+  /** State that the module keeps with this definition, if the index records changes of keys, as a feed does. */
   readonly state?: ByteString;
-  /** The output of a passive capture: the stream that gets its change records, and the size of the entries that do not count as data. */
+  /**
+   * The stream to which a feed, or a similar derived index, appends the changes of keys. `key` is the stream's key, and `bytes`
+   * is the size of its entries that is exempt from `maxmemory` and quotas. An index with such a stream is called a passive change
+   * capture: recording a change in it never makes the command fail that made the change.
+   */
   readonly output?: { readonly key: ByteString; readonly bytes: number } | undefined;
 }
 
 export interface Meta extends Database {
   /** The database that commands use now. Between commands it is 0. */
   database: number;
-  /** The others that were used. */
+  /**
+   * The counters, such as the number of keys, of all databases that have been used, except the one that `database` names. The
+   * counters of that one are fields of this object itself.
+   */
   databases: OtherDatabases;
   /** Log time of the last commit. */
   time: number;
-  /** Revision of the last change. */
+  /** The revision of the last change of a key. */
   revision: number;
   /** The oldest revision in the change log, or `revision + 1` if the change log is empty. */
   firstRevision: number;
   logEntries: number;
-  /** The last generation assigned. */
+  /**
+   * The last generation number that was assigned. A generation number is a unique id: each new collection, large value, keyspace
+   * (the keys of one database) and derived index gets the next one.
+   */
   generation: number;
   garbageFirst: number;
   garbageNext: number;
-  /** The last fencing token granted. */
+  /** The last fencing token that was granted to the holder of a lock or another lease. */
   fence: number;
   sessionCount: number;
-  /** Number of sessions opened so far. It is part of their names. */
+  /** The number of sessions that were opened so far. The name of a new session includes it. */
   sequence: number;
-  /** Limit for the sizes of all databases; 0: none. */
+  /** The limit for the total size of all databases; 0 means none. */
   dataBytesMax: number;
-  /** The index in `EVICTION_POLICIES`. */
+  /** The eviction policy, as an index into `EVICTION_POLICIES`. */
   evictionPolicy: number;
-  /** Number of keys that were removed because of the limit. */
+  /** The number of keys that were evicted because of `dataBytesMax`. */
   evictedCount: number;
-  /** 1: the data exceeds the limit, and no key may be removed. Commands that add data are refused. */
+  /** A flag that is 1 if the data exceed `dataBytesMax` and no key may be evicted. Commands that add data are then refused. */
   isFull: number;
-  /** 1: timers have spent the commit budget before a command, so they run after the commands of the next commit. */
+  /**
+   * A flag that is 1 if timers have used up the commit budget and left none for a command. In the next commit, timers then run
+   * after the commands instead of before them.
+   */
   timersLast: number;
-  /** The log times until which background work has a small share, and until which it pauses. See run/pace.ts. */
+  /**
+   * The log time until which background work gets only a small share of a commit, because clients are writing. `gapUntil` is the
+   * log time until which it pauses. See run/pace.ts.
+   */
   writingUntil: Millis;
   gapUntil: Millis;
-  /** The steps that one command may use; 0: the default. */
+  /** The cluster's step limit for one command; 0 means the default. */
   stepsMax: number;
-  /** The units of work that are suspended, and the number of the last one. */
+  /**
+   * The number of units of work that have failed, and are suspended until an administrator retries or drops them.
+   * `lastSuspension` is the serial number of the last suspension.
+   */
   suspendedCount: number;
   lastSuspension: number;
-  /** The members whose commands are postponed. */
+  /**
+   * The members that have had a command postponed because it did not fit into the commit budget. All later commands of such a
+   * member are postponed too, so that they keep their order. This ends when the member submits the command `RESUME`, after which
+   * it submits the postponed commands again.
+   */
   postponedAuthors: readonly number[];
-  /** By keyspace. They have records of their own, and are here for savepoints. */
+  /**
+   * The definitions of the derived indexes, by keyspace (the id of a database's current keys). They are stored in records of
+   * their own. This copy is part of `Meta` so that undoing a unit of work restores it too.
+   */
   derivedIndexes: ReadonlyMap<number, readonly DerivedIndex[]>;
 }
 
@@ -124,7 +153,10 @@ function newMeta(): Meta {
   };
 }
 
-/** Each write of a script takes a copy. A spread of so many fields is several times slower. */
+/**
+ * Returns a shallow copy of `meta`. It lists the fields because each write of a script takes a copy, and a spread of this many
+ * fields is several times slower.
+ */
 export function copyMeta(meta: Meta): Meta {
   return {
     database: meta.database,
@@ -160,7 +192,10 @@ export function copyMeta(meta: Meta): Meta {
   };
 }
 
-/** Only between commands. No unit of work contains this call, so a count that a defect has made negative must not throw. */
+/**
+ * Encodes the state machine's counters as one record. Call it only between commands. It does not throw even if a defect has made
+ * a counter negative, because it runs outside of any unit of work, where nothing would catch the error.
+ */
 export function packMeta(meta: Meta): ByteString {
   const others = [...meta.databases.all].map(
     ([number, database]) => varint(number) + DATABASE_FIELDS.map((field) => signedVarint(database[field])).join(""),

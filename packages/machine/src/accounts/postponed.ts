@@ -7,7 +7,10 @@ import { errors } from "../base/errors.ts";
 import type { ErrorReply } from "../base/reply.ts";
 import type { Meta } from "./meta.ts";
 
-/** The reply is this object. A script can return an error with the same words, but not this object. */
+/**
+ * The reply to a command that did not fit into the commit budget, and that its member must submit again. Recognize it with `===`,
+ * because a script can return an error with the same text, but not this object.
+ */
 export const POSTPONED: ErrorReply = errors.postponed.reply();
 
 export const RESUME = "RESUME";

@@ -16,11 +16,17 @@ import type { Meta } from "./meta.ts";
 import { NO_USER, type OwnerId, packPayer, type RecordUsage, type UsageTable, unpackPayer } from "./usage.ts";
 
 export interface RecordsName {
-  /** `MODULE` or `MODULE.WORD`. It is stored with each record. */
+  /** The name of the kind of records: `MODULE` or `MODULE.WORD`. It is stored with each record. */
   readonly name: string;
-  /** Each record has an owner. The module lists such a kind in `records`. */
+  /**
+   * Whether each record of this kind has an owner, a user against whose quota it counts. If so, the module must declare the kind
+   * in its field `records`.
+   */
   readonly hasOwners?: boolean;
-  /** Each tenant has its own records and deadlines, which count for its quotas and end with it. */
+  /**
+   * Whether each tenant has its own records and deadlines of this kind. They count for the tenant's quotas, and are removed with
+   * the tenant.
+   */
   readonly isForTenants?: boolean;
 }
 
@@ -35,21 +41,28 @@ export interface RecordParts {
 }
 
 const [PLAIN, OWNED] = ["u", "o"];
-/** Counted for each record besides its key and value. */
+/** The overhead that quotas count for each record, on top of its key and value. */
 const RECORD_BYTES = 64;
 const USAGE_TICKS = 32;
-/** The release of a user keeps such a key in the id of its deadline. */
+/**
+ * The maximum key size of a record with an owner. It is lower than for other records, because the key must also fit into the
+ * store key of a deadline. When a user is removed, deadlines process that user's records, and such a deadline has a record's key
+ * in its id.
+ */
 const OWNED_KEY_BYTES_MAX = 1400;
-/** The list of deadlines has 48 bits for a time. */
+/** The latest time that a deadline can have, because its key has 48 bits for the time. */
 export const DEADLINE_MAX: Millis = 2 ** 48 - 2;
 
-/** The beginnings of the keys of all records of a tenant. */
+/** Returns the key prefixes of all records that modules keep for a tenant. */
 export const tenantRecords = (tenant: number): readonly ByteString[] => [
   PLAIN + varint(tenant),
   OWNED + varint(tenant),
 ];
 
-/** Adds a record of the store to the usage table, or with -1 takes it out. Ignores records that belong to no module. */
+/**
+ * Counts a record of the store in `usage`, the table of the number and size of records against which quotas are checked.
+ * Subtracts the record instead if `sign` is -1. Ignores records that belong to no module.
+ */
 export function countRecord(usage: UsageTable, key: ByteString, record: ByteString, sign: 1 | -1): void {
   if (key[0] !== PLAIN && key[0] !== OWNED) return;
   const from = new Unpacker(key, 1);
@@ -61,8 +74,11 @@ export function countRecord(usage: UsageTable, key: ByteString, record: ByteStri
 const sizeOf = (key: ByteString, record: ByteString): number => RECORD_BYTES + key.length + record.length;
 
 /**
- * The records of one kind, ordered by their keys. A key or an id has room for 1,480 bytes, together with the name of its kind; a key with an owner, for 1,400. `put`
- * and `setDeadline` throw for longer ones, so a command checks the length of each name from which a hook builds a key.
+ * A module's records of one kind, ordered by their keys.
+ *
+ * The key of a record, or the id of a deadline, may have at most 1,480 bytes, including the name of its kind. For a record that
+ * has an owner, the limit is 1,400 bytes. `put` and `setDeadline` throw if a limit is exceeded. So if a hook later builds a key
+ * from a name that a client has chosen, the command that accepts the name must check its length.
  */
 export class Records implements StoreReader {
   readonly #parts: RecordParts;
@@ -81,7 +97,7 @@ export class Records implements StoreReader {
     return record === undefined ? undefined : this.#valueOf(record);
   }
 
-  /** Costs no steps. It is for records with a small limit. */
+  /** Reads a record like `get`, but costs no steps. Use it only for records with a small size limit. */
   peek(key: ByteString): ByteString | undefined {
     const record = this.#parts.batch.peek(this.#prefix + key);
     return record === undefined ? undefined : this.#valueOf(record);
@@ -91,7 +107,9 @@ export class Records implements StoreReader {
     return this.#range(range).map(([key, record]) => [key, this.#valueOf(record)]);
   }
 
-  /** Returns the owner of a record, in a kind with owners; undefined if there is no such record. */
+  /**
+   * Returns the owner of a record, or undefined if the record does not exist. Use it only for a kind of records that has owners.
+   */
   ownerOf(key: ByteString): OwnerId | undefined {
     const record = this.#parts.batch.get(this.#prefix + key);
     return record === undefined ? undefined : unpackPayer(new Unpacker(record)).owner;
@@ -103,8 +121,8 @@ export class Records implements StoreReader {
   }
 
   /**
-   * Writes a record. `owner` and `tenant` are for a kind with owners. A command fails if it adds to the records of a user that has
-   * too many bytes.
+   * Writes a record. `owner` and `tenant` apply only if this kind of records has owners. A command fails if it adds bytes for a
+   * user whose records of this kind have reached the quota `recordBytesPerUserMax`.
    */
   put(key: ByteString, value: ByteString, owner: OwnerId = NO_USER, tenant: number = this.#tenant): void {
     const { batch, budget, config, usage } = this.#parts;
@@ -119,7 +137,7 @@ export class Records implements StoreReader {
     const bytesMax = config.recordBytesPerUserMax;
     if (owner > NO_USER && growth > 0 && budget.isInCommand && usage.ofKind(name, payer).bytes >= bytesMax)
       throw accessErrors.userRecordBytes(bytesMax, name);
-    // The digest needs the hash of the replaced record. The write pays for as many bytes as it has.
+    // The digest needs the hash of the replaced record. The write pays only for its own size, so charge for the rest.
     if (before !== undefined && before.length > SMALL_RECORD_BYTES)
       budget.chargeScan(Math.max(0, before.length - record.length));
     batch.put(storeKey, record);
@@ -137,7 +155,10 @@ export class Records implements StoreReader {
     if (before !== undefined) countRecord(usage, storeKey, before, -1);
   }
 
-  /** Deletes the records with this prefix in steps, from the end of this commit on. They count until then. Never use the prefix again. */
+  /**
+   * Deletes the records with this prefix gradually, starting at the end of this commit. They count for quotas until they are
+   * deleted. Never use the prefix again.
+   */
   drop(prefix: ByteString): void {
     this.#parts.garbage.add({ kind: "prefix", prefix: this.#prefix + prefix });
   }
@@ -149,9 +170,9 @@ export class Records implements StoreReader {
   }
 
   /**
-   * Adds a deadline. `kind` is the name of a kind of this module, and `at` is log time. `owner` is the id of a user, whose timer
-   * queue gets the deadline; without it, the deadline belongs to the cluster or the tenant. To move a deadline, clear it with the
-   * same four values.
+   * Schedules a deadline at the log time `at`. `kind` is one of the kinds of deadlines that this module declares. `owner` is the
+   * id of the user that owns the deadline; without it, the deadline belongs to the cluster or the tenant. To move a deadline,
+   * first call `clearDeadline` with the same four values.
    */
   setDeadline(kind: string, id: ByteString, at: Millis, owner: number = NO_USER): void {
     this.#parts.deadlines.add(this.#deadline(kind, id, at, owner));

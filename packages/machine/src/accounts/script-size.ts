@@ -1,24 +1,30 @@
 // The size of a script, for the limits of a commit and of the cache of compiled scripts.
 //
-// A compiled script keeps up to 140 bytes for each word and each sign of its source. Usual code has one of them in four bytes, but
-// `a+a+a` has one in each byte. So the length alone would let the cache fill the heap.
+// A compiled script keeps up to 140 bytes for each token (a word or a punctuation character) of its source. Usual code has one
+// token in four bytes, but `a+a+a` has one in each byte. So the length alone would let the cache fill the heap.
 import type { ByteString } from "../base/byte-string.ts";
 import { cached } from "../base/cached.ts";
 
-/** Size of the different scripts that a commit or a query may run. A replica may have to compile them all. */
+/**
+ * The maximum total size of the distinct scripts that a commit or a query may run. It is limited because a replica may have to
+ * compile them all.
+ */
 export const SCRIPT_BYTES_MAX: number = 1024 * 1024;
-/** Limits for the number of scripts that a replica keeps compiled, and for their size. */
+/** The maximum number of scripts that a replica keeps compiled. `COMPILED_BYTES_MAX` limits their total size. */
 export const COMPILED_MAX = 1000;
 export const COMPILED_BYTES_MAX: number = 2 * SCRIPT_BYTES_MAX;
 
-/** A shorter script takes as long to compile. */
+/** The minimum size that a script counts as, because a shorter script takes just as long to compile. */
 const SCRIPT_BYTES_MIN = 32;
 const TOKEN_BYTES = 4;
 
 const isLetter = (code: number): boolean => ((code | 32) >= 97 && (code | 32) <= 122) || code === 95 || code > 127;
 const isDigit = (code: number): boolean => code >= 48 && code <= 57;
 
-/** Also counts the words and signs in comments and strings, so that it needs no lexer. */
+/**
+ * Computes the size with which a script counts against the limits for scripts: its length, or four bytes per token if that is
+ * more. Words in comments and strings count as tokens too, so that no lexer is needed.
+ */
 function measure(source: ByteString): number {
   let [tokens, isInWord] = [0, false];
   for (let at = 0; at < source.length; at++) {
@@ -32,6 +38,9 @@ function measure(source: ByteString): number {
 
 const measured = cached(measure, { entries: COMPILED_MAX, keyBytes: COMPILED_BYTES_MAX });
 
-/** The length of the source, or four bytes for each of its words and signs if that is more. */
+/**
+ * Returns the size that a script counts as: the length of its source, or four bytes for each word and punctuation character if
+ * that is more.
+ */
 export const scriptSize = (source: ByteString): number =>
   source.length > SCRIPT_BYTES_MAX ? source.length : measured(source);

@@ -1,4 +1,5 @@
-// Work that has failed, and that would return in each commit. It does not run until an administrator retries or drops it.
+// Suspended work: work that has failed, and that would otherwise run again in each commit. It does not run until an administrator
+// retries or drops it.
 //
 //   z n number       subject, kind, tenant, commit and error
 //   z s subject      number
@@ -13,18 +14,27 @@ import { STORE_KEY_BYTES_MAX } from "../store/store.ts";
 import type { Meta } from "./meta.ts";
 
 export interface Suspension {
-  /** Never reused. */
+  /** The serial number of the suspension. It is never reused. */
   readonly number: number;
-  /** The key of a deadline, or one of `SUBJECTS`. */
+  /**
+   * The identifier of the work that has failed and is suspended: the key of a deadline, or a value from `SUBJECTS` for other
+   * work.
+   */
   readonly subject: ByteString;
-  /** Of the work. */
+  /** The kind of the suspended work as operators see it, such as `eviction` or the name of a kind of deadline. */
   readonly kind: string;
   readonly tenant: number;
   readonly commit: CommitIndex;
   readonly error: Reply;
 }
 
-/** The subjects of work without a deadline. The key of a deadline begins with another letter. */
+/**
+ * The identifiers of the kinds of background work other than deadlines. If such work fails, the state machine suspends it: it
+ * stores a record with the work's identifier, and does not run the work while that record exists.
+ *
+ * For a suspended deadline, the record has the deadline's store key instead. That key begins with a different letter than these
+ * identifiers, so the two cannot collide.
+ */
 export const SUBJECTS = {
   eviction: "e",
   garbage: "g",
@@ -45,7 +55,7 @@ export class Suspensions {
     this.#meta = meta;
   }
 
-  /** Costs no steps. */
+  /** Whether the work with the identifier `subject` is suspended because it has failed. Costs no steps. */
   has(subject: ByteString): boolean {
     return this.#meta.suspendedCount > 0 && this.#batch.peek(BY_SUBJECT + subject) !== undefined;
   }
@@ -70,7 +80,7 @@ export class Suspensions {
     return this.list(number - 1, 1).find((each) => each.number === number);
   }
 
-  /** Oldest first. */
+  /** Returns up to `limit` suspensions with a number above `after`, oldest first. */
   list(after: number, limit: number): readonly Suspension[] {
     const page = this.#batch.range({ from: BY_NUMBER + u48(after + 1), to: endOf(BY_NUMBER), limit });
     return page.map(([key, record]) => {

@@ -19,7 +19,7 @@ import type { UsageTable } from "./usage.ts";
 
 export const QUOTAS = ["keys", "bytes", "connections", "steps"] as const;
 
-/** 0: no quota. `steps` are those of a second. `connections` count on each replica. */
+/** The quotas of a tenant; 0 means no quota. `steps` is per second, and `connections` is per replica. */
 export type TenantQuotas = Readonly<Record<(typeof QUOTAS)[number], number>>;
 
 export interface Tenant extends TenantQuotas {
@@ -32,29 +32,38 @@ export interface Usage {
   readonly bytes: number;
 }
 
-/** Each command of a tenant copies the table of the databases in use. */
+/** The maximum number of tenants. It is low because each command of a tenant copies the table of the databases in use. */
 export const TENANTS_MAX = 256;
-/** Commands that do not count as adding data, such as XREADGROUP, may exceed the quota of bytes up to this factor. */
+/** The factor by which a tenant may exceed its byte quota through commands that do not count as adding data, such as XREADGROUP. */
 export const BYTES_TOLERANCE = 2;
 
 const CREATED = "yc";
 const NAMES = "yn";
 const tenantKey = (database: number): ByteString => `yd${u48(database)}`;
 const stepsKey = (database: number): ByteString => `yw${u48(database)}`;
-/** Change captures have as many steps again, so that they cannot use up those of its commands. */
+/**
+ * Returns the key of the token bucket that limits the steps of a tenant's change captures, such as feeds. This bucket is separate
+ * from that for the tenant's commands, and has the same size, so that the captures cannot use up the steps of the commands.
+ */
 const captureStepsKey = (database: number): ByteString => `yj${u48(database)}`;
 
-/** To look a tenant up costs no steps, so a command has the same budget for every user. */
+/**
+ * Stores the tenants, and enforces their quotas. Looking a tenant up costs no steps, so a command has as many steps for its own
+ * work with a tenant's user as with any other user.
+ */
 export class Tenants {
   readonly #batch: Batch;
   readonly #meta: Meta;
   readonly #usage: UsageTable;
-  /** By database. An entry is valid while its record is the current one. */
+  /** A cache of decoded tenants, by database. An entry is valid only while its record equals the stored record. */
   readonly #decoded = new Map<
     number,
     { readonly key: ByteString; readonly record: ByteString; readonly tenant: Tenant }
   >();
-  /** As `stepsKey`, for the reads that this replica answers without the log. */
+  /**
+   * For each tenant's database, the time at which the token bucket for the tenant's queries is full again. These buckets are
+   * local to this replica, because queries are not in the log. The buckets for commands are in the store.
+   */
   readonly #readsFullAt = new Map<number, number>();
 
   constructor(batch: Batch, meta: Meta, usage: UsageTable) {
@@ -74,7 +83,7 @@ export class Tenants {
     return known.tenant;
   }
 
-  /** Whether commands can use the database. */
+  /** Whether the database with this number exists. Only a tenant's database can be missing, namely if there is no such tenant. */
   exists(database: number): boolean {
     return !isTenant(database) || this.at(database) !== undefined;
   }
@@ -83,7 +92,7 @@ export class Tenants {
     return this.at(numberIn(this.#batch.get(NAMES + name)));
   }
 
-  /** In order of name. */
+  /** Returns all tenants, in order of name. */
   list(): readonly Tenant[] {
     const page = this.#batch.range({ from: NAMES, to: endOf(NAMES), limit: TENANTS_MAX });
     return page.map(([, record]) => this.at(numberIn(record))!);
@@ -118,7 +127,10 @@ export class Tenants {
     return { keys: counts?.keyCount ?? 0, bytes: (counts?.dataBytes ?? 0) + stored };
   }
 
-  /** What a database may still take, with the tolerance above the quota of its tenant. */
+  /**
+   * Returns the bytes that may still be added to a database. For a tenant with a byte quota, that is `BYTES_TOLERANCE` times the
+   * quota, minus the bytes in use. For any other database, it is `Infinity`.
+   */
   spareBytes(database: number): number {
     const quota = this.at(database)?.bytes ?? 0;
     return quota === 0 ? Infinity : BYTES_TOLERANCE * quota - this.usageOf(database).bytes;
@@ -132,19 +144,26 @@ export class Tenants {
     if (bytesMax !== 0 && bytes > Math.max(bytesMax, before.bytes)) throw accessErrors.tenantBytes(tenant.bytes);
   }
 
-  /** The time from which the tenant has steps again. */
+  /** Returns the log time from which the tenant's step quota lets it run commands again, or queries if `isQuery`. */
   readyAt({ database, steps }: Tenant, isQuery: boolean): Millis {
     return steps === 0 ? 0 : hasTokensAt(this.#fullAt(database, isQuery));
   }
 
-  /** The same for the change captures of the current database. */
+  /**
+   * The log time from which the step quota of the selected database's tenant allows more work for that tenant's change captures,
+   * such as feeds. It is 0 if there is no step quota.
+   */
   get capturesReadyAt(): Millis {
     const { database } = this.#meta;
     if ((this.at(database)?.steps ?? 0) === 0) return 0;
     return hasTokensAt(numberIn(this.#batch.peek(captureStepsKey(database))));
   }
 
-  /** Counts the steps of a command afterwards, also if it was undone. `ofCaptures` is a part of `used`. */
+  /**
+   * Charges the `used` steps of a finished command to a tenant's step quota, even if the command was undone. `ofCaptures` is the
+   * part of `used` that was spent on recording the command's changes in change captures, such as feeds. That part is taken from a
+   * separate token bucket of the tenant.
+   */
   spend({ database, steps }: Tenant, used: number, time: Millis, isQuery: boolean, ofCaptures = 0): void {
     if (steps === 0) return;
     const fullAt = afterTaking(this.#fullAt(database, isQuery), time, used - ofCaptures, steps);
@@ -155,7 +174,7 @@ export class Tenants {
     this.#batch.set(key, varint(afterTaking(numberIn(this.#batch.peek(key)), time, ofCaptures, steps)));
   }
 
-  /** A new quota of steps must not inherit the debt of a lower one. */
+  /** Refills a tenant's token buckets, so that a new step quota does not inherit the debt of a lower one. */
   forgive({ database }: Tenant): void {
     this.#batch.delete(stepsKey(database));
     this.#batch.delete(captureStepsKey(database));

@@ -8,16 +8,16 @@ import type { ByteString } from "../base/byte-string.ts";
 import { signedVarint, Unpacker, varint } from "../base/packing.ts";
 import type { Batch } from "../store/batch.ts";
 
-/** The id of a user, the result of `memberAsOwner`, or `NO_USER`. */
+/** The owner of a record: the id of a user, the result of `memberAsOwner`, or `NO_USER`. */
 export type OwnerId = number;
 
 export const NO_USER = 0;
 export const memberAsOwner = (member: number): OwnerId => -1 - member;
 
-/** For whom a record counts. */
+/** The owner and the tenant whose quotas a record counts against. */
 export interface Payer {
   readonly owner: OwnerId;
-  /** The database of a tenant; 0: none. */
+  /** The number of the database of the tenant whose quota the record counts against; 0 if there is no such tenant. */
   readonly tenant: number;
 }
 
@@ -39,7 +39,7 @@ const kindKey = (kind: string, { owner, tenant }: Payer): ByteString =>
   (owner === NO_USER ? `qn${varint(tenant)}` : `qo${signedVarint(owner)}`) + kind;
 const tenantKey = (tenant: number): ByteString => `qt${varint(tenant)}`;
 
-/** To read one row costs no steps. */
+/** The number and size of the records of modules, by owner and kind. Reading one row costs no steps. */
 export class UsageTable {
   readonly #batch: Batch;
 
@@ -55,7 +55,10 @@ export class UsageTable {
     return this.#read(tenantKey(tenant));
   }
 
-  /** The size of all records of modules; `Infinity` if they have too many owners and kinds for one read. */
+  /**
+   * Returns the size of all records of modules. Returns `Infinity` if there are too many combinations of owner and kind to add
+   * them up with one range read.
+   */
   totalBytes(): number {
     const rows = this.#batch.range({ from: "qn", to: "qp", limit: ROWS_MAX });
     return rows.length === ROWS_MAX ? Infinity : rows.reduce((sum, [key]) => sum + this.#read(key).bytes, 0);

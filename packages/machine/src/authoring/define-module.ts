@@ -14,7 +14,10 @@ import type { CommandContext } from "../run/host.ts";
 import { type CommandDefinition, MODULE_NAME, type Module } from "../run/module.ts";
 import { checkDepth, type Json, ModuleState, Refusal } from "./module-state.ts";
 
-/** What a command may depend on, besides its arguments and its state. */
+/**
+ * The context that a command of a module receives, with the log time, the user and random numbers. A command's result may depend
+ * only on this context, its arguments and the module's state.
+ */
 export interface ModuleContext {
   /** Log time in milliseconds. */
   readonly time: number;
@@ -25,7 +28,7 @@ export interface ModuleContext {
   readonly author: number;
   /** The authenticated user; empty if there is none. */
   readonly user: string;
-  /** A random integer from 0 to `bound` - 1, equal on all replicas. */
+  /** Returns a random integer from 0 to `bound` - 1, which is the same on all replicas. */
   random(bound: number): number;
   /**
    * Runs another command: `call("INCR", "visits")`. If it returns an error, the error is thrown and undoes this command
@@ -37,11 +40,14 @@ export interface ModuleContext {
 export type ModuleCommand = (state: ModuleState, args: readonly string[], context: ModuleContext) => Json | undefined;
 
 export interface ModuleCommandOptions {
-  /** The command changes nothing, so a replica may answer it without the log. */
+  /** Whether the command changes nothing, so that a replica may answer it without the log. */
   readonly readonly?: boolean;
-  /** False if the command only removes data. It then also runs when the disk is nearly full. */
+  /**
+   * Whether the command can add data; default true. Set it to false if the command only removes data, so that it also runs when
+   * the disk is nearly full.
+   */
   readonly grows?: boolean;
-  /** Number of arguments; undefined: any. */
+  /** The exact number of arguments that the command takes. If undefined, it takes any number. */
   readonly arguments?: number;
   /** One sentence for COMMAND DOCS and the command reference. */
   readonly summary?: string;
@@ -52,7 +58,7 @@ export interface ModuleCommandOptions {
 }
 
 export interface ModuleOptions {
-  /** Lower-case letters, digits and `-`. The commands are named `name.command`. */
+  /** The name of the module, in lower-case letters, digits and `-`. The commands are named `name.command`. */
   readonly name: string;
   readonly commands: Readonly<Record<string, ModuleCommand | ModuleCommandOptions>>;
 }
@@ -122,7 +128,10 @@ function argumentText(arg: ByteString): string {
   return text;
 }
 
-/** Replies of other commands may contain any bytes. If they are not UTF-8, the text has one character per byte. */
+/**
+ * Decodes a byte string from another command's reply as text. If the bytes are not valid UTF-8, the text has one character per
+ * byte.
+ */
 const anyText = (bytes: ByteString): string => textOf(bytes) ?? bytes;
 
 function contextOf(context: CommandContext): ModuleContext {

@@ -11,7 +11,10 @@ import type { KernelContext } from "../run/kernel-context.ts";
 import type { CommandDefinition, Module } from "../run/module.ts";
 import { StoreFailure } from "../store/store.ts";
 
-/** The names of the modules whose code does not count its work. One command of such a module can end or stall all replicas. */
+/**
+ * Returns the names of the modules whose code does not count its work. One command of such a module can crash or stall all
+ * replicas.
+ */
 export const uncountedModules = (modules: readonly Module[]): readonly string[] =>
   modules.filter((module) => !isCountedModule(module)).map(({ name }) => name);
 
@@ -22,7 +25,11 @@ function isCountedModule(module: Module): boolean {
   return module.isCounted ?? functions.every((run) => isCounted(run as () => unknown));
 }
 
-/** Adds the check to all commands, which then run twice. Hooks run once, without the forbidden globals. */
+/**
+ * Returns copies of the modules with a determinism check added. Each command then runs twice, and both runs must have the same
+ * reply and writes. Commands and hooks also cannot use globals that differ between replicas, such as `Date` and `Math.random`.
+ * Hooks run only once.
+ */
 export function guardModules(modules: readonly Module[]): readonly Module[] {
   return modules.map((module) => ({
     ...module,
@@ -68,7 +75,7 @@ function guarded(command: CommandDefinition): CommandDefinition {
 }
 
 interface Outcome {
-  /** Reply or error, and all writes. */
+  /** The command's reply or error and all its writes, as a text that can be compared between runs. */
   readonly effects: string;
   readonly reply?: Reply;
   readonly error?: unknown;

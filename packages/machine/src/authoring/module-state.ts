@@ -6,12 +6,12 @@ import { afterPrefix, type ByteString, textOf, utf8 } from "../base/byte-string.
 import { errors } from "../base/errors.ts";
 import type { HostRecords } from "../run/host.ts";
 
-/** The error reply of a module's command. All changes of the command are undone. */
+/** The error that a module's command throws to answer with an error reply. All changes of the command are undone. */
 export class Refusal extends Error {
   override readonly name: string = "Refusal";
   readonly code: string;
 
-  /** `code` is the first word of the reply, in capitals. */
+  /** Creates the error with which a module refuses a command. `code` is the first word of the error reply, in capitals. */
   constructor(message: string, code = "REFUSED") {
     super(message);
     this.code = code;
@@ -23,10 +23,10 @@ export type Json = null | boolean | number | string | readonly Json[] | { readon
 
 export interface EntriesOptions {
   readonly prefix?: string;
-  /** Only keys after this one, in the direction of the iteration. */
+  /** The key after which the listing starts, in the direction of the iteration. The key itself is excluded. */
   readonly after?: string;
   readonly reverse?: boolean;
-  /** Default: 1,000. */
+  /** The maximum number of entries to return. Default: 1,000. */
   readonly limit?: number;
 }
 
@@ -90,8 +90,8 @@ export class ModuleState {
 }
 
 /**
- * Rejects values that are nested too deeply. Reading them is recursive, and a stack overflow would not occur on all
- * replicas at the same depth.
+ * Throws if a JSON value is nested too deeply. The limit is needed because reading a value is recursive, and the stack would
+ * overflow at a different depth on each replica.
  */
 export function checkDepth(value: Json, deeper: number = DEPTH_MAX): void {
   if (typeof value !== "object" || value === null) return;
@@ -99,7 +99,7 @@ export function checkDepth(value: Json, deeper: number = DEPTH_MAX): void {
   for (const each of Object.values(value)) checkDepth(each, deeper - 1);
 }
 
-/** JSON with sorted object fields. */
+/** Encodes a value as JSON with sorted object fields, so that equal values have equal bytes. */
 function canonicalJson(value: Json): ByteString {
   const text = JSON.stringify(value, (_, each: Json) =>
     typeof each === "object" && each !== null && !Array.isArray(each)

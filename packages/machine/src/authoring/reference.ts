@@ -1,7 +1,7 @@
 // Generates a page of the command reference from the command definitions. A test runs all examples.
 import type { CommandDefinition, CommandFamily } from "../run/module.ts";
 
-/** The page for these families. `head` is its title and introduction. */
+/** Returns the Markdown reference page for these command families. `head` is its title and introduction. */
 export function commandReference(head: string, all: readonly CommandFamily[]): string {
   const families = all.map((family) => ({ ...family, commands: newest(family.commands) }));
   const index = families.map(({ title, commands }) => {
@@ -11,7 +11,7 @@ export function commandReference(head: string, all: readonly CommandFamily[]): s
   return `${[head, index.join("\n"), ...families.map(section)].join("\n\n")}\n`;
 }
 
-/** Leaves out the definitions that a higher feature level replaces. */
+/** Returns only the newest definition of each command, which is the one with the highest feature level. */
 const newest = (commands: readonly CommandDefinition[]): readonly CommandDefinition[] =>
   commands.filter(
     ({ name, since = 1 }) => !commands.some((other) => other.name === name && (other.since ?? 1) > since),
@@ -29,7 +29,7 @@ function entry({ name, syntax, summary, flags, examples }: CommandDefinition): s
   return [`### ${name}`, `${summary} *(${kind})*`.trimStart(), ...blocks].join("\n\n");
 }
 
-/** The anchor that Markdown renderers generate for a heading. */
+/** Returns the link fragment that Markdown renderers generate for a heading. */
 function anchor(name: string): string {
   return name.toLowerCase().replace(/[^a-z0-9_ -]/g, "");
 }

@@ -1,4 +1,4 @@
-// The errors of rules and tenants.
+// The errors of permission rules and tenants.
 import { type DeclaredErrors, declareErrors } from "./command-error.ts";
 
 const WORDS = {
@@ -9,7 +9,7 @@ const WORDS = {
     "ERR The user executing the script can't access at least one of the keys mentioned in the command arguments",
   scriptChannelNotPermitted: "ERR The user executing the script can't publish to the channel mentioned in the command",
   signInOutdated:
-    "LOADING the users have changed since this replica let the client in; this attempt was not applied; send the command again",
+    "LOADING the users have changed since this replica authenticated the client; this attempt was not applied; send the command again",
 
   ruleSyntax: "ERR Error in ACL SETUSER modifier '{0}': Syntax error",
   ruleName: "ERR Error in ACL SETUSER modifier '{0}': Unknown command or category name in ACL",
@@ -40,7 +40,7 @@ const WORDS = {
   tenantQuota: "ERR a quota must be an integer from 0 to 2^48 - 1; 0 stands for no quota",
   tenantKeys: "OOM the tenant may have {0} keys; delete some, or raise KEYS with TENANT.SET",
   tenantBytes: "OOM the tenant may store {0} bytes; delete something, or raise BYTES with TENANT.SET",
-  tenantSteps: "QUOTA the tenant has used its {0} steps a second; the command was not applied; send it again later",
+  tenantSteps: "QUOTA the tenant has used its {0} steps per second; the command was not applied; send it again later",
   foreignDatabase: "NOPERM the database belongs to another tenant; sign in again",
   reservedName: "ERR names that begin with the bytes \\x00\\x00tenant\\x00 are reserved; use another name",
 } as const;

@@ -8,12 +8,14 @@ export const INT64_MAX = 9223372036854775807n;
 export const INT64_MIN: bigint = -9223372036854775808n;
 const ZERO = 0x30;
 
-/** An option in lower case, for comparisons. */
+/** Returns an argument in lower case, for comparison with the names of options. A missing argument gives the empty string. */
 export function word(arg: ByteString | undefined): string {
   return arg === undefined ? "" : arg.toLowerCase();
 }
 
-/** A signed 64-bit integer in canonical form (no plus sign, leading zeros or spaces), or undefined. */
+/**
+ * Parses a signed 64-bit integer in canonical form (no plus sign, leading zeros or spaces). Returns undefined for anything else.
+ */
 export function parseInt64(arg: ByteString): bigint | undefined {
   const natural = shortNatural(arg);
   if (natural !== undefined) return BigInt(natural);
@@ -28,12 +30,18 @@ export function int64(arg: ByteString, refusal: () => DeclaredError = errors.not
   return value;
 }
 
-/** A 64-bit integer as a number, for counts and positions. Above 2^53 it is rounded, which has no effect there. */
+/**
+ * Parses a 64-bit integer argument as a number, for counts and positions. Values above 2^53 are rounded, which does not matter
+ * for those uses.
+ */
 export function integerArgument(arg: ByteString, refusal: () => DeclaredError = errors.notAnInteger): number {
   return arg === "-1" ? -1 : (shortNatural(arg) ?? Number(int64(arg, refusal)));
 }
 
-/** The value of up to 15 digits without leading zeros; otherwise undefined. Most numbers in commands have this form. */
+/**
+ * Parses up to 15 digits without leading zeros, and returns undefined for anything else. It is a fast path, because most numbers
+ * in commands have this form.
+ */
 function shortNatural(arg: ByteString): number | undefined {
   if (arg.length === 0 || arg.length > 15 || (arg.length > 1 && arg[0] === "0")) return undefined;
   let value = 0;
@@ -45,7 +53,10 @@ function shortNatural(arg: ByteString): number | undefined {
   return value;
 }
 
-/** An integer from `min` to `max`. Redis has two error texts for values out of range. */
+/**
+ * Parses an integer argument, and throws unless it is from `min` to `max`. `refusal` creates the error to throw; it is a
+ * parameter because Redis has two error texts for values out of range.
+ */
 export function rangedInteger(arg: ByteString, min: number, max: number, refusal?: () => DeclaredError): number {
   const value = integerArgument(arg, refusal);
   if (value < min || value > max) throw (refusal ?? errors.notPositive)();
@@ -53,8 +64,8 @@ export function rangedInteger(arg: ByteString, min: number, max: number, refusal
 }
 
 /**
- * A double as `strtod` parses it: decimal, hexadecimal or infinite. Leading spaces, NaN, trailing characters, overflow
- * and underflow are rejected.
+ * Parses a double as `strtod` does: decimal, hexadecimal or infinite. Returns undefined for leading spaces, NaN, trailing
+ * characters, overflow and underflow.
  */
 export function parseDouble(arg: ByteString): number | undefined {
   const natural = shortNatural(arg);
@@ -65,8 +76,8 @@ export function parseDouble(arg: ByteString): number | undefined {
 }
 
 /**
- * Parses a double like `strtod`, or returns undefined if characters are left over. Overflow is infinite, underflow is
- * 0.
+ * Parses a double like the C function `strtod`, but returns undefined if other characters follow the number. A number that is too
+ * large becomes infinite, and one that is too close to zero becomes 0.
  */
 export function strtod(text: ByteString): number | undefined {
   // Each digit must match only one part of the pattern. Otherwise the regular expression needs exponential time for
@@ -84,7 +95,7 @@ export function doubleArgument(arg: ByteString, refusal: () => DeclaredError = e
   return value;
 }
 
-/** The digits before the exponent. */
+/** Returns the digits of a number's text that come before the exponent. */
 function mantissaOf(arg: ByteString): ByteString {
   const hex = /^[+-]?0x([^p]*)/i.exec(arg);
   return hex === null ? arg.split(/e/i)[0]! : hex[1]!;
@@ -96,7 +107,7 @@ function parseHex([, sign, whole = "", fraction = "", exponent = "0"]: RegExpExe
   return sign === "-" ? -value : value;
 }
 
-/** The number of elements to pop. */
+/** Parses the argument that gives the number of elements to pop. Throws if it is not a non-negative integer. */
 export function popCount(arg: ByteString): number {
   return rangedInteger(arg, 0, Infinity, errors.notPositive);
 }
@@ -107,7 +118,9 @@ interface MultiPop<End> {
   readonly count: number;
 }
 
-/** The arguments of LMPOP and ZMPOP: `numkeys key [key ...] end [COUNT count]`. `parseEnd` parses the end or throws. */
+/**
+ * Parses the arguments of LMPOP and ZMPOP: `numkeys key [key ...] end [COUNT count]`. `parseEnd` parses the word `end` or throws.
+ */
 export function multiPopArguments<End>(args: Arguments, parseEnd: (arg: ByteString) => End): MultiPop<End> {
   const keyCount = rangedInteger(args[0]!, 1, Infinity, errors.keyCountNotPositive);
   const [endWord, option, wanted, ...rest] = args.slice(1 + keyCount);
@@ -144,10 +157,10 @@ export function positionOf(position: number, size: number): number | undefined {
   return index >= 0 && index < size ? index : undefined;
 }
 
-/** Entries in one reply of a command that lists sessions or timers. */
+/** The maximum number of entries in one reply of a command that lists sessions or timers. */
 export const LISTED_MAX = 100;
 
-/** The argument of `[AFTER name]`; empty if there is none. */
+/** Parses the optional arguments `[AFTER name]`. Returns the name, or the empty string if the option is absent. */
 export function afterArgument([option, name, ...rest]: readonly ByteString[]): ByteString {
   if (option === undefined) return "";
   if (word(option) !== "after" || name === undefined || rest.length > 0) throw syntaxError();

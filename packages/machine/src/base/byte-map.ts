@@ -11,10 +11,16 @@ import { type ByteTree, byteTree } from "./byte-tree.ts";
 
 const HASHED_LENGTH_MAX = 16_383;
 const INDEX_DIGITS_MAX = 10;
-/** Not a byte, so no key begins with it. */
+/**
+ * The prefix that is added to keys that look like array indexes, because V8 hashes those predictably. Its character code is above
+ * 255, so no key, which is a byte string, begins with it.
+ */
 const PREFIX = "\uffff";
 
-/** Stands for a long key. The hash of an object is random. */
+/**
+ * An object that replaces a very long string as the key in the underlying `Map`. V8 hashes a very long string only by its length,
+ * so clients could cause hash collisions with such keys. The hash of an object is random.
+ */
 type Token = { readonly key: ByteString };
 type Slot = string | Token;
 

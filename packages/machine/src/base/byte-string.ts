@@ -2,13 +2,13 @@
 // use as map keys than typed arrays, and need a third of the memory. They sort in the order of their bytes. Typed
 // arrays are used only at the interfaces of the machine.
 
-/** One character per byte, 0 to 255. */
+/** A string that holds binary data, with one character from 0 to 255 for each byte. */
 export type ByteString = string;
 
 const CHUNK = 8192;
 const NOT_ASCII = /[\u0080-\uffff]/;
 
-/** Node.js converts latin1 natively, about five times faster. Browsers have no such function. */
+/** The prototype of Node.js's `Buffer`, whose native latin1 conversion is about five times faster. Undefined in browsers. */
 const native = (globalThis as { Buffer?: { prototype: NativeLatin1 } }).Buffer?.prototype;
 
 interface NativeLatin1 {
@@ -16,24 +16,29 @@ interface NativeLatin1 {
   latin1Write?(this: Uint8Array, text: string, start: number, length: number): number;
 }
 
-/** Texts up to this size need not be joined. */
+/**
+ * The length above which `joined` makes V8 flatten a string, that is, replace the tree of its concatenated parts by one
+ * contiguous string. Shorter strings are left as they are.
+ */
 const PARTS_BYTES_MAX = 1024;
 
 /**
- * Joins the parts of a text. A text that was built in steps keeps its parts, and each takes 32 bytes: a text of single characters takes
- * 32 times its size. V8 joins the parts when a character is read.
+ * Makes V8 flatten a string that was built by concatenation, and returns it. Until then, V8 keeps the string as a tree of its
+ * parts, at 32 bytes per part. So a string that was built from single characters takes 32 times its size. Reading one character
+ * makes V8 flatten the string.
  */
 export function joined(text: ByteString): ByteString {
   if (text.length > PARTS_BYTES_MAX) text.charCodeAt(0);
   return text;
 }
 
-/** V8 copies shorter parts by itself. */
+/** The length from which a V8 substring shares the memory of its source. V8 copies shorter substrings by itself. */
 const SHARED_BYTES_MIN = 13;
 
 /**
- * An equal text with memory of its own. V8 keeps a whole string in memory as long as a part of it is in use, and limits count only the
- * part. So code that keeps a text after the end of its command must keep a copy.
+ * Returns an equal string that shares no memory with `text`. V8 keeps a whole string in memory as long as a substring of it is in
+ * use, but the memory limits count only the length of the substring. So code that keeps a string after the end of its command
+ * must keep a copy.
  */
 export function copyOf(text: ByteString): ByteString {
   return text.length < SHARED_BYTES_MIN ? text : ` ${text}`.slice(1);
@@ -108,7 +113,7 @@ export function afterPrefix(prefix: ByteString): ByteString | undefined {
   return undefined;
 }
 
-/** Replaces line breaks by spaces. A regular expression takes seconds for millions of them. */
+/** Replaces line breaks by spaces. It avoids a regular expression, which takes seconds for millions of line breaks. */
 export function withoutLineBreaks(text: ByteString): ByteString {
   if (!text.includes("\n") && !text.includes("\r")) return text;
   return byteString(bytesOf(text).map((byte) => (byte === 10 || byte === 13 ? 32 : byte)));

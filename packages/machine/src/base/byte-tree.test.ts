@@ -9,7 +9,7 @@ import { type ByteTree, byteTree, type TreeValue, treeRange } from "./byte-tree.
 
 const keyOf = (number: number): ByteString => `k${String(number).padStart(4, "0")}`;
 
-/** Enough for three levels of leaves with 32 entries. */
+/** The number of distinct keys. It is enough for a tree of three levels with 32 entries in a node. */
 const KEYS = 1_500;
 const run = { from: fc.nat(KEYS - 1), count: fc.integer({ min: 1, max: KEYS }) };
 const step = fc.oneof(

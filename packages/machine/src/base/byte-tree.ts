@@ -2,20 +2,23 @@
 import sortedBtree from "sorted-btree";
 import { type ByteString, compareByteStrings } from "./byte-string.ts";
 
-/** From `from` (inclusive) to `to` (exclusive; undefined: no end), ascending, or descending if `reverse`. */
+/**
+ * A range of keys from `from` (inclusive) to `to` (exclusive; undefined means no end). It is read in ascending order, or
+ * descending if `reverse`.
+ */
 export interface Range {
   readonly from: ByteString;
   readonly to?: ByteString | undefined;
   readonly reverse?: boolean;
   /** Maximum number of entries, at least 1. */
   readonly limit: number;
-  /** The entry with which the values reach this size is the last one. */
+  /** A limit for the total size of the values. The entry that reaches the limit is the last one returned. */
   readonly bytesMax?: number | undefined;
 }
 
 /**
- * The values of a tree must not be undefined. In sorted-btree 2.1.0, a leaf whose values are all undefined has no list
- * of values, and merging it with another leaf loses values.
+ * A value of a `ByteTree`. It must not be undefined, because in sorted-btree 2.1.0 a leaf whose values are all undefined has no
+ * list of values, and merging it with another leaf loses values.
  */
 export type TreeValue = ByteString | null;
 

@@ -1,24 +1,30 @@
-// The only state that counted code keeps between units of work. A hit and a miss leave the same counts; `@quorate/counters` says how.
+// Caches, which are the only state that counted code keeps between units of work. A hit and a miss leave the same counts;
+// `@quorate/counters` says how.
 //
-// A unit pays no ticks for a miss. So the caller declares the steps of a miss, whether or not this replica has the value.
-// The caller also declares the steps of a hit with a long key, which compares the whole key.
-// The limits of a cache do not bound the values that a unit still holds. A caller that holds many of them counts their memory itself.
+// A unit pays no ticks for a miss. So the caller declares the steps of a miss, whether or not this replica has the value. The
+// caller also declares the steps of a hit with a long key, which compares the whole key. The limits of a cache do not bound the
+// values that a unit still holds. A caller that holds many of them counts their memory itself.
 import { type Filled, fill, reuse, uncounted } from "@quorate/counters";
 import { ByteMap } from "./byte-map.ts";
 import { type ByteString, copyOf } from "./byte-string.ts";
 
 export interface CacheLimits {
   readonly entries: number;
-  /** The size of all keys together. */
+  /** The maximum size of all keys in the cache together. */
   readonly keyBytes: number;
-  /** The size of a key, if its length does not bound the memory of its value. Default: the length. */
+  /**
+   * Returns the size with which a key counts against `keyBytes`. Set it if a key's length does not bound the memory of its cached
+   * value. Default: the length.
+   */
   readonly sizeOf?: (key: ByteString) => number;
 }
 
 /**
- * Returns a function that keeps the results of `compute`. The result must depend only on the key, and no caller may change it. A cache
- * with `limits` has strings as keys, and starts again when it is full. Otherwise it has objects, and keeps a value as long as its key.
- * Such a cache passes a second argument on to `compute`, for access to what is equal for all keys.
+ * Returns a function that caches the results of `compute`. A result must depend only on the key, and no caller may change it.
+ *
+ * With `limits`, the keys are strings, and the cache is cleared when it is full. Without `limits`, the keys are objects, and a
+ * value is kept as long as its key lives. In that form, the returned function passes a second argument on to `compute`, for
+ * access to data that are the same for all keys.
  *
  * @example
  * const schemaOf = cached(parseSchema, { entries: 1000, keyBytes: 128 * 1024 });

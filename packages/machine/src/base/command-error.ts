@@ -6,8 +6,8 @@ import { declaredReply, errorWords } from "./error-words.ts";
 import { bulk, type ErrorReply } from "./reply.ts";
 
 /**
- * An error in plain words, for servers. The first word of `reply` is the code. In the machine, it counts as a defect of the
- * command, and the client does not get the words.
+ * An error reply with free text, for use in servers. The first word of `reply` is the error code. The state machine must throw a
+ * `DeclaredError` instead: there, this error counts as a defect of the command, and the client does not get the text.
  */
 export class CommandError extends Error {
   override readonly name: string = "CommandError";
@@ -19,7 +19,7 @@ export class CommandError extends Error {
   }
 }
 
-/** The error of a command in the machine. */
+/** An error from `declareErrors`, which a command in the machine throws to fail with this reply. */
 export class DeclaredError extends CommandError {
   override readonly name: string = "DeclaredError";
   readonly declared: ErrorReply;
@@ -31,36 +31,44 @@ export class DeclaredError extends CommandError {
 }
 
 /**
- * A command exceeds a limit of the whole commit. If it is nested, undoing only this command would not help, so the
- * outermost command fails.
+ * The error for a unit of work that exceeds a limit on its steps or bytes. A nested command shares these limits with the commands
+ * around it, so undoing only the nested command would not help, and the outermost command fails.
  */
 export class OverBudget extends DeclaredError {
   override readonly name: string = "OverBudget";
 }
 
-/** Ends a whole query. It is no reply, so no savepoint catches it. */
+/**
+ * An exception that aborts a whole query, such as `DeadlinePassed`, after which the replica retries the query. If a command
+ * inside the query throws it, it is not converted into an error reply of that command, as other errors are.
+ */
 export class Interruption extends Error {}
 
-/** Data, never words: arguments enter the digest. To quote another error, pass its reply. */
+/**
+ * A value that fills a placeholder in the text of a declared error. It must be data, such as a key or a number, and never
+ * wording. Arguments enter the digest, so they must be equal in all versions, while wording may change. To quote another error,
+ * pass its reply.
+ */
 type Argument = ByteString | number | bigint | ErrorReply;
 
-/** One argument for each of `{0}`, `{1}`, ... in the words. */
+/** The tuple type with one `Argument` for each placeholder `{0}`, `{1}`, ... in an error's text. */
 type ArgumentsOf<Words, Found extends Argument[] = []> = Words extends `${string}{${Found["length"]}}${string}`
   ? ArgumentsOf<Words, [...Found, Argument]>
   : Found;
 
 export type DeclaredErrors<Table> = {
   readonly [Name in keyof Table]: {
-    /** The error to throw. */
+    /** Creates the error as an exception, to be thrown. */
     (...args: ArgumentsOf<Table[Name]>): DeclaredError;
-    /** The error to return. */
+    /** Creates the error as a reply, to be returned. */
     reply(...args: ArgumentsOf<Table[Name]>): ErrorReply;
   };
 };
 
 /**
- * Declares the errors of a module. Call it once, at the top level of a file. The id of an error consists of its code and both
- * names: `SOLDOUT tickets.soldOut`. Ids and arguments are part of the state; the other words are not.
+ * Declares the errors of a module. Call it once, at the top level of a file. The id of an error consists of its code, the
+ * module's name and its own name: `SOLDOUT tickets.soldOut`. Only the id and the arguments of an error enter the replicated
+ * state, so a later version may change the rest of the text.
  *
  * @example
  * const errors = declareErrors("tickets", { soldOut: "SOLDOUT '{0}' has only {1} seats" });

@@ -6,57 +6,79 @@ import type { Reply } from "./reply.ts";
 
 /** One run of a script or a function. */
 export interface ScriptRun {
-  /** The member that took the script; -1: this one, for a read. */
+  /**
+   * The member whose block contains the command that runs the script. It is -1 if the script runs as a query, on this replica
+   * only.
+   */
   readonly author: MemberNumber;
-  /** Empty without a user. */
+  /** The user that runs the script; empty if there is none. */
   readonly user: string;
   readonly keys: readonly ByteString[];
   readonly args: readonly ByteString[];
 }
 
-/** Gets the commands of scripts. */
+/** A function that is called with each command that a script runs. */
 export type ScriptObserver = (words: readonly ByteString[], run: ScriptRun) => void;
 
 /** The words after the command's name. Their number matches the arity. */
 export type Arguments = readonly ByteString[];
 
 export type CommandFlag =
-  /** Changes the state, so it goes through the log. */
+  /** The command changes the state, so it goes through the log. */
   | "write"
-  /** Can increase the size of the state. Servers reject it when the disk is nearly full. Redis: `denyoom`. */
+  /** The command can increase the size of the state. Servers reject it when the disk is nearly full. Redis calls this `denyoom`. */
   | "grows"
-  /** Only reads the state. `query` can run it. */
+  /** The command only reads the state, so `query` can run it. */
   | "readonly"
-  /** O(log n) or faster. */
+  /** The command takes O(log n) time or less. */
   | "fast"
-  /** Not allowed in transactions and scripts. */
+  /** The command is not allowed in transactions and scripts. */
   | "no-multi"
-  /** Not allowed in scripts. */
+  /** The command is not allowed in scripts. */
   | "no-script"
-  /** Administrative: only in the category `admin`. Scripts can neither run it, nor store it in a timer or a vote. */
+  /**
+   * The command is administrative, and belongs to no permission category other than `admin`. Scripts can neither run it, nor
+   * store it in a timer or a vote.
+   */
   | "admin"
-  /** Reads or removes all keys at once. Users can be denied such commands. */
+  /** The command reads or removes all keys of a database at once. A user's rules can forbid such commands as a group. */
   | "dangerous"
-  /** A write that never changes a key. It does not count in `Machine.commandCount`. */
+  /**
+   * The command is a write, but never changes a key. So it is left out of `Machine.commandCount`, the number of commands in a
+   * commit that may have changed keys.
+   */
   | "changes-no-keys"
-  /** Describes its keys. That is no use of them for eviction. */
+  /** The command only describes its keys, so eviction does not count it as a use of them. */
   | "no-touch"
-  /** A replica whose state has diverged still answers this read, so that operators can sign in. */
+  /**
+   * A replica answers this read even if its state differs from that of the other members, when it refuses other reads. Operators
+   * need such reads to sign in to that replica.
+   */
   | "when-diverged"
-  /** Replicas write it for themselves, so it does not wait behind the postponed commands of their clients. */
+  /**
+   * The command may run while the earlier commands of its member are postponed to a later commit. It is for commands that
+   * replicas submit for their own purposes, and not for clients.
+   */
   | "overtakes"
-  /** A signature in its words makes it valid. So it needs no user, and a member may write it for an observer. */
+  /**
+   * The command is authenticated by a signature among its arguments. So it needs no user, and a member may submit it on behalf of
+   * an observer.
+   */
   | "self-signed"
-  /** Executed by the server for the connection. The machine never runs it. */
+  /** The server executes the command for the connection. The machine never runs it. */
   | "connection";
 
-/** The positions of the keys among the words (the name is word 0), as in COMMAND GETKEYS. */
+/**
+ * Describes which words of a command are keys, as COMMAND GETKEYS reports them. The command's name is word 0. The keys are at the
+ * positions from `first` to `last`, at intervals of `step`. A negative `last` counts from the end, and a `first` of 0 means that
+ * there are no keys.
+ */
 export type KeySpec =
   | { readonly first: number; readonly last: number; readonly step: number }
   /** Returns the positions of the keys. Must not throw, even if the arguments are invalid. */
   | ((words: Arguments) => readonly number[]);
 
-/** Limit for nested commands. Without it, a stack overflow could occur at a different depth on each replica. */
+/** The maximum depth of nested commands. Without it, a stack overflow could occur at a different depth on each replica. */
 export const NESTING_MAX = 8;
 
 export const NO_KEYS: KeySpec = { first: 0, last: 0, step: 0 };
@@ -65,8 +87,8 @@ export const TWO_KEYS: KeySpec = { first: 1, last: 2, step: 1 };
 export const ALL_KEYS: KeySpec = { first: 1, last: -1, step: 1 };
 
 /**
- * The keys after a number of keys at position `at`, and the keys at `fixed` positions. No keys if the number is
- * invalid.
+ * Returns the `KeySpec` of a command that has a key count at position `at`, followed by that many keys, and further keys at the
+ * `fixed` positions. An invalid count is treated as 0.
  */
 export function countedKeys(at: number, ...fixed: readonly number[]): KeySpec {
   return (words: Arguments): readonly number[] => {
@@ -88,24 +110,40 @@ export function keysOf(spec: KeySpec, words: Arguments): readonly string[] {
 }
 
 export interface CommandExample {
-  /** The command line in redis-cli. */
+  /** The example's command, as it is typed in redis-cli. */
   readonly run: string;
-  /** The output of redis-cli. */
+  /** The reply to the example command, as redis-cli prints it. */
   readonly reply: string;
 }
 
-/** The permission that a key needs. `any`: to read or to write. `prefix`: to read all keys that begin with it; `prefix-both`: also to write them. */
+/**
+ * The kind of permission that a command needs for a key.
+ * - `read`, `write`, `both`: permission to read it, to write it, or to do both
+ * - `any`: permission to read it or to write it
+ * - `prefix`: permission to read all keys that begin with it
+ * - `prefix-both`: permission to read and write all keys that begin with it
+ */
 export type KeyAccess = "read" | "write" | "both" | "any" | "prefix" | "prefix-both";
 
-/** The facts of a command that do not follow from its flags. */
+/** The properties of a command that permission rules need, and that do not follow from its flags. */
 export interface RuleFacts {
-  /** Rules with this name cover the command too: `acl|setuser`. */
+  /** Another name by which permission rules cover the command, such as `acl|setuser`. */
   readonly alias?: string;
-  /** Changes the categories. `subcommand` is in lower case, and empty if there is none. */
+  /**
+   * Returns the command's permission categories. `derived` are the categories that follow from the rest of the command's
+   * definition, such as its flags. `subcommand` is in lower case, and empty if there is none.
+   */
   categories?(derived: readonly string[], subcommand: string): readonly string[];
-  /** For each key in order; the last one also counts for further keys. Default: `read` for a read, otherwise `both`. */
+  /**
+   * The permission that the user needs for each key of the command, in the order of the keys. If the command has more keys than
+   * the list has entries, the last entry applies to the rest. Default: `read` for a read-only command, and otherwise `both` (read
+   * and write).
+   */
   readonly keys?: readonly KeyAccess[] | ((args: Arguments) => readonly KeyAccess[]);
-  /** The permission that the command needs for all keys, because its arguments do not name those that it reaches. */
+  /**
+   * Returns the permission that the command needs on every key, if it can access keys that these arguments do not name. Otherwise
+   * returns undefined.
+   */
   allKeys?(args: Arguments): "read" | "write" | "both" | undefined;
   /** Which arguments are channels, or patterns of channels. Such a command has no keys. */
   readonly channels?: "first" | "all" | "patterns";
@@ -114,62 +152,98 @@ export interface RuleFacts {
 export interface CommandFacts {
   readonly name: string;
   /**
-   * Below this feature level, the command is unknown. If several definitions have one name, the highest one up to the level of the
-   * cluster counts. Default: 1.
+   * The feature level from which the command exists; default 1. If several definitions have the same name, the one with the
+   * highest `since` up to the cluster's level applies.
    */
   readonly since?: Level;
-  /** Number of words, including the name. Negative: a minimum. */
+  /** The number of words, including the name. A negative value -n means at least n words. */
   readonly arity: number;
   readonly flags: readonly CommandFlag[];
   readonly keys: KeySpec;
   readonly summary: string;
   readonly syntax: string;
   readonly examples: readonly CommandExample[];
-  /** Whether the command only removes something with these arguments. No limit of size then refuses it, although it may record the removal. */
+  /** Whether only replicas and their servers send the command. The reference lists such commands on a page of their own. */
+  readonly isInternal?: boolean;
+  /**
+   * Whether the command only removes data when it has these arguments. If so, it runs even if the limit on the data size or a
+   * tenant's quota is reached, and even if it writes a record of the removal.
+   */
   onlyRemoves?(args: Arguments): boolean;
-  /** For commands with the flag `grows`: whether they run at `maxmemory` with these arguments. */
+  /** Whether a command with the flag `grows` may run with these arguments even if `maxmemory` is reached. */
   ignoresMemoryLimit?(args: Arguments): boolean;
-  /** For commands without the flag `grows`: a change capture can record whole values for it. */
+  /**
+   * Whether the command adds no data itself, but can make a feed or another change capture store a copy of a whole value. An
+   * example is RENAME. Set it only on commands without the flag `grows`.
+   */
   readonly growsCaptures?: boolean;
-  /** The commands of its script are checked when they run, so the command itself may run although the state is full. */
+  /**
+   * Whether the command runs a script. Such a command is not refused when there is no space for more data, because each command
+   * that the script calls is checked when it runs.
+   */
   readonly runsScript?: boolean;
-  /** For a write that bounds its own work: its limit of steps instead of the cluster's, unless it runs inside another command. */
+  /**
+   * The command's own step limit, for a write that bounds its own work. It replaces the cluster's limit, unless the command runs
+   * inside another command.
+   */
   readonly stepsMax?: number;
-  /** For a command of a service that the audit log records: its arguments contain no value and no secret, so the entry has them. */
+  /**
+   * Whether the arguments of this service command contain no stored value and no secret. If so, the audit log includes the
+   * arguments when it records the command.
+   */
   readonly hasPublicArguments?: boolean;
-  /** In lower case. */
+  /** The names of the command's subcommands, in lower case. */
   readonly subcommands?: readonly string[];
-  /** Overrides the categories that follow from flags and family. */
+  /** The command's permission categories. They override those that follow from its flags and family. */
   readonly categories?: readonly string[];
-  /** For the rules of users: what does not follow from the other fields. */
+  /**
+   * Further facts for checking a user's permission to run the command, such as the kind of access that each key needs. They are
+   * needed only if they do not follow from the other fields.
+   */
   readonly rules?: RuleFacts;
   /**
    * Throws if the arguments are invalid in every state, for example for an unknown subcommand. Transactions call it
    * before queueing.
    */
   validate?(args: Arguments): void;
-  /** The commands that this command would run. Servers refuse them early if the user may not run one. Must not throw. */
+  /**
+   * Returns the commands that this command would run inside itself, as a transaction does. A server refuses the command before it
+   * reaches the log if the user may not run one of them. Must not throw.
+   */
   within?(args: Arguments): readonly Arguments[];
-  /** Like `within`, for commands that may run with more permissions than the user has. Only the machine checks those. */
+  /**
+   * Returns the commands that this command contains and would run with permissions other than those of its user. For example, a
+   * vote runs its attached commands with the permissions of its panel. Only the state machine checks the permissions for these
+   * commands. In contrast, the commands that `within` returns run as the user, so servers check them too.
+   */
   delegates?(args: Arguments): readonly Arguments[];
   /**
-   * For commands that wait: how many milliseconds the server repeats the command while its reply is null; 0: without limit;
-   * undefined: not with these arguments. Throws if they are invalid.
+   * Returns the time-out of a blocking command: for how many milliseconds the server repeats the command while its reply is null.
+   * 0 means no limit, and undefined means that it does not block with these arguments. Throws if the arguments are invalid.
    */
   blocks?(args: Arguments): Millis | undefined;
-  /** For commands that wait: the keys whose changes they wait for. Default: all keys. */
+  /** The keys whose changes a blocking command waits for. Default: all keys of the command. */
   readonly waitsFor?: KeySpec;
-  /** For reads that wait for no key: the name in the change log at which they run again. */
+  /**
+   * For a blocking read that does not wait for a key: returns the name under which the change log reports the event that the read
+   * waits for. The server runs the read again after the next such event.
+   */
   waitsForEvent?(args: Arguments): ByteString;
-  /** For commands that wait for streams: fail as soon as one of them is removed. */
+  /** Whether a blocking command that waits for streams fails as soon as one of the streams is removed. */
   readonly needsStreams?: boolean;
-  /** The arguments with which the server repeats the command. `query` reads the state of the first reply. */
+  /**
+   * Returns the arguments with which the server repeats a blocking command whose first attempt found nothing and replied null.
+   * For example, XREAD replaces the ID `$` by the stream's last ID. `query` runs a read on the state that the first attempt saw.
+   */
   repeatedArguments?(args: Arguments, query: (words: Arguments) => Reply): Arguments;
-  /** The command reads a whole value of this type, if `args` follow the key. CHANGES.VALUES uses it. */
+  /**
+   * Declares that the command returns the whole value of a key of this type, if it is called with the key followed by `args`.
+   * CHANGES.VALUES uses such commands to read values.
+   */
   readonly readsWhole?: { readonly type: KeyType; readonly args: Arguments };
 }
 
-/** A command of the table, as the rules of users see it. */
+/** An entry of the command table, with the properties that permission rules refer to. */
 export interface KnownCommand extends CommandFacts {
   /** The name of the command's family. */
   readonly family: string;
@@ -177,9 +251,9 @@ export interface KnownCommand extends CommandFacts {
   readonly isForTenants: boolean;
 }
 
-/** By lower-case name. */
+/** The commands that permission rules can refer to, by lower-case name. */
 export interface KnownCommands<Command extends KnownCommand = KnownCommand> extends ReadonlyMap<string, Command> {
-  /** See `Module.serverCommands`. */
+  /** The names of the commands that servers answer themselves, without the state machine. See `Module.serverCommands`. */
   readonly ofServers: readonly string[];
 }
 
@@ -188,17 +262,20 @@ export function arityFits({ arity }: Pick<CommandFacts, "arity">, words: number)
   return arity >= 0 ? words === arity : words >= -arity;
 }
 
-/** A message of PUBLISH, or of SPUBLISH if it is sharded. The channel of a tenant reaches the servers with its prefix. */
+/**
+ * A message that was published with PUBLISH or, if `isSharded`, with SPUBLISH. If a tenant has published it, `channel` starts
+ * with the prefix that identifies the tenant.
+ */
 export interface Message {
   readonly channel: ByteString;
   readonly message: ByteString;
   readonly isSharded: boolean;
 }
 
-/** Whose permissions a command has. */
+/** The source of a command's permissions: its user alone, or also a panel that has approved the command. */
 export type Authority =
   | { readonly kind: "user" }
-  /** A panel has approved the command. It has the permissions of the panel, besides those of its user. */
+  /** A panel has approved the command. The command has the permissions of the panel, in addition to those of its user. */
   | { readonly kind: "panel"; readonly panel: ByteString; readonly rules: readonly ByteString[] };
 
 export const USER_AUTHORITY: Authority = { kind: "user" };

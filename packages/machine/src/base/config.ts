@@ -5,84 +5,126 @@ import { DEFAULT_LIMITS, invariant, type Limits, WORDS_MAX } from "@quorate/core
 import { ALLOCATION_MAX } from "@quorate/counters";
 
 export interface MachineConfig {
-  /** Size of one command in the log. Commands that are larger than a block arrive in parts. */
+  /** The maximum size of one command in the log. Commands that are larger than a block arrive in parts. */
   readonly commandBytesMax: number;
-  /** Size of all parts of commands that are not complete. */
+  /** The maximum total size of the stored parts of large commands that are not complete yet. */
   readonly partBytesMax: number;
   readonly keyBytesMax: number;
-  /** Limit for strings, elements, members and fields. */
+  /** The maximum size of a string, an element, a set member or a field. */
   readonly valueBytesMax: number;
-  /** Words of one command, including its name. */
+  /** The maximum number of words in one command, including its name. */
   readonly argumentsMax: number;
-  /** Commands in one transaction. */
+  /** The maximum number of commands in one transaction. */
   readonly transactionCommandsMax: number;
   /**
-   * Approximate size of one reply, including the replies of nested commands. Each element counts 16 bytes plus its
-   * content.
+   * The maximum approximate size of one reply, including the replies of nested commands. Each element counts `VALUE_BYTES` plus
+   * its content.
    */
   readonly replyBytesMax: number;
-  /** Size of all replies of one commit. Above it, commands with long replies are postponed. The large command has as much again. */
+  /**
+   * The maximum size of all replies of one commit. Above it, commands with long replies are postponed to a later commit. In each
+   * commit, one command may exceed the commit budget; the reply of that command may have this size in addition.
+   */
   readonly replyBytesPerCommit: number;
-  /** Work of one command, unless `STEPS.SET` has set it. A step takes about half a microsecond: a written record is several steps. */
+  /**
+   * The step limit of one command, unless `SETTING.SET step-limit` has set another. A step takes about half a microsecond; writing a
+   * record takes several steps.
+   */
   readonly stepsPerCommand: number;
-  /** The same in Byzantine mode, if the rate limits are too low for more. */
+  /**
+   * The lowest default step limit of one command in Byzantine mode. There, the limit is derived from the rate limit of the
+   * command's member, and this value applies if that gives less.
+   */
   readonly stepsPerByzantineCommand: number;
-  /** The same for a query, which keeps only one replica busy. */
+  /**
+   * The step limit of one query. It is separate from the limit of a command in the log, because all replicas run such a command,
+   * whereas only one replica runs a query.
+   */
   readonly stepsPerQuery: number;
-  /** Work of the commands of one commit, besides its large command. Later commits have to wait for it. */
+  /**
+   * The number of steps that the commands of one commit may use together. The limit exists because later commits must wait for
+   * this work. In each commit, one command may use more steps than this, and its steps do not count against the limit.
+   */
   readonly stepsPerCommit: number;
-  /** In Byzantine mode: work of the commands of all members in a second of log time. Each member has its stake's share. */
+  /**
+   * The steps that the commands of all members may use in a second of log time, in Byzantine mode. Each member gets a share in
+   * proportion to its stake.
+   */
   readonly stepsPerSecond: number;
-  /** The same for the bytes of their commands and records, unless `ALLOWANCE.SET` has set it. */
+  /**
+   * The bytes of commands and records that all members may write in a second of log time, in Byzantine mode, unless
+   * `SETTING.SET rate-limit` has set another rate.
+   */
   readonly bytesPerSecond: number;
-  /** Memory that one command allocates, including its garbage and its records. A nested command returns its part when it ends. */
+  /**
+   * The maximum memory that one command may allocate, including its garbage and its records. The memory of a nested command is
+   * refunded to the outer command when the nested one ends.
+   */
   readonly allocatedBytesPerCommand: number;
-  /** Memory of the records that one command writes, and of the small ones that it reads. */
+  /**
+   * The maximum memory, in bytes, that one command may use for records of the store. Both the records that it writes and the
+   * small records that it reads count.
+   */
   readonly recordBytesPerCommand: number;
-  /** The same for the commands of one commit, besides its large command. */
+  /**
+   * The commit budget for the memory of records, in bytes: the total that the commands of one commit may use. One command per
+   * commit may exceed this budget, and is not counted in it.
+   */
   readonly writtenBytesPerCommit: number;
-  /** Size of the different large records that the commands of one commit, or one query, read. */
+  /** The maximum total size of the distinct large records that the commands of one commit, or one query, may read. */
   readonly readBytesPerCommit: number;
-  /** Records of deleted collections that one commit removes at most; see run/pace.ts for its share. */
+  /**
+   * The maximum number of records of deleted collections that one commit removes in the background. A commit may get only a share
+   * of this number; run/pace.ts decides that.
+   */
   readonly reclaimPerCommit: number;
-  /** Additional records per command in the commit. */
+  /**
+   * The number by which each command of a commit raises `reclaimPerCommit`, the limit on the records of deleted collections that
+   * the commit removes in the background.
+   */
   readonly reclaimPerCommand: number;
   /**
-   * Deadlines that one commit processes at most; see run/pace.ts. Later commits process the rest; expired keys and leases are invisible before
-   * that.
+   * The maximum number of deadlines that one commit processes; see run/pace.ts. Later commits process the rest, but expired keys
+   * and leases are already invisible before that.
    */
   readonly deadlinesPerCommit: number;
-  /** Additional deadlines per command in the commit. */
+  /** The number of deadlines that a commit may process for each command that it contains, in addition to `deadlinesPerCommit`. */
   readonly deadlinesPerCommand: number;
-  /** Entries in the change log. */
+  /** The maximum number of entries in the change log. */
   readonly logEntriesMax: number;
-  /** Log time after which an entry leaves the change log. */
+  /** The age, in log time, at which an entry is removed from the change log. */
   readonly logAgeMsMax: number;
-  /** Size of the entries that each trail of the audit log keeps. */
+  /** The maximum total size of the entries in each trail of the audit log. A trail is one separate sequence of audit entries. */
   readonly auditTrailBytesMax: number;
   readonly usersMax: number;
-  /** Size of the records of one kind that a user owns, such as its timers or its ids of `ONCE`. */
+  /** The maximum total size of the records of one kind that a user owns, such as its timers or its ids of `ONCE`. */
   readonly recordBytesPerUserMax: number;
-  /** Open sessions. */
+  /** The maximum number of open sessions in the cluster. */
   readonly sessionsMax: number;
-  /** Open sessions of one signed-in user. */
+  /** The maximum number of open sessions of one signed-in user. */
   readonly sessionsPerUserMax: number;
   readonly timersPerUserMax: number;
   readonly panelsPerUserMax: number;
   readonly openVotesPerUserMax: number;
-  /** Votes of one user that are open or kept. */
+  /** The maximum number of votes of one user, counting open votes and closed votes that are still kept. */
   readonly votesPerUserMax: number;
-  /** Work of the commands that a vote runs. */
+  /** The step limit for the commands that one vote runs. */
   readonly stepsPerVote: number;
-  /** Distance between the last acknowledged number of a session and the highest accepted one. */
+  /** How far the sequence number of a command may be ahead of the last number whose reply the session's client has acknowledged. */
   readonly sessionWindow: number;
-  /** Default log time without a command after which a session ends. */
+  /** The default idle time, in log time, after which a session expires. */
   readonly sessionTimeoutMs: number;
-  /** Size of the kept replies of one session. */
+  /** The maximum total size of the replies that one session keeps. */
   readonly sessionReplyBytesMax: number;
-  /** Default log time for which the id of `ONCE` is kept. */
+  /**
+   * How long, in log time, the command `ONCE` remembers an id by default. During that time, a command with the same id is not
+   * applied again.
+   */
   readonly onceKeepMs: number;
-  /** Size of one reply of `ONCE`. A commit that removes `deadlinesPerCommit` ids reads all their replies. */
+  /**
+   * The maximum size of the reply that the command `ONCE` stores with an id. It is small because one commit may remove up to
+   * `deadlinesPerCommit` expired ids, and reads all their replies to do so.
+   */
   readonly onceReplyBytesMax: number;
 }
 
@@ -128,7 +170,10 @@ export const DEFAULT_CONFIG: MachineConfig = {
   onceReplyBytesMax: 64 * 1024,
 };
 
-/** The limits of a cluster. Commands can write, read and return its largest values as they can those of the default size. */
+/**
+ * Returns the state machine's limits for a cluster. Several of them grow with the maximum value size, `valueBytesMax`, so that
+ * commands can still write, read and return the largest values.
+ */
 export function configOf({
   allocatedBytesPerCommand,
   valueBytesMax,

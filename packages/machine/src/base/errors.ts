@@ -40,19 +40,20 @@ const WORDS = {
 
   // Budgets
   replyWouldBeTooLarge: "ERR the reply would exceed the maximum of {0} bytes",
-  commandSteps: "ERR the command exceeds the limit of {0} steps; split it, or raise the limit with STEPS.SET",
+  commandSteps:
+    "ERR the command exceeds the limit of {0} steps; split it, or raise the limit with SETTING.SET step-limit",
   userSteps: "ERR the command exceeds the limit of {0} steps for this user; split it, or raise STEPS with USER.SET",
   backgroundSteps: "ERR the work exceeds the limit of {0} steps",
   tooMuchInnerWork: "ERR the votes or hooks that the command runs exceed the limits of a commit; split the command",
   skipped: "ERR an operator skipped this work, because it stopped replicas",
   moduleSuspended:
     "ERR the module '{0}' is suspended, because its hook has failed; an administrator must run WORK.LIST and WORK.RETRY",
-  workNotDroppable: "ERR the work {0} of the kind '{1}' is no deadline; retry it, or remove its index or feed",
+  workNotDroppable: "ERR the work {0} of the kind '{1}' is not a deadline; retry it, or remove its index or feed",
   commandReadBytes: "ERR the command exceeds the limit of {0} read bytes; split it",
   commandAllocation: "ERR the command allocates more than {0} bytes of memory; split it",
   commandRecordBytes: "ERR the command exceeds the limit of {0} bytes of records in memory; split it",
   commandScriptBytes: "ERR the command exceeds the limit of {0} bytes of scripts; split it",
-  stepLimit: "ERR a limit of steps must be 0, or from {0} to {1}",
+  stepLimit: "ERR the step limit must be 0, or from {0} to {1}",
   postponed: "POSTPONED the command does not fit into the commit budget; its author submits it again",
 
   // Large commands
@@ -90,6 +91,7 @@ const WORDS = {
   aborted: "ABORTED '{0}': {1}",
 
   // Leases and limits
+  unknownSetting: "ERR unknown setting; use one of {0}",
   evictionLimit: "ERR the limit must be a number of bytes",
   evictionPolicy: "ERR the policy must be one of {0}",
   leaseOwner: "ERR the name of an owner has at most {0} bytes",
@@ -134,9 +136,9 @@ const WORDS = {
   argumentNotText: "ERR an argument is not UTF-8 text",
   deadlineRange: "ERR a deadline is a whole number of milliseconds from 0 to {0}",
   stateKeyTooLong: "ERR a key has at most {0} bytes",
-  stateReadonly: "ERR a command marked readonly changes nothing",
+  stateReadonly: "ERR a command marked readonly must not change the state",
   valueTooDeep: "ERR a value is nested at most {0} deep",
-  valueNotJson: "ERR a state holds JSON values only",
+  valueNotJson: "ERR the state of a module can hold only JSON values",
 } as const;
 
 export const errors: DeclaredErrors<typeof WORDS> = declareErrors("kernel", WORDS);
@@ -147,7 +149,10 @@ export const wrongArity = (name: string): DeclaredError => errors.wrongArity(nam
 export const wouldExceed = (replyBytesMax: number): OverBudget =>
   new OverBudget(errors.replyWouldBeTooLarge.reply(replyBytesMax));
 
-/** Servers refuse some commands early, with the words of the machine. */
+/**
+ * The text of the error with which the state machine refuses a command at `maxmemory`. Servers use the same text when they refuse
+ * such a command before it reaches the state machine.
+ */
 export const OUT_OF_MEMORY: ByteString = WORDS.outOfMemory;
 export const noPermission = (name: string): ByteString => errors.noPermission.reply(name.toLowerCase()).text;
 
@@ -161,7 +166,10 @@ export function unknownCommand([name, ...args]: readonly ByteString[]): Declared
   return errors.unknownCommand(shown(name!.slice(0, 128)), shown(first));
 }
 
-/** Bytes of an argument in an error. To replace millions of line breaks would take seconds. */
+/**
+ * The maximum number of bytes of an argument that an error message quotes. Line breaks in the quoted text are replaced, which
+ * would take seconds for an argument with millions of them.
+ */
 const SHOWN_BYTES_MAX = 4096;
 
 /** An argument as Redis prints it in an error: up to its first zero byte, and without line breaks. */

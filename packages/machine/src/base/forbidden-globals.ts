@@ -1,8 +1,11 @@
-// Removes global functions that depend on time, chance or locale while a guarded command runs. They are available while
-// the store reads, because an adapter may need them.
+// Removes global functions that depend on time, randomness or locale while a command runs under the determinism check. They are
+// available while the store reads, because a store adapter may need them.
 import { InvariantError } from "@quorate/core";
 
-/** The forbidden properties, each with its object and its name for error messages. */
+/**
+ * Returns the globals and methods that a module must not use, because their results differ between replicas. Each item has the
+ * object that holds the property, the property's name, and a label for error messages.
+ */
 function forbidden(): [object: object, name: string, label: string][] {
   const globals = [
     "Date",
@@ -36,14 +39,20 @@ function forbidden(): [object: object, name: string, label: string][] {
   ];
 }
 
-/** Installs and removes the traps; undefined if no guarded command runs. */
+/**
+ * The functions that make the forbidden globals, such as `Date`, throw on access (`set`), and that restore them (`lift`).
+ * Undefined unless a command runs under the determinism check.
+ */
 let traps: { set(): void; lift(): void } | undefined;
 
 export function isGuarded(): boolean {
   return traps !== undefined;
 }
 
-/** Runs a function of the store during a guarded command, with all globals available. */
+/**
+ * Runs a function, such as a method of the store, with all globals available. It is for use inside `forbidGlobals`, which makes
+ * globals that differ between replicas, such as `Date`, throw on access.
+ */
 export function allowGlobals<T>(run: () => T): T {
   const set = traps;
   set?.lift();
@@ -54,7 +63,10 @@ export function allowGlobals<T>(run: () => T): T {
   }
 }
 
-/** Runs a command without the forbidden globals. Also throws if the command catches the error of a forbidden use. */
+/**
+ * Calls `run` while globals that differ between replicas, such as `Date` and `Math.random`, throw on access. If `run` has used
+ * one, this function throws even if `run` has caught that error.
+ */
 export function forbidGlobals<T>(command: string, run: () => T): T {
   // The traps of the outer command are still installed.
   if (traps !== undefined) return run();
@@ -64,7 +76,7 @@ export function forbidGlobals<T>(command: string, run: () => T): T {
     if (descriptor?.configurable !== true) return [];
     const get = (): never => {
       used ??= label;
-      throw new InvariantError(`${command} used ${label}: time, chance and locale are not the same on every replica`);
+      throw new InvariantError(`${command} used ${label}: time, randomness and locale differ between replicas`);
     };
     return [{ object, name, descriptor, trap: { configurable: true, get } }];
   });
@@ -82,7 +94,8 @@ export function forbidGlobals<T>(command: string, run: () => T): T {
   } finally {
     traps.lift();
     traps = undefined;
-    // biome-ignore lint/correctness/noUnsafeFinally: a forbidden use must not be hidden by the command's own error.
-    if (used !== undefined) throw new InvariantError(`${command} used ${used}: take time and chance from its context`);
+    if (used !== undefined)
+      // biome-ignore lint/correctness/noUnsafeFinally: a forbidden use must not be hidden by the command's own error.
+      throw new InvariantError(`${command} used ${used}: take the time and random numbers from its context`);
   }
 }

@@ -4,7 +4,10 @@ import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { globOf } from "./glob.ts";
 
-/** A simple recursive matcher. It takes exponential time, so the texts are short. */
+/**
+ * Whether a glob pattern matches the text, according to a simple recursive reference matcher. It takes exponential time, so the
+ * texts must be short.
+ */
 function model(pattern: string, text: string): boolean {
   if (pattern === "") return text === "";
   if (pattern[0] === "*") return model(pattern.slice(1), text) || (text !== "" && model(pattern, text.slice(1)));
@@ -13,7 +16,7 @@ function model(pattern: string, text: string): boolean {
   return rest !== undefined && model(rest, text.slice(1));
 }
 
-/** The rest of the pattern if its first symbol matches the character. */
+/** Returns the rest of the pattern if its first symbol matches the character, and otherwise undefined. */
 function restAfterOne(pattern: string, character: string): string | undefined {
   if (pattern[0] === "?") return pattern.slice(1);
   if (pattern[0] !== "[") {

@@ -12,13 +12,19 @@ const COMPARISONS_PER_STEP = 64;
 
 type StepCounter = { step(count?: number): void };
 
-/** `star` matches any number of characters. The others match one: any, that of a code, or those with a 1 in a table. */
+/**
+ * One element of a glob pattern. `star` matches any number of characters. The others match one character: `any` matches all, a
+ * number matches that character code, and a table matches the codes whose entry is 1.
+ */
 type Symbol = "star" | "any" | number | Uint8Array;
 
 const accepts = (symbol: Exclude<Symbol, "star"> | undefined, code: number): boolean =>
   typeof symbol === "object" ? symbol[code] === 1 : symbol === code || symbol === "any";
 
-/** Compiles a pattern. The result tests whether a whole text matches. Commands of the machine must pass their budget, here or to each test. */
+/**
+ * Compiles a glob pattern into a function that tests whether a whole text matches. In the state machine, a command must pass its
+ * meter, so that the work is charged: either here as `budget`, or to each call of the returned function.
+ */
 export function globOf(pattern: ByteString, budget?: StepCounter): (text: ByteString, steps?: StepCounter) => boolean {
   if (pattern.length > PATTERN_BYTES_MAX) throw errors.patternTooLong(PATTERN_BYTES_MAX);
   budget?.step(pattern.length);

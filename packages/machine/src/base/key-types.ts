@@ -1,6 +1,6 @@
 // The types of keys.
 
-/** Types as returned by TYPE. The index of a type is its code in records, so new types are added at the end. */
+/** The types of keys, as TYPE returns them. The index of a type is its code in records, so new types are added at the end. */
 export const KEY_TYPES = [
   "string",
   "list",

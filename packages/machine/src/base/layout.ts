@@ -31,7 +31,10 @@
 import { afterPrefix, type ByteString } from "./byte-string.ts";
 import { readU48, u48 } from "./packing.ts";
 
-/** Longer records contain a large value. The header of a key is never longer. */
+/**
+ * The maximum size of a record of the store that counts as small. Only records that hold a large value are longer; the record
+ * with a key's type and expiry (its header) never is.
+ */
 export const SMALL_RECORD_BYTES = 4096;
 
 export const META_KEY = "m";
@@ -40,12 +43,16 @@ export const USED_BYTES_KEY = "wb";
 export const BYTE_RATE_KEY = "wr";
 export const PAID_SCRIPTS_KEY = "ws";
 export const TURNS_KEY = "wt";
-/** The first byte of the records of headers. */
+/**
+ * The first byte of the name under which the store keeps the header of a database key. The header is the record with the key's
+ * type, revision, expiry and, if it is small, its value.
+ */
 export const HEADER = "k";
 
 /**
- * The record key of a key. Keys are sorted by hash. The cursor of SCAN is a position in this order, so writes do not
- * move keys across it.
+ * Returns the name under which the store keeps the header of a database key, which is the record with the key's type and expiry.
+ * Headers are sorted by the hash of the key. The cursor of SCAN is a position in this order, so no write can move a key to the
+ * other side of a cursor.
  */
 export function headerKey(keyspace: number, key: ByteString): ByteString {
   return HEADER + u48(keyspace) + hash48(key) + key;
@@ -83,26 +90,30 @@ export function endOf(prefix: ByteString): ByteString {
 const HASH_BYTES = 6;
 
 /**
- * The tree key of a set member or hash field: sorted by hash, then by bytes. A scan cursor is a position in this order,
- * so writes between two steps do not move entries across it.
+ * Returns the key under which a set member or hash field is stored in its collection's tree: its hash, followed by its bytes. The
+ * cursor of SSCAN and HSCAN is a position in this order, so writes between two calls cannot move an entry to the other side of
+ * the cursor.
  */
 export function memberKey(member: ByteString): ByteString {
   return hash48(member) + member;
 }
 
-/** The cursor position of a member: the first six bytes of its tree key. */
+/** Returns the position of a set member or hash field in the order of SSCAN and HSCAN, which is its 48-bit hash. */
 export function cursorOf(member: ByteString): number {
   return readU48(hash48(member), 0);
 }
 
-/** The member or field of a tree key. */
+/**
+ * Returns the set member or hash field from the key under which it is stored, by removing the hash prefix. It is the inverse of
+ * `memberKey`.
+ */
 export function memberOf(treeKey: ByteString): ByteString {
   return treeKey.slice(HASH_BYTES);
 }
 
 /**
- * A 48-bit hash that distributes keys and members evenly. It is not collision-resistant: a client can give any number
- * of keys one hash, and one step of SCAN then returns them all.
+ * Returns a 48-bit hash that distributes keys and the elements of collections evenly. It is not collision-resistant: a client can
+ * give any number of keys the same hash, and one call of SCAN then returns them all.
  */
 function hash48(text: ByteString): ByteString {
   let left = 0x9e3779b9 ^ text.length;

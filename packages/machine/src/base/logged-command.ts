@@ -8,10 +8,16 @@ import { type ByteString, byteStringAt } from "./byte-string.ts";
 export type LoggedCommand = Command<ByteString>;
 
 const SHARED_WORDS = 32;
-/** A longer word is converted faster than it is compared. */
+/**
+ * The maximum length of a word for which the decoder reuses the equal string of the previous command. For a longer word, making a
+ * new string is faster than comparing it.
+ */
 const SHARED_BYTES_MAX = 48;
 
-/** The last short word at each position. */
+/**
+ * A cache with the most recently decoded short word for each position in a command. If the next command has the same word at that
+ * position, the decoder reuses the string instead of creating a new one.
+ */
 const lastWords: ByteString[] = Array.from({ length: SHARED_WORDS }, () => "");
 
 export function decodeLogged(bytes: Uint8Array): LoggedCommand | Rejection {
@@ -24,7 +30,7 @@ function wordOf(bytes: Uint8Array, start: number, end: number, position: number)
   return lastWords[position]!;
 }
 
-/** Compares from the end, where keys usually differ. */
+/** Whether a word equals the bytes from `start` to `end`. It compares backwards, because keys usually differ at their end. */
 function isEqual(word: ByteString, bytes: Uint8Array, start: number, end: number): boolean {
   if (word.length !== end - start) return false;
   for (let at = word.length - 1; at >= 0; at--) if (word.charCodeAt(at) !== bytes[start + at]) return false;

@@ -1,4 +1,5 @@
-// The binary encoding of replies, for digests and for the replies that sessions keep. It omits the words of errors.
+// The binary encoding of replies, for digests and for the replies that sessions keep. A declared error is encoded as its id and
+// arguments, without its text.
 import { unreachable } from "@quorate/core";
 import { type ByteString, joined } from "./byte-string.ts";
 import { declaredReply, VERBATIM } from "./error-words.ts";
@@ -71,7 +72,7 @@ function packItems(items: readonly Reply[]): ByteString {
   return joined(packed);
 }
 
-/** Called before each value is built, with the number of values around it. It may throw. */
+/** A callback that `unpackReply` calls before it builds each value, with the value's nesting depth. It may throw. */
 export type VisitValue = (depth: number) => void;
 
 export function unpackReply(record: ByteString, visit?: VisitValue): Reply {
@@ -129,10 +130,13 @@ function unpack(from: Unpacker, visit: VisitValue | undefined, depth: number): R
   }
 }
 
-/** Size of each argument in a kept error. */
+/** The maximum size of each argument of an error that is stored in the state. */
 const FAILURE_BYTES_MAX = 512;
 
-/** For an error that stays in the state. A script can make one of any size. */
+/**
+ * Returns a copy of an error reply that is small enough to be stored in the state. Each argument of the error (a value that is
+ * inserted into its text) is cut to `FAILURE_BYTES_MAX`, because a script can make an error of any size.
+ */
 export function shortened(reply: Reply): Reply {
   if (reply.kind === "bulk") return bulk(reply.value.slice(0, FAILURE_BYTES_MAX));
   if (reply.kind !== "error") return reply;

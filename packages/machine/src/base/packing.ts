@@ -5,7 +5,7 @@ import type { ByteString } from "./byte-string.ts";
 
 const U24 = 0x100_0000;
 
-/** Six bytes, big-endian. */
+/** Encodes a number as six bytes, big-endian. */
 export function u48(value: number): ByteString {
   const high = Math.floor(value / U24);
   const low = value - high * U24;
@@ -20,7 +20,7 @@ export function readU48(text: ByteString, offset: number): number {
 
 export const U48_MAX: number = U24 * U24 - 1;
 
-/** Little-endian base 128, for numbers from 0 to 2^53 - 1. */
+/** Encodes a number from 0 to 2^53 - 1 as a varint: little-endian, base 128. */
 export function varint(value: number): ByteString {
   // The kernel undoes a command that throws. A record with a negative number would stop each replica that reads it.
   if (value < 0) throw new RangeError(`a record cannot store the number ${value}`);
@@ -34,15 +34,15 @@ export function varint(value: number): ByteString {
   return text + String.fromCharCode(value);
 }
 
-/** For numbers from -2^52 to 2^52 - 1. */
+/** Encodes a number from -2^52 to 2^52 - 1 as a zigzag varint. */
 export const signedVarint = (value: number): ByteString => varint(value < 0 ? -2 * value - 1 : 2 * value);
 
-/** A byte string, preceded by its length. */
+/** Encodes a byte string, preceded by its length. */
 export function sized(text: ByteString): ByteString {
   return varint(text.length) + text;
 }
 
-/** Byte strings, preceded by their number. */
+/** Encodes a list of byte strings, preceded by their number. */
 export function packList(items: readonly ByteString[]): ByteString {
   return varint(items.length) + items.map(sized).join("");
 }

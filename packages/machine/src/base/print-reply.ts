@@ -63,7 +63,7 @@ const ESCAPES: ReadonlyMap<string, string> = new Map([
   ["\\", "\\\\"],
 ]);
 
-/** Any bytes between quotation marks, as redis-cli prints them. */
+/** Escapes any bytes and puts them between quotation marks, as redis-cli prints them. */
 export function quote(text: ByteString): string {
   let quoted = "";
   for (const character of text) {
@@ -84,13 +84,13 @@ export function formatDouble(value: number): string {
   return sign + (Number.isSafeInteger(value) ? String(Math.abs(value)) : shortest(Math.abs(value)));
 }
 
-/** Redis prints whole numbers up to this one with all their digits. */
+/** The largest whole number that Redis always prints with all its digits, without an exponent. */
 const WHOLE_MAX = 2 ** 62;
 const TRAILING_ZEROS_MAX = 7;
 const DECIMALS_MAX = 6;
 const PLAIN_EXPONENT_MAX = 3;
 
-/** Of a positive number. */
+/** Formats a non-negative number with the fewest digits that identify it, in plain or scientific notation as Redis chooses. */
 function shortest(value: number): string {
   if (Number.isInteger(value) && value <= WHOLE_MAX) return String(BigInt(value));
   const scientific = value.toExponential();

@@ -28,7 +28,7 @@ export class Random {
     for (let round = 0; round < 12; round++) this.#word();
   }
 
-  /** The current state, for `restore`. */
+  /** Returns the current state of the random number generator, for `restore`. */
   save(): readonly [number, number, number, number] {
     return [this.#a, this.#b, this.#c, this.#d];
   }
@@ -40,7 +40,10 @@ export class Random {
     this.#d = d;
   }
 
-  /** A uniformly distributed integer from 0 to `bound` - 1. `bound` may come from a client. */
+  /**
+   * Returns a uniformly distributed integer from 0 to `bound` - 1. `bound` may come from a client: an invalid one throws an error
+   * reply.
+   */
   below(bound: number): number {
     const span = 0x1_0000_0000_0000;
     if (!Number.isInteger(bound) || bound < 1 || bound > span) throw errors.randomBound();
@@ -62,7 +65,10 @@ export class Random {
   }
 }
 
-/** A count of elements to choose; negative: with repetition. `pairs` means that each choice returns two elements. */
+/**
+ * Parses the number of elements to choose at random. A negative count allows repetition. `pairs` means that each choice returns
+ * two elements.
+ */
 export function choiceCount(arg: ByteString, pairs = false): number {
   const count = int64(arg);
   const bound = pairs ? INT64_MAX / 2n : INT64_MAX;
@@ -70,10 +76,13 @@ export function choiceCount(arg: ByteString, pairs = false): number {
   throw count < -INT64_MAX ? errors.notBetween(-INT64_MAX, INT64_MAX) : errors.outOfRange();
 }
 
-/** `count` different ranks from 0 to `size` - 1, or all of them if there are fewer. All subsets are equally likely. */
+/**
+ * Chooses `count` different indexes from 0 to `size` - 1 at random, or all of them if there are fewer. All subsets are equally
+ * likely.
+ */
 export function distinctRanks(random: Random, size: number, count: number): number[] {
   if (count >= size) return Array.from({ length: size }, (_, rank) => rank);
-  // Floyd's algorithm: one random number per element, also if `count` is close to `size`.
+  // Floyd's algorithm: one random number per element, even if `count` is close to `size`.
   const chosen = new Set<number>();
   for (let last = size - count; last < size; last++) {
     const rank = random.below(last + 1);
@@ -83,8 +92,8 @@ export function distinctRanks(random: Random, size: number, count: number): numb
 }
 
 /**
- * Chooses `count` ranks with repetition and calls `choose` for each. `count` is unlimited, so the size of the reply is
- * checked in the loop.
+ * Chooses `count` random indexes below `size`, with repetition, and returns the value that `choose` gives for each. A client can
+ * ask for any `count`, so the loop throws as soon as the values would exceed the size limit of a reply.
  */
 export function repeatedChoices<T>(
   {

@@ -9,37 +9,46 @@ export type Reply =
   /** A signed 64-bit integer. A bigint only if a number would not be exact. */
   | { readonly kind: "integer"; readonly value: number | bigint }
   | { readonly kind: "bulk"; readonly value: ByteString }
-  /** RESP2 has two forms of null, `$-1` and `*-1`. Which one a command returns is part of its contract. */
+  /** A null reply. RESP2 has two forms of null, `$-1` and `*-1`. Which one a command returns is part of its contract. */
   | { readonly kind: "null" }
   | { readonly kind: "null-array" }
   | { readonly kind: "array"; readonly items: readonly Reply[] }
-  /** RESP2: an array. */
+  /** A set of values. In RESP2 it is an array. */
   | { readonly kind: "set"; readonly items: readonly Reply[] }
-  /** RESP2: a flat array of keys and values. */
+  /** A map. In RESP2 it is a flat array of keys and values. */
   | { readonly kind: "map"; readonly entries: readonly (readonly [Reply, Reply])[] }
-  /** Members with scores, fields with values. RESP3: an array of pairs. RESP2: a flat array. */
+  /**
+   * A list of pairs, such as members with scores or fields with values. It is an array of pairs in RESP3, and a flat array in
+   * RESP2.
+   */
   | { readonly kind: "pairs"; readonly entries: readonly (readonly [Reply, Reply])[] }
-  /** Values by name. RESP2: an array of pairs. */
+  /** A map of values by name. In RESP2 it is an array of pairs. */
   | { readonly kind: "named"; readonly entries: readonly (readonly [Reply, Reply])[] }
-  /** RESP2: a bulk string, formatted by `formatDouble`. */
+  /** A floating-point number. In RESP2 it is a bulk string, formatted by `formatDouble`. */
   | { readonly kind: "double"; readonly value: number }
-  /** A double with these digits. RESP2: a bulk string. */
+  /** A double that is sent with exactly these digits. In RESP2 it is a bulk string. */
   | { readonly kind: "decimal"; readonly text: string }
-  /** RESP2: the integer 1 or 0. */
+  /** A boolean. In RESP2 it is the integer 1 or 0. */
   | { readonly kind: "boolean"; readonly value: boolean }
-  /** A reply with another structure in RESP2, and its form in all other protocols. */
+  /** A reply with two forms: `resp2` for RESP2, and `resp3` for all other protocols. */
   | { readonly kind: "dual"; readonly resp2: Reply; readonly resp3: Reply }
-  /** RESP2: a bulk string. */
+  /** A text with a format tag. In RESP2 it is a bulk string. */
   | { readonly kind: "verbatim"; readonly format: "txt" | "mkd"; readonly text: ByteString };
 
-/** Errors of the machine have `id` and `args`, and the text follows from them. Errors of servers have only the text. */
+/**
+ * An error reply. An error from the state machine has `id` and `args`, from which its text is built. An error from a server has
+ * only the text.
+ */
 export interface ErrorReply {
   readonly kind: "error";
-  /** The first word is the code: `ERR syntax error`. */
+  /** The error message. Its first word is the code, as in `ERR syntax error`. */
   readonly text: ByteString;
-  /** The code and the name of the declaration: `ERR kernel.syntax`. */
+  /** The id of a declared error, which is its code and the name of its declaration, as in `ERR kernel.syntax`. */
   readonly id?: string;
-  /** Bulk strings, and errors that this one quotes. */
+  /**
+   * The values that fill the placeholders in the text of the error that `id` names. Each is a bulk string, or another error reply
+   * that this error quotes.
+   */
   readonly args?: readonly Reply[];
 }
 
@@ -61,8 +70,11 @@ export function bulkOrNull(value: ByteString | undefined): Reply {
 }
 
 /**
- * Uses a number if it is exact, so that equal integers are equal replies. Throws for a fraction or an infinity: the kernel then undoes
- * the command, whereas a kept reply that cannot be read would stop each replica.
+ * Returns an integer reply. The value is a number if that is exact, and otherwise a bigint, so that equal integers are equal
+ * replies.
+ *
+ * Throws for a fraction or an infinity, which makes the kernel undo the command. Otherwise a session could store such a reply,
+ * and every replica would stop when it fails to decode it.
  */
 export function integer(value: number | bigint): Reply {
   const short = Number(value);
@@ -81,15 +93,21 @@ export function dual(resp2: Reply, resp3: Reply): Reply {
   return { kind: "dual", resp2, resp3 };
 }
 
-/** An error in plain words, for servers. Commands of the machine use `declareErrors`. */
+/**
+ * Returns an error reply with an arbitrary text. Only servers use it; the commands of the state machine declare their errors with
+ * `declareErrors` instead.
+ */
 export function errorReply(text: ByteString): Reply {
   return { kind: "error", text: joined(text) };
 }
 
-/** Memory of a value besides its content. */
+/** The memory overhead of one value in a reply, on top of its content. */
 export const VALUE_BYTES = 64;
 
-/** The approximate memory of a reply, for the reply limits. The words of a declared error do not count. Stops counting above `enough`. */
+/**
+ * Returns the approximate memory of a reply, for the limits on the size of replies. For an error from `declareErrors`, the
+ * arguments count, and not the text. To save time, counting stops once the result exceeds `enough`.
+ */
 export function replyBytes(reply: Reply, enough: number): number {
   switch (reply.kind) {
     case "bulk":
@@ -130,8 +148,9 @@ function sumBytes(replies: readonly Reply[], enough: number): number {
 }
 
 /**
- * Replaces the strings of a reply by copies, so that it keeps no more memory than `replyBytes` counts. The reply stays equal. Check its
- * size first: it may contain one long string many times.
+ * Replaces the strings of a reply by equal copies, in place. A substring keeps its whole source string in memory, so only with
+ * copies does the reply use no more memory than `replyBytes` reports. Check the reply's size first: it may reference one long
+ * string many times, and each reference gets its own copy.
  */
 export function copyStrings(reply: Reply, stringBytesMax: number = Infinity): void {
   if (reply.kind === "bulk") {

@@ -1,4 +1,5 @@
-// SHA-1 of a byte string, in hex: the names of scripts. The machine has no access to a cryptographic library in browsers.
+// Computes the SHA-1 of a byte string, in hex, which is how scripts are named. It is implemented here because the machine has no
+// access to a cryptographic library in browsers.
 import type { ByteString } from "./byte-string.ts";
 
 const BLOCK_BYTES = 64;
@@ -29,7 +30,10 @@ export function sha1(text: ByteString): string {
   return [a, b, c, d, e].map((word) => (word >>> 0).toString(16).padStart(8, "0")).join("");
 }
 
-/** Four bytes of the padded message, without its length. */
+/**
+ * Returns the four bytes at the offset `at` of the text with SHA-1's padding, as a big-endian word. The message length at the end
+ * of the padding is left as zeros; the caller fills it in.
+ */
 function readWord(text: ByteString, at: number): number {
   let word = 0;
   for (let index = at; index < at + 4; index++) {

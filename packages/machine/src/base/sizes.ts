@@ -2,13 +2,16 @@
 
 type Sized = readonly { readonly length: number }[];
 
-/** Approximate memory of a command, and of a word besides its bytes: a Buffer, often a string too, and their places in arrays. */
+/**
+ * The approximate memory overhead of a command, and (`WORD_BYTES`) of each word: a Buffer, often a string too, and their slots in
+ * arrays.
+ */
 const COMMAND_BYTES = 64;
 const WORD_BYTES = 128;
-/** Least size of a word in the log besides its bytes. */
+/** The minimum overhead of a word in the log: the byte for its length. */
 const LENGTH_BYTES = 1;
 
-/** Memory of a command that waits. */
+/** Returns the approximate memory that a command takes while it waits. */
 export function heldBytes(words: Sized): number {
   let bytes = COMMAND_BYTES;
   for (const word of words) bytes += word.length + WORD_BYTES;

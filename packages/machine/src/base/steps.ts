@@ -1,6 +1,6 @@
-// Long work in steps. Between two steps the replica can do something else.
+// Long work that a generator divides into steps. Between two steps the replica can do something else.
 
-/** Does all steps at once. */
+/** Runs a generator to its end without pausing, and returns its result. */
 export function runSteps<T>(steps: Generator<undefined, T>): T {
   for (;;) {
     const { done, value } = steps.next();

@@ -5,7 +5,7 @@
 //   invitation ──MEMBER.JOIN──► observer ──MEMBER.REMOVE──► removed
 //   observer ◄──a module that selects the members──► member
 //
-// A change of the committee ends the epoch with the present commit. All changes of one commit form one new epoch.
+// A change of the committee ends the epoch with the current commit. All changes of one commit form one new epoch.
 import {
   type CommitIndex,
   type Composition,
@@ -40,9 +40,9 @@ export interface Cluster {
   readonly first: Epoch;
   readonly operators?: Operators | undefined;
   readonly users?: FirstUsers | undefined;
-  /** See `Genesis.restoredAt`. */
+  /** The Unix time at which the cluster was restored from a backup, if it was. See `Genesis.restoredAt`. */
   readonly restoredAt?: number | undefined;
-  /** The first feature level. Default: the highest of this build. */
+  /** The feature level with which the cluster starts. Default: the highest level that this build supports. */
   readonly level?: Level;
   /** Checks an Ed25519 signature. All replicas must get the same result. */
   verify(publicKey: Uint8Array, message: Uint8Array, signature: Uint8Array): boolean;
@@ -57,10 +57,13 @@ export const SOLO_CLUSTER: Cluster = {
   verify: () => false,
 };
 
-/** A member has had no link to these members for the time of a spare, and that spare has caught up. */
+/**
+ * A member's report that a spare should replace the members in `dead`. It states that those members have been unreachable for the
+ * spare's waiting time, `spareAfterMs`, and that the spare has caught up.
+ */
 export interface DeathReport {
   readonly author: MemberNumber;
-  /** Log time. */
+  /** The log time at which the member has reported that the members in `dead` are unreachable. */
   readonly at: Millis;
   /** The id of the spare's block log. */
   readonly directory: string;
@@ -68,29 +71,41 @@ export interface DeathReport {
 }
 
 export interface Learner extends LearnerMember {
-  /** The member that leaves when this one is promoted. */
+  /** The member that leaves when this learner is promoted. */
   readonly replaces: MemberNumber | undefined;
-  /** The promotion may lower the tolerance. */
+  /** Whether the learner may be promoted even if that lowers the cluster's fault tolerance. */
   readonly isForced: boolean;
-  /** For a spare: the last report of each member. */
+  /**
+   * If this learner is a spare: the last report of each member that other members are dead, and that this spare should replace
+   * them.
+   */
   readonly reports: readonly DeathReport[];
 }
 
-/** A future learner. Its `publicKey` is that of the token. */
+/** An invitation for a replica that has not joined yet. Its `publicKey` is that of the join token. */
 export interface Invitation extends Learner {
   readonly expiresAt: Millis;
-  /** Defined for a future observer. */
+  /**
+   * The observers from which the new observer will get its commits; if the list is empty, it gets them from the members.
+   * Undefined if the invitation is not for an observer.
+   */
   readonly feeders?: Observer["feeders"] | undefined;
 }
 
 export interface Roster extends Membership {
   readonly learners: readonly Learner[];
-  /** Expired ones stay until the next invitation. */
+  /** The invitations that no replica has used yet. Expired ones stay in the list until the next invitation is made. */
   readonly invitations: readonly Invitation[];
   readonly nextNumber: MemberNumber;
-  /** The digester of the fault model that the cluster has or prepares: 0 for that of the genesis, and 1 for the other one. */
+  /**
+   * Selects the hash function for the digests of the state: 0 is the function for the mode (crash or Byzantine) that the genesis
+   * sets, and 1 is the function for the other mode. The value names the mode that the cluster is in, or is preparing to enter.
+   */
   readonly digester: 0 | 1;
-  /** Until this log time, the cluster prepares the removal of a key, and so uses the cryptographic digester. Otherwise 0. */
+  /**
+   * The log time until which the cluster prepares to remove a member's key from the committee; 0 if it prepares no removal. Until
+   * then, the digests of the state use the cryptographic hash function, even in crash mode.
+   */
   readonly preparesUntil: Millis;
 }
 
@@ -99,15 +114,18 @@ export const presentObservers = ({ observers }: Roster): readonly Observer[] =>
 
 export class Members {
   readonly cluster: Cluster;
-  /** The fault model of the epoch. A change counts from the next commit on. */
+  /** Whether the current epoch is in Byzantine mode. If a commit changes the mode, this field changes at the end of that commit. */
   isByzantine: boolean;
-  /** A module selects the members. */
+  /** Whether a module of the state machine selects the members, as in proof of stake. */
   areSelected = false;
   readonly #batch: Batch;
   readonly #first: Roster;
-  /** After the last complete commit. */
+  /** The members, learners, invitations and observers as they were after the last complete commit. */
   #sealed: Roster;
-  /** Valid while its record is the current one. */
+  /**
+   * A cache of the last decoded list of members, learners, invitations and observers. It is valid only while `record` equals the
+   * stored record.
+   */
   #decoded: { readonly record: ByteString; readonly roster: Roster } | undefined;
 
   constructor(batch: Batch, cluster: Cluster) {
@@ -126,7 +144,10 @@ export class Members {
     this.isByzantine = this.#sealed.fault.byzantine > 0;
   }
 
-  /** Ends a commit. Returns whether the commit has taken the seat of a key. */
+  /**
+   * Records the current membership as that of the last complete commit, and updates `isByzantine`. Call it at the end of each
+   * commit. Returns whether the commit has removed a member's key from the committee.
+   */
   seal(): boolean {
     const [before, after] = [this.#sealed, this.roster];
     this.#sealed = after;
@@ -134,18 +155,29 @@ export class Members {
     return after.epoch !== before.epoch && removesKey(before, after);
   }
 
-  /** The digester of Byzantine mode is the cryptographic one. */
+  /**
+   * Returns which of the two hash functions for the digests of the state, 0 or 1, belongs to a mode: to Byzantine mode if
+   * `isByzantine` is true, and otherwise to crash mode. Index 0 is the function for the mode in which the cluster started, and 1
+   * that for the other mode. The function for Byzantine mode is the cryptographic one.
+   */
   digesterOf(isByzantine: boolean): 0 | 1 {
     return isByzantine === this.cluster.first.fault.byzantine > 0 ? 0 : 1;
   }
 
-  /** The digester that the state must have, or change to, at this log time. */
+  /**
+   * Returns which of two hash functions the digests of the state must use at this log time. Crash mode and Byzantine mode each
+   * have their own function. The result is 0 for the function of the mode that the genesis sets, and 1 for that of the other
+   * mode.
+   */
   digesterAt(time: Millis): 0 | 1 {
     const { digester, preparesUntil } = this.roster;
     return time < preparesUntil ? this.digesterOf(true) : digester;
   }
 
-  /** Costs no steps, because the record has a small limit. */
+  /**
+   * The current members, learners, invitations and observers. Reading them costs no steps, because the record has a small size
+   * limit.
+   */
   get roster(): Roster {
     const record = this.#batch.peek(MEMBERS_KEY);
     if (record === undefined) return this.#first;
@@ -153,12 +185,18 @@ export class Members {
     return this.#decoded.roster;
   }
 
-  /** Changes what the engine does not need for the present epoch. */
+  /**
+   * Changes membership data, such as the learners, invitations or observers, without starting a new epoch. Use it only for data
+   * that the engine does not need for the current epoch.
+   */
   update(changes: Partial<Omit<Roster, "epoch" | "fault" | "spares" | "start">>): void {
     this.#batch.put(MEMBERS_KEY, packRoster({ ...this.roster, ...changes }));
   }
 
-  /** Makes the commit `index` the last one of its epoch. */
+  /**
+   * Starts a new epoch with these members and these values of f and c (`fault`). The commit `index` becomes the last one of the
+   * old epoch.
+   */
   beginEpoch(index: CommitIndex, { fault, members }: Composition): void {
     const { roster } = this;
     const epoch = roster.start === index ? roster.epoch : roster.epoch + 1;

@@ -1,8 +1,9 @@
-// In Byzantine mode, each member may use its stake's share of `stepsPerSecond` and of `bytesPerSecond`. Otherwise one member could
-// keep all replicas busy, or fill their disks, with legal commands. A command starts only while its author has steps and bytes left,
-// and is postponed otherwise. Its work is counted afterwards, so a member can go into debt.
+// In Byzantine mode, each member may use its stake's share of `stepsPerSecond` and of `bytesPerSecond`. Otherwise one member
+// could keep all replicas busy, or fill their disks, with legal commands. A command starts only while its author has steps and
+// bytes left, and is postponed otherwise. Its work is counted afterwards, so a member can go into debt.
 //
-// Work of no present member shares one more rate limit: timers, the deadlines of votes, and what a removed member has left behind.
+// Work that belongs to no current member shares one more rate limit: timers, the deadlines of votes, and work that a removed
+// member has left behind.
 
 import type { Composition, MemberNumber, Millis } from "@quorate/core";
 import { afterTaking, hasTokensAt, SAVED_MS } from "../accounts/bucket.ts";
@@ -17,16 +18,29 @@ import { Unpacker, varint } from "../base/packing.ts";
 import type { Batch } from "../store/batch.ts";
 import type { Members } from "./members.ts";
 
-/** The author of work that no block contains. */
+/** The placeholder for the author of work that comes from no member's block. */
 export const NO_MEMBER: MemberNumber = -1;
 const SHARE_OF_NO_MEMBER = 1 / 4;
-/** Not counted of each command. To postpone a plain command takes about as long as to run it. */
+/**
+ * The number of steps of each command that do not count against the member's rate limit. A member that exceeds its limit has its
+ * commands postponed, which would save nothing for a cheap command: postponing it takes about as long as running it.
+ */
 const FREE_STEPS = 100;
-/** A member can save the bytes of so many of the largest commands. Such a command counts as parts, and again as records. */
+/**
+ * The burst size of a member's rate limit for bytes, as a number of maximum-size commands. It must be several, because such a
+ * command is charged twice: for the parts in which it enters the log, and for the records that it writes.
+ */
 const SAVED_COMMANDS = 3;
-/** Counted for each command besides its bytes. It bounds the number of commands whose steps are free. */
+/**
+ * The bytes that each command is charged against its member's rate limit for bytes, on top of its size. A command with at most
+ * `FREE_STEPS` steps does not count against the rate limit for steps, so this charge is what bounds the number of such commands.
+ */
 const COMMAND_BYTES = 256;
-/** Reports of one member that may overtake its postponed commands in one commit. Each needs the check of a signature. */
+/**
+ * In Byzantine mode, the maximum number of commands with the flag `overtakes` that one member may run in one commit while its
+ * other commands are postponed. The flag marks the reports that a replica submits on its own behalf. Their number is limited
+ * because each needs a signature check.
+ */
 const OVERTAKES_MAX = 8;
 
 interface RateLimitParts {
@@ -36,9 +50,12 @@ interface RateLimitParts {
   readonly meta: Meta;
 }
 
-/** What the members have used of one resource. No undo changes it. */
+/**
+ * The token buckets that track how much of one resource, steps or bytes, each member has used. Undoing a command does not refund
+ * what it has used.
+ */
 class Use {
-  /** The bucket of each member. */
+  /** The token bucket of each member, as the log time in microseconds at which it is full again. */
   readonly #fullAt = new Map<MemberNumber, number>();
   readonly #parts: RateLimitParts;
   readonly #key: ByteString;
@@ -60,7 +77,10 @@ class Use {
     this.#hasChanged = true;
   }
 
-  /** Keeps the used amount at another rate. Without one, the use ends. */
+  /**
+   * Adjusts the token bucket of a member's rate limit when the rate changes from `before` to `after` per second, so that the
+   * number of used tokens stays the same. If `after` is undefined, the bucket becomes full.
+   */
   convert(payer: MemberNumber, before: number, after: number | undefined): void {
     const owed = (this.#fullAt.get(payer) ?? 0) - 1000 * this.#parts.meta.time;
     if (owed <= 0 || before === after) return;
@@ -78,7 +98,7 @@ class Use {
   }
 }
 
-/** For a second of log time. */
+/** The steps and bytes that a member may use in a second of log time. */
 interface Rates {
   readonly steps: number;
   readonly bytes: number;
@@ -86,14 +106,20 @@ interface Rates {
 
 export class RateLimits {
   readonly #parts: RateLimitParts;
-  /** The members and the setting at the start of the commit. */
+  /**
+   * The committee at the start of the commit, from which the members' rate limits were computed. `#bytesPerSecond` is the
+   * cluster's rate limit for bytes at that time.
+   */
   #committee: Composition | undefined;
   #bytesPerSecond = 0;
-  /** By member. Empty in crash mode. */
+  /** The rate limits of each member. Empty in crash mode. */
   #rates = new Map<MemberNumber, Rates>();
   readonly #steps: Use;
   readonly #bytes: Use;
-  /** In this commit, by member. */
+  /**
+   * For each member, the number of commands that it has tried to run in this commit ahead of its postponed commands. Only
+   * commands with the flag `overtakes` may do that, and in Byzantine mode at most `OVERTAKES_MAX` per member and commit.
+   */
   readonly #overtakes = new Map<MemberNumber, number>();
 
   constructor(parts: RateLimitParts) {
@@ -103,13 +129,16 @@ export class RateLimits {
     this.#readRates();
   }
 
-  /** Of all members together. */
+  /** The bytes that all members together may write in a second of log time. */
   get bytesPerSecond(): number {
     const record = this.#parts.batch.peek(BYTE_RATE_KEY);
     return record === undefined ? this.#parts.config.bytesPerSecond : new Unpacker(record).varint();
   }
 
-  /** The same at the start of the commit. It reads no record. */
+  /**
+   * The byte rate limit that applies to the current commit: the value that `bytesPerSecond` had when the commit began. Unlike
+   * `bytesPerSecond`, this getter does not read the store.
+   */
   get bytesPerSecondInForce(): number {
     return this.#bytesPerSecond;
   }
@@ -118,19 +147,28 @@ export class RateLimits {
     this.#parts.batch.put(BYTE_RATE_KEY, varint(bytes));
   }
 
-  /** Only in Byzantine mode. Work of no member is limited as that of an average one: its share would exceed theirs in a large committee. */
+  /**
+   * Returns the steps per second that a member's rate limit allows. Use it only in Byzantine mode.
+   *
+   * For work that belongs to no member, such as timers, it returns the rate of an average member. The real limit for all such
+   * work together is a quarter of the cluster's total rate. That value is not returned, because in a large committee it would
+   * exceed the rate of any member.
+   */
   stepsPerSecondOf(author: MemberNumber): number {
     const own = author === NO_MEMBER ? undefined : this.#rates.get(author);
     return own?.steps ?? this.#parts.config.stepsPerSecond / (this.#rates.size - 1);
   }
 
-  /** The log time from which the member has half of the steps that it can save. Work that can wait leaves the rest to commands. */
+  /**
+   * Returns the log time from which the member's token bucket of steps is at least half full. Work that is not urgent starts only
+   * then, so that the other half stays available for the member's commands.
+   */
   spareAt(author: MemberNumber): Millis {
     if (this.#rates.size === 0) return 0;
     return Math.max(this.readyAt(author), this.#steps.readyAt(this.#payerFor(author), SAVED_MS / 2));
   }
 
-  /** The log time from which the member has steps and bytes again. */
+  /** Returns the log time from which the member's rate limits for steps and bytes let it run a command again. */
   readyAt(author: MemberNumber): Millis {
     if (this.#rates.size === 0) return 0;
     const payer = this.#payerFor(author);
@@ -143,14 +181,17 @@ export class RateLimits {
     return this.#bytes.readyAt(payer, savedMs);
   }
 
-  /** Counts the steps of one command. */
+  /** Charges the steps of one command to its member's rate limit. */
   spend(author: MemberNumber, steps: number): void {
     if (steps <= FREE_STEPS || this.#rates.size === 0) return;
     const payer = this.#payerFor(author);
     this.#steps.add(payer, steps - FREE_STEPS, this.#rates.get(payer)!.steps);
   }
 
-  /** Counts the bytes of one command: its size in the log, or the growth of the state if that is larger. */
+  /**
+   * Charges the bytes of one command to its member's rate limit. `bytes` is the command's size in the log, or the growth of the
+   * state if that is larger.
+   */
   spendBytes(author: MemberNumber, bytes: number): void {
     if (!this.#parts.members.isByzantine) return;
     const payer = this.#payerFor(author);
@@ -159,7 +200,11 @@ export class RateLimits {
     this.#bytes.add(payer, COMMAND_BYTES + bytes, this.#rates.get(payer)!.bytes);
   }
 
-  /** Whether a command with the flag `overtakes` may run while the other commands of its author wait. */
+  /**
+   * Returns whether a command with the flag `overtakes` may run now, although earlier commands of the same member were postponed
+   * and still wait. In Byzantine mode, a member may run only `OVERTAKES_MAX` such commands in one commit, and each call of this
+   * method counts towards that limit.
+   */
   takeOvertake(author: MemberNumber, { session, words }: LoggedCommand, isOfSystem: boolean): boolean {
     // With a user or a session, `RESUME` could cause the check of a signature.
     const isPlainResume = words[0] === RESUME && isOfSystem && session === undefined;
@@ -170,8 +215,11 @@ export class RateLimits {
   }
 
   /**
-   * To compile a script takes a step for each byte. The caches of the replicas differ, so a record lists the scripts that a cache
-   * of their size would hold. No undo changes it.
+   * Charges a member's rate limit for compiling a script, at one step per byte, unless the script was paid for recently.
+   *
+   * The charge must be equal on all replicas, so it cannot depend on what their real caches of compiled scripts contain. Instead,
+   * a record in the store lists the scripts that such a cache would hold, and these count as paid for. Undoing a command does not
+   * change that record.
    */
   spendOnScript(author: MemberNumber, id: ByteString, bytes: number): void {
     const { batch } = this.#parts;
@@ -183,7 +231,10 @@ export class RateLimits {
     this.spend(author, bytes);
   }
 
-  /** Ends a commit. A change of the members or of the setting counts from the next one on. */
+  /**
+   * Writes the members' token buckets to the state, and recomputes the rate limits. Call it at the end of each commit. A change
+   * of the members or of `bytesPerSecond` therefore takes effect from the next commit.
+   */
   seal(): void {
     const before = this.#rates;
     if (this.#readRates())
@@ -197,7 +248,10 @@ export class RateLimits {
     return this.#rates.has(author) ? author : NO_MEMBER;
   }
 
-  /** Returns whether they may have changed. */
+  /**
+   * Computes each member's rate limits from its stake and from the cluster's total rates. Returns whether the limits may have
+   * changed.
+   */
   #readRates(): boolean {
     const { config, members } = this.#parts;
     const { roster } = members;

@@ -15,7 +15,7 @@ import { readU48, sized, Unpacker, varint } from "../base/packing.ts";
 import { VALUE_BYTES } from "../base/reply.ts";
 import type { Batch } from "../store/batch.ts";
 
-/** Whether the key existed before and after the change. The index of an effect is its code in records. */
+/** The effects that a change can have on a key's existence. The index of an effect is its code in records. */
 const EFFECTS = ["changed", "removed", "created"] as const;
 type Effect = (typeof EFFECTS)[number];
 
@@ -25,19 +25,22 @@ interface Change {
   readonly time: Millis;
   /** The name of the Redis keyspace event: `set`, `del`, `expired`, `lpush`, ... */
   readonly event: string;
-  /** Empty for `flushall`. */
+  /** The name of the changed key; empty for `flushall`. */
   readonly key: ByteString;
   readonly effect: Effect;
 }
 
 const RECORD_BYTES_MAX = 32 * 1024;
 const COMPACTED_RECORDS = 8;
-/** The fields of a `Change`. */
+/** The number of fields of a `Change`. Decoding one change is charged as decoding this many values. */
 const CHANGE_VALUES = 6;
 
-/** Buffers the changes of the current commit until `seal`. */
+/**
+ * The change log, which has an entry for each recent change of a key. The changes of the current commit stay in memory until
+ * `seal` writes them at the end of the commit.
+ */
 export class ChangeLog {
-  /** Called for each change, which its exception undoes. */
+  /** A callback for each change of a key. If it throws, the change is undone. */
   observer: ((event: string, name: ByteString, database: number, user?: string) => void) | undefined = undefined;
   readonly #batch: Batch;
   readonly #budget: Budget;
@@ -52,7 +55,11 @@ export class ChangeLog {
     this.#config = config;
   }
 
-  /** For a key that a module keeps in its records: tells the observer, and adds no entry. Databases 0 to 15 share such keys, as 0. */
+  /**
+   * Reports a change of a key that a module keeps in its own records, outside of the databases. Only the `observer` callback
+   * learns of it; the change log gets no entry. Such a key belongs to none of the databases 0 to 15, so unless it is a tenant's,
+   * it is reported under database 0.
+   */
   report(event: string, key: ByteString, user?: string): void {
     const database = tenantOf(this.#meta.database);
     this.observer?.(event, nameOfKey(database, key), database, user);
@@ -65,7 +72,7 @@ export class ChangeLog {
     return ++this.#meta.revision;
   }
 
-  /** The position for `rollback`. */
+  /** A marker for the changes that were added so far. Passing it to `rollback` removes all later changes. */
   get savepoint(): number {
     return this.#lines.length;
   }
@@ -75,8 +82,8 @@ export class ChangeLog {
   }
 
   /**
-   * Up to `limit` changes, starting at revision `from`. Changes of the current commit are not included. If there are
-   * none yet, `next` is `from`.
+   * Returns up to `limit` changes, starting at revision `from`, and the revision at which to continue (`next`). Changes of the
+   * current commit are not included. If there are no changes to return yet, `next` is `from`.
    */
   read(from: number, limit: number): LogPage {
     const { firstRevision } = this.#meta;
@@ -96,7 +103,11 @@ export class ChangeLog {
     return { kind: "changes", changes, next: from + changes.length };
   }
 
-  /** The first revision of the record that contains this one. A reader that follows the commits needs no search. */
+  /**
+   * Returns the first revision of the stored record that contains `revision`. One record holds several changes, and its key is
+   * its first revision. A reader that keeps up with the commits always asks for such a first revision, so that case is tried
+   * before a search.
+   */
   #recordOf(revision: number): number {
     if (this.#batch.peek(logKey(revision)) !== undefined) return revision;
     const [covering] = this.#batch.range({ from: "l", to: logKey(revision), reverse: true, limit: 1 });
@@ -104,7 +115,10 @@ export class ChangeLog {
     return readU48(covering[0], 1);
   }
 
-  /** Writes the changes of the commit and removes old ones. */
+  /**
+   * Writes the key changes of the commit `index` to the change log, and removes the oldest records of that log if it is too long
+   * or they are too old.
+   */
   seal(index: CommitIndex, time: Millis): void {
     const meta = this.#meta;
     let revision = meta.revision - this.#lines.length + 1;
@@ -126,8 +140,9 @@ export class ChangeLog {
   }
 
   /**
-   * Removes old records, at most a few more than the commit added. A long idle period therefore does not make one
-   * commit slow.
+   * Removes the oldest records of the change log, as long as the log is too long or its oldest record is too old. It removes at
+   * most `budget` records, which the caller derives from the number that the commit has added. Without this limit, the first
+   * commit after a long idle period could have to remove the whole log.
    */
   #compact(time: Millis, budget: number): void {
     const meta = this.#meta;
@@ -159,7 +174,10 @@ export class ChangeLog {
     if (tombstone !== undefined && readU48(tombstone, 0) === revision) this.#batch.delete(tombstoneKey(key));
   }
 
-  /** The first known log time at or after a revision. The first commits of a cluster have log time 0. */
+  /**
+   * Returns the first non-zero log time among the changes from `revision` on, or infinity if there is none. The first commits of
+   * a cluster have log time 0, so the age of their changes is counted from this time instead.
+   */
   #timeFrom(revision: number): Millis {
     for (let next = revision; ; ) {
       const record = this.#batch.get(logKey(next));
@@ -173,9 +191,12 @@ export class ChangeLog {
 
 type LogPage =
   | { readonly kind: "changes"; readonly changes: readonly Change[]; readonly next: number }
-  /** The log starts at revision `first`. */
+  /** The requested revision was already removed. The change log now starts at revision `first`. */
   | { readonly kind: "compacted"; readonly first: number }
-  /** The cursor is ahead of this state, so it belongs to another history. */
+  /**
+   * The requested revision is ahead of the newest one in this change log, which is `last`. So the reader must have got that
+   * revision from a different change log.
+   */
   | { readonly kind: "gap"; readonly last: number };
 
 function unpackChanges(first: number, record: ByteString, budget: Budget): Change[] {

@@ -44,27 +44,36 @@ import {
   withCount,
 } from "./tree-node.ts";
 
-/** The tree's fields in the record of its owner. */
+/**
+ * The description of a B+ tree that is stored in the record of the collection that owns the tree. It locates the root, and
+ * contains the root if that is small.
+ */
 export interface TreeState {
-  /** Size of all entries. */
+  /** The total size of the tree's entries, in bytes. */
   readonly bytes: number;
   readonly root: number;
-  /** 0: the root is a leaf. */
+  /** The number of levels below the root; 0 if the root is a leaf. */
   readonly height: number;
   readonly size: number;
   readonly nextNode: number;
-  /** The content of the root; empty if the root is a record of its own. */
+  /** The encoded root node of the tree. Empty if the root is too large to be stored here, and is in a separate record. */
   readonly record: ByteString;
 }
 
 export const EMPTY_TREE: TreeState = { bytes: 0, root: 0, height: 0, size: 0, nextNode: 1, record: "" };
 
-/** A longer root is a record of its own. */
+/**
+ * The maximum size of a tree's root node that is stored inline, in the record of the collection that owns the tree. A larger root
+ * is stored in a separate record.
+ */
 const ROOT_BYTES_MAX = 2000;
-/** An open tree remembers its last search only if the key has at most this size. */
+/** The maximum size of a key for which a tree caches the position that the last search has found. */
 const REMEMBERED_BYTES_MAX = 512;
 
-/** Whether the tree has records besides that of its owner. */
+/**
+ * Whether the tree has nodes in separate records of the store. If not, the whole tree is inline in the record of the collection
+ * that owns it.
+ */
 export function hasRecords({ height, size, record }: TreeState): boolean {
   return height > 0 || (size > 0 && record === "");
 }
@@ -84,24 +93,33 @@ export function unpackTree(from: Unpacker): TreeState {
   };
 }
 
-/** Reads and writes nodes. */
+/** The storage through which a B+ tree reads and writes its nodes, and charges for its work. */
 export interface NodeStore {
   get(key: ByteString): ByteString | undefined;
   put(key: ByteString, value: ByteString): void;
   delete(key: ByteString): void;
-  /** Called for each entry that an iteration visits. */
+  /** Charges the steps for one entry that an iteration over the tree visits. */
   visit(keyBytes?: number): void;
-  /** Called for each search of a key. */
+  /** Charges the steps for one search of a key in the tree. */
   search(keyBytes: number): void;
-  /** Called for each entry that is sorted into the tree with many others. */
+  /**
+   * Charges the steps for sorting one entry. `putAll` calls it for each entry when it sorts many new entries to insert them
+   * together.
+   */
   sort(): void;
-  /** Deletes a node of that height and all nodes below it, now or later. */
+  /**
+   * Deletes the tree node with the id `node`, and all nodes below it, now or later. `prefix` is the key prefix of the tree's
+   * records, and `height` is the height of that node, which is 0 for a leaf.
+   */
   drop(prefix: ByteString, node: number, height: number): void;
-  /** Whether a limit counts the size of the tree. Otherwise an estimate of the size suffices. */
+  /** Whether the tree's size in bytes counts against a limit. If so, the size must be exact; otherwise an estimate suffices. */
   isLimited(): boolean;
 }
 
-/** Copies the nodes that the root reaches. The prefix `from` may also have removed nodes that wait in the garbage list. */
+/**
+ * Copies a tree's nodes from the key prefix `from` to the prefix `to`. It follows the tree from its root and does not copy all
+ * records under `from`, because those may include removed nodes that are not deleted yet.
+ */
 export function copyNodes(nodes: NodeStore, tree: TreeState, from: ByteString, to: ByteString): void {
   const copyRecord = (id: number): ByteString => {
     const record = nodes.get(nodeKey(from, id));
@@ -117,13 +135,19 @@ export function copyNodes(nodes: NodeStore, tree: TreeState, from: ByteString, t
 
 export type TreeEntry = readonly [key: ByteString, value: ByteString];
 
-/** A change of a tree. `size` is that before the change. */
+/**
+ * One recorded change of the entries of a `CountedIndex`. In the variants that have a field `size`, it is the number of entries
+ * in the tree before the change.
+ */
 export type TreeEdit =
-  /** The entry was set or removed. */
+  /** The entry with this key was set or removed. */
   | { readonly kind: "key"; readonly key: ByteString }
   | { readonly kind: "insert"; readonly rank: number; readonly size: number; readonly entry: TreeEntry }
   | { readonly kind: "set"; readonly rank: number; readonly value: ByteString }
-  /** `key` is known if a single entry was removed. */
+  /**
+   * An edit that has removed `count` entries from the tree, starting at the position `rank`. If it has removed a single entry,
+   * `key` is that entry's key.
+   */
   | {
       readonly kind: "remove";
       readonly rank: number;
@@ -131,7 +155,11 @@ export type TreeEdit =
       readonly count: number;
       readonly key?: ByteString;
     }
-  /** A command has replaced the edits by its own words, without the key. `ranks` are those of the entries that it has found. */
+  /**
+   * A change in the middle of a list, recorded as the command that made it instead of as single edits. A feed records changes as
+   * Redis commands, and no Redis command inserts or removes an element at a given position in the middle of a list. `words` are
+   * the command without its key. `ranks` are the positions of the entries that the command has found.
+   */
   | { readonly kind: "command"; readonly words: readonly ByteString[]; readonly ranks: readonly number[] }
   | { readonly kind: "all" };
 
@@ -144,7 +172,7 @@ interface Child {
 interface Step {
   readonly id: number;
   readonly record: ByteString;
-  /** Entries below the node. */
+  /** The number of entries below the node. */
   readonly total: number;
   readonly spot: InnerSpot;
 }
@@ -154,17 +182,17 @@ interface Position {
   readonly path: readonly Step[];
   readonly leafId: number;
   readonly leaf: ByteString;
-  /** Entries in the leaf. */
+  /** The number of entries in the leaf. */
   readonly count: number;
   readonly index: number;
   readonly offset: number;
   readonly found: boolean;
-  /** Rank of the leaf's first entry. */
+  /** The number of entries in the tree that come before this leaf. */
   readonly before: number;
 }
 
 export class CountedIndex {
-  /** If it is a list, the tree adds its changes. */
+  /** A list to which the tree appends each of its changes; undefined if changes are not recorded. */
   edits: TreeEdit[] | undefined = undefined;
   readonly #nodes: NodeStore;
   readonly #prefix: ByteString;
@@ -174,15 +202,18 @@ export class CountedIndex {
   #size: number;
   #nextNode: number;
   #rootRecord: ByteString;
-  /** The root is a record of its own, and has not changed since. */
+  /** Whether the root is stored as a record of its own, and has not changed since. */
   #isRootStored: boolean;
   #bytes: number;
-  /** The result of the last search, by key or by rank. Most changes follow a read of the same entry. Every write clears it. */
+  /**
+   * A cache of the last search in the tree, by key or by position. It helps because most changes follow a read of the same entry.
+   * Every write clears it.
+   */
   #lastSearch: { readonly target: ByteString | number; readonly position: Position } | undefined;
 
   /**
-   * `prefix` must be unique to this tree. All node keys start with it. With `startsUnsorted`, entries keep the order in which they
-   * were added until the tree has more than one node.
+   * Opens a B+ tree. The store keys of all its nodes start with `prefix`, which must be unique to this tree. With
+   * `startsUnsorted`, entries keep the order in which they were added until the tree has more than one node.
    */
   constructor(nodes: NodeStore, prefix: ByteString, state: TreeState = EMPTY_TREE, startsUnsorted = false) {
     this.#nodes = nodes;
@@ -201,17 +232,20 @@ export class CountedIndex {
     return this.#size;
   }
 
-  /** Approximate after `removeRange`, which does not read all that it removes. */
+  /** The total size of the entries. It is approximate after `removeRange`, which does not read all that it removes. */
   get bytes(): number {
     return this.#size === 0 ? 0 : Math.max(0, this.#bytes);
   }
 
-  /** Whether the entries are in the order in which they were added. */
+  /** Whether the entries are in the order in which they were added, instead of sorted by key. */
   get isUnsorted(): boolean {
     return this.#startsUnsorted && this.#height === 0;
   }
 
-  /** Writes a large root, and returns the fields for the record of the owner. */
+  /**
+   * Returns the tree's description, which the caller stores in the record of the collection. If the root node is too large to be
+   * part of that description, it is first written to a separate record.
+   */
   save(): TreeState {
     if (this.#size > 0 && this.#rootRecord.length > ROOT_BYTES_MAX) {
       this.#nodes.put(this.#prefix + varint(this.#root), this.#rootRecord);
@@ -251,7 +285,10 @@ export class CountedIndex {
     return !position.found;
   }
 
-  /** Sets the values of many keys; for a key that occurs twice, the last one. Returns the number of new keys. */
+  /**
+   * Sets the values of many keys, and returns the number of new keys. If a key occurs more than once in `entries`, it gets its
+   * last value.
+   */
   putAll(entries: readonly TreeEntry[]): number {
     const before = this.#size;
     if (isBulk(entries.length, before)) {
@@ -274,14 +311,14 @@ export class CountedIndex {
     return true;
   }
 
-  /** The number of keys below `key`. */
+  /** Returns the number of the tree's keys that sort before `key`. */
   rank(key: ByteString): number {
     if (this.#size === 0) return 0;
     const { before, index } = this.#seek(key);
     return before + index;
   }
 
-  /** The entry with this rank. */
+  /** Returns the entry at the position `rank`, counted from 0, or undefined if there is none. */
   at(rank: number): TreeEntry | undefined {
     if (rank < 0 || rank >= this.#size) return undefined;
     const { leaf, offset } = this.#select(rank);
@@ -316,8 +353,8 @@ export class CountedIndex {
   }
 
   /**
-   * The ranks of the entries with this value, in ascending order, or descending if `reverse`. Searches the first `most`
-   * entries of that order.
+   * Yields the positions of the entries with this value, in ascending order, or descending if `reverse`. It searches only the
+   * first `most` entries in that direction.
    */
   *ranksOf(value: ByteString, reverse = false, most: number = this.#size): Generator<number> {
     const first = reverse ? this.#size - 1 : 0;
@@ -335,7 +372,10 @@ export class CountedIndex {
     }
   }
 
-  /** Inserts a value before the entry with this rank, or at the end. Only for trees ordered by position. */
+  /**
+   * Inserts a value at the position `rank`, which may be the size of the tree. Use it only for the trees of lists, whose entries
+   * have no keys.
+   */
   insertAt(rank: number, value: ByteString): void {
     invariant(rank >= 0 && rank <= this.#size, "an insertion is outside of the tree");
     if (rank < this.#size) {
@@ -344,7 +384,7 @@ export class CountedIndex {
     } else this.putLast("", value);
   }
 
-  /** Adds an entry at the end. Its key must be above all others. This is faster than a search for its place. */
+  /** Adds an entry at the end, which is faster than searching for its place. Its key must be above all others. */
   putLast(key: ByteString, value: ByteString): void {
     this.edits?.push({ kind: "insert", rank: this.#size, size: this.#size, entry: [key, value] });
     if (this.#size === 0) {
@@ -354,7 +394,7 @@ export class CountedIndex {
     this.#insert(this.#select(this.#size), key, value);
   }
 
-  /** Adds values at the end. Only for trees ordered by position. */
+  /** Adds values at the end. Use it only for the trees of lists, whose entries have no keys. */
   append(values: readonly ByteString[]): void {
     if (isBulk(values.length, this.#size)) {
       this.#noteInsertions(values, true);
@@ -362,7 +402,10 @@ export class CountedIndex {
     } else for (const value of values) this.insertAt(this.#size, value);
   }
 
-  /** Adds values before the first one, one after the other. Only for trees ordered by position. */
+  /**
+   * Adds each value in turn at the start, so that the last one ends up first. Use it only for the trees of lists, whose entries
+   * have no keys.
+   */
   prepend(values: readonly ByteString[]): void {
     if (isBulk(values.length, this.#size)) {
       this.#noteInsertions(values, false);
@@ -417,13 +460,20 @@ export class CountedIndex {
     this.#setRoot(left === undefined ? [] : [left]);
   }
 
-  /** Reads the range or the rest, whichever has fewer entries. With an estimate, removing many small entries would hide large ones. */
+  /**
+   * Returns the exact size in bytes that the tree has without the entries at the positions from `from` up to `to`. It reads
+   * either those entries or the others, whichever are fewer. An estimate from the average entry size would not do for a size
+   * limit: after the removal of many small entries, it would be far too low for the large ones that remain.
+   */
   #bytesWithout(from: number, to: number): number {
     const of = (start: number, end: number): number => this.#bytesIn(this.#root, this.#size, this.#height, start, end);
     return 2 * (to - from) <= this.#size ? this.#bytes - of(from, to) : of(0, from) + of(to, this.#size);
   }
 
-  /** The size of the entries from `from` to `to`, relative to the first entry of a node with `count` entries. */
+  /**
+   * Returns the size in bytes of the entries at the positions from `from` up to `to` in the subtree of the node `id`. The
+   * positions are relative to that subtree, which has `count` entries.
+   */
   #bytesIn(id: number, count: number, height: number, from: number, to: number): number {
     const [start, end] = [Math.max(from, 0), Math.min(to, count)];
     if (start >= end) return 0;
@@ -438,7 +488,10 @@ export class CountedIndex {
     return bytes;
   }
 
-  /** Removes the first entry as long as the rest is too large. It reads these entries, so `bytes` stays exact. */
+  /**
+   * Removes entries from the start of the tree as long as `isTooLarge` returns true for the number and the size of the remaining
+   * entries. It reads the removed entries, so the tree's size in `bytes` stays exact.
+   */
   removeWhile(isTooLarge: (size: number, bytes: number) => boolean): void {
     let [size, bytes] = [this.#size, this.#bytes];
     if (!isTooLarge(size, bytes)) return;
@@ -500,7 +553,9 @@ export class CountedIndex {
     return position;
   }
 
-  /** With the size of the tree as `rank`, the position after the last entry. */
+  /**
+   * Returns the position of the entry with this rank. If `rank` is the size of the tree, it is the position after the last entry.
+   */
   #select(rank: number): Position {
     if (this.#lastSearch?.target === rank) return this.#lastSearch.position;
     const path = new Array<Step>(this.#height);
@@ -522,7 +577,7 @@ export class CountedIndex {
     return position;
   }
 
-  /** The leaves, starting with the one that contains `rank`, and where in it the entry is. */
+  /** Yields the leaves, starting with the one that contains `rank`, each with the position at which to start in it. */
   *#leavesFrom(rank: number, reverse: boolean): Generator<Pick<Position, "leaf" | "offset" | "index">> {
     if (rank < 0 || rank >= this.#size) return;
     let position = this.#select(rank);
@@ -568,7 +623,10 @@ export class CountedIndex {
     this.#size++;
   }
 
-  /** Gives an entry at an end of a full leaf its own leaf. Appending or prepending one by one then leaves full nodes. */
+  /**
+   * Inserts an entry before the first or after the last entry of a full leaf, by giving the new entry a leaf of its own. Unlike
+   * splitting the leaf in the middle, this leaves full nodes behind when entries are appended or prepended one by one.
+   */
   #addLeaf({ path, leafId, leaf, count, index }: Position, entry: ByteString): void {
     const [left, leftCount, right] = index === 0 ? [entry, 1, leaf] : [leaf, count, entry];
     const low = separator(keyAt(left, spotInLeaf(left, leftCount - 1).offset), keyAt(right, 0));
@@ -595,7 +653,7 @@ export class CountedIndex {
     const { path, leafId, leaf, count, index, offset } = position;
     const end = entryEnd(leaf, offset);
     this.#bytes -= end - offset;
-    // A queue empties the leaf at its end soon. To merge that leaf would be wasted work.
+    // A queue soon empties the leaf at its end, so merging that leaf would be wasted work.
     const isAtEdge = position.before === 0 || position.before + count === this.#size;
     if (count === 1 || (!isAtEdge && isMergeDue(count - 1, leaf.length + offset - end))) {
       const { keys, values } = unpackLeaf(leaf);
@@ -638,7 +696,10 @@ export class CountedIndex {
     this.#setRoot(children);
   }
 
-  /** Replaces one child of a node by others. Returns the nodes that replace the parent. */
+  /**
+   * Replaces one child of an inner node by the nodes `children`. `step` identifies the inner node and the child. Returns the
+   * nodes that in turn replace the inner node: several if it had to be split, and none if it is now empty.
+   */
   #replaceChild(step: Step, children: Child[], height: number, above: Step | undefined, isShrinking: boolean): Child[] {
     const { id, spot } = step;
     const record = withAllCounts(step.record, step.total);
@@ -667,7 +728,9 @@ export class CountedIndex {
     });
   }
 
-  /** Merges the child at `slot` with a neighbour if it is small and both fit into one node. */
+  /**
+   * Merges the child with the index `slot` of an inner node with a neighbour, if that child is small and both fit into one node.
+   */
   #tryMerge(parent: Inner, slot: number, height: number): void {
     const small = this.#read(parent.ids[slot]!);
     if (!isSmall(height === 0 ? parent.counts[slot]! : 0, small.length)) return;
@@ -681,7 +744,10 @@ export class CountedIndex {
     parent.lows.splice(left + 1, 1);
   }
 
-  /** The record of a child merged with its right neighbour, or undefined if it would be too large. */
+  /**
+   * Returns the encoded node that results from merging the child with the index `left` and its right neighbour. Returns undefined
+   * if that node would be too large.
+   */
   #merged(parent: Inner, left: number, height: number): ByteString | undefined {
     const leftRecord = this.#read(parent.ids[left]!);
     const rightRecord = this.#read(parent.ids[left + 1]!);
@@ -698,7 +764,10 @@ export class CountedIndex {
     return withAllCounts(leftRecord, parent.counts[left]!) + packInner(other);
   }
 
-  /** The nodes that replace the root. The first one still has its id. */
+  /**
+   * Makes `children`, the nodes that have resulted from a change of the root, the new top of the tree. Several nodes get a new
+   * root above them, and a root with a single child is removed. The first node still has the id of the old root.
+   */
   #setRoot(children: Child[]): void {
     if (children.length === 0) {
       this.#root = 0;
@@ -727,7 +796,11 @@ export class CountedIndex {
     this.#rootRecord = record;
   }
 
-  /** Removes the entries from `from` to `to`, relative to the child's first entry. Returns the rest of the child. */
+  /**
+   * Removes the entries at the positions from `from` up to `to` from the subtree `child`. The positions are relative to that
+   * subtree. Returns what is left of it, or undefined if nothing is. `entryBytes` is the average size of an entry, for the nodes
+   * that are dropped without being read.
+   */
   #cut(child: Child, height: number, from: number, to: number, entryBytes: number): Child | undefined {
     if (from <= 0 && to >= child.count) {
       // A leaf with one entry may be large. To delete it, the state has to read it.
@@ -786,7 +859,10 @@ export class CountedIndex {
     return children;
   }
 
-  /** Writes one level of inner nodes. Each has at least two children. */
+  /**
+   * Builds one level of a new tree: groups `children` under new inner nodes, writes those nodes, and returns them. Each has at
+   * least two children.
+   */
   #writeInners(children: readonly Child[]): Child[] {
     const parents: Child[] = [];
     for (let start = 0; start < children.length; ) {
@@ -854,26 +930,33 @@ export class CountedIndex {
   }
 }
 
-/** Whether rewriting the other entries with `replaceAll` is faster than removing `count` scattered entries. */
+/**
+ * Whether `count` scattered entries are so large a part of a tree with `size` entries that rebuilding the tree from the others,
+ * with `replaceAll`, is faster than removing them one by one.
+ */
 export function isLargePart(count: number, size: number): boolean {
   return count > 1 && 8 * count > size;
 }
 
-/** Whether to try to merge a node. If that fails, it is tried again when half of the entries are left. */
+/**
+ * Whether to try to merge a tree node that has just lost an entry with a neighbour. This is true only if the node is small and
+ * its number of entries is a power of two. So if a merge is not possible, the next attempt comes only after the node has lost
+ * half of its entries.
+ */
 function isMergeDue(entries: number, bytes: number): boolean {
   return (entries & (entries - 1)) === 0 && isSmall(entries, bytes);
 }
 
 const BULK_MIN = 128;
 
-/** Whether adding `count` entries is faster with `replaceAll`, which also writes the `size` present ones again. */
+/** Whether adding `count` entries is faster with `replaceAll`, which also rewrites the `size` existing ones. */
 export function isBulk(count: number, size: number): boolean {
   return count >= BULK_MIN && count >= size;
 }
 
 const PREFIX_BYTES = 6;
 
-/** Sorts entries by key. Of those with the same key, only the last one stays. */
+/** Sorts entries by key. Of entries with the same key, only the last one stays. */
 function inOrder(entries: readonly TreeEntry[]): readonly TreeEntry[] {
   // Most keys differ in their first bytes, and numbers are compared faster than texts.
   const prefixes = Float64Array.from(entries, ([key]) => readU48(key.padEnd(PREFIX_BYTES, "\0"), 0));
@@ -897,7 +980,7 @@ function sorted({ keys, values }: Leaf): Leaf {
   return { keys: entries.map(([key]) => key), values: entries.map(([, value]) => value) };
 }
 
-/** Those of `wanted` that `entries` does not have. Both are in ascending order. */
+/** Returns the entries of `wanted` that `entries` lacks or has with another value. Both must be in ascending order. */
 function changesOf(entries: Iterable<TreeEntry>, wanted: readonly TreeEntry[]): readonly TreeEntry[] {
   const present = new Set<TreeEntry>();
   let next = 0;
@@ -909,7 +992,7 @@ function changesOf(entries: Iterable<TreeEntry>, wanted: readonly TreeEntry[]): 
   return wanted.filter((entry) => !present.has(entry));
 }
 
-/** Two sequences in ascending order as one. An entry of `changes` replaces one with the same key. */
+/** Merges two sequences that are in ascending order. An entry of `changes` replaces one with the same key. */
 function* merged(entries: Iterable<TreeEntry>, changes: readonly TreeEntry[]): Generator<TreeEntry> {
   let next = 0;
   for (const entry of entries) {
@@ -928,7 +1011,7 @@ function* valuesOnly(values: readonly ByteString[]): Generator<TreeEntry> {
   for (const value of values) yield ["", value];
 }
 
-/** The entries for which `keep` returns true. */
+/** Yields the tree entries for which `keep` returns true. `keep` also gets the position of each entry in `entries`, from 0. */
 export function* filtered(
   entries: Iterable<TreeEntry>,
   keep: (entry: TreeEntry, rank: number) => boolean,
@@ -941,7 +1024,10 @@ export function nodeKey(prefix: ByteString, node: number): ByteString {
   return prefix + varint(node);
 }
 
-/** The low of the child that a step leads to; that of the root without a step. */
+/**
+ * Returns the lower bound of the keys in a child node. `step` is the parent with the position of that child. It is undefined for
+ * the root, whose lower bound is the empty string.
+ */
 const lowOf = (step: Step | undefined): ByteString => (step === undefined ? "" : lowAt(step.record, step.spot));
 
 function innerOf(children: readonly Child[]): Inner {

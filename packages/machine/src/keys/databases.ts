@@ -23,7 +23,11 @@ interface DatabasesParts {
 export type LocatedDerivedIndex = DerivedIndex & { readonly database: number };
 
 const INDEXES_PER_STEP = 16;
-/** The kernel selects a database for each command of a tenant, so that costs no steps. The counters stop a module that repeats it. */
+/**
+ * The work that is charged for selecting a database, in ticks. A tick is the unit of the work counter in counted code, about 4
+ * ns. Selecting costs no steps, because the kernel selects a database for each command of a tenant. The ticks still make the
+ * counter stop a module that switches databases in a loop.
+ */
 const SELECT_TICKS = 256;
 
 /** Size of the keys and values of all databases. */
@@ -52,14 +56,15 @@ export class Databases {
     this.#tenants = parts.tenants;
   }
 
-  /** The database that `keys` uses. */
+  /** The number of the selected database, in which commands currently read and write keys. */
   get selected(): number {
     return this.#meta.database;
   }
 
   /**
-   * The bytes that the selected database may still take, with the tolerance above `maxmemory` and above the quota of its tenant. It
-   * limits data that grows after the checks of a command, such as change records.
+   * The number of bytes that may still be added to the selected database before a hard limit is reached. The hard limits are
+   * `maxmemory` and the tenant's quota, each multiplied by `BYTES_TOLERANCE`. They bound the data that is added after a command
+   * has passed the normal checks against `maxmemory` and the quota, such as the entries of feeds.
    */
   get spareBytes(): number {
     const meta = this.#meta;
@@ -70,7 +75,7 @@ export class Databases {
     );
   }
 
-  /** Chooses the database for `keys`. */
+  /** Selects the database in which commands read and write keys. */
   select(database: number): void {
     const meta = this.#meta;
     if (database === meta.database) return;
@@ -81,7 +86,10 @@ export class Databases {
     this.#headers.select(database, meta.keyspace);
   }
 
-  /** Runs a function in another database. After an exception, undoing the command returns to the present one. */
+  /**
+   * Runs a function with another database selected, and then selects the previous one again. If the function throws, this method
+   * does not restore the selection, because undoing the failed command does that.
+   */
   visit<Result>(database: number, run: () => Result): Result {
     const current = this.#meta.database;
     this.select(database);
@@ -90,7 +98,10 @@ export class Databases {
     return result;
   }
 
-  /** Removes the keys of the selected database. Outside of tenants, it also flushes the other numbered databases. */
+  /**
+   * Runs FLUSHALL. For a tenant, it removes the keys of the tenant's database. Otherwise it removes the keys of all databases
+   * that belong to no tenant.
+   */
   flushAll(): void {
     const others = isTenant(this.selected) ? [] : [...this.#meta.databases.all.keys()];
     for (const database of others) if (!isTenant(database)) this.visit(database, () => this.#keys.flush());
@@ -109,19 +120,25 @@ export class Databases {
       .sort((one, other) => one.id - other.id);
   }
 
-  /** Removes the counts of a database that is empty and is not selected. */
+  /** Discards the counters, such as the number of keys, of a database that is empty and is not selected. */
   forget(database: number): void {
     this.#meta.databases = this.#meta.databases.without(database);
   }
 
-  /** Undefined if the keyspace was flushed. */
+  /**
+   * Returns the database whose keys are currently stored under the id `keyspace`. Returns undefined if there is none, because
+   * FLUSHDB or FLUSHALL has given that database a new id.
+   */
   withKeyspace(keyspace: number): number | undefined {
     if (keyspace === this.#meta.keyspace) return this.#meta.database;
     for (const [database, other] of this.#meta.databases.all) if (other.keyspace === keyspace) return database;
     return undefined;
   }
 
-  /** Chooses the database with a keyspace. Returns false if the keyspace was flushed. */
+  /**
+   * Selects the database whose keys are currently stored under the id `keyspace`. Returns false if there is none, because FLUSHDB
+   * or FLUSHALL has given that database a new id.
+   */
   selectKeyspace(keyspace: number): boolean {
     const database = this.withKeyspace(keyspace);
     if (database !== undefined) this.select(database);
@@ -148,7 +165,11 @@ export class Databases {
     this.select(current);
   }
 
-  /** Without its change capture, an output would count as data. */
+  /**
+   * Deletes the streams to which the selected database's change captures, such as feeds, write. SWAPDB calls it because it moves
+   * the keys, including these streams, to the other database, but leaves the captures where they are. A stream is exempt from
+   * `maxmemory` and quotas only while it belongs to a capture, so a moved stream would suddenly count against them.
+   */
   #removeOutputs(): void {
     for (const { output } of this.#derivedIndexes.all)
       if (output !== undefined && output.bytes > 0)

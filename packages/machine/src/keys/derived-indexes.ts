@@ -38,38 +38,63 @@ import type { KeyEntry } from "./headers.ts";
 
 export const isCapture = ({ type }: DerivedIndex): boolean => type === "all";
 
-/** What the keyspace knows about a change. */
+/**
+ * A change of a key, in the form in which it is reported to the derived indexes. `before` and `entry` describe the key before and
+ * after the change.
+ */
 interface Report extends Pick<IndexedChange, "key" | "entry" | "kind"> {
   readonly before: KeyEntry | undefined;
   readonly event: string;
-  /** The collection that a command has saved. */
+  /** The list, hash or other collection that the command has edited and saved under the key, if any. */
   readonly edited: Collection | undefined;
 }
 
-/** A change as a capture sees it. `edits` lead from `before` to `entry`; they are undefined if the key has got another value as a whole. */
+/**
+ * A change of a key, as it is passed to a change capture: a derived index, such as a feed, that records the changes of keys of
+ * all types. `edits` are the changes of elements that turn the old value (`before`) into the new one (`entry`). They are
+ * undefined if the value was replaced as a whole.
+ */
 export interface CaptureChange extends Omit<Report, "edited"> {
-  /** Of the tree with the elements: in a sorted set and a stream, the second one. */
+  /**
+   * The edits of the B+ tree that holds the elements of the changed collection. Sorted sets and streams have two trees. For a
+   * sorted set, these are the edits of the tree that maps members to scores, and for a stream those of the tree of entries.
+   */
   readonly edits: readonly TreeEdit[] | undefined;
-  /** A command has made the change, so the change capture may refuse it. Expiry and eviction cannot be refused. */
+  /**
+   * Whether a command has made the change. Only then may the module that records the change refuse it; expiry and eviction cannot
+   * be refused.
+   */
   readonly isOfCommand: boolean;
 }
 
 export interface ChangeRecord {
   readonly words: readonly ByteString[];
-  /** Equal for the change records of one transaction. */
+  /** A number that is equal for all change records of one transaction. */
   readonly transaction: number;
-  /** The total size of the capture's change records in this commit, up to this one. */
+  /**
+   * The total size of the change records that the same feed, or other change capture, has emitted in this commit, including this
+   * one.
+   */
   readonly total: number;
 }
 
-/** `entry` is undefined if the key is gone, or has another type now. */
+/**
+ * A change of a key that a derived index covers. `entry` is the key's new type, value and expiry. It is undefined if the key is
+ * gone, or has another type now.
+ */
 export interface IndexedChange {
   readonly derivedIndex: DerivedIndex;
   readonly key: ByteString;
   readonly entry: KeyEntry | undefined;
-  /** `expiry`: only the expiry of the key has changed. `fields`: expired fields of a hash were removed. */
+  /**
+   * The kind of change. `expiry`: only the expiry of the key has changed. `fields`: expired fields of a hash were removed.
+   * `content`: any other change.
+   */
   readonly kind: "content" | "expiry" | "fields";
-  /** For a key that is gone. The module schedules larger work, so that a command can remove any key. */
+  /**
+   * The steps that the module may use now to remove a deleted key from its index. If it needs more, it must schedule the work for
+   * later, so that deleting a key never exceeds the step limit of a command.
+   */
   readonly stepsMax: number;
 }
 
@@ -90,30 +115,52 @@ interface DerivedIndexParts {
 }
 
 const DEFINITIONS = "dd";
-/** To pack and unpack the state of a change capture. The table of all derived indexes is copied too. */
+/**
+ * The fixed steps for storing the state of a change capture, such as a feed. They pay for encoding and decoding the state, and
+ * for copying the table of all derived indexes.
+ */
 const KEEP_STEPS = 40;
-/** For each change capture at a flush. The command pays them: a flush takes so few steps that a script could repeat it for a minute. */
+/**
+ * The steps that a command such as FLUSHDB, which replaces all keys of a database, pays for each feed or other change capture of
+ * that database. The command must detach each capture and attach it again, which takes time. Without this charge, a script could
+ * repeat the command for a minute before it reached its step limit.
+ */
 const DETACH_STEPS = 4;
 const CHANGE_RECORD_STEPS = 12;
 const CHANGE_RECORD_WORD_BYTES = 2;
 const NONE: readonly DerivedIndex[] = [];
 const PREFIXES_PER_STEP = 16;
-/** Bytes that each record adds to the size of the data, besides its key and value. */
+/** The bytes that each record of a derived index counts against `maxmemory` and quotas, on top of its key and value. */
 const RECORD_BYTES = 24;
-/** For the removal of one key from all derived indexes: this share of the steps that a command has left, and at most those of a commit. */
+/**
+ * The fraction of a command's remaining steps that removing one key from all derived indexes may use. That amount is also capped
+ * at the setting `stepsPerCommit`.
+ */
 const REMOVAL_SHARE = 1 / 4;
 /**
- * The nth change capture of a database has 1/n of these shares of a command's limits, so a later one takes nothing from an earlier one.
- * One change may use half of what is left.
+ * The fraction of a command's step limit that a passive change capture may use in addition to the command's own steps.
+ * `PASSIVE_BYTES_SHARE` is the same for the byte limit. A passive change capture, such as a feed, records changes of keys and
+ * cannot make the command fail.
+ *
+ * The nth capture of a database gets 1/n of these fractions, so adding a capture never lowers the limits of the earlier ones.
+ * Recording one change may use half of what the capture has left.
  */
 const PASSIVE_STEPS_SHARE = 1 / 2;
 const PASSIVE_BYTES_SHARE = 1 / 4;
 /**
- * The first passive capture also gets at most this share of the memory of a command. The shares of 16 captures add up to 3.4 times
- * as much, and their output is a second copy. Both must fit beside the records of the command.
+ * The largest fraction of a command's memory limit that the first passive change capture of a database may use to record the
+ * command's changes. Such a capture, for example a feed, records changes of keys and cannot make the command fail.
+ *
+ * The fraction is small because the memory of all captures must fit together with the command's own records. The nth capture gets
+ * 1/n of this fraction, so 16 captures together get 3.4 times the fraction. Writing the recorded changes to the captures' streams
+ * then makes a second copy of them.
  */
 const PASSIVE_MEMORY_SHARE = 1 / 20;
-/** If the change captures of a tenant have used up their steps, each has these, and 1/n of the steps that the command has used. */
+/**
+ * The steps that a change capture, such as a feed, may still use to record the changes of one command after its tenant's step
+ * quota for captures is used up. On top of that, the first capture of the database may use as many steps as the command itself
+ * has used, the second capture half as many, the third a third, and so on.
+ */
 const PASSIVE_STEPS_MIN = 64;
 const OVERFLOW_STEPS = 100;
 
@@ -123,21 +170,37 @@ const recordsPrefix = (keyspace: number, id: number): ByteString => `dr${u48(key
 export const isDue = ({ dueAt }: DerivedIndex, time: Millis): boolean => dueAt !== 0 && dueAt <= time;
 
 export class DerivedIndexes {
-  /** Returns its work in steps. */
+  /** The hook that updates a derived index for a changed key. It returns its work in steps. */
   onChange: (change: IndexedChange) => number = () => 0;
   onCaptureChange: (capture: DerivedIndex, change: CaptureChange | undefined) => number = () => 0;
   onCaptureOverflow: DerivedIndexes["onCaptureChange"] = () => 0;
-  /** Grows between transactions. Its value differs between replicas. */
+  /**
+   * A counter that increases between transactions. Each recorded change of a key is tagged with it, so that the changes of one
+   * transaction can be grouped. Its value differs between replicas.
+   */
   transaction = 0;
-  /** The sum of these results in this process, without work that was undone. Only a difference is the same on all replicas. */
+  /**
+   * The total steps that this process has spent on derived indexes, without work that was undone. Use only the difference between
+   * two readings: the total differs between replicas, but the same work increases it equally on all of them.
+   */
   steps = 0;
-  /** The size of all change records so far, also of undone ones. Only a difference is the same on all replicas. */
+  /**
+   * The total size of the change records that feeds and other change captures have emitted in this process, including undone
+   * ones. The total differs between replicas; only its increase during the same work is equal on all of them.
+   */
   changeRecordBytes = 0;
   #changeRecords = new Map<number, ChangeRecord[]>();
-  /** For each change record, the list that contains it. */
+  /**
+   * The undo log for change records, in which feeds and other change captures note the keys that this commit has changed. Each
+   * capture collects its records in its own list. This array has one element for each added record: the list that received it. So
+   * the additions can be undone in reverse order.
+   */
   readonly #changeRecordOrder: ChangeRecord[][] = [];
   readonly #parts: DerivedIndexParts;
-  /** At the end of the last commit. */
+  /**
+   * The definitions of the derived indexes at the end of the last commit. `seal` compares them with the current definitions to
+   * find those that have changed.
+   */
   #sealed: Meta["derivedIndexes"];
 
   constructor(parts: DerivedIndexParts) {
@@ -158,14 +221,15 @@ export class DerivedIndexes {
   }
 
   /**
-   * Expiry, scheduled work and eviction each stop after this many steps for derived indexes, and continue in the
-   * next commit. They also get the steps that the commit has used for derived indexes, so that they keep up with any load.
+   * The base number of steps that each kind of background work (expiry, scheduled work and eviction) may use in one commit to
+   * update derived indexes. The steps that the commit has already spent on derived indexes are added to this number, so that
+   * background work keeps up with any rate of writes. Work beyond that sum waits for the next commit.
    */
   get stepsPerCommit(): number {
     return Math.ceil(this.#parts.config.stepsPerCommit / 10);
   }
 
-  /** The log time of the earliest scheduled work; `Infinity` if there is none. */
+  /** The earliest log time for which any derived index has scheduled work; `Infinity` if there is none. */
   get dueAt(): Millis {
     let earliest = Number.POSITIVE_INFINITY;
     for (const all of this.#parts.meta.derivedIndexes.values())
@@ -182,8 +246,8 @@ export class DerivedIndexes {
   }
 
   /**
-   * Creates a derived index. The module limits their number and the size of their definitions. It also adds the keys that exist
-   * already.
+   * Creates a derived index. The calling module must limit the number of its indexes and the size of their definitions. It must
+   * also add the keys that exist already.
    */
   create(definition: Omit<DerivedIndex, "id" | "dueAt">): DerivedIndex {
     // The definition stays in memory, so it must not share the memory of the command's words.
@@ -193,18 +257,24 @@ export class DerivedIndexes {
     return derivedIndex;
   }
 
-  /** Tells the kernel that the hook `nextWork` has work for this derived index. */
+  /** Schedules the hook `nextWork` to run for this derived index as soon as possible. */
   wake(derivedIndex: DerivedIndex): void {
     this.schedule(derivedIndex, this.#parts.meta.time);
   }
 
-  /** The hook `nextWork` runs when log time has reached `at`, or an earlier time that is scheduled already. */
+  /**
+   * Schedules the hook `nextWork` to run for this derived index at the log time `at`, unless an earlier time is scheduled
+   * already.
+   */
   schedule({ id }: DerivedIndex, at: Millis): void {
     const derivedIndex = this.all.find((each) => each.id === id)!;
     if (derivedIndex.dueAt === 0 || derivedIndex.dueAt > at) this.#update({ ...derivedIndex, dueAt: Math.max(1, at) });
   }
 
-  /** Ends the schedule of a derived index and returns that index, if it is due. */
+  /**
+   * If the scheduled work of the derived index with this id is due, clears its scheduled time and returns the index. Otherwise
+   * returns undefined.
+   */
   takeDue(id: number): DerivedIndex | undefined {
     const derivedIndex = this.all.find((each) => each.id === id);
     if (derivedIndex === undefined || !isDue(derivedIndex, this.#parts.meta.time)) return undefined;
@@ -212,7 +282,10 @@ export class DerivedIndexes {
     return derivedIndex;
   }
 
-  /** Emits a change record, and returns the work in steps. The command pays for it as for a stored record. */
+  /**
+   * Emits a change record, which describes one change of a key for a change capture such as a feed. The module gets the record
+   * back at the end of the commit. The running command is charged as if it had stored the record. Returns the work in steps.
+   */
   addChangeRecord({ id, output }: DerivedIndex, words: readonly ByteString[]): number {
     const { budget } = this.#parts;
     let bytes = 0;
@@ -230,12 +303,18 @@ export class DerivedIndexes {
     return CHANGE_RECORD_STEPS + words.length + (bytes >>> 7);
   }
 
-  /** Returns the change records that a capture has emitted in this commit. */
+  /**
+   * Returns the change records that this derived index has emitted in the current commit. Only a change capture, such as a feed,
+   * emits such records. Each of them describes a change of a key.
+   */
   changeRecordsOf({ id }: DerivedIndex): readonly ChangeRecord[] {
     return this.#changeRecords.get(id) ?? [];
   }
 
-  /** The position for `undoChangeRecords`. */
+  /**
+   * The number of change records that were emitted in this commit. Passing it to `undoChangeRecords` later removes all newer
+   * ones.
+   */
   get changeRecordCount(): number {
     return this.#changeRecordOrder.length;
   }
@@ -244,7 +323,10 @@ export class DerivedIndexes {
     while (this.#changeRecordOrder.length > count) this.#changeRecordOrder.pop()!.pop();
   }
 
-  /** The change records of this commit by the id of their capture. */
+  /**
+   * Removes and returns the change records of this commit, grouped by the id of the change capture, such as a feed, that has
+   * emitted them.
+   */
   takeChangeRecords(): ReadonlyMap<number, readonly ChangeRecord[]> {
     const changeRecords = this.#changeRecords;
     this.#changeRecords = new Map();
@@ -252,14 +334,17 @@ export class DerivedIndexes {
     return changeRecords;
   }
 
-  /** Replaces the state of a change capture. */
+  /** Replaces the state that a module keeps with one of its change captures, such as a feed. */
   keep({ id }: DerivedIndex, state: ByteString): void {
     const { budget, meta } = this.#parts;
     budget.step(KEEP_STEPS + (meta.derivedIndexes.size >>> 3) + (state.length >>> 6));
     this.#update({ ...this.all.find((each) => each.id === id)!, state: copyOf(state) });
   }
 
-  /** This many bytes of the output of a passive capture do not count as data. The number follows if the stream shrinks. */
+  /**
+   * Sets how many bytes of a change capture's output, such as the stream of a feed, are exempt from `maxmemory` and from quotas.
+   * If the stream shrinks later, the exempt amount is lowered automatically.
+   */
   exempt({ id }: DerivedIndex, bytes: number): void {
     const capture = this.all.find((each) => each.id === id)!;
     const { output } = capture;
@@ -269,9 +354,14 @@ export class DerivedIndexes {
   }
 
   /**
-   * The size that the output of a change capture may have. The outputs share a limit of their own, as large as `maxmemory` and as
-   * the quota of a tenant. An output also gets an equal share that others have filled; they shrink with their next change
-   * records. Until then, the limit is doubled.
+   * Returns the maximum size of the stream to which a change capture, such as a feed, writes.
+   *
+   * These streams do not count against `maxmemory` or a tenant's quota, but have limits of their own. All streams together may
+   * use as many bytes as `maxmemory`, and all streams of a tenant as many as its quota.
+   *
+   * A stream may use the part of each limit that the other streams leave free, but it gets at least an equal share of the limit.
+   * Streams that have more than their share are trimmed only when they get their next entries. Until then, all streams together
+   * may use up to twice the limit.
    */
   outputBytesMax({ id, output }: DerivedIndex): number {
     if (output === undefined) return Infinity;
@@ -291,7 +381,13 @@ export class DerivedIndexes {
     return Math.min(shareOf(quota, [this.all]), shareOf(meta.dataBytesMax, meta.derivedIndexes.values()));
   }
 
-  /** Call it before the current database gets another keyspace, and `attachCaptures` afterwards. The outputs must be gone by then. */
+  /**
+   * Removes the change captures, such as feeds, from the selected database, and returns them.
+   *
+   * Call this method before FLUSHDB or SWAPDB replaces the database's keys, and pass its result to `attachCaptures` afterwards,
+   * so that the captures stay with their database. Before that second call, the streams to which the captures write must have
+   * been removed.
+   */
   detachCaptures(): readonly DerivedIndex[] {
     const captures = this.all.filter(isCapture);
     if (captures.length === 0) return captures;
@@ -326,7 +422,7 @@ export class DerivedIndexes {
     return new DerivedIndexRecords(this.#parts, recordsPrefix(this.#parts.meta.keyspace, id));
   }
 
-  /** The keyspace calls it after each change. */
+  /** Passes a change of a key to the derived indexes that cover the key. `Keyspace` calls it after each change. */
   report(report: Report): void {
     const { key, before, entry, kind } = report;
     let change: CaptureChange | undefined;
@@ -352,7 +448,11 @@ export class DerivedIndexes {
     budget.step(Math.floor(compared / PREFIXES_PER_STEP));
   }
 
-  /** `rank` counts the change captures of the database from 1. */
+  /**
+   * Passes a change of a key to a change capture, which is a derived index that records such changes, as a feed does. Returns the
+   * work in steps. `rank` is the capture's position among the captures of its database, counted from 1. The higher the rank, the
+   * fewer steps and bytes the capture may use to record the change.
+   */
   #tell(capture: DerivedIndex, rank: number, change: CaptureChange | undefined): number {
     const { budget, meta } = this.#parts;
     if (capture.output === undefined) return this.onCaptureChange(capture, change);
@@ -382,7 +482,11 @@ export class DerivedIndexes {
     return { steps: Math.max(0, Math.floor(steps)), bytes: Math.floor(bytes) };
   }
 
-  /** Ends a commit. The definitions of change captures are written only now, so that no command pays for them. */
+  /**
+   * Writes to the store the definitions of those change captures, such as feeds, that were created or changed in this commit, and
+   * deletes those of removed captures. Call it at the end of each commit. The writes wait until then so that no command is
+   * charged for them.
+   */
   seal(): void {
     const { batch, meta } = this.#parts;
     const [before, after] = [this.#sealed, meta.derivedIndexes];
@@ -403,7 +507,7 @@ export class DerivedIndexes {
     if (!isCapture(derivedIndex)) batch.put(definitionKey(meta.keyspace, derivedIndex.id), pack(derivedIndex));
   }
 
-  /** Savepoints keep the previous map. */
+  /** Replaces the derived indexes of the selected database. It copies the map, because savepoints keep the previous one. */
   #replace(all: readonly DerivedIndex[]): void {
     const { meta } = this.#parts;
     const byKeyspace = new Map(meta.derivedIndexes);
@@ -413,7 +517,11 @@ export class DerivedIndexes {
   }
 }
 
-/** Takes the edits, because a command can save a collection again. */
+/**
+ * Converts a reported change of a key to the form that change captures, such as feeds, get. If the key is a collection, the
+ * collection's list of edited elements is moved to the result, and so emptied. Otherwise a command that saves the same collection
+ * twice would report those edits twice.
+ */
 function captureChange({ key, before, entry, kind, event, edited }: Report, isOfCommand: boolean): CaptureChange {
   let edits = kind === "expiry" ? [] : (edited?.scores ?? edited?.index)?.edits?.splice(0);
   for (const field of edited?.expiries?.takeEdited() ?? []) edits?.push({ kind: "key", key: field });
@@ -421,7 +529,10 @@ function captureChange({ key, before, entry, kind, event, edited }: Report, isOf
   return { key, before, entry, kind, event, edits, isOfCommand };
 }
 
-/** The records of one derived index. A key is not empty, and has room for 1,486 bytes. Call `save` after the last write. */
+/**
+ * Reads and writes the records of one derived index. The key of a record must have 1 to 1,486 bytes. Call `save` after the last
+ * write.
+ */
 export class DerivedIndexRecords implements StoreReader {
   readonly #parts: DerivedIndexParts;
   readonly #prefix: ByteString;
@@ -447,7 +558,7 @@ export class DerivedIndexRecords implements StoreReader {
       .map(([key, value]) => [key.slice(prefix.length), value]);
   }
 
-  /** `undefined` deletes the record. */
+  /** Writes a record, or deletes it if `value` is undefined. */
   set(key: ByteString, value: ByteString | undefined): void {
     const { batch } = this.#parts;
     const storeKey = this.#prefix + key;

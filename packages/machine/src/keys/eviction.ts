@@ -28,49 +28,74 @@ interface EvictionParts {
   readonly tenants: Tenants;
 }
 
-/** Keys from one place of a sample. */
+/** The number of consecutive keys that eviction reads at one random position of a database, as candidates. */
 const SAMPLE = 16;
 const PLACES_MAX = 8;
-/** At most this share of the candidates in a sample is removed. */
+/**
+ * Eviction reads a random sample of keys, and evicts the best candidates in it. This is the largest fraction of a sample's
+ * candidates that it evicts.
+ */
 const REMOVED_SHARE = 1 / 4;
-/** After so many samples without a key that may be removed, the data counts as full. */
+/**
+ * The number of consecutive random samples without a key that may be evicted, after which eviction gives up. Commands that add
+ * data are then refused.
+ */
 const FAILURES_MAX = 64;
 const POSITIONS = 2 ** 48;
-/** A state without keys takes memory, too. With a limit below it, no command can add data. */
+/** The size with which a state without keys counts against `maxmemory`. With a limit below it, no command can add data. */
 const EMPTY_BYTES = 64;
 
 const excessBytes = (meta: Meta): number => EMPTY_BYTES + dataBytes(meta) - meta.dataBytesMax;
 const exceedsLimit = (meta: Meta): boolean => excessBytes(meta) > 0;
 
-/** Whether later commits will remove more keys. */
+/** Whether the data exceed `maxmemory` and can be evicted, so that later commits will remove more keys. */
 export function isEvicting(meta: Meta): boolean {
   return meta.dataBytesMax > 0 && meta.isFull === 0 && exceedsLimit(meta);
 }
 
-export interface EvictionLimits {
-  /** The keys that a commit removes. */
+/**
+ * An amount of eviction work: the number of keys to evict, and the steps for updating the derived indexes that cover those keys.
+ */
+interface EvictionWork {
   readonly keys: number;
-  /** It removes up to this many while the data is larger than `bytesBefore`, because one large value can displace many keys. */
-  readonly keysMax: number;
-  readonly bytesBefore: number;
-  /** The work for the derived indexes of the keys. */
   readonly indexSteps: number;
 }
 
-/** The eviction of one commit. */
+export interface EvictionLimits {
+  /** The total size of all keys and values before the commit. */
+  readonly bytesBefore: number;
+  /**
+   * The limit on the eviction work with which a commit makes room for the data that it has added itself. It applies while the
+   * data are larger than before the commit, and is meant to let the commit evict as many bytes as it has added. Eviction then
+   * keeps up even if one large value displaces many small keys, or if the displaced keys are expensive to remove because a
+   * derived index covers them.
+   */
+  readonly caused: EvictionWork;
+  /**
+   * The most eviction work that the commit may do to remove data that exceeded `maxmemory` already before the commit, for example
+   * because `maxmemory` was lowered.
+   */
+  readonly share: EvictionWork;
+}
+
+/** Evicts keys at the end of one commit, until the data is within `maxmemory` or the commit's limit for this work is reached. */
 export class Eviction {
   readonly #parts: EvictionParts;
   readonly #random: Random;
   readonly #limits: EvictionLimits;
-  readonly #stepsEnd: number;
   #removed = 0;
+  /**
+   * The total steps that had been spent on updating derived indexes when this eviction began. Evicting a key can update such
+   * indexes, and the increase of the total shows how many steps the eviction has caused in this way.
+   */
+  readonly #stepsBefore: number;
   #failures = 0;
 
   constructor(parts: EvictionParts, random: Random, limits: EvictionLimits) {
     this.#parts = parts;
     this.#random = random;
     this.#limits = limits;
-    this.#stepsEnd = parts.derivedIndexes.steps + limits.indexSteps;
+    this.#stepsBefore = parts.derivedIndexes.steps;
   }
 
   get #policy(): Policy {
@@ -81,13 +106,20 @@ export class Eviction {
     return this.#policy !== "noeviction" && this.#failures < FAILURES_MAX && dataBytes(this.#parts.meta) > 0;
   }
 
-  get continues(): boolean {
-    const [{ bytesBefore, keys, keysMax }, { derivedIndexes, meta }] = [this.#limits, this.#parts];
-    if (!exceedsLimit(meta) || !this.#canRemove || derivedIndexes.steps >= this.#stepsEnd) return false;
-    return this.#removed < (dataBytes(meta) > bytesBefore ? keysMax : keys);
+  get #limit(): EvictionWork {
+    const { bytesBefore, caused, share } = this.#limits;
+    return dataBytes(this.#parts.meta) > bytesBefore ? caused : share;
   }
 
-  /** Removes the best keys of one sample. */
+  get #hasIndexSteps(): boolean {
+    return this.#parts.derivedIndexes.steps - this.#stepsBefore < this.#limit.indexSteps;
+  }
+
+  get continues(): boolean {
+    return exceedsLimit(this.#parts.meta) && this.#canRemove && this.#hasIndexSteps && this.#removed < this.#limit.keys;
+  }
+
+  /** Evicts the best candidates of one random sample of keys. */
   removeSome(): void {
     const parts = this.#parts;
     const { meta } = parts;
@@ -100,7 +132,7 @@ export class Eviction {
       parts.keys.remove(key, "evicted");
       meta.evictedCount++;
       this.#removed++;
-      if (parts.derivedIndexes.steps >= this.#stepsEnd) break;
+      if (!this.#hasIndexSteps) break;
     }
   }
 
@@ -110,7 +142,7 @@ export class Eviction {
   }
 }
 
-/** A larger database is chosen more often. */
+/** Chooses a random database to evict from, with a probability in proportion to its size. */
 function chooseDatabase(meta: Meta, random: Random): number {
   let position = random.below(dataBytes(meta));
   const databases = [[meta.database, meta] as const, ...meta.databases.all].toSorted(([a], [b]) => a - b);
@@ -122,8 +154,9 @@ function chooseDatabase(meta: Meta, random: Random): number {
 }
 
 /**
- * Neighbours in the order of hashes are a random sample. If many keys must go, several places are sampled together: one place
- * alone can contain only keys that should stay.
+ * Returns a random sample of the selected database's keys, from which eviction chooses. Keys are stored in the order of their
+ * hashes, so consecutive keys at a random position form such a sample. If many keys must be evicted, the sample combines several
+ * positions, because the keys at a single position may all be ones that the eviction policy would rather keep.
  */
 function sampleKeys({ keys, meta, derivedIndexes }: EvictionParts, random: Random): readonly Candidate[] {
   const excessKeys = (excessBytes(meta) * keys.count) / Math.max(1, meta.dataBytes);
@@ -134,11 +167,11 @@ function sampleKeys({ keys, meta, derivedIndexes }: EvictionParts, random: Rando
     const fromStart = after.length < SAMPLE ? keys.walk("", SAMPLE - after.length).keys : [];
     for (const [key, entry] of [...after, ...fromStart]) sample.set(key, entry);
   }
-  // The entries of an output are no data, so their removal would make no room.
+  // The output of a change capture does not count as data, so evicting it would make no room.
   return [...sample].filter(([key]) => !derivedIndexes.all.some(({ output }) => output?.key === key));
 }
 
-/** The keys that may be removed, the best first. */
+/** Returns the keys of a sample that the policy may evict, the best candidate first. */
 function rank(sample: readonly Candidate[], policy: Policy, time: Millis): readonly Candidate[] {
   const onlyVolatile = policy.startsWith("volatile");
   const found = sample.filter(([, { type, expireAt }]) => !LEASES.has(type) && (expireAt !== 0 || !onlyVolatile));
@@ -149,7 +182,10 @@ function rank(sample: readonly Candidate[], policy: Policy, time: Millis): reado
   return found.toSorted(([, a], [, b]) => uses(a) - uses(b) || usedAt(a) - usedAt(b) || a.revision - b.revision);
 }
 
-/** Adds reads to the uses of their keys. */
+/**
+ * Updates the usage statistics of keys, on which the eviction policies `lru` and `lfu` are based. Each item of `reads` names a
+ * key, and says how often it was read.
+ */
 export function applyReads(parts: EvictionParts, reads: readonly KeyReads[]): void {
   for (const { database, key, count } of reads)
     if (parts.tenants.exists(database)) parts.databases.visit(database, () => parts.keys.touch(key, count));

@@ -9,18 +9,21 @@ import type { ByteString } from "../base/byte-string.ts";
 import { readU48, u48 } from "../base/packing.ts";
 import type { CountedIndex, TreeEntry, TreeState } from "./counted-index.ts";
 
-/** The part of a hash's header. Times are log time. */
+/** The part of a hash's header that describes the expiries of its fields. Times are log time. */
 export interface ExpiriesState {
   readonly tree: TreeState;
   /** The earliest expiry of a field; 0: none. */
   readonly first: Millis;
-  /** When the hash loses its last field; 0 if a field has no expiry. */
+  /** The time at which the last field of the hash expires; 0 if any field has no expiry. */
   readonly last: Millis;
 }
 
 const FIELD_AT = 7;
 
-/** Fields are keys of the hash's first tree. */
+/**
+ * The expiry times of the fields of one hash. The methods take a field in the encoded form under which the hash stores it (the
+ * result of `memberKey`), not as the name that the client sent.
+ */
 export class FieldExpiries {
   readonly #tree: CountedIndex;
 
@@ -33,19 +36,22 @@ export class FieldExpiries {
     return this.#tree.size / 2;
   }
 
-  /** The fields whose expiry has changed since the last call, if the tree keeps its edits. */
+  /**
+   * Returns the fields whose expiry has changed since the last call. The result is empty unless the underlying tree records its
+   * changes, which it does if the database has a change capture, such as a feed.
+   */
   takeEdited(): readonly ByteString[] {
     const edits = this.#tree.edits?.splice(0) ?? [];
     return edits.flatMap((edit) => (edit.kind === "key" && edit.key[0] === "f" ? [edit.key.slice(1)] : []));
   }
 
-  /** 0: never. */
+  /** Returns the expiry of a field; 0 if it never expires. */
   get(field: ByteString): Millis {
     const at = this.#tree.get(`f${field}`);
     return at === undefined ? 0 : readU48(at, 0);
   }
 
-  /** Each field may occur once. */
+  /** Sets the expiries of several fields. Each field may occur only once. */
   setAll(expiries: Iterable<readonly [field: ByteString, at: Millis]>): void {
     const entries: TreeEntry[] = [];
     for (const [field, at] of expiries) {
@@ -56,7 +62,7 @@ export class FieldExpiries {
     this.#tree.putAll(entries);
   }
 
-  /** Returns the expiry that the field had. */
+  /** Removes the expiry of a field, and returns it; 0 if the field had none. */
   delete(field: ByteString): Millis {
     const at = this.get(field);
     if (at === 0) return 0;
@@ -70,18 +76,24 @@ export class FieldExpiries {
     return this.#tree.rank(timeKey(time + 1, "")) - this.size;
   }
 
-  /** The earliest of these fields. */
+  /** Returns the field with the earliest expiry, if it has expired at this time. */
   firstDue(time: Millis): ByteString | undefined {
     const [key] = this.#tree.at(this.size) ?? [];
     return key !== undefined && readU48(key, 1) <= time ? key.slice(FIELD_AT) : undefined;
   }
 
-  /** The expiry with this rank, from the earliest; 0 if there are fewer. */
+  /**
+   * Returns the expiry time at the position `rank` in the sorted list of all fields' expiry times, where 0 is the earliest.
+   * Returns 0 if there is no such position.
+   */
   at(rank: number): Millis {
     return rank < this.size ? readU48(this.#tree.at(this.size + rank)![0], 1) : 0;
   }
 
-  /** `fields` is the size of the hash. */
+  /**
+   * Saves the tree of expiry times, and returns the summary that is stored in the record of the hash's key. `fields` is the
+   * number of fields in the hash.
+   */
   save(fields: number): ExpiriesState {
     return { first: this.at(0), last: this.size === fields ? this.at(fields - 1) : 0, tree: this.#tree.save() };
   }

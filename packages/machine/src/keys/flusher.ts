@@ -11,9 +11,16 @@ import type { Store, Write } from "../store/store.ts";
 import type { Headers } from "./headers.ts";
 import { forgetSearchedNodes } from "./tree-node.ts";
 
-/** Changed records that wait for the store. More would make a flush long; fewer would write the same keys more often. */
+/**
+ * The number of changed records in memory above which they are flushed to the store. With a higher number, a flush would take
+ * long. With a lower one, records that change often would be written more often.
+ */
 const RECORDS_MAX = 16_384;
-/** The same during background work, which changes each record only once. */
+/**
+ * The number of changed records in memory above which they are flushed to the store during background work. It is lower than the
+ * usual limit, `RECORDS_MAX`. A high limit saves writes only if the same record changes several times before a flush, whereas
+ * background work changes each record only once.
+ */
 const BACKGROUND_RECORDS_MAX = 1024;
 const CHANGED_BYTES_MAX = 8 * 1024 * 1024;
 const FLUSHED_PER_STEP = 64;
@@ -46,7 +53,7 @@ export class Flusher {
     this.#store = parts.store;
   }
 
-  /** Whether the changes should go to the store now. */
+  /** Whether so many changes are in memory that they should be flushed to the store now. */
   get isFull(): boolean {
     const [batch, headers] = [this.#batch, this.#headers];
     return (
@@ -56,7 +63,10 @@ export class Flusher {
     );
   }
 
-  /** Whether the changes should go to the store after a commit with background work. */
+  /**
+   * Whether the changes in memory should be flushed to the store after a commit that has done background work. It is like
+   * `isFull`, but with a lower limit on the number of changes, because small flushes keep the following commits short.
+   */
   get isFilling(): boolean {
     return this.isFull || this.#batch.size + this.#headers.changes > BACKGROUND_RECORDS_MAX;
   }

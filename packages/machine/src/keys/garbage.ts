@@ -1,5 +1,5 @@
-// Deletes large collections and values in steps. A command adds one entry to the garbage list. Each commit then deletes a limited
-// number of records. The limit depends only on the log, so all replicas delete the same records in the same commit.
+// Deletes large collections and values gradually. A command adds one entry to the garbage list. Each commit then deletes a
+// limited number of records. The limit depends only on the log, so all replicas delete the same records in the same commit.
 
 import { invariant, type Millis } from "@quorate/core";
 import type { Meta } from "../accounts/meta.ts";
@@ -14,16 +14,22 @@ import { nodeKey } from "./counted-index.ts";
 import { unpackInner } from "./tree-node.ts";
 
 interface PrefixItem {
-  /** All records with the prefix; or all headers with the prefix, and what they own. */
+  /**
+   * What to delete. `prefix`: all records with the prefix. `keyspace`: all keys of a database that FLUSHDB or FLUSHALL has
+   * emptied, whose records have the prefix, together with their values and deadlines.
+   */
   readonly kind: "prefix" | "keyspace";
   readonly prefix: ByteString;
-  /** Of a keyspace: the database of its tenant, if it has one. */
+  /** If the deleted keys belonged to a tenant, the number of that tenant's database. It is used only if `kind` is `keyspace`. */
   readonly tenant?: number;
-  /** The records before this key are deleted. */
+  /** The key at which deletion continues. The records before it are already deleted. */
   readonly from?: ByteString;
 }
 
-/** A subtree of a counted index, or a large value. */
+/**
+ * An entry of the garbage list that stands for one node of a collection's B+ tree with all nodes below it, or for the record of a
+ * large value.
+ */
 interface SubtreeItem {
   readonly kind: "subtree";
   readonly prefix: ByteString;
@@ -33,7 +39,7 @@ interface SubtreeItem {
 
 type Item = PrefixItem | SubtreeItem;
 
-/** What the current commit may still delete. */
+/** The number and size of the garbage records that the current commit may still delete. */
 export interface Credit {
   records: number;
   bytes: number;
@@ -43,9 +49,16 @@ type DropHeader = (storeKey: ByteString, record: ByteString, tenant: number) => 
 
 const PAGE = 64;
 const PAGE_BYTES = 1024 * 1024;
-/** Size of the garbage that a commit deletes, besides the size that its commands wrote. */
+/**
+ * The bytes of garbage (records of removed keys that still wait for their deletion) that any commit may delete. A commit may also
+ * delete as many further bytes as its commands have written.
+ */
 const COMMIT_BYTES = 1024 * 1024;
-/** A large record exceeds that size. The list then pauses, so that commands do not wait behind one such commit after the other. */
+/**
+ * The number of bytes by which a commit may exceed its limit for deleting garbage without causing a pause. A commit can exceed
+ * the limit because a large record is deleted as a whole. After a greater excess, the deletion of garbage pauses for a while, so
+ * that commands do not have to wait for one such slow commit after the other.
+ */
 const EXCESS_BYTES_MAX = 2 * 1024 * 1024;
 const PAUSED_BYTES_PER_MS = 32 * 1024;
 
@@ -55,7 +68,10 @@ export class Garbage {
   readonly #usage: UsageTable;
   readonly #dropHeader: DropHeader;
 
-  /** `dropHeader` removes the header of a deleted key, its deadline and its collection. */
+  /**
+   * Creates the garbage list, which is the queue of data that is deleted gradually in the background. `dropHeader` is called for
+   * each key of an emptied database, and must remove the key's record, its deadline and its collection.
+   */
   constructor(batch: Batch, meta: Meta, usage: UsageTable, dropHeader: DropHeader) {
     this.#usage = usage;
     this.#batch = batch;
@@ -71,7 +87,10 @@ export class Garbage {
     return this.#meta.garbageFirst === this.#meta.garbageNext;
   }
 
-  /** Log time from which a commit without commands deletes garbage; `Infinity` if there is none. */
+  /**
+   * The log time at which the deletion of garbage is next due, so that it needs a commit even if there are no commands;
+   * `Infinity` if there is no garbage.
+   */
   get dueAt(): Millis {
     if (this.empty) return Number.POSITIVE_INFINITY;
     const pause = this.#batch.peek(GARBAGE_PAUSE_KEY);
@@ -79,8 +98,9 @@ export class Garbage {
   }
 
   /**
-   * The credit of a commit; undefined if it deletes nothing. The size of the records has a limit too, because a flush has to read
-   * and hash them.
+   * Begins this commit's background deletion of garbage, which is the data of removed keys and collections. Returns how many
+   * records and bytes the commit may delete, or undefined if it deletes nothing. The bytes are limited too, because the next
+   * flush has to read and hash each deleted record to update the digests.
    */
   begin(records: number, writtenBytes: number): Credit | undefined {
     const { dueAt } = this;
@@ -93,7 +113,11 @@ export class Garbage {
     return left.records > 0 && left.bytes > 0 && !this.empty;
   }
 
-  /** Deletes some records of the first entry. */
+  /**
+   * Takes the oldest entry of the garbage list, the queue of data that is deleted in the background, and deletes a part of that
+   * entry's data. `left` is the number of records and bytes that this commit may still delete; the method subtracts what it has
+   * deleted.
+   */
   reclaim(left: Credit): void {
     const key = garbageKey(this.#meta.garbageFirst);
     const record = this.#batch.get(key);
@@ -113,7 +137,10 @@ export class Garbage {
       this.#batch.put(GARBAGE_PAUSE_KEY, u48(this.#meta.time + Math.ceil(-left.bytes / PAUSED_BYTES_PER_MS)));
   }
 
-  /** Returns the entry for the remaining records, if there may be some. */
+  /**
+   * Deletes one page of the records with a prefix. Returns the entry of the garbage list for the remaining records, or undefined
+   * if there are none.
+   */
   #deletePage(item: PrefixItem, left: Credit): Item | undefined {
     const { kind, prefix, from = prefix, tenant = 0 } = item;
     const range = { from, to: endOf(prefix), limit: Math.min(PAGE, left.records), bytesMax: PAGE_BYTES };
@@ -129,8 +156,8 @@ export class Garbage {
   }
 
   /**
-   * Deletes one node and adds its children to the list. The node may be missing, because its whole generation may have
-   * been deleted before.
+   * Deletes one node of a removed B+ tree, and adds its children to the list of garbage that is still to be deleted. The node may
+   * already be gone, because another item of that list may have deleted all nodes of the same collection.
    */
   #unfold({ prefix, node, height }: SubtreeItem, left: Credit): undefined {
     const key = nodeKey(prefix, node);

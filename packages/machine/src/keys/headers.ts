@@ -21,22 +21,31 @@ import { packTree, type TreeState, unpackTree } from "./counted-index.ts";
 import type { ExpiriesState } from "./field-expiries.ts";
 import type { KeyUse } from "./key-uses.ts";
 
-/** The type of JSON documents has the name that it has in Redis. The value is the text of the document. */
+/** The key type of JSON documents, under the name that it has in Redis. The value of such a key is the text of the document. */
 export const DOCUMENT: KeyType = "ReJSON-RL";
 
 const COLLECTIONS: ReadonlySet<KeyType> = new Set(["list", "hash", "set", "zset", "stream"]);
 
-/** The trees of a collection. Their nodes are stored under the generation. */
+/**
+ * The B+ trees that hold the elements of a collection. `generation` is the collection's unique id, and is part of the store keys
+ * of the trees' nodes.
+ */
 export interface Trees {
   readonly generation: number;
   readonly index: TreeState;
-  /** The second tree, if the type has two. */
+  /**
+   * The collection's second tree, which only sorted sets and streams have. In a sorted set it maps each member to its score. In a
+   * stream it holds the entries.
+   */
   readonly scores: TreeState | undefined;
-  /** Only in a hash whose fields have had an expiry. */
+  /** The expiries of a hash's fields. Set only in a hash whose fields have had an expiry. */
   readonly expiries: ExpiriesState | undefined;
 }
 
-/** A value that is too large for the header. Its record is stored under the generation. */
+/**
+ * A reference to a value that is too large to be stored in the record of its key. The value has a separate record, whose store
+ * key contains the unique id `generation`.
+ */
 export interface LargeBody {
   readonly generation: number;
   readonly length: number;
@@ -46,40 +55,54 @@ export interface KeyEntry {
   readonly type: KeyType;
   /** Revision of the last change. */
   readonly revision: number;
-  /** Log time; 0: never. */
+  /** The log time at which the key expires; 0 means never. */
   readonly expireAt: Millis;
-  /** The value; empty for collections. `Keyspace.bodyOf` loads a large one. */
+  /** The key's value, or a reference to it if it is large; `Keyspace.bodyOf` loads such a value. It is empty for collections. */
   readonly body: ByteString | LargeBody;
   readonly trees: Trees | undefined;
-  /** Undefined if the key was not used under an eviction policy that needs it. */
+  /**
+   * When and how often the key was used, from which the eviction policies `lru` and `lfu` choose the keys to evict. Undefined if
+   * the key has not been used while such a policy was set.
+   */
   readonly use: KeyUse | undefined;
 }
 
 interface Header {
   readonly keyspace: number;
   readonly key: ByteString;
-  /** Undefined if the key is missing. */
+  /** The key's current type, value and expiry; undefined if the key does not exist. */
   entry: KeyEntry | undefined;
-  /** The entry that the records contain. */
+  /** The key's type, value and expiry as they were last written to the key's record, or read from it. */
   recorded: KeyEntry | undefined;
-  /** The hash of the record; undefined if it is not known. */
+  /** The hash of the key's record, as it is included in the digests of the state; undefined if it is not computed yet. */
   hash: EntryHash | undefined;
-  /** Whether `#changed` lists the header. */
+  /** Whether this cached key is in the list of changed keys (`#changed`) whose records must still be written. */
   isChanged: boolean;
 }
 
 const USE_AT = 13;
 const USE_BYTES = 12;
-/** Added to the code of the type if the use of the key precedes the body. */
+/**
+ * The bit in the first byte of a key's record that says that the record contains the key's usage statistics (`KeyUse`), before
+ * the value.
+ */
 const USED = 0x40;
-/** Added to the code of the type if the header refers to a large body. */
+/** The bit in the first byte of a key's record that says that the value is large, and is in a separate record. */
 const LARGE = 0x80;
 const LARGE_BODY_BYTES = 12;
-/** Size of the fields of the trees besides their roots, roughly. */
+/**
+ * The approximate size of the fields that describe a collection's B+ trees in the record of its key, not counting the root nodes.
+ */
 const TREES_BYTES = 40;
-/** Above all characters of keys. */
+/**
+ * The lowest character code that is used in database prefixes in the cache of keys. The cache distinguishes the keys of different
+ * databases by such prefixes. Keys have only character codes below this one, so no key can look like a prefix.
+ */
 const SCOPES = 0x100;
-/** Memory of a header besides its key and body, roughly. Commands pay for it, so a change needs a feature level. */
+/**
+ * The approximate memory of one key in the cache, not counting its name and value. Commands are charged this amount, so all
+ * replicas must agree on it, and changing it needs a new feature level.
+ */
 const OVERHEAD_BYTES = 200;
 const RECORDED_PER_STEP = 64;
 
@@ -90,18 +113,24 @@ export class Headers {
   readonly #bytesMax: number;
   readonly #keyBytesMax: number;
   #keyspace: number;
-  /** Before the keys of the current database in `#young` and `#old`. */
+  /**
+   * The prefix that identifies the selected database in the cache of keys. All databases share that cache, so each key is cached
+   * with its database's prefix.
+   */
   #scope = "";
   #young = new ByteMap<Header>();
   #old = new ByteMap<Header>();
   #youngBytes = 0;
   #last: Header | undefined;
   #changed: Header[] = [];
-  /** Size of the headers that changed since the last `trim`. */
+  /**
+   * The total size of the cached keys that have changed since the last flush. It includes those values that are stored in the
+   * key's own record, and not in a separate one.
+   */
   changedBytes = 0;
-  /** How often `use` was called. */
+  /** The number of calls of `use`, that is, how often the keys of a database were replaced as a whole, as by FLUSHDB or SWAPDB. */
   renewals = 0;
-  /** The headers changed since the mark, and their previous entries. */
+  /** The undo log: the cached keys that have changed since the last call of `mark`, with their previous contents. */
   readonly undo: UndoLog<Header, KeyEntry | undefined> = new UndoLog(({ key }, entry) => {
     this.#budget.free(key.length + contentBytes(entry));
     return true;
@@ -116,7 +145,7 @@ export class Headers {
     this.#keyBytesMax = keyBytesMax;
   }
 
-  /** Number of headers that are not in records yet. */
+  /** The number of cached keys whose changes are not written to their records yet. */
   get changes(): number {
     return this.#changed.length;
   }
@@ -149,13 +178,21 @@ export class Headers {
     this.#replace(header, entry);
   }
 
-  /** Call it only between units of work: a meter knows a loaded header by its identity. */
+  /**
+   * Makes the changes so far final, so that they cannot be undone, and shrinks the cache of keys if it is too large.
+   *
+   * Call it only between units of work. A unit is charged once for each cached object that it uses. If a key were dropped from
+   * the cache during the unit, it would be loaded again as a new object, and the unit would be charged twice.
+   */
   mark(): void {
     this.undo.clear();
     if (this.#youngBytes > this.#bytesMax) this.#dropUnchanged();
   }
 
-  /** A commit has a limit for the headers that it changes, but not for those that its commands read. */
+  /**
+   * Drops the unchanged keys from the cache. The cache could otherwise grow too large during one commit, because a commit has a
+   * limit for the keys that it changes, but not for those that its commands read.
+   */
   #dropUnchanged(): void {
     const young = this.#young;
     this.#renew(new ByteMap());
@@ -168,7 +205,11 @@ export class Headers {
     this.undo.rollback(savepoint, this.#replace);
   }
 
-  /** As `rollback`, after `use`. A key can then have several headers, and only its record is up to date. Call `use` afterwards. */
+  /**
+   * Undoes the changes of keys since a savepoint. Call it instead of `rollback` if the method `use` has emptied the cache of keys
+   * since that savepoint, as it does for FLUSHDB. The undo log may then refer to objects that are no longer in the cache. So this
+   * method looks up each key again, restores it, and writes its record immediately. Call the method `use` again afterwards.
+   */
   rollbackRenewed(savepoint: number): void {
     runSteps(this.record());
     this.undo.rollback(savepoint, ({ keyspace, key }, entry) => {
@@ -181,7 +222,11 @@ export class Headers {
     return this.undo.keysSince(savepoint).map(({ key, entry }) => [key, entry]);
   }
 
-  /** Writes the changed headers to the batch. Undoing a command does not undo this, but changes the headers again. */
+  /**
+   * Writes the records of all keys that have changed in the cache to the batch of pending writes. These writes bypass the undo
+   * log. A command can still be undone afterwards: that restores its keys in the cache and marks them as changed, so the next
+   * call writes their old records again.
+   */
   *record(): Generator<undefined, void> {
     // A query can record the rest between two steps.
     for (let header = this.#changed.pop(); header !== undefined; header = this.#changed.pop()) {
@@ -199,7 +244,10 @@ export class Headers {
     }
   }
 
-  /** Deletes the record of a flushed keyspace, in a way that can be undone. */
+  /**
+   * Deletes the stored record of a key that FLUSHDB or FLUSHALL has already removed from its database. The deletion is noted in
+   * the undo log, so it can be undone.
+   */
   forget(recordKey: ByteString, entry: KeyEntry): void {
     const [keyspace, key] = [readU48(recordKey, HEADER.length), recordKey.slice(HEADER_KEY_PREFIX_BYTES)];
     const header = { keyspace, key, entry, recorded: entry, hash: undefined, isChanged: false };
@@ -209,14 +257,17 @@ export class Headers {
     this.#replace(header, undefined);
   }
 
-  /** Changes to the headers of another database. */
+  /** Selects the database whose keys this object reads and writes. `keyspace` is the id under which those keys are stored. */
   select(database: number, keyspace: number): void {
     this.#keyspace = keyspace;
     this.#scope = database === 0 ? "" : String.fromCharCode(SCOPES + (database >>> 15), SCOPES + (database & 0x7fff));
     this.#last = undefined;
   }
 
-  /** The current database has a new keyspace. */
+  /**
+   * Makes the selected database use the set of keys that is stored under the id `keyspace`, in place of its current keys. It also
+   * empties the cache of keys.
+   */
   use(keyspace: number): void {
     runSteps(this.record());
     this.renewals++;
@@ -224,7 +275,10 @@ export class Headers {
     this.#renew(new ByteMap());
   }
 
-  /** Drops headers that were not used lately if there are too many. Call `record` before. */
+  /**
+   * If the cache is full, drops the keys that were not used recently. The caller must first save the changed keys with the method
+   * `record`, because their changes could otherwise be lost.
+   */
   trim(): void {
     this.changedBytes = 0;
     if (this.isFull) this.#renew(this.#young);
@@ -265,7 +319,10 @@ export class Headers {
   };
 }
 
-/** Size of the value, or of the roots of the collection. */
+/**
+ * Returns the size of the content that is stored inline in a key's record: a small value, the reference to a large one, or the
+ * root nodes of a collection.
+ */
 function contentBytes(entry: KeyEntry | undefined): number {
   if (entry === undefined) return 0;
   const { body, trees } = entry;
@@ -310,8 +367,8 @@ function unpackTrees(type: KeyType, from: Unpacker): Trees {
 export const secondTree = ({ scores, expiries }: Trees): TreeState | undefined => scores ?? expiries?.tree;
 
 /**
- * Whether collections of this type have two trees. A sorted set has members by score, and scores by member. A stream has its
- * state with the consumer groups, and its entries.
+ * Whether collections of this type have two B+ trees, which sorted sets and streams do. A sorted set has one tree of members by
+ * score, and one of scores by member. A stream has one tree for its state and consumer groups, and one for its entries.
  */
 export function hasScores(type: KeyType): boolean {
   return type === "zset" || type === "stream";

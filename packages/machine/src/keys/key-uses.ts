@@ -1,14 +1,14 @@
 // When and how often keys are used, for the eviction policies `lru` and `lfu`. Under other policies, nothing here runs.
 //
-// A write updates the use of its key at once. Reads are collected. Those in the log take effect at the end of their commit. Those
-// of queries stay on their replica, until the replica reports them with EVICTION.TOUCH.
+// A write updates the use of its key immediately. Reads are collected. Reads in the log take effect at the end of their commit.
+// Reads of queries stay on their replica, until the replica reports them with EVICTION.TOUCH.
 import type { Millis } from "@quorate/core";
 import type { Meta } from "../accounts/meta.ts";
 import { ByteMap } from "../base/byte-map.ts";
 import { type ByteString, copyOf } from "../base/byte-string.ts";
 import { nameOfKey } from "../base/database-names.ts";
 
-/** The position of a policy is its code in records. */
+/** The names of the eviction policies. The position of a policy is its code in records. */
 export const EVICTION_POLICIES = [
   "noeviction",
   "allkeys-lru",
@@ -22,13 +22,13 @@ export const EVICTION_POLICIES = [
 
 const ORDERS = EVICTION_POLICIES.map((policy) => (["lru", "lfu"] as const).find((order) => policy.endsWith(order)));
 
-/** Undefined if the policy needs no uses. */
+/** Returns whether the eviction policy orders keys by `lru` or by `lfu`; undefined if it does not track the use of keys. */
 export const useOrder = ({ evictionPolicy }: Meta): "lru" | "lfu" | undefined => ORDERS[evictionPolicy];
 
 export interface KeyUse {
   /** Log time of the last use. */
   readonly at: Millis;
-  /** The result of `recentUses` at that time. */
+  /** The number of uses of the key as of the time `at`. Older uses count less: the number is halved every five minutes. */
   readonly count: number;
 }
 
@@ -36,7 +36,10 @@ export const USES_MAX: number = 2 ** 24;
 const HALF_LIFE_MS = 300_000;
 const HALVINGS_MAX = 25;
 
-/** The number of uses, halved every five minutes of log time. */
+/**
+ * Returns how often a key has been used, as of the log time `time`. The count is halved every five minutes of log time, so that
+ * recent uses count most.
+ */
 export function recentUses(use: KeyUse | undefined, time: Millis): number {
   if (use === undefined) return 0;
   const halvings = Math.floor(time / HALF_LIFE_MS) - Math.floor(use.at / HALF_LIFE_MS);
@@ -53,11 +56,18 @@ export interface KeyReads {
   count: number;
 }
 
-/** Limits the memory of a replica between its reports, and the work at the end of a commit. */
+/**
+ * The maximum number of keys in one table of read counts (`ReadCounts`). Such a table collects reads until they are added to the
+ * keys' usage statistics for the eviction policies `lru` and `lfu`. The limit bounds the memory that a replica needs until it
+ * reports its counts to the log, and the work at the end of a commit.
+ */
 const COLLECTED_KEYS_MAX = 8192;
 const PAGE = 64;
 
-/** Counts reads by key. While it is full, it ignores further keys. A key that is read often is likely to find room. */
+/**
+ * Counts the reads of each key, for the eviction policies `lru` and `lfu`. While it has the maximum number of keys, it ignores
+ * the reads of further keys. That loses little, because a key that is read often is likely to be added before the table is full.
+ */
 export class ReadCounts {
   readonly #reads = new ByteMap<KeyReads>();
 
@@ -72,7 +82,10 @@ export class ReadCounts {
     else if (this.size < COLLECTED_KEYS_MAX) this.#reads.set(copyOf(name), { database, key: copyOf(key), count });
   }
 
-  /** Removes each key that it returns, in the order of their first reads. */
+  /**
+   * Yields each key that was read with the number of its reads, in the order in which the keys were first read. A key is removed
+   * from this object when it is yielded.
+   */
   *take(): Generator<KeyReads, void> {
     for (const [name, reads] of this.#reads) {
       this.#reads.delete(name);

@@ -56,12 +56,12 @@ import {
 } from "./headers.ts";
 import { afterUses, useOrder } from "./key-uses.ts";
 
-/** The types of leases.ts. */
+/** The key types that are leases; see leases.ts. */
 export const LEASES: ReadonlySet<KeyType> = new Set(["lock", "election", "semaphore"]);
 
 /**
- * Thrown by a query that reads a deadline which has passed by the wall clock, but not in log time. The replica retries
- * the query after a commit.
+ * The exception that a query throws if it reads something, such as a key, that has expired by the wall clock but not yet in log
+ * time. The replica retries the query after a commit, which advances log time.
  */
 export class DeadlinePassed extends Interruption {
   override readonly name: string = "DeadlinePassed";
@@ -73,10 +73,10 @@ export class DeadlinePassed extends Interruption {
   }
 }
 
-/** An entry with its value. */
+/** A key's entry whose value is loaded, even if it is large. */
 type LoadedEntry = KeyEntry & { readonly body: ByteString };
 
-/** What a key contains, without its last change and its use. */
+/** The content of a key: its type, value and expiry, without its revision and usage statistics. */
 type Content = Omit<KeyEntry, "revision" | "use">;
 
 interface KeyspaceParts {
@@ -90,24 +90,42 @@ interface KeyspaceParts {
   readonly derivedIndexes: DerivedIndexes;
 }
 
-/** A longer value is a record of its own. */
+/**
+ * The maximum size of a value that is stored inline, in the record with its key's type and expiry. A longer value is stored in a
+ * separate record.
+ */
 const BODY_BYTES_MAX = 4000;
-/** Such a record is deleted as the only node of a tree. */
+/**
+ * The node number in the store key of a large value. The value is stored as if it were the only node of a collection's tree, so
+ * that the code that deletes trees can delete it too.
+ */
 const BODY_NODE = 0;
-/** Bytes that each key adds to the size of the data, besides its name and value. */
+/** The bytes that each key counts against `maxmemory` and quotas, on top of its name and value. */
 const KEY_BYTES = 64;
-/** A visited entry is usually also copied, compared or returned. */
+/** The steps for visiting one entry of a collection. They also pay for copying, comparing or returning it. */
 const VISIT_STEPS = 3;
-/** Commands hash and compare the members that they visit. */
+/**
+ * The bytes of an element's key that cost one extra step when a command visits that element of a collection. Long keys cost more
+ * because commands hash and compare the elements that they visit.
+ */
 const KEY_BYTES_PER_STEP = 128;
-/** Before a search, the module has hashed the key, at one tick for each byte, and copied it. */
+/**
+ * Searching a collection costs one more step for each this many bytes of the searched key. These steps pay for hashing the key,
+ * at about 4 ns per byte, and for copying it.
+ */
 const SEARCHED_BYTES_PER_STEP = 112;
 const SORT_STEPS = 6;
-/** Memory of the trees of a collection, with their last search and an iterator. */
+/**
+ * The memory that a command is charged for opening a collection. It covers the objects of the collection's trees, their cached
+ * last search, and an iterator.
+ */
 const OPEN_COLLECTION_BYTES = 2048;
 
 const FIELDS_EXPIRED = "hexpired";
-/** To read so many bytes of large nodes counts as the removal of one more expired field. */
+/**
+ * While expired fields of a hash are removed, reading this many bytes of large tree nodes counts as much work as removing one
+ * field.
+ */
 const BYTES_PER_FIELD = 16 * 1024;
 
 /** The latest expiry that records can store, in the year 10889. */
@@ -131,7 +149,7 @@ export class Keyspace {
   readonly #deadlines: Deadlines;
   readonly #garbage: Garbage;
   readonly #derivedIndexes: DerivedIndexes;
-  /** The nodes of all collections. */
+  /** The storage for the B+ tree nodes of all collections. It also charges the work of the trees to the running unit of work. */
   readonly #nodes: NodeStore = {
     get: (key) => this.#batch.get(key),
     put: (key, value) => this.#batch.put(key, value),
@@ -148,9 +166,12 @@ export class Keyspace {
       );
     },
   };
-  /** The wall clock of a query; undefined while commits are applied. */
+  /** The wall-clock time of the running query; undefined while commits are applied. */
   wall: Millis | undefined;
-  /** For monitoring, and no part of the state: keys that queries found and missed, and keys that were removed at their expiry. */
+  /**
+   * The numbers of keys that queries found and missed, and of keys that were removed at their expiry. They are for monitoring,
+   * and not part of the state.
+   */
   readonly counts: KeyCounts = { hits: 0, misses: 0, expired: 0 };
 
   constructor({ batch, budget, headers, meta, log, deadlines, garbage, derivedIndexes }: KeyspaceParts) {
@@ -174,18 +195,24 @@ export class Keyspace {
     return this.#meta.isFull !== 0;
   }
 
-  /** The order of uses by which the eviction policy chooses keys; undefined if it does not count uses. */
+  /**
+   * Whether the eviction policy removes the least recently used keys (`lru`) or the least frequently used ones (`lfu`). Undefined
+   * if it does not track the use of keys.
+   */
   get useOrder(): "lru" | "lfu" | undefined {
     return useOrder(this.#meta);
   }
 
-  /** Throws `DeadlinePassed` in a query if the deadline has passed by the wall clock, but not in log time. */
+  /**
+   * In a query, throws `DeadlinePassed` if the time `deadline` has passed by the wall clock, but not yet in log time. The replica
+   * then retries the query after a commit.
+   */
   checkDeadline(deadline: Millis): void {
     if (this.wall !== undefined && deadline > this.#meta.time && deadline <= this.wall)
       throw new DeadlinePassed(deadline);
   }
 
-  /** The entry of a key, or undefined if the key is missing. */
+  /** Returns the type, value and expiry of a key, or undefined if the key is missing or has expired. */
   read(key: ByteString): KeyEntry | undefined {
     const entry = this.#headers.get(key);
     const live = entry && this.#live(key, entry);
@@ -193,12 +220,15 @@ export class Keyspace {
     return live;
   }
 
-  /** As `read`, but it also returns an expired key, and never removes one. So the hook of a change may call it. */
+  /**
+   * Returns the type, value and expiry of a key, even if it has expired. Unlike `read`, it never removes an expired key, so it is
+   * safe to call from a hook that is handling a change of a key.
+   */
   peek(key: ByteString): KeyEntry | undefined {
     return this.#headers.get(key);
   }
 
-  /** As `read`, with the value. Throws if the key has another type. */
+  /** Returns the entry of a key like `read`, with its value loaded. Throws if the key has another type. */
   readAs(key: ByteString, type: KeyType): LoadedEntry | undefined {
     const entry = this.read(key);
     if (entry === undefined) return undefined;
@@ -206,7 +236,10 @@ export class Keyspace {
     return typeof entry.body === "string" ? (entry as LoadedEntry) : { ...entry, body: this.bodyOf(entry) };
   }
 
-  /** The value of an entry. The key must not have changed since `read`. */
+  /**
+   * Returns the value of a key, given the result of `read`, and loads it from its separate record if it is large. The key must
+   * not have changed since that `read`.
+   */
   bodyOf({ body }: KeyEntry): ByteString {
     if (typeof body === "string") return body;
     const key = bodyKey(body);
@@ -240,27 +273,31 @@ export class Keyspace {
     return this.#collection(type, ++this.#meta.generation, 0, undefined);
   }
 
-  /** Deletes the nodes of a new collection that gets no key. */
+  /** Deletes the stored data of a collection from `newCollection` that will not be saved under a key. */
   discard({ generation }: Collection): void {
     this.#garbage.add({ kind: "prefix", prefix: generationPrefix(generation) });
   }
 
-  /** The hash with a tree for the expiries of its fields. The hash keeps that tree, so that no number of a node is used twice. */
+  /**
+   * Returns the hash with a tree for the expiry times of its fields, which is created if the hash has none. The hash keeps that
+   * tree even when no field has an expiry any more, because a new tree would reuse the node numbers of the old one.
+   */
   withExpiries(hash: Collection): Collection & { readonly expiries: FieldExpiries } {
     const expiries =
       hash.expiries ?? new FieldExpiries(this.#capturing(secondIndex(this.#nodes, hash.generation, undefined)));
     return { ...hash, expiries };
   }
 
-  /** The collection of an entry. */
+  /** Loads the list, hash or other collection of a key, given the result of `read`. */
   open(entry: KeyEntry): Collection {
     const { type, expireAt, trees } = entry;
     return this.#collection(type, trees!.generation, expireAt, trees);
   }
 
   /**
-   * Stores a collection under a key and logs the change. An empty collection removes the key and logs `emptied` as a
-   * second event. The previous content of the key is deleted.
+   * Stores a collection under a key, in place of the key's previous content, and adds `event` to the change log. If the
+   * collection is empty, the key is removed instead, and `emptied` is logged as a second event. Returns the revision of the
+   * change.
    */
   saveCollection(key: ByteString, collection: Collection, event: string, emptied = "del"): number {
     const { type, generation, index, scores, expiries, expireAt } = collection;
@@ -274,7 +311,11 @@ export class Keyspace {
     return this.write(key, { type, body: "", trees, expireAt }, event, false, collection);
   }
 
-  /** Sets the content of a key and logs the change. The previous collection is deleted, unless it is the same one. */
+  /**
+   * Sets the content of a key to `now`, adds `event` to the change log, and returns the revision of the change. If the key had a
+   * collection, that is deleted, unless the new content is the same collection. With `keepsContent`, derived indexes are told
+   * that only the expiry has changed.
+   */
   write(key: ByteString, now: Content, event: string, keepsContent = false, edited?: Collection): number {
     const before = this.#headers.get(key);
     if (before === undefined) this.checkName(key);
@@ -296,18 +337,27 @@ export class Keyspace {
     return revision;
   }
 
-  /** Throws if the change log or a subscriber would take the name for that of a tenant. */
+  /**
+   * Throws if the selected database belongs to no tenant, and `name` begins with the prefix that is reserved for the names of
+   * tenants. Readers of the change log, and subscribers, would mistake such a name for one that belongs to a tenant.
+   */
   checkName(name: ByteString): void {
     if (isReserved(name) && !isTenant(this.#meta.database)) throw accessErrors.reservedName();
   }
 
-  /** Counts reads of a key, if it exists. That is no change: the key keeps its revision, and no watch sees it. */
+  /**
+   * Adds reads to the usage statistics of a key, for the eviction policies `lru` and `lfu`. Does nothing if the key is missing.
+   * This does not count as a change: the key keeps its revision, and WATCH does not notice it.
+   */
   touch(key: ByteString, reads: number): void {
     const entry = this.#headers.get(key);
     if (entry !== undefined) this.#headers.set(key, { ...entry, use: afterUses(entry.use, this.#meta.time, reads) });
   }
 
-  /** Writes the record of a large value. Returns the body for the header. */
+  /**
+   * Returns what the record of a key stores for the value `body`. A small value is stored as it is. A large value is written to a
+   * separate record here, and the result is a reference to that record.
+   */
   #place(body: KeyEntry["body"], before: KeyEntry["body"] = ""): KeyEntry["body"] {
     const { length } = body;
     if (typeof body !== "string") return body;
@@ -324,14 +374,17 @@ export class Keyspace {
     return this.write(key, { type: "string", body: value, trees: undefined, expireAt }, event);
   }
 
-  /** Sets the expiry of an existing key; 0: never. */
+  /** Makes an existing key expire at the log time `at`, or never if `at` is 0. Returns the revision of the change. */
   expire(key: ByteString, at: Millis, event: string): number {
     const entry = this.#headers.get(key);
     invariant(entry !== undefined, "a key that is not there got an expiry");
     return this.write(key, { ...entry, expireAt: at }, event, true);
   }
 
-  /** Removes an existing key. */
+  /**
+   * Removes a key, which must exist, and adds the removal to the change log under the name `event`. Returns the revision of that
+   * change.
+   */
   remove(key: ByteString, event: string): number {
     const before = this.#headers.get(key);
     invariant(before !== undefined, "a key that is not there was removed");
@@ -351,7 +404,7 @@ export class Keyspace {
     this.write(target, this.detach(key, entry, "rename_from"), "rename_to");
   }
 
-  /** Removes a key but not its content, which becomes that of another key. */
+  /** Removes a key, but keeps the records of its value. Returns the key's content, which the caller must write to another key. */
   detach(key: ByteString, entry: KeyEntry, event: string): Content {
     const revision = this.#log.record(event, this.#nameOf(key), "removed");
     this.#meta.dataBytes -= keyBytes(key, entry);
@@ -363,7 +416,10 @@ export class Keyspace {
     return entry;
   }
 
-  /** A copy of the entry. The nodes of a collection are copied to a new generation. */
+  /**
+   * Returns a copy of a key's content that can be written to another key. For a collection, all its records are copied under a
+   * new id.
+   */
   duplicate(entry: KeyEntry): KeyEntry {
     const { trees } = entry;
     if (trees === undefined) return { ...entry, body: this.bodyOf(entry) };
@@ -408,13 +464,16 @@ export class Keyspace {
     this.#derivedIndexes.report({ key, before, entry, kind, event, edited });
   }
 
-  /** Change captures need the changed elements. */
+  /**
+   * Makes a collection's tree record its changes if the database has a change capture, such as a feed, which needs to know the
+   * changed elements. Returns the tree.
+   */
   #capturing(tree: CountedIndex): CountedIndex {
     if (this.#meta.derivedIndexes.size > 0 && this.#derivedIndexes.all.some(isCapture)) tree.edits = [];
     return tree;
   }
 
-  /** In the change log. */
+  /** Returns the name that a key of the selected database has in the change log. */
   #nameOf(key: ByteString): ByteString {
     return nameOfKey(this.#meta.database, key);
   }
@@ -424,7 +483,10 @@ export class Keyspace {
     if (LEASES.has(type)) this.#meta.leaseCount += by;
   }
 
-  /** Deletes a flushed header and what it owns. The garbage collector calls this for each header. */
+  /**
+   * Deletes a key that FLUSHDB or FLUSHALL has left behind, with its value and its deadline. The background deletion of garbage
+   * calls this for each such key.
+   */
   releaseFlushed(storeKey: ByteString, record: ByteString, tenant: number): void {
     const header = unpackHeader(record);
     this.#headers.forget(storeKey, header);
@@ -434,8 +496,9 @@ export class Keyspace {
   }
 
   /**
-   * Removes the key of a due deadline, or some of its fields. If expired fields remain, the key stays due. Returns the work, which
-   * ends at `workMax`: the number of removed fields, and more if they were large.
+   * Handles the expiry deadline of a key: removes the key if it has expired, or else some expired fields of its hash. If expired
+   * fields remain, the deadline stays due. Returns the work done, which is the number of removed fields, or more if they were
+   * large. It stops when that work reaches `workMax`.
    */
   expireDue(deadline: Deadline, workMax: number): number {
     const key = deadline.id.slice(HEADER_KEY_PREFIX_BYTES - 1);
@@ -464,7 +527,10 @@ export class Keyspace {
     return work;
   }
 
-  /** The revision at which a missing key was removed; 0 if the change log no longer covers it. */
+  /**
+   * Returns the revision at which a missing key was removed, or at which its database was last flushed or swapped if that is
+   * later. A removal that is so old that the change log no longer has it counts as revision 0.
+   */
   removedAt(key: ByteString): number {
     this.checkName(key);
     const tombstone = this.#batch.get(tombstoneKey(this.#nameOf(key)));
@@ -487,8 +553,9 @@ export class Keyspace {
   }
 
   /**
-   * Reads at most `count` keys in the order of `memberKey`, from a position on. Returns those that have not expired, and the positions
-   * of the last key and of the next one; undefined at the end. The first position is empty.
+   * Reads one page of the selected database's keys, in the order of their hashes. It reads at most `count` keys, starting at the
+   * position `from`; the empty string is the first position. Returns the keys that have not expired, the position of the last key
+   * (`last`), and that of the next page (`next`), which is undefined at the end.
    */
   walk(from: ByteString, count: number): KeyPage<ByteString | undefined> & { readonly last: ByteString | undefined } {
     runSteps(this.#headers.record());
@@ -509,8 +576,10 @@ export class Keyspace {
   }
 
   /**
-   * As `walk`, with the cursors of SCAN; 0 is the first and the last. A cursor is a hash, so all keys of one hash come together. A
-   * client can make any number of those, so work that others depend on must use `walk`.
+   * Reads a page of keys like `walk`, but with the cursors of SCAN; 0 is the first and the last cursor.
+   *
+   * A cursor is a hash, so all keys with the same hash must come in one page. A client can create any number of such keys, and so
+   * make the page arbitrarily large. Work that other clients depend on must therefore use `walk`.
    */
   scan(cursor: number, count: number): KeyPage<number> {
     const keys: [ByteString, KeyEntry][] = [];
@@ -541,8 +610,8 @@ export class Keyspace {
   }
 
   /**
-   * The entry, unless its expiry, or that of its last field, has passed in log time. While commits are applied, such a key is
-   * removed at once.
+   * Returns `entry`, or undefined if the key has expired in log time. A hash also counts as expired if all its fields have. While
+   * a commit is applied, an expired key is removed immediately, unless `removing` is false.
    */
   #live(key: ByteString, entry: KeyEntry, removing = true): KeyEntry | undefined {
     const end = earlier(entry.expireAt, entry.trees?.expiries?.last ?? 0);
@@ -563,7 +632,10 @@ export class Keyspace {
     return deadline !== 0 && deadline <= this.#meta.time;
   }
 
-  /** Deletes a large value or the nodes of a collection, unless their generation is `kept`. */
+  /**
+   * Schedules the deletion of the separate records of a key's old content: a large value, or the nodes of a collection. Does
+   * nothing if their id is `kept`, which means that the new content still uses them.
+   */
   #release({ body, trees }: KeyEntry, kept?: number): void {
     if (typeof body !== "string" && body.generation !== kept)
       this.#nodes.drop(generationPrefix(body.generation), BODY_NODE, 0);
@@ -581,10 +653,13 @@ export class Keyspace {
   }
 }
 
-/** The kind of the deadline of a key. */
+/** The name of the kind of deadline at which a key expires. */
 export const EXPIRY = "keys.expiry";
 
-/** The id begins with the keyspace. */
+/**
+ * Returns the deadline at which a key expires. `storeKey` is the key's name in the store. The deadline's id is `storeKey` without
+ * its first byte, so it begins with the id that all keys of that database share in the store.
+ */
 const expiryOf = (tenant: number, storeKey: ByteString, at: Millis): Deadline => ({
   tenant,
   owner: NO_USER,
@@ -598,12 +673,12 @@ const bodyKey = ({ generation }: LargeBody): ByteString => nodeKey(generationPre
 const secondIndex = (nodes: NodeStore, generation: number, state: TreeState | undefined): CountedIndex =>
   new CountedIndex(nodes, `${generationPrefix(generation)}b`, state);
 
-/** 0 stands for never. */
+/** Returns the earlier of two times, where 0 stands for never. */
 const earlier = (one: Millis, other: Millis): Millis => (one === 0 || (other !== 0 && other < one) ? other : one);
 
 const deadlineOf = ({ expireAt, trees }: Content): Millis => earlier(expireAt, trees?.expiries?.first ?? 0);
 
-/** What a key adds to the size of the data. */
+/** Returns the bytes that a key and its value count against `maxmemory` and quotas. */
 export const keyBytes = (key: ByteString, content: Content): number => KEY_BYTES + key.length + valueBytes(content);
 
 /** Size of a value: that of a string, or of all entries of a collection. */

@@ -8,11 +8,14 @@ import type { ChangeLog } from "./change-log.ts";
 import type { DerivedIndexes } from "./derived-indexes.ts";
 import type { Headers } from "./headers.ts";
 
-/** A state up to which changes can be undone. */
+/** A marker of the state at one moment. `Savepoints.rollback` undoes all changes made after it. */
 export interface Savepoint {
   readonly batch: BatchSavepoint;
   readonly headers: number;
-  /** The positions of the savepoint around this one. */
+  /**
+   * The position of the enclosing savepoint in the undo log of records. `outerHeaders` is its position in the undo log of cached
+   * keys.
+   */
   readonly outerBatch: BatchSavepoint;
   readonly outerHeaders: number;
   readonly log: number;
@@ -52,7 +55,7 @@ export class Savepoints {
     this.#derivedIndexes = parts.derivedIndexes;
   }
 
-  /** Makes all changes so far permanent and returns a savepoint. */
+  /** Discards all earlier savepoints, so that the changes made so far can no longer be undone, and returns a new savepoint. */
   mark(): Savepoint {
     this.#batch.mark();
     this.#headers.mark();
@@ -60,7 +63,7 @@ export class Savepoints {
     return this.save();
   }
 
-  /** The current state. It is valid until its `release`, or the next `mark`. */
+  /** Returns a savepoint for the current state. It is valid until its `release`, or the next `mark`. */
   save(): Savepoint {
     return {
       outerBatch: this.#batch.undo.floor,
@@ -92,18 +95,22 @@ export class Savepoints {
     if (isRenewed) this.#headers.use(meta.keyspace);
   }
 
-  /** The savepoint is no longer needed. */
+  /** Releases a savepoint that is no longer needed, and keeps the changes since then. */
   release({ batch, headers, outerBatch, outerHeaders }: Savepoint): void {
     this.#batch.undo.release(batch, outerBatch);
     this.#headers.undo.release(headers, outerHeaders);
   }
 
-  /** Whether the budget no longer counts the records that the current command has replaced. */
+  /**
+   * Whether the running command has written so much that an undo log has started to save memory. Such a log no longer keeps
+   * intermediate values, which the command has written and later overwritten. These values then no longer count against the
+   * command's memory limit.
+   */
   get dropsRecords(): boolean {
     return this.#batch.undo.isLong || this.#headers.undo.isLong;
   }
 
-  /** A description of all changes since a savepoint. */
+  /** Returns all writes since a savepoint as a text, so that the writes of two runs can be compared. */
   changesSince({ batch, headers }: Savepoint): string {
     return JSON.stringify([this.#batch.writesSince(batch), this.#headers.changesSince(headers)]);
   }

@@ -9,16 +9,18 @@ import type { ByteString } from "../base/byte-string.ts";
 import { sized, Unpacker, varint } from "../base/packing.ts";
 
 /**
- * Maximum size of a node. A node is larger if a single entry is larger, or if an inner node would otherwise have less
- * than `CHILDREN_MIN` children. Each change rewrites and hashes the whole record, so small nodes make changes cheap. A
- * record of this size fits into a page of the store.
+ * The maximum number of entries of a B+ tree node, and (`BYTES_MAX`) its maximum size. Each change rewrites and hashes the whole
+ * node, so small nodes make changes cheap. A node of this size also fits into a page of the store.
+ *
+ * A node exceeds the size only if a single entry does, or if an inner node would otherwise have fewer than `CHILDREN_MIN`
+ * children.
  */
 export const ENTRIES_MAX = 32;
 export const BYTES_MAX = 1900;
 
 /**
- * Minimum number of children when an inner node is split. With one child per node, lows of half a node's size would add
- * a level every few entries, and the height would not be logarithmic.
+ * The minimum number of children in each part when an inner node of a B+ tree is split. Without it, very long separator keys
+ * could leave one child per node. The tree would then gain a level every few entries, and its height would not be logarithmic.
  */
 export const CHILDREN_MIN = 2;
 
@@ -27,16 +29,19 @@ export interface Leaf {
   readonly values: ByteString[];
 }
 
-/** Children in order. `lows[i]` is at most every key below child i, and above every key below child i - 1. */
+/**
+ * A decoded inner node of a B+ tree. For each child, in order, it has the id, the number of entries below it, and a lower bound:
+ * `lows[i]` is at most every key under child i, and above every key under child i - 1.
+ */
 export interface Inner {
   readonly ids: number[];
   readonly counts: number[];
   readonly lows: ByteString[];
 }
 
-/** An entry of a leaf. Offsets are in bytes of the record. */
+/** The position of an entry in a leaf of the tree. `offset` is in bytes from the start of the encoded leaf. */
 interface LeafSpot {
-  /** Number of entries before it. */
+  /** The number of entries before this one in the leaf. */
   readonly index: number;
   readonly offset: number;
   /** Whether the entry has the requested key. If not, this is the position where it would be inserted. */
@@ -45,16 +50,19 @@ interface LeafSpot {
 
 export interface InnerSpot {
   readonly slot: number;
-  /** Offset of the child's fields in the record. */
+  /**
+   * The offset, in the encoded inner node, of the entry for this child. The entry has the child's id, its number of tree entries,
+   * and the lower bound of its keys.
+   */
   readonly offset: number;
   readonly id: number;
   readonly count: number;
-  /** Number of entries below the previous children. */
+  /** The number of tree entries under the children that come before this one. */
   readonly before: number;
   readonly isLast: boolean;
 }
 
-/** The first entry whose key is at least `key`, or the end. */
+/** Searches an encoded leaf, and returns the position of the first entry whose key is at least `key`, or the end of the leaf. */
 export function seekInLeaf(record: ByteString, key: ByteString): LeafSpot {
   let offset = 0;
   for (let index = 0; ; index++) {
@@ -67,7 +75,7 @@ export function seekInLeaf(record: ByteString, key: ByteString): LeafSpot {
   }
 }
 
-/** As `seekInLeaf`, for entries in no order. A missing key belongs at the end. */
+/** Finds a key like `seekInLeaf`, in a leaf whose entries are unsorted. For a missing key, it returns the end of the leaf. */
 export function findInLeaf(record: ByteString, key: ByteString): LeafSpot {
   let offset = 0;
   for (let index = 0; ; index++) {
@@ -79,7 +87,10 @@ export function findInLeaf(record: ByteString, key: ByteString): LeafSpot {
   }
 }
 
-/** The entry at `index`, or the end. */
+/**
+ * Returns the position of the entry with this index in an encoded leaf, or the end of the leaf if `index` is the number of its
+ * entries.
+ */
 export function spotInLeaf(record: ByteString, index: number): LeafSpot {
   let offset = 0;
   for (let left = index; left > 0; left--) offset = entryEnd(record, offset);
@@ -98,7 +109,10 @@ export function valueAt(record: ByteString, offset: number): ByteString {
   return sizedAt(record, sizedEnd(record, offset));
 }
 
-/** The indexes of the entries with this value, and the number of all entries. */
+/**
+ * Searches an encoded leaf of a tree for entries with this value. Returns their indexes in the leaf, and the number of all
+ * entries in the leaf.
+ */
 export function matchesIn(record: ByteString, value: ByteString): { matches: number[]; count: number } {
   const matches: number[] = [];
   let count = 0;
@@ -112,7 +126,7 @@ export function matchesIn(record: ByteString, value: ByteString): { matches: num
   return { matches, count };
 }
 
-/** The child that contains `key`. The first child also contains the keys below its own low. */
+/** Returns the child of an inner node that contains `key`. The first child also contains the keys below its own lower bound. */
 export function seekInInner(record: ByteString, total: number, key: ByteString): InnerSpot {
   let chosen = 0;
   let chosenSlot = 0;
@@ -134,15 +148,24 @@ export function seekInInner(record: ByteString, total: number, key: ByteString):
   return innerSpot(record, total, chosenSlot, chosen, beforeChosen);
 }
 
-/** The last children of recently searched nodes, by the length of the record. Appends search the same nodes again and again. */
+/**
+ * A small cache that gives the position of the last child in recently searched inner nodes. The length of the encoded node
+ * selects the cache slot. The cache speeds up appends, which look for the last child of the same nodes again and again.
+ */
 const lastChildren = new Array<{ readonly record: ByteString; readonly spot: InnerSpot } | undefined>(64);
 
-/** A short record can be a part of a large string, which it keeps in memory. */
+/**
+ * Clears the cache of recently searched inner nodes. A cached node can be a substring of a large string, and would keep that
+ * whole string in memory.
+ */
 export function forgetSearchedNodes(): void {
   lastChildren.fill(undefined);
 }
 
-/** The child that contains the entry with this rank; the last child for a higher rank. */
+/**
+ * Returns the child of an encoded inner node that contains the entry at the position `rank`, or the last child if `rank` is
+ * beyond the end. `total` is the number of entries below the node.
+ */
 export function selectInInner(record: ByteString, total: number, rank: number): InnerSpot {
   const place = record.length % lastChildren.length;
   const known = lastChildren[place];
@@ -166,7 +189,10 @@ export function selectInInner(record: ByteString, total: number, rank: number): 
   }
 }
 
-/** The record with the present entry count of its last child. */
+/**
+ * Returns an encoded inner node in which the entry count of the last child is correct. The stored count of that child may be out
+ * of date, so it is derived from `total`, the number of all entries below the node.
+ */
 export function withAllCounts(record: ByteString, total: number): ByteString {
   return withCount(record, selectInInner(record, total, total), 0);
 }
@@ -184,7 +210,7 @@ export function childAt(record: ByteString, offset: number): number {
   return varintAt(record, offset);
 }
 
-/** The offset of the next child. */
+/** Returns the offset at which the next child starts in an encoded inner node, given the offset of a child. */
 export function childEnd(record: ByteString, offset: number): number {
   return sizedEnd(record, varintEnd(record, varintEnd(record, offset)));
 }
@@ -193,7 +219,7 @@ export function lowAt(record: ByteString, { offset }: InnerSpot): ByteString {
   return sizedAt(record, varintEnd(record, varintEnd(record, offset)));
 }
 
-/** The record with another entry count of one child. */
+/** Returns an inner node's record with `change` added to the entry count of one child. */
 export function withCount(record: ByteString, { offset, count }: InnerSpot, change: number): ByteString {
   const at = varintEnd(record, offset);
   return record.slice(0, at) + varint(count + change) + record.slice(varintEnd(record, at));
@@ -241,20 +267,25 @@ export function unpackInner(record: ByteString): Inner {
   return { ids, counts, lows };
 }
 
-/** Whether the node should be merged with a neighbour. */
+/** Whether a tree node with this many entries and bytes is so small that it should be merged with a neighbour. */
 export function isSmall(entries: number, bytes: number): boolean {
   return entries <= ENTRIES_MAX / 4 && bytes <= BYTES_MAX / 4;
 }
 
-/** Whether a node of this size has room for more entries, so that the next insertion does not split it again. */
+/**
+ * Whether a tree node with this number of entries and bytes is at most three quarters full, so that the next insertion does not
+ * split it. Nodes are merged and built only up to this size.
+ */
 export function fitsWell(entries: number, bytes: number): boolean {
   return entries <= (ENTRIES_MAX * 3) / 4 && bytes <= (BYTES_MAX * 3) / 4;
 }
 
 /**
- * Splits the entries of a node so that each part is within the limits and has at least `least` entries. Returns the
- * index of the first entry of each part. If the new entry is the first or the last one, it gets its own part: appending
- * or prepending entries one by one then leaves full nodes, not half-full ones.
+ * Decides how to split a node, given the sizes of its entries. Each part is within the size limits of a node, and has at least
+ * `least` entries. Returns the index of the first entry of each part.
+ *
+ * `inserted` is the index of the entry that was just added. If it is the first or the last one, the node is split at that end:
+ * appending or prepending entries one by one then leaves full nodes, not half-full ones.
  */
 export function cutsOf(sizes: readonly number[], inserted: number | undefined, least = 1): number[] {
   const total = sizes.reduce(sum, 0);
@@ -274,7 +305,10 @@ export function separator(left: ByteString, right: ByteString): ByteString {
   return right.slice(0, shared + 1);
 }
 
-/** Splits at `middle`, and splits each side again if it is still too large. */
+/**
+ * Divides the entries of a B+ tree node, whose sizes are given, into parts. It first cuts at the index `middle`, and then splits
+ * each side again if it is still too large. Returns the index of the first entry of each part.
+ */
 function split(sizes: readonly number[], middle: number, least: number): number[] {
   const left = cutsOf(sizes.slice(0, middle), undefined, least);
   const right = cutsOf(sizes.slice(middle), undefined, least);

@@ -11,9 +11,13 @@ import { denialOf, isAdministrator, keyFilterOf, permissionsOf, permitsKey } fro
 import type { Access } from "./host.ts";
 import type { KernelContext } from "./kernel-context.ts";
 
-/** The price of one question. The patterns of the user's rules cost further steps. */
+/** The steps for one permission check by a module. The patterns of the user's rules cost further steps. */
 const PERMIT_STEPS = 2;
-/** To look a user up costs no steps, so that a script has the same budget with every user. The counters stop a loop of it. */
+/**
+ * The work that is charged for looking up a user. Its unit is the *tick* of the work counters in counted code, about 4 ns. The
+ * lookup is not charged in steps, so that a script has the same number of steps for its own work whichever user runs it. The
+ * counters have their own limit, so the charge still stops a module that looks up users in a loop.
+ */
 const USER_TICKS = 64;
 
 export class ContextAccess implements Access {

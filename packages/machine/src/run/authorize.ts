@@ -19,7 +19,10 @@ type Words = readonly ByteString[];
 
 const STORED: ReadonlySet<Via> = new Set(["timer", "vote", "module"]);
 
-/** Throws unless the user or the authority may run the command. In a script, the errors have the words of Redis. */
+/**
+ * Throws unless the command is permitted, either to the running user or to the panel that has approved it (`authority`). In a
+ * script, the errors have the texts that Redis uses there.
+ */
 export function authorize(
   subject: Subject,
   command: KnownCommand,
@@ -35,7 +38,11 @@ export function authorize(
   throw denial.reason === "channel" ? accessErrors.scriptChannelNotPermitted() : accessErrors.scriptKeyNotPermitted();
 }
 
-/** Without `words`, keys and channels do not count. */
+/**
+ * Returns the reason why a command is not permitted, or undefined if it is permitted. It is permitted if the running user may run
+ * it, or if a panel has approved the command in a vote and that panel (`authority`) may run it. Without `words`, keys and
+ * channels are not checked.
+ */
 export function denialOf(
   subject: Subject,
   command: KnownCommand,
@@ -53,8 +60,11 @@ export const permitsKey = (subject: Subject, command: KnownCommand, key: ByteStr
   isGranted(subject.authority, command, undefined);
 
 /**
- * A script never counts as an administrator, because another user may have replaced the function that an administrator calls. Timers
- * and votes do not count either, because such a function can create them.
+ * Whether the running work has the rights of an administrator, such as changing the timers of other users.
+ *
+ * In a cluster with users, a script never has these rights, even if an administrator calls it, because another user may have
+ * replaced the stored function. Such a function could also create timers and votes in the administrator's name. Therefore the
+ * commands that timers and votes run do not have the rights either, except in a vote of the operators.
  */
 export function isAdministrator(subject: Subject, via: Via): boolean {
   if (via === "script") return subject.users.revision === 0;
@@ -71,15 +81,21 @@ export function keyFilterOf(subject: Subject): ((key: ByteString) => boolean) | 
   return (key) => permissions.mayAccess(key, "any", subject.budget);
 }
 
-/** Undefined: all. */
+/** Returns the permissions of a user, or undefined if the user may do everything. */
 export const permissionsOf = ({ user, users }: Pick<Subject, "user" | "users">): Permissions | undefined =>
   user === SYSTEM ? undefined : users.permissionsOf(user);
 
-/** The permissions of a panel cover all keys and channels. */
+/**
+ * Whether the command runs for an approved vote whose panel has the permission for it. The permissions of a panel cover all keys
+ * and channels.
+ */
 const isGranted = (authority: Authority, command: KnownCommand, words: Words | undefined): boolean =>
   authority.kind === "panel" && rulesPermit(authority.rules, command, words);
 
-/** In a guarded cluster, only key users administer. */
+/**
+ * Whether a command must be refused because it is administrative and its user has no signing key. In signed-command mode, only
+ * users with such a key may run administrative commands.
+ */
 const isBarred = ({ guard, isByzantine, user }: Subject, categories: readonly string[]): boolean =>
   user !== SYSTEM && isByzantine && categories.includes("admin") && guard.isBarredFromAdministration(user);
 
@@ -88,7 +104,10 @@ const USER_CHANGES: ReadonlySet<string> = new Set(["TENANT.DROP", "TENANT.SET", 
 export const isOperators = (authority: Authority): boolean =>
   authority.kind === "panel" && authority.panel === OPERATORS_PANEL;
 
-/** No other command can contain a change of users. */
+/**
+ * Whether the command changes users or tenants, and runs as the result of a vote of the operators. That is the only case in which
+ * such a command may run inside another command.
+ */
 export function isVotedUserChange(name: string, authority: Authority): boolean {
   return isOperators(authority) && USER_CHANGES.has(name);
 }

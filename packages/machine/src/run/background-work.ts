@@ -16,13 +16,22 @@ import type { Task } from "./task.ts";
 
 type Steps = Generator<undefined, void>;
 
-/** To end a schedule, and to call a module. */
+/**
+ * The fixed steps for each call that continues the scheduled background work of a derived index. They pay for clearing the
+ * scheduled time and for calling the index's module.
+ */
 const TURN_STEPS = 100;
 const CHANGE_RECORDS_PER_STEP = 1024;
-/** The kind of the work that hands the change records of a commit to their module. */
+/**
+ * The name under which reports and the list of suspended (failed) work show one kind of background work: passing the key changes
+ * of a commit to the module that records them, for example in a feed.
+ */
 const CHANGE_RECORDS = "change-records";
 
-/** Returns false if the work is suspended, now or since an earlier commit. */
+/**
+ * Runs a piece of background work. If it fails, it is suspended: it does not run again until an administrator retries it.
+ * `subject` identifies the work for that purpose. Returns false if the work is suspended, now or since an earlier commit.
+ */
 function run(context: KernelContext, subject: ByteString, task: Task): boolean {
   const { suspensions } = context;
   if (suspensions.has(subject)) return false;
@@ -42,14 +51,18 @@ export const hookTask = (context: KernelContext, module: BuiltInModule, hook: Ho
   run: () => module[hook]?.(context),
 });
 
-/** A module cannot continue without its hook, so a failure suspends all its writes and deadlines. */
+/**
+ * Runs a module's hook. A module cannot work correctly without its hook. So if the hook fails, the module is suspended: its
+ * writes and deadlines do not run until an administrator retries it.
+ */
 export function runHook(context: KernelContext, module: BuiltInModule, hook: Hook): void {
   run(context, SUBJECTS.module(module.name), hookTask(context, module, hook));
 }
 
 /**
- * Runs the work that derived indexes have scheduled. The index that has waited longest comes first. The last turn can exceed
- * `stepsMax`. The commit keeps the written records in memory, so their size ends the work too.
+ * Runs the background work that derived indexes have scheduled, starting with the index that has waited longest. It stops when
+ * the work has used `stepsMax` steps; the last piece of work can exceed that. It also stops when the written records reach the
+ * commit's limit for bytes, because they stay in memory until the commit ends.
  */
 export function* continueDerivedIndexes(context: KernelContext, stepsMax: number): Steps {
   const { budget, commands, config, derivedIndexes, time } = context;
@@ -83,7 +96,10 @@ export function* continueDerivedIndexes(context: KernelContext, stepsMax: number
   }
 }
 
-/** Hands the change records of the commit to their modules. A capture that was dropped or is suspended loses them. */
+/**
+ * Passes the key changes that feeds and other change captures have recorded in this commit to their modules. The changes of a
+ * capture that was dropped, or is suspended after a failure, are lost.
+ */
 export function* deliverChangeRecords(context: KernelContext): Steps {
   const { commands } = context;
   const changeRecordsById = context.derivedIndexes.takeChangeRecords();
@@ -110,7 +126,7 @@ export function* deliverChangeRecords(context: KernelContext): Steps {
   }
 }
 
-/** Adds the reads of a commit to the uses of their keys. */
+/** Adds the reads of a commit to the usage statistics of their keys, for eviction. */
 export function* countUses(context: KernelContext): Steps {
   const { reads } = context;
   while (reads.size > 0) {
@@ -120,7 +136,7 @@ export function* countUses(context: KernelContext): Steps {
   }
 }
 
-/** Removes keys as long as the data exceeds `maxmemory`. Returns their number. */
+/** Evicts keys while the data exceeds `maxmemory`, up to the limits for this commit. Returns the number of evicted keys. */
 export function* evict(context: KernelContext, seed: string, limits: EvictionLimits): Generator<undefined, number> {
   const { evictedCount } = context.meta;
   const eviction = new Eviction(context, new Random(seed), limits);
@@ -130,7 +146,10 @@ export function* evict(context: KernelContext, seed: string, limits: EvictionLim
   return context.meta.evictedCount - evictedCount;
 }
 
-/** Deletes up to about this many records. Returns their number. */
+/**
+ * Deletes up to about `records` records of removed collections and values, which wait in the garbage list. Returns the number
+ * that it has deleted.
+ */
 export function* reclaim(context: KernelContext, records: number): Generator<undefined, number> {
   const { budget, garbage } = context;
   const left = garbage.begin(records, budget.writtenBytes);

@@ -16,7 +16,10 @@ interface Context extends KernelContext {
   runCommand(words: readonly ByteString[], found: TableEntry | undefined): Reply;
 }
 
-/** `located` may begin with a database. */
+/**
+ * Returns the unit of work that runs a command. `located` holds the command's name and arguments, optionally preceded by one word
+ * that selects the database.
+ */
 export function commandWork(
   context: Context,
   located: readonly ByteString[],
@@ -56,7 +59,7 @@ export function commandWork(
   return work;
 }
 
-/** For a command of a block. `bytes` is its size there. */
+/** Returns the unit of work that runs a command from the log. `bytes` is the size of the encoded command in its block. */
 export function loggedWork(
   context: Context,
   command: LoggedCommand,
@@ -68,7 +71,10 @@ export function loggedWork(
   return commandWork(context, words, origin, "share", { command, bytes, isSignedByUser: false });
 }
 
-/** Only the users of a tenant reach its database, and they reach no other. Their commands need not state it. */
+/**
+ * Throws if a command would cross a tenant's boundary: only the users of a tenant may use its database, and they may use no
+ * other. A command of such a user that names no database runs in the tenant's.
+ */
 export function checkDatabase({ command, database, tenant, user }: Work): void {
   if (!isTenant(database) || user === SYSTEM) return;
   if (tenant === 0 || (command!.stated !== 0 && command!.stated !== tenant)) throw accessErrors.foreignDatabase();

@@ -13,27 +13,48 @@ import type { Progress } from "./module.ts";
 import { billOneOf } from "./scheduled-work.ts";
 
 export interface Pass {
-  /** The number of deadlines that run no commands. The items of large deadlines have a limit of the same size. */
+  /**
+   * The maximum number of due deadlines to process in one pass. It applies only to deadlines that run no commands, such as the
+   * expiry of keys. One such deadline can process many items, such as the expired fields of a hash; the total number of items has
+   * the same limit.
+   */
   readonly count: number;
-  /** The work that derived indexes may do for them. */
+  /**
+   * The steps that the due deadlines may use to update derived indexes. The limit applies to the deadlines that run no commands,
+   * such as the expiry of keys.
+   */
   readonly indexSteps: number;
-  /** The number of deadlines that run commands. They are no background work: the commit budget and rate limits pace them. */
+  /**
+   * The maximum number of due deadlines that run commands, such as timers, to process. All other deadlines have the limit
+   * `count`, which the kernel lowers to slow down its background work. It does not lower this limit, because the commit budget
+   * and the rate limits already limit the commands of these deadlines.
+   */
   readonly timerCount: number;
 }
 
-/** The work of a pass, in the units of its limits. */
+/**
+ * The work that `runDueDeadlines` has done for deadlines that run no commands, such as expiries. `count` is the number of these
+ * deadlines or, if that is higher, the number of items that they have processed, such as expired hash fields. `indexSteps` is the
+ * number of steps that they have used to update derived indexes.
+ */
 export type Done = Pick<Pass, "count" | "indexSteps">;
 
 const NOTHING: Done = { count: 0, indexSteps: 0 };
 
-/** A timer queue with due deadlines, during one pass. */
+/**
+ * The progress of one timer queue while a commit processes its due deadlines. A timer queue holds the deadlines that have the
+ * same tenant, owner and kind.
+ */
 interface DueQueue {
   readonly timerQueue: TimerQueue;
   readonly kind: RegisteredDeadline;
-  /** The time of its first deadline when the pass began. */
+  /**
+   * The time at which the earliest deadline of this queue became due. It is read once, when the commit begins to process
+   * deadlines. If two queues have used the same number of steps, the one with the earlier time runs first.
+   */
   readonly since: Millis;
   steps: number;
-  /** The keys of its next deadlines, the first one last. */
+  /** The keys of the queue's next due deadlines, in reverse order, so that `pop` returns the first one. */
   keys: ByteString[];
   last: ByteString | undefined;
 }
@@ -47,7 +68,11 @@ export function kindOf({ commands }: KernelContext, { kind }: TimerQueueName): R
   return found;
 }
 
-/** The log time from which the payers of a timer queue have steps. Background work does not wait for them. */
+/**
+ * Returns the log time from which the deadlines of a timer queue may run. Deadlines that run commands wait until the tenant's
+ * step quota and the rate limits allow that. Other deadlines do not wait. The result is `Infinity` if the queue's tenant was
+ * removed or its module is suspended.
+ */
 function readyAt(context: KernelContext, timerQueue: TimerQueue): Millis {
   const { rateLimits, suspensions, tenants } = context;
   const { module, payersOf, runsCommands } = kindOf(context, timerQueue);
@@ -69,7 +94,10 @@ export function nextDeadline(context: KernelContext): Millis {
   return next;
 }
 
-/** The next commit continues with the rest. Until then, expired keys and leases are already invisible; other deadlines are late. */
+/**
+ * Runs due deadlines, up to the limits in `pass`. The next commit continues with the rest. Expired keys and leases are invisible
+ * to commands even before their deadlines have run; other work, such as timers, runs late.
+ */
 export function* runDueDeadlines(context: KernelContext, pass: Pass): Generator<undefined, Done> {
   const { budget, config, deadlines, derivedIndexes } = context;
   const queues = dueQueues(context);
@@ -183,7 +211,11 @@ function runDeadline(context: KernelContext, key: ByteString, kind: RegisteredDe
   return undefined;
 }
 
-/** The steps by which timer queues are ahead of a late one, by their prefixes. */
+/**
+ * Returns the steps that each timer queue has used in earlier commits, by the queue's key prefix. The queue with the fewest steps
+ * runs next, so that queues take turns across commits. The numbers are only relative to each other: before `writeTurns` stores
+ * them, it subtracts the lowest number among the queues that still have due timers.
+ */
 function readTurns({ deadlines }: KernelContext): Map<ByteString, number> {
   const steps = new Map<ByteString, number>();
   for (const from = new Unpacker(deadlines.turns); !from.done; ) steps.set(from.sized(), from.varint());

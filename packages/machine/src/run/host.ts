@@ -20,21 +20,30 @@ import type { DerivedIndexes } from "../keys/derived-indexes.ts";
 import type { Keyspace } from "../keys/keyspace.ts";
 import type { Scripts } from "./scripts.ts";
 
-/** The first argument of each command and hook. */
+/** The interface through which a module reads and changes the state. It is the first argument of each command and hook. */
 export interface CommandContext {
-  /** The hash of the cluster's first genesis, in hexadecimal. */
+  /** The id of the cluster, which is the hash of its genesis, in hexadecimal. */
   readonly cluster: string;
-  /** The current commit; in a query, the last one. */
+  /** The index of the current commit; in a query, that of the last one. */
   readonly index: CommitIndex;
-  /** The feature level. A raise counts from the next commit on. */
+  /** The feature level of the cluster. A raise takes effect from the next commit. */
   readonly level: Level;
-  /** Log time. Deadlines up to this time have passed. */
+  /** The log time of the commit. Deadlines up to this time have passed. */
   readonly time: Millis;
-  /** The start of new deadlines: the later of log time and the timestamp of the command's block. */
+  /**
+   * The time from which to count durations, such as the lifetime of a new key. It is the later of log time and the timestamp of
+   * the command's block.
+   */
   readonly start: Millis;
-  /** The best estimate of the current time. Use it only for information such as TTL. */
+  /**
+   * The best estimate of the current time. Use it only for values that are reported to a client, such as the remaining time in
+   * the reply of TTL.
+   */
   readonly now: Millis;
-  /** Log time minus Unix time: 0, except after a jump of log time. Add it to Unix times of arguments, and subtract it in replies. */
+  /**
+   * How far log time is ahead of Unix time. It is 0 unless log time has jumped. Add it to a Unix time in an argument to get log
+   * time, and subtract it from a log time for a reply.
+   */
   readonly aheadMs: Millis;
   /** The member whose block contains the command; `NO_MEMBER` in a query or a hook. */
   readonly author: MemberNumber;
@@ -51,26 +60,38 @@ export interface CommandContext {
   readonly scripts: Scripts;
   readonly access: Access;
   readonly membership: Membership;
-  /** Returns the records of a kind. A module is also the kind of its own records without owners. */
+  /**
+   * Returns the object with which the module reads and writes its records of one kind. For records that have no owner, the module
+   * needs no separate kind, and can pass its own `Module` object as `kind`.
+   */
   records(kind: RecordsName): HostRecords;
   /** Returns the command with this name, in any case. */
   find(name: ByteString): KnownCommand | undefined;
   /** Throws if the command is unknown, has the wrong number of arguments, or the user may not run it. */
   check(words: Arguments): void;
   /**
-   * Runs a nested command. If it fails, its changes are undone and the error is returned. If the replies together are
-   * too large, the outermost command fails.
+   * Runs another command from within the running command, and returns its reply. If that command fails, its changes are undone
+   * and its error is returned. If the replies of all such nested commands together are too large, the outermost command fails.
    */
   call(words: Arguments): Reply;
-  /** Runs a stored command from a deadline, with the present permissions and limits of its owner. */
+  /**
+   * Runs a command that the user `owner` has stored for later, such as the command of a timer, with that user's current
+   * permissions and limits. Call it from the code that handles a deadline.
+   */
   callAs(owner: Owner, words: Arguments): Reply;
-  /** Runs work of a hook that no command has paid for. */
+  /**
+   * Runs work that a hook does on its own, and that is charged to no command. Its steps are charged to the rate limit that is
+   * shared by all work that belongs to no member.
+   */
   runUnpaid(run: (work: UnpaidWork) => void): void;
-  /** Sends a message to the subscribers, unless the command fails. */
+  /** Publishes a Pub/Sub message to the subscribers of its channel. The message is discarded if the running command fails. */
   publish(message: Message): void;
 }
 
-/** The keys of the selected database. An `event` is the name of a change in the change log, such as `set`. */
+/**
+ * The methods with which a command reads and writes the keys of the selected database. Their parameter `event` is the name under
+ * which a change appears in the change log, such as `set`.
+ */
 export type HostKeys = Pick<
   Keyspace,
   | "count"
@@ -101,19 +122,28 @@ export type HostKeys = Pick<
   | "checkDeadline"
 >;
 
-/** Each database has its own keys and derived indexes. `databaseAt` converts the number that a client has given. */
+/**
+ * A module's access to the numbered databases, each of which has its own keys and derived indexes. A database number from a
+ * client must first be converted with `databaseAt`, because the users of a tenant call their own database 0.
+ */
 export type HostDatabases = Pick<
   Databases,
   "selected" | "spareBytes" | "select" | "visit" | "swap" | "flushAll" | "derivedIndexesWhere"
 >;
 
-/** The records of one kind, ordered by their keys, and the deadlines of its module. */
+/**
+ * The interface through which a module reads and writes its records of one kind, which are ordered by their keys. It also sets
+ * and clears the module's deadlines.
+ */
 export type HostRecords = Pick<
   Records,
   "get" | "range" | "put" | "delete" | "drop" | "ownerOf" | "usageOf" | "setDeadline" | "clearDeadline"
 >;
 
-/** The derived indexes and change captures of the selected database. */
+/**
+ * The derived indexes of the selected database. They include its change captures, which record the changes of keys of all types,
+ * as feeds do.
+ */
 export type HostDerivedIndexes = Pick<
   DerivedIndexes,
   | "all"
@@ -129,42 +159,66 @@ export type HostDerivedIndexes = Pick<
   | "outputBytesMax"
 >;
 
-/** The permissions of the running command, and the users. */
+/** The permissions of the running command, and read access to the users. */
 export interface Access {
-  /** The owner of work that the user stores now. A later user of the same name has another id. */
+  /**
+   * The running user, in the form to store as the owner of work that runs later. It includes the user's id, so that a later user
+   * of the same name does not become the owner.
+   */
   readonly owner: Owner;
-  /** Whether the command has the category `admin`, from its user or the operators. A user's scripts, timers and votes never have it. */
+  /**
+   * Whether the running command has the rights of an administrator, through its user or through a vote of the operators. Commands
+   * that run from a user's script, timer or vote never have these rights.
+   */
   readonly isAdministrator: boolean;
   /** Tests whether the user may learn that a key exists. Undefined if the user may read all keys. */
   readonly keyFilter: ((key: ByteString) => boolean) | undefined;
   /** The number of changes of users so far. */
   readonly usersRevision: number;
-  /** Whether the user may run a command; with `words`, on their keys and channels. `call` and `check` enforce it. */
+  /**
+   * Whether the running user may run a command. If `words` are given, the keys and channels among them are checked too. `call`
+   * and `check` make this test themselves.
+   */
   permits(command: KnownCommand, words?: Arguments): boolean;
-  /** Whether the key patterns of the user give a command this access. Use it if the module keeps keys of clients in records. */
+  /**
+   * Whether the user's permission rules allow this command this kind of access to a key. Use it if the module stores the keys of
+   * clients in its own records, because the kernel does not check those.
+   */
   permitsKey(command: KnownCommand, key: ByteString, access: KeyAccess): boolean;
-  /** Gives a change of such a key to the audit log. `user` is that of an earlier command whose work the change completes. */
+  /**
+   * Reports to the audit log that a key has changed, for a key that the module stores in its own records. Pass `user` if the
+   * change completes an earlier command of that user, so that the entry names that user.
+   */
   audit(event: string, key: ByteString, user?: string): void;
-  /** Whether the command was attached to a vote that this panel has approved, with its least threshold or more. */
+  /**
+   * Whether the command was attached to a vote that this panel has approved, with at least the threshold that the panel requires.
+   */
   isApprovedBy(panel: ByteString): boolean;
-  /** Returns the permissions that the stored work of an owner has now; undefined if it has all. */
+  /**
+   * Returns the permissions that the stored work of `owner`, such as a timer, would have if it ran now. Returns undefined if that
+   * work may do everything.
+   */
   permissionsOf(owner: Owner): Pick<Permissions, "denialOf"> | undefined;
-  /** Whether the stored work of an owner still has a user. */
+  /** Whether the owner of stored work still exists. It does not if the user was dropped, even if a later user has the same name. */
   exists(owner: Owner): boolean;
   readUser(name: ByteString): StoredUser | undefined;
 }
 
 /**
- * The members and the observers. Only a module with `selectsMembers` changes them. Its candidates follow the log as observers, and
- * keep their numbers when they become members.
+ * A module's access to the members and the observers of the cluster. Only a module with the flag `selectsMembers` may change them
+ * through this interface. Such a module first adds each replica that may become a member as an observer, so that the replica
+ * copies the data. The replica keeps its member number when it becomes a member.
  */
 export interface Membership {
   readonly roster: Roster;
-  /** The Unix time at which the first members were given the content of a backup; 0 if they began without one. */
+  /** The Unix time at which this cluster was restored from a backup; 0 if it started without one. */
   readonly restoredAt: Millis;
-  /** The fault model of the epoch. */
+  /** Whether the current epoch is in Byzantine mode. */
   readonly isByzantine: boolean;
-  /** Whether the users allow Byzantine mode: each has a key or a member, and one with a key can administer. */
+  /**
+   * Whether the users that the cluster has are set up for a switch to Byzantine mode. This is true if the cluster has no users.
+   * Otherwise each enabled user must have a signing key or be bound to a member, and an administrator must have a signing key.
+   */
   readonly mayEnterByzantineMode: boolean;
   /** Whether this commit has raised the feature level. */
   readonly isLevelRaised: boolean;
@@ -172,24 +226,49 @@ export interface Membership {
   verify(publicKey: Uint8Array, message: Uint8Array, signature: Uint8Array): boolean;
   /** Adds an observer, or changes the one with this number. Returns its number. */
   putObserver(replica: Pick<EpochMember, "address" | "name" | "publicKey">, number?: MemberNumber): MemberNumber;
-  /** Returns false if there is no such observer. */
+  /** Removes the observer with this name. Returns false if there is no such observer. */
   removeObserver(name: ByteString): boolean;
-  /** Binds the users of a replica to its successor. */
+  /**
+   * Transfers the users of the replica `from` to its successor `to`. In signed-command mode, a user that is bound to a member may
+   * send unsigned commands through it. After this call, users that are bound to `from` also count as bound to `to`.
+   */
   passSeat(from: MemberNumber, to: MemberNumber): void;
-  /** Ends the epoch. Each of the `next` members is a member or an observer now. Another member stays as an observer if `stays` says so. */
+  /**
+   * Ends the epoch, and makes `next` the members of the new one. Each of them must be a member or an observer now. A member that
+   * is not in `next` becomes an observer if `stays` returns true.
+   */
   seatMembers(next: readonly EpochMember[], fault: FaultBounds, stays: (member: EpochMember) => boolean): void;
-  /** Begins the change to a cryptographic digest if the users allow Byzantine mode. Returns whether that mode can begin now. */
+  /**
+   * Begins to switch the state's digests to the cryptographic hash function that Byzantine mode needs. It does nothing if the
+   * cluster may not enter that mode (`mayEnterByzantineMode`). Returns whether the switch is complete, so that Byzantine mode can
+   * begin now.
+   */
   prepareByzantineMode(): boolean;
-  /** Raises the feature level. If a member lacks it, opens the upgrade instead, as `LEVEL.OPEN` does. */
+  /**
+   * Raises the feature level. If a member does not support that level yet, it only marks an upgrade to that level as in progress,
+   * as `LEVEL.OPEN` does.
+   */
   raiseLevel(level: Level): void;
 }
 
-/** The work of a hook that no command has paid for. The shared rate limit pays for it when the work ends. */
+/**
+ * The object through which a hook accounts for work that no command has paid for. When that work ends, its steps are charged to
+ * the one rate limit that is shared by all work that belongs to no member.
+ */
 export interface UnpaidWork {
-  /** Whether the shared rate limit had steps when the work began. If not, skip all that is optional. */
+  /**
+   * Whether the shared rate limit, which covers the work that no member pays for, had steps left when this work began. If not,
+   * the hook should skip all optional work.
+   */
   readonly hasSteps: boolean;
-  /** Counts steps. They do not count for the limit of the hook. */
+  /**
+   * Charges steps to the rate limit for work that belongs to no member. They do not count against the step limit of the hook that
+   * does this work.
+   */
   step(count: number): void;
-  /** As `CommandContext.call`. */
+  /**
+   * Runs a nested command like `CommandContext.call`. Its steps are not charged to a member, but to the shared rate limit for
+   * work that no member has requested.
+   */
   call(words: Arguments): Reply;
 }

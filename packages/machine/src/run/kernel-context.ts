@@ -1,4 +1,5 @@
-// What the kernel and its built-in features get besides the host of `host.ts`. The package does not export `KernelContext`.
+// The context of the kernel and its built-in features, which extends the host of `host.ts`. The package does not export
+// `KernelContext`.
 
 import type { MemberNumber } from "@quorate/core";
 import type { Records, RecordsName } from "../accounts/records.ts";
@@ -14,42 +15,72 @@ import type { KernelParts } from "./parts.ts";
 import type { Outcome, Task, Via } from "./task.ts";
 
 export interface KernelContext extends Omit<CommandContext, keyof KernelParts>, KernelParts {
-  /** The fault model of the epoch. */
+  /** Whether the current epoch is in Byzantine mode. */
   readonly isByzantine: boolean;
   readonly via: Via;
-  /** The commands that a script calls never have the authority of a panel: its voters have not seen them. */
+  /**
+   * Whether the running command has only its user's permissions, or also those of a panel that has approved it in a vote. If the
+   * approved command runs a script, the commands that the script calls do not get the panel's permissions, because the voters
+   * have not seen them.
+   */
   readonly authority: Authority;
   /** All commands by lower-case name. */
   readonly commands: CommandTable;
-  /** For eviction: the reads of this commit; in a query, those that the replica has not reported. */
+  /**
+   * The counts of key reads, for the eviction policies `lru` and `lfu`. In a commit, these are the reads of that commit. In a
+   * query, they are the reads that this replica has not yet reported to the log.
+   */
   readonly reads: ReadCounts;
-  /** The running script may add data although the state is full. */
+  /** Whether the running script may add data although `maxmemory` is reached. */
   readonly mayExceedMemory: boolean;
-  /** Size of the replies of nested commands so far. */
+  /**
+   * The size of the replies that the commands nested in the running unit of work, such as those that a script calls, have
+   * returned so far. It counts against the size limit of the unit's reply.
+   */
   innerReplyBytes: number;
   records(kind: RecordsName): Records;
   find(name: ByteString): TableEntry | undefined;
   check(words: Arguments, authority?: Authority): void;
-  /** `found` is the result of `find`, if the caller has it. Only a command that cannot be nested itself may set `takesTransaction`. */
+  /**
+   * Runs a command from inside the running command. `found` is the definition of the called command, as `find` returns it, if the
+   * caller has it. Normally the called command must not be a transaction; `takesTransaction` allows that. Only a caller that
+   * cannot itself run inside another command may set it.
+   */
   call(words: Arguments, found?: TableEntry, takesTransaction?: boolean): Reply;
-  /** Runs a unit of work with its own savepoint and meter. Inside a command, call `budget.checkCommitBudget` first. */
+  /**
+   * Runs a unit of work with its own savepoint and meter. If you call it from a command, first call `budget.checkCommitBudget`,
+   * because the new unit gets full limits of its own.
+   */
   runTask(task: Task): Outcome;
-  /** For deadlines: runs a stored command with the permissions and limits of a user. `words` may begin with a database. */
+  /**
+   * Runs a command that was stored for later, such as that of a timer, with the permissions and limits of `user`. The first of
+   * `words` may be a prefix that selects the database.
+   */
   runAs(user: string, via: Via, words: Arguments): Reply;
   /** Makes this member pay for the running unit of work. */
   bill(member: MemberNumber): void;
-  /** Runs a function, and then undoes its changes, its messages, its random numbers and its use of the budget. */
+  /**
+   * Runs a function as a trial. Afterwards, its changes and its published messages are undone, and the random number generator
+   * and the meter are reset.
+   */
   rehearse<T>(run: () => T): T;
-  /** The watcher of a built-in module; undefined in a query. */
+  /**
+   * Returns the listener with which a built-in module, such as the audit log, observes all commands. Returns undefined in a
+   * query.
+   */
   watcherOf(module: string): Watcher | undefined;
 }
 
 export interface BuiltInCommand extends CommandDefinition<KernelContext> {
-  /** Runs after a limit has ended and undone the outermost command, and returns the reply. It does little work, and calls no command. */
+  /**
+   * A hook that runs if this command, not nested in another one, has exceeded a limit and was undone. It gets the error, and
+   * returns the reply for the client. It must do little work, and call no command.
+   */
   afterLimit?(context: KernelContext, args: Arguments, failure: Reply): Reply;
   /**
-   * For a command that carries another command of the log: runs instead of `run`, outside of sessions, budgets and permissions.
-   * Returns the reply, or the command to run in its place.
+   * A hook for a command that only transports another command, such as PART, which carries one piece of a command that is too
+   * large for a block. The hook runs instead of `run`, and no session, step limit or permission check applies to it. It returns
+   * either a reply, or the transported command, which then runs in place of this one.
    */
   unwrap?(context: KernelContext, args: Arguments): Reply | LoggedCommand;
 }
@@ -60,24 +91,34 @@ export interface BuiltInFamily extends CommandFamily<KernelContext> {
 
 export type BuiltInDeadline = DeadlineKind<KernelContext>;
 
-/** A module of the machine itself. */
+/** A module that is part of the state machine itself, and not of a service. Its commands and hooks get the `KernelContext`. */
 export interface BuiltInModule extends Module<KernelContext> {
   readonly families: readonly BuiltInFamily[];
-  /** Called whenever the machine opens a state. */
+  /**
+   * Creates the module's `Watcher`, a listener that learns the outcome of every command of a commit. Called whenever the machine
+   * opens a state.
+   */
   watch?(context: KernelContext): Watcher;
 }
 
-/** Learns of all commands of commits. Only `succeeded` runs inside their savepoint and meter; the others do little, fixed work. */
+/**
+ * A listener that learns the outcome of every command of a commit. `succeeded` runs as part of the command: it is charged to the
+ * command's meter, and undone with the command. No meter limits the other methods, so they must do only a small, fixed amount of
+ * work.
+ */
 export interface Watcher {
   succeeded(command: TableEntry, words: Arguments): void;
   failed(command: TableEntry | undefined, words: Arguments, database: number, reply: ErrorReply): void;
-  /** Runs a function, and then forgets its failures. */
+  /**
+   * Calls `run` as a trial, and returns its result. Afterwards, this watcher forgets all failed commands that were reported to it
+   * (`failed`) during the trial.
+   */
   rehearse<T>(run: () => T): T;
   endCommit(): void;
 }
 
 interface Registered {
-  /** The name of its module. */
+  /** The name of the module that defines the command or the kind of deadline. */
   readonly module: string;
   readonly isBuiltIn: boolean;
 }
@@ -89,11 +130,14 @@ export interface TableEntry extends BuiltInCommand, KnownCommand, Registered {
 export interface RegisteredDeadline extends BuiltInDeadline, Registered {}
 
 export interface CommandTable extends KnownCommands<TableEntry> {
-  /** Those of the services, and then the built-in ones. */
+  /** All modules: those of the services, and then the built-in ones. */
   readonly modules: readonly BuiltInModule[];
-  /** The commands that read a whole value, by its type. */
+  /** For each type of key, the command that returns the whole value of such a key. */
   readonly readers: ReadonlyMap<KeyType, TableEntry>;
-  /** The kinds of deadlines, and the kinds of records with owners, by name. */
+  /**
+   * The kinds of deadlines that the modules define, by name. The next field, `records`, is the same kind of table for the kinds
+   * of records that have owners.
+   */
   readonly deadlines: ReadonlyMap<string, RegisteredDeadline>;
   readonly records: ReadonlyMap<string, RecordKind<KernelContext>>;
 }

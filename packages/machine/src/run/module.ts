@@ -34,84 +34,131 @@ import type { CommandContext } from "./host.ts";
 export const MODULE_NAME: RegExp = /^[a-z][a-z0-9-]*$/;
 
 export interface CommandDefinition<Context = CommandContext> extends CommandFacts {
-  /** The kernel undoes the changes of this read when it ends. So the read may bring derived records up to date for its reply. */
+  /**
+   * Whether this read-only command may write temporarily: the kernel undoes its changes when it ends. That lets the command bring
+   * a derived index up to date before it computes its reply.
+   */
   readonly discardsChanges?: boolean;
   run(context: Context, args: Arguments): Reply;
 }
 
 export interface CommandFamily<Context = CommandContext> {
-  /** The group in COMMAND DOCS: `string`, `hash`, ... */
+  /** The name of the family, such as `string` or `hash`. COMMAND DOCS reports it as the group of the family's commands. */
   readonly name: string;
-  /** The category by which rules name these commands. Default: the name. */
+  /** The category by which permission rules refer to these commands, as in `+@category`. Default: the name of the family. */
   readonly category?: string;
   readonly title: string;
   /**
-   * The users of tenants may run its commands, except those with the flag `admin`. Set it only if the commands use no state but
-   * keys, their derived indexes, and kinds of records that are for tenants too.
+   * Whether the users of tenants may run the family's commands, except those with the flag `admin`. Set it only if the commands
+   * access nothing but keys, the derived indexes of those keys, and kinds of records that are themselves declared for use by
+   * tenants.
    */
   readonly isForTenants?: boolean;
   readonly commands: readonly CommandDefinition<Context>[];
 }
 
 /**
- * Each run of a hook is a unit of work with all permissions. It does bounded work, and sets a deadline for the rest. If it throws,
- * it is undone and suspended. Each command that a hook calls has its own limits; if it fails, `call` returns the error.
+ * An extension of the state machine. It defines commands, kinds of records, kinds of deadlines, and hooks.
+ *
+ * Each run of a hook is a unit of work with all permissions. A hook must do only a bounded amount of work, and set a deadline to
+ * continue with the rest. If it throws, its changes are undone, and the work is suspended until an administrator retries or drops
+ * it. Each command that a hook runs with `call` has its own limits. If such a command fails, `call` returns the error.
  */
 export interface Module<Context = CommandContext> {
-  /** The names of its kinds of records and deadlines begin with it. */
+  /** The name of the module. The names of its kinds of records and deadlines begin with it. */
   readonly name: string;
   readonly families: readonly CommandFamily<Context>[];
-  /** For a module that wraps functions of an application: whether the build counts those. Default: the kernel looks at its functions. */
+  /**
+   * Whether the module's code is counted code. By default, the kernel finds that out by inspecting the module's functions. Set it
+   * in a module whose functions only wrap those of an application, to say whether the wrapped functions are counted code.
+   */
   readonly isCounted?: boolean;
-  /** The commands that the service's server answers itself, so that rules of users can name them: `select`, `client|kill`. */
+  /**
+   * The names of the commands that the service's server answers itself, such as `select` or `client|kill`. They are listed so
+   * that permission rules can name them.
+   */
   readonly serverCommands?: readonly string[];
-  /** The module changes the members and the observers, through `context.membership`. No command does then. */
+  /**
+   * Whether the module selects the members and the observers, through `context.membership`. If so, users cannot change them with
+   * commands such as `MEMBER.REMOVE`.
+   */
   readonly selectsMembers?: boolean;
-  /** Runs at the start of commit 1, also in a cluster that is restored from a backup. That commit does not wait for a command. */
+  /**
+   * A hook that runs at the start of commit 1, even in a cluster that is restored from a backup. The cluster makes that commit
+   * without waiting for a command.
+   */
   begin?(context: Context): void;
   readonly deadlines?: readonly DeadlineKind<Context>[];
-  /** Its kinds of records that have owners. */
+  /** The kinds of records that the module stores with an owner, that is, with a user against whose quota each record counts. */
   readonly records?: readonly RecordKind<Context>[];
-  /** Names what a user owns and others may rely on, such as "panels". `USER.DROP` then needs `CASCADE`. */
+  /**
+   * Reports whether the user with this id owns something of this module that other users may rely on. Returns a word for the
+   * error message, such as "panels", or undefined if there is nothing. If it returns a word, `USER.DROP` needs the option
+   * `CASCADE`.
+   */
   belongingsOf?(context: Context, user: number): string | undefined;
-  /** Removes what a dropped user has left besides deadlines and owned records. The database of its tenant is selected. */
+  /**
+   * Removes the data that the module still has for a user that was dropped, other than deadlines and records that the user owns.
+   * The database of the user's tenant is selected during the call.
+   */
   release?(context: Context, user: number): void;
-  /** Runs after the commands of a commit, if the commit used the records of this module before this hook's turn. A failure suspends the module. */
+  /**
+   * Runs at the end of a commit, after its commands. It runs only if the commit has used this module's records by the time at
+   * which the kernel reaches this hook. If the hook fails, the module is suspended until an administrator retries it.
+   */
   endCommit?(context: Context): void;
   /**
-   * Runs after each change of a key that a derived index of this module covers, and returns its work in steps. It uses the meter
-   * of the work that has changed the key, and an exception undoes that work. It must not read or change other keys.
+   * A hook that runs after each change of a key that a derived index of this module covers. It returns the steps that its work
+   * has cost. It runs on the meter of the unit of work that has changed the key, and an exception undoes that unit. It must not
+   * read or change other keys.
    */
   onKeyChange?(context: Context, change: IndexedChange): number;
   /**
-   * Returns the next work of a derived index, or undefined if it has none. After `derivedIndexes.wake`, the kernel calls this
-   * hook at the end of commits until it returns undefined. The database of the index is selected.
+   * Returns the next piece of background work for a derived index, or undefined if the index has none. Once the module has called
+   * `derivedIndexes.wake`, the kernel calls this hook at the end of commits, until it returns undefined. During the call, the
+   * index's database is the selected one.
    */
   nextWork?(context: Context, derivedIndex: DerivedIndex): ScheduledWork | undefined;
-  /** For a module that creates change captures. They use these hooks instead of the two above. */
+  /**
+   * The hooks of a module that creates change captures: derived indexes that record the changes of keys of all types, as feeds
+   * do. For those, the kernel calls these hooks instead of `onKeyChange` and `nextWork`.
+   */
   readonly captures?: CaptureHooks;
 }
 
-/** Work of a derived index that does not fit into a command. The kernel decides when it runs, and charges its payers. */
+/**
+ * Background work of a derived index, for work that is too large for one command. The kernel decides when it runs, and charges
+ * its steps to the `payer` and to the tenant.
+ */
 export interface ScheduledWork {
   /**
-   * The member that pays, together with the tenant of the database. The work waits until both have steps. `NO_MEMBER` selects the
-   * shared rate limit. Omit it only for work that removes records: such work never waits.
+   * The member whose rate limit is charged for the work. The step quota of the database's tenant is charged too, and the work
+   * waits until both have steps left. `NO_MEMBER` selects the rate limit for work that belongs to no member. Omit it only for
+   * work that removes records: such work never waits.
    */
   readonly payer?: MemberNumber;
-  /** The work pauses at `maxmemory`, and at the tenant's quota of bytes. */
+  /** Whether the work adds data. If so, it pauses at `maxmemory`, and at the tenant's byte quota. */
   readonly addsData?: boolean;
-  /** The work pauses for a reason of the module. */
+  /**
+   * Whether the module itself holds the work back for now, apart from the limits that the kernel checks. For example, a feed
+   * pauses its copy of the existing keys while its stream is short of space.
+   */
   readonly isPaused?: boolean;
-  /** Does one part of the work, and returns its size in steps. */
+  /**
+   * Does the next part of the derived index's scheduled work, within the limits in `turn`. Returns the number of steps that this
+   * part has cost.
+   */
   run(turn: Turn): number;
 }
 
-/** One run of scheduled work. */
+/** The limits and helpers for one part of a derived index's scheduled work. The kernel passes it to `ScheduledWork.run`. */
 export interface Turn {
-  /** The work should stop after about this many steps. */
+  /** The approximate number of steps after which this run of the work should stop. */
   readonly stepsMax: number;
-  /** Runs a function within the limits of one command and the tenant's quotas. If the function fails, only its changes are undone. */
+  /**
+   * Runs `run` within the limits of one command and the tenant's quotas, and returns whether it succeeded and how many steps it
+   * used. If it fails, its own changes are undone, but the earlier changes of the scheduled work stay.
+   */
   attempt(run: () => void): Attempt;
 }
 
@@ -121,42 +168,74 @@ export interface Attempt {
 }
 
 export interface RecordKind<Context = CommandContext> extends RecordsName {
-  /** Runs for each record that a dropped user still owns after its deadlines were discarded. Default: deletes the record. */
+  /**
+   * Runs for each record of this kind that a dropped user still owns, after the user's deadlines were discarded. It must delete
+   * the record or give it another owner. Default: deletes the record.
+   */
   discard?(context: Context, key: ByteString): void;
 }
 
-/** Work that runs once when log time has reached its deadline. The timer queues of all kinds and owners take turns. */
+/**
+ * A kind of deadline, with the work that runs once when log time reaches such a deadline. If many deadlines are due, those of
+ * different kinds and of different owners take turns.
+ */
 export interface DeadlineKind<Context = CommandContext> {
-  /** `MODULE.WORD`. It is stored with each deadline. */
+  /** The name of this kind of deadline, in the form `MODULE.WORD`. It is stored with each deadline. */
   readonly name: string;
   /**
-   * It runs commands that users have chosen. So it waits for a commit with budget left, and for the steps of its tenant and of
-   * the rate limit that all such work shares. Other kinds do little work, and wait for neither.
+   * Whether a deadline of this kind runs commands that users have chosen, as a timer does. If so, a due deadline waits until
+   * steps are left in each of three limits: the commit budget, the step quota of its tenant, and the shared rate limit for work
+   * that no member pays for. Other kinds of deadlines do little work, and do not wait.
    */
   readonly runsCommands?: boolean;
-  /** Returns the members that may pay for a deadline. The deadline waits until one of them has steps, and not for the shared rate limit. */
+  /**
+   * Returns the members whose rate limits may be charged for running this deadline. The deadline waits until one of them has
+   * enough steps left. A deadline with such payers does not wait for the shared rate limit, which is for work that no member pays
+   * for.
+   */
   payersOf?(context: Context, deadline: Deadline): readonly MemberNumber[];
-  /** The deadline is removed first. One that it adds runs in a later commit. If the work has items, it does at most `itemsMax`. */
+  /**
+   * Does the work of a due deadline. The kernel has already removed the deadline. A deadline that this function adds runs in a
+   * later commit, even if it is due. If the work consists of many items, such as fields to expire, the function processes at most
+   * `itemsMax` of them.
+   */
   run(context: Context, deadline: Deadline, itemsMax: number): Progress;
-  /** Runs instead if the owner of the deadline, or the suspended deadline, is dropped. It removes the records of the deadline. */
+  /**
+   * Runs instead of `run` if the deadline is discarded: because its owner was dropped, or because it has failed and an
+   * administrator has dropped it. It must remove the records that belong to the deadline.
+   */
   discard?(context: Context, deadline: Deadline): void;
 }
 
-/** `items` is the number of items that a deadline has done. With `hasMore`, the deadline stays, and takes further turns. */
+/**
+ * The result of running a deadline. `items` is the number of items, such as expired fields, that the run has processed. With
+ * `hasMore`, the deadline stays, and runs again.
+ */
 // biome-ignore lint/suspicious/noConfusingVoidType: most kinds return nothing
 export type Progress = { readonly items?: number; readonly hasMore?: boolean } | void;
 
-/** The database of the change capture is selected. The hooks must not call commands. */
+/**
+ * The hooks of a change capture, which is a derived index that records the changes of keys of all types, as a feed does. While
+ * they run, the capture's database is selected. They must not call commands.
+ */
 export interface CaptureHooks {
-  /** As `onKeyChange`. Without a change, a flush or SWAPDB has given the database other keys. */
+  /**
+   * Runs after each change of a key that the change capture covers. Like `Module.onKeyChange`, it returns the number of steps
+   * that its work has cost. `change` is undefined if FLUSHDB, FLUSHALL or SWAPDB has replaced all keys of the database.
+   */
   onChange(context: CommandContext, capture: DerivedIndex, change: CaptureChange | undefined): number;
-  /** For a passive capture whose `onChange` has exceeded its limits and was undone. It does a small, fixed amount of work. */
+  /**
+   * Called if the hook `onChange` has exceeded its limits and was undone, so that the change capture (such as a feed) has not
+   * recorded the change of the key. This happens only to a passive capture: one that has an `output`, and must not make the
+   * command that changed the key fail. This hook must do a small, fixed amount of work.
+   */
   onOverflow(context: CommandContext, capture: DerivedIndex, change: CaptureChange | undefined): number;
-  /** As `Module.nextWork`. */
+  /** Returns the next scheduled work of a change capture, or undefined if it has none, like `Module.nextWork`. */
   nextWork(context: CommandContext, capture: DerivedIndex): ScheduledWork | undefined;
   /**
-   * Gets the change records of a commit at its end, in parts. `next` follows the part. The hook may write keys that no
-   * change capture covers.
+   * A hook that runs at the end of a commit. It receives the change records (notes on changed keys) that the hook `onChange` has
+   * emitted for `capture` during that commit. If there are many records, the hook is called several times, and `next` is the
+   * first record that the next call will receive. The hook may write only keys that no change capture, such as a feed, covers.
    */
   onChangeRecords(
     context: CommandContext,
@@ -164,12 +243,15 @@ export interface CaptureHooks {
     changeRecords: readonly ChangeRecord[],
     next: ChangeRecord | undefined,
   ): void;
-  /** For metrics. */
+  /** Returns the statistics of a change capture, for metrics. */
   countsOf(capture: DerivedIndex): CaptureCounts;
 }
 
 export interface CaptureCounts {
-  /** Since its creation. */
+  /**
+   * The number of entries that a change capture, such as a feed, has emitted since its creation. Each such entry (a change
+   * record) describes one change of a key.
+   */
   readonly changeRecords: number;
   readonly isStopped: boolean;
 }

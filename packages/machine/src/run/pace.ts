@@ -7,31 +7,59 @@
 // - While clients write, it gets a small share, and a gap follows that is longer than the work.
 // - A commit inside a gap gets very little, so that a lock still ends on time while a million keys expire.
 //
-// Besides its share, a commit may do as much work as its own commands can cause. So the work keeps up with any sustained load.
+// In addition to its share, a commit may do as much work as its own commands can cause. So the work keeps up with any sustained
+// load.
 import type { Millis } from "@quorate/core";
 import type { Budget } from "../accounts/budget.ts";
 import type { Meta } from "../accounts/meta.ts";
 
-/** The steps that one kind of work takes at its limit. */
+/**
+ * The steps that a commit is assumed to spend on one kind of background work, such as expiry or eviction, if it does as much of
+ * that work as its limit allows. Each kind has its limit in a different unit, and this number converts all of them to steps.
+ */
 const FULL_STEPS = 100_000;
-/** Clients count as writing for this time after a commit with a command. */
+/**
+ * How long after a commit with a command the cluster counts as busy with writes. During that time, background work gets only a
+ * small share of each commit.
+ */
 const WRITING_MS = 1000;
 
-/** `stepsPerMs` is the rate in log time, which gives the length of the gap. A replica does about 2,000 steps in a millisecond. */
+/**
+ * The pace of background work in three situations: `idle` if no client has written recently, `writing` if one has, and `gap`
+ * during a pause in background work. `steps` is the amount of background work that a commit may do. A pause follows each commit
+ * that does such work. It lasts one millisecond of log time for every `stepsPerMs` steps that the commit has used. For
+ * comparison, a replica does about 2,000 steps in a millisecond.
+ */
 const SHARES = {
-  /** One round can make several commits. The short gap gives the share to only one of them. */
+  /**
+   * The steps of background work that a commit gets when no client writes. Even then, background work pauses briefly afterwards.
+   * One round can produce several commits, and the pause ensures that only one of them gets this many steps.
+   */
   idle: { steps: FULL_STEPS, stepsPerMs: 25_000 },
   writing: { steps: FULL_STEPS / 8, stepsPerMs: 800 },
   gap: { steps: FULL_STEPS / 500, stepsPerMs: Infinity },
 } as const;
 
-/** A command needs at least this many steps, and writes at least this many bytes, for each item of work that it leaves behind. */
+/**
+ * A lower bound for the steps that a command uses to cause one item of later background work, such as a key that will expire.
+ * `BYTES_PER_CAUSED_ITEM` is the same bound for the bytes that it writes. Dividing the cost of a commit's commands by these
+ * numbers gives an upper bound for the number of items that they have caused (`causedItems`).
+ */
 const STEPS_PER_CAUSED_ITEM = 16;
 const BYTES_PER_CAUSED_ITEM = 32;
-/** A commit keeps the records of its work in memory. Only a large command causes more items. */
-const CAUSED_ITEMS_MAX = 32_768;
+/**
+ * The maximum number of extra items of background work, such as expired keys, that a commit may process to keep up with the work
+ * that its own commands cause. It is limited because a commit keeps the records of its work in memory. Only a very large command
+ * causes more items.
+ */
+export const CAUSED_ITEMS_MAX = 32_768;
+/**
+ * The maximum number of steps that a commit may spend on updating derived indexes, such as search indexes, for the keys that it
+ * evicts to make room for its own writes.
+ */
+export const CAUSED_STEPS_MAX: number = CAUSED_ITEMS_MAX * STEPS_PER_CAUSED_ITEM;
 
-/** The pace of one commit. */
+/** Computes how much background work, such as expiry and eviction, one commit may do, and how long that work pauses afterwards. */
 export class Pace {
   readonly #meta: Meta;
   readonly #share: (typeof SHARES)[keyof typeof SHARES];
@@ -43,17 +71,30 @@ export class Pace {
     this.#share = SHARES[meta.time < meta.gapUntil ? "gap" : meta.time < meta.writingUntil ? "writing" : "idle"];
   }
 
-  /** The part of a limit that this commit gets; at least 1. */
+  /**
+   * Scales a limit on the background work of one commit, such as a number of items, to the pace that applies to this commit. The
+   * limit shrinks in the same proportion as the commit's steps for background work. The result is at least 1.
+   */
   shareOf(limit: number): number {
     return Math.ceil((limit * this.#share.steps) / FULL_STEPS);
   }
 
-  /** Counts work in the unit of its limit. Work beyond the share causes no gap, because commands have earned it. */
+  /**
+   * Records the background work of one kind that this commit has done. The more work is recorded, the longer background work
+   * pauses after the commit. `work` is the amount, and `limit` is the most that any commit may do of this kind, in the same unit.
+   *
+   * At most `shareOf(limit)`, the part of the limit that is granted to this commit, is recorded. Work beyond that was needed only
+   * to keep up with the commit's commands, and so does not lengthen the pause.
+   */
   count(work: number, limit: number): void {
     this.#usedSteps += Math.min(this.#share.steps, Math.floor((work * FULL_STEPS) / limit));
   }
 
-  /** Begins the gap after this commit. Returns whether there is one. */
+  /**
+   * Begins the pause that follows this commit's background work. During the pause, commits do very little background work. The
+   * more steps this commit has used for such work, the longer the pause lasts. Returns false if the work was too small to cause a
+   * pause.
+   */
   end(): boolean {
     const gapMs = Math.floor(this.#usedSteps / this.#share.stepsPerMs);
     if (gapMs > 0) this.#meta.gapUntil = this.#meta.time + gapMs;
@@ -61,10 +102,17 @@ export class Pace {
   }
 }
 
-/** An upper bound for the items of background work, such as keys that expire, which the commands of this commit have caused. */
+/**
+ * Estimates how many items of background work the commands of this commit can have caused, from the steps and bytes that they
+ * have used. An item is, for example, a key that must be removed when it expires. The result is an upper bound, and at most
+ * `CAUSED_ITEMS_MAX`.
+ */
 export const causedItems = ({ usedBytes, usedSteps }: Budget): number =>
   Math.floor(Math.min(CAUSED_ITEMS_MAX, usedSteps / STEPS_PER_CAUSED_ITEM, usedBytes / BYTES_PER_CAUSED_ITEM));
 
-/** The log time of the next commit for work that is due at `dueAt`. Work that is late waits for the end of the gap. */
+/**
+ * Returns the log time at which a commit is needed for background work that is due at `dueAt`. Work that is already overdue waits
+ * until the current pause in background work ends.
+ */
 export const pacedAt = ({ gapUntil, time }: Meta, dueAt: Millis): Millis =>
   dueAt > time ? dueAt : Math.max(time + 1, gapUntil);

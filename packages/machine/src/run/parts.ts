@@ -60,22 +60,29 @@ export interface KernelParts {
   readonly savepoints: Savepoints;
 }
 
-/** With the parts that only the machine and its runners use. */
+/**
+ * All components of the kernel for the state that the machine has opened. It extends `KernelParts` with the components that only
+ * the machine itself and the code that runs commands may use.
+ */
 export interface OpenParts extends KernelParts {
   readonly batch: Batch;
   readonly usage: UsageTable;
   readonly flusher: Flusher;
-  /** Of this commit, for subscribers. */
+  /** The messages that this commit has published, for subscribers. */
   readonly messages: Message[];
 }
 
 /**
- * Room in the cache for large records that no limit counts, such as a user with many rules. Without it, they would push out the records
- * that a command reads again for free, and each of those reads would go to the store.
+ * The cache for large records has room for the bytes that one commit may read, plus this fraction of them. The extra room is for
+ * large records that are read without a charge, such as a user with many rules. Without it, they could evict records that the
+ * commit has already paid for. The commit may read those again for free, and each such read would then go to the store.
  */
 const UNCOUNTED_SHARE = 1 / 8;
 
-/** `cacheBytes` limits the memory for records that the store also has. */
+/**
+ * Creates the components of the kernel, such as its budget, its deadlines and its databases, on top of a store. `cacheBytes`
+ * limits the memory for caching the store's records.
+ */
 export function openParts(
   store: Store,
   digests: Digests,

@@ -14,10 +14,13 @@ import type { Execute, Stage, Work } from "./work.ts";
 export const POSTPONEMENT: Outcome = { kind: "postponed", reply: POSTPONED };
 
 export interface Executor extends KernelContext {
-  /** No other unit contains the running one. */
+  /** Whether the running unit of work is not nested inside another one. */
   readonly isOutermost: boolean;
   readonly isQuery: boolean;
-  /** Gets an exception that is no declared error. Its text can differ between replicas, so it stays out of the state. */
+  /**
+   * Reports an unexpected exception, one that is not from `declareErrors`, to this replica through the callback `defect`. The
+   * exception's text can differ between replicas, so it does not enter the state.
+   */
   reportDefect(error: unknown): void;
 }
 
@@ -52,15 +55,19 @@ function contain(work: Work, context: Executor): Outcome {
   }
 }
 
-/** An error can quote an argument or the result of a program. So it has the limit of any other reply. */
+/**
+ * Returns the error, or `replyTooLarge` if it exceeds the reply limit. The limit applies to errors too, because they can quote an
+ * argument or the result of a program.
+ */
 function withinReplyLimit(error: unknown, { replyBytesMax }: Work): unknown {
   const isTooLarge = error instanceof DeclaredError && replyBytes(error.declared, replyBytesMax) > replyBytesMax;
   return isTooLarge ? new OverBudget(errors.replyTooLarge.reply(replyBytesMax)) : error;
 }
 
 /**
- * The error reply for an exception. An unexpected exception is a defect, but it occurs on all replicas, so the reply is the same.
- * Exceptions that can differ between replicas are thrown again: broken invariants, failures of the store, and stack overflows.
+ * Converts an exception of a unit of work to an error reply. An unexpected exception is a defect, but it occurs on all replicas
+ * alike, so it gets a generic reply. Exceptions that may occur on only some replicas must not become replies, and are thrown
+ * again: broken invariants, failures of the store, and stack overflows.
  */
 export function failureOf(
   error: unknown,
@@ -79,6 +86,9 @@ export function failureOf(
   return errors.commandDefect.reply(name.toLowerCase());
 }
 
-/** V8 and other engines report a stack overflow with this message. The depth at which it occurs depends on compiled code. */
+/**
+ * Whether an error is a stack overflow, judging by the message that V8 and other JavaScript engines give it. Such errors need
+ * special handling, because the depth at which they occur depends on how the code was compiled, and so differs between replicas.
+ */
 export const isStackOverflow = (error: unknown): boolean =>
   error instanceof RangeError && error.message.startsWith("Maximum call stack size exceeded");

@@ -8,16 +8,20 @@ import { Unpacker, varint } from "../base/packing.ts";
 import { kindOf } from "./due-deadlines.ts";
 import type { BuiltInDeadline, KernelContext } from "./kernel-context.ts";
 
-/** Records that one step searches for those of a user. */
+/** The number and size of the records that are scanned at a time, in the search for the records of a dropped user. */
 const PAGE = { limit: 1024, bytesMax: 1024 * 1024 };
 
-/** `user` is the id of a dropped user. Without it, the tenant was removed. `cursor` is the rest of a search. */
+/**
+ * Schedules the removal of the records and deadlines that a dropped user or a removed tenant has left behind. `user` is the id of
+ * the dropped user; omit it if the whole tenant was removed. `cursor` is the position at which an unfinished search for the
+ * user's records continues.
+ */
 export function release(context: KernelContext, tenant: number, user: number = NO_USER, cursor: ByteString = ""): void {
   const id = varint(tenant) + varint(user) + cursor;
   context.deadlines.add({ tenant: 0, owner: NO_USER, kind: releases.name, at: context.time, id });
 }
 
-/** Removes a deadline, and the records that only it would have removed. */
+/** Removes a deadline without running it, together with the records that belong to it, such as its timer or session. */
 export function discard(context: KernelContext, deadline: Deadline): void {
   const { databases, deadlines, tenants } = context;
   deadlines.remove(deadline);
@@ -52,8 +56,10 @@ function firstOf({ deadlines, suspensions }: KernelContext, tenant: number, user
 }
 
 /**
- * Searches one page of the next kind in which the user still owns records. After the kinds, each step calls the hook of one module.
- * Returns the cursor; undefined at the end.
+ * Does one part of the cleanup after a dropped user. Returns the cursor for the next call, or undefined at the end.
+ *
+ * The first calls go through the kinds of records in which the user still owns some. Each call scans one page, and removes the
+ * user's records from it. After the last kind, each call runs the `release` hook of one module.
  */
 function releaseNext(context: KernelContext, user: number, cursor: ByteString): ByteString | undefined {
   const kinds = [...context.commands.records.values()];

@@ -42,7 +42,10 @@ export function runWithinLimits(context: Context, command: BuiltInCommand, words
   return reply;
 }
 
-/** For other commands, a key that is too long is missing, and the keyspace refuses to create it. */
+/**
+ * Whether a command is refused before it runs if one of its keys is too long to be stored. That holds for blocking commands and
+ * for commands that add data. Other commands see such a key as missing, and get the error only if they try to create it.
+ */
 const needsStorableKeys = ({ blocks, flags, runsScript }: BuiltInCommand): boolean =>
   blocks !== undefined || (flags.includes("grows") && runsScript !== true);
 
@@ -59,7 +62,11 @@ function runWithinQuotas(context: Context, command: BuiltInCommand, words: Words
   return reply;
 }
 
-/** The keys that a command has not changed since `revision` count as read. Nested commands count their own keys. */
+/**
+ * Counts a read of each of the command's keys, for the eviction policies `lru` and `lfu`. It skips the keys that have changed
+ * since `revision`, because a write already counts as a use. It skips commands that run other commands, because those count their
+ * own keys.
+ */
 function countReads(context: Context, command: BuiltInCommand, words: Words, revision: number): void {
   const { reads } = context;
   if (command.runsScript === true || command.within !== undefined || command.flags.includes("no-touch")) return;

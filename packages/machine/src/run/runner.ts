@@ -73,33 +73,47 @@ import { commandsWithin } from "./table.ts";
 import type { Outcome, Task, Via } from "./task.ts";
 import type { Execute, Stage, Work } from "./work.ts";
 
-/** To check a command without running it. */
+/**
+ * The work that is charged for validating a command without running it, in the ticks (about 4 ns each) that counted code counts.
+ */
 const CHECK_TICKS = 32;
 
-/** A Byzantine author can state any timestamp. Records have 48 bits for a deadline that starts there. */
+/**
+ * The highest value that is used as a block's timestamp. A cap is needed because a Byzantine author can state any timestamp.
+ * Deadlines are counted from the timestamp, and must still fit into 48 bits.
+ */
 const TIMESTAMP_MAX = 2 ** 47;
 
-/** Steps of a command in a transaction, besides those of its own work. */
+/** The steps that each nested command costs, as in a transaction, on top of its own work. */
 const CALL_STEPS = 10;
 const FAILURE_STEPS = 30;
 
-/** Called on one replica only. They must not use the machine. */
+/** The callbacks that report on running work. They are called on one replica only, and must not use the machine. */
 export interface WorkObserver {
-  /** Before each outermost unit of a commit. */
+  /** Called before each unit of work of a commit, except for units that run inside another one. */
   begun?: ((name: string, kind: string) => void) | undefined;
-  /** The unit has thrown an exception that is no declared error. */
+  /** Called when a unit of work has thrown an exception that is not a declared error. */
   defect?: ((name: string, kind: string, error: unknown) => void) | undefined;
   script?: ScriptObserver | undefined;
-  /** A unit or a query has exceeded the limit of a counter. During an upgrade, the counter does not stop a unit. */
+  /**
+   * Called when a unit of work or a query has exceeded a limit of the automatic counters in counted code: `ticks` for work, or
+   * `bytes` for allocated memory. `isStopped` is false if the unit continues anyway, as it does during an upgrade.
+   */
   counterExceeded?: ((counter: Counter, isStopped: boolean) => void) | undefined;
-  /** A unit has done more work than its declared steps cover, and pays for the counted steps. */
+  /**
+   * Called when the counters in counted code show that a unit of work has done more work than its code has charged to the meter.
+   * The unit then pays the `counted` steps instead of the `declared` ones that its code has charged.
+   */
   costRaised?: ((declared: number, counted: number) => void) | undefined;
 }
 
 export interface RunnerOptions {
   readonly commands: CommandTable;
   readonly parts: OpenParts;
-  /** Empty for the runner of queries. */
+  /**
+   * The built-in modules, such as the audit log, whose listeners are told the outcome of each command. Empty for the runner of
+   * queries.
+   */
   readonly watching?: readonly BuiltInModule[];
   readonly stages: readonly Stage<Runner>[];
   readonly membershipOf: (context: KernelContext) => Membership;
@@ -137,42 +151,55 @@ export class Runner implements Executor {
   readonly scripts: Scripts;
   readonly cluster: string;
   readonly level: Level;
-  /** See `MachineOptions.skip`. */
+  /** The names of the units of work to skip. See `MachineOptions.skip`. */
   readonly skipped: ReadonlySet<string>;
   index: CommitIndex = 0;
   time: Millis = 0;
   innerReplyBytes = 0;
   mayExceedMemory = false;
   reads: ReadCounts = new ReadCounts();
-  /** Remaining size for the replies of this commit. */
+  /** The number of bytes that are left of the size limit for all replies of this commit. */
   replyBytesLeft = 0;
-  /** Commands of this commit that may have changed keys, and stored commands that did. */
+  /** The number of this commit's commands that may have changed keys, plus the number of its timers and hooks that did. */
   commandCount = 0;
-  /** Of the last outermost unit. */
+  /** The kind of the last unit of work that was not nested inside another one. For a command, it is the command's name. */
   workKind = "";
   /** The modules whose records this commit has used. */
   readonly modulesInUse: Set<string> = new Set();
-  /** By the name of their module. */
+  /** The listeners with which built-in modules, such as the audit log, observe all commands, by module name. */
   readonly watchers: Map<string, Watcher> = new Map();
   readonly #parts: OpenParts;
-  /** By the name of their kind. */
+  /**
+   * A cache of the objects through which modules access their records. For each kind of records that was used so far, it maps the
+   * name of the kind to that object and to the name of the kind's module.
+   */
   readonly #records = new Map<string, { readonly module: string; readonly records: Records }>();
-  /** The commands in use, in lower and upper case. `toLowerCase` makes a new string, which a map must hash. */
+  /**
+   * A cache of the definitions of the commands that were used so far, under both their lower-case and their upper-case names.
+   * Looking a name up here avoids `toLowerCase`, which makes a new string that a map must then hash.
+   */
   readonly #used = new Map<string, TableEntry>();
   readonly #observer: WorkObserver;
   readonly #pipeline: Execute;
-  /** The defaults of work that no block contains. */
+  /**
+   * The default properties, such as the user and the limits, of a unit of work that does not come from a block. They also apply
+   * while no unit runs.
+   */
   #idle: Work;
   #work: Work;
   #outermost: Work;
   #units = 0;
-  /** The running background unit may call commands until the counts of the process have reached one of these. */
+  /**
+   * The limits for the commands that the running deadline or hook calls. Both are thresholds for running totals of this process:
+   * the steps that it has used, and the bytes of the key changes that it has recorded for feeds and other change captures. Once
+   * either total reaches its threshold, the deadline or hook may call no more commands.
+   */
   #callsEnd = { steps: 0, changeRecordBytes: 0 };
   #chainDigest = "";
   #ordinal = 0;
-  /** Of nested commands. */
+  /** The current nesting depth of commands. */
   #depth = 0;
-  /** The current command was called by a script, directly or through other commands. */
+  /** Whether the current command was called by a script, directly or through other commands. */
   #isInScript = false;
   #random: Random | undefined;
 
@@ -222,7 +249,11 @@ export class Runner implements Executor {
     for (const module of watching) if (module.watch) this.watchers.set(module.name, module.watch(this));
   }
 
-  /** `aheadMs` is for the commands of timers. */
+  /**
+   * Prepares the runner for a new commit. `aheadMs` is the amount by which log time is ahead of Unix time; the commands that
+   * timers run use it. `countersDecide` says whether the counters in counted code may stop the commit's units of work or raise
+   * their cost.
+   */
   beginCommit(context: ApplyContext, aheadMs: Millis, countersDecide: boolean): void {
     this.#begin(context, aheadMs);
     this.commandCount = 0;
@@ -302,7 +333,10 @@ export class Runner implements Executor {
     return this.#units === 1;
   }
 
-  /** Of the last outermost unit: the commit, and its place in the commit. */
+  /**
+   * The name of the unit of work that began last, not counting units that run inside another one. It has the form `COMMIT/PLACE`:
+   * the index of the commit, and the position of the unit in that commit.
+   */
   get workName(): string {
     return `${this.index}/${this.#ordinal}`;
   }
@@ -350,7 +384,10 @@ export class Runner implements Executor {
     this.#observer.begun?.(this.workName, this.workKind);
   }
 
-  /** For a stage that passes on another unit in place of the running one. */
+  /**
+   * Replaces the description of the running unit of work by `work`, and returns `work`. A stage of the pipeline calls it when it
+   * runs a different unit in place of the original one, such as the assembled command after its last part.
+   */
   become(work: Work): Work {
     return (this.#work = work);
   }
@@ -359,7 +396,10 @@ export class Runner implements Executor {
     if (!this.isQuery) uncounted(() => this.#observer.defect?.(this.workName, this.workKind, error));
   }
 
-  /** Runs a command of a block. */
+  /**
+   * Decodes and runs a command from a committed block, and returns its reply. A command that cannot be decoded gets an error
+   * reply.
+   */
   runLogged(envelope: Uint8Array, { aheadMs = 0, author, timestamp }: CommandGroup): Reply {
     const command = decodeLogged(envelope);
     if (isRejection(command)) {
@@ -374,7 +414,7 @@ export class Runner implements Executor {
     return reply;
   }
 
-  /** Runs a read without the log. `wall` is the reader's clock. */
+  /** Runs a query. `wall` is the log time that a commit would have now, by this replica's clock. */
   runQuery(words: readonly ByteString[], context: ApplyContext, wall: Millis, user: string, aheadMs: Millis): Reply {
     this.#begin(context, aheadMs);
     this.keys.wall = wall;
@@ -407,7 +447,7 @@ export class Runner implements Executor {
     const { meta } = this;
     const { revision } = meta;
     const outcome = this.#execute(work);
-    // Expiry and eviction are no commands, and a command of a block counts for the units inside it.
+    // Expiry and eviction are not commands, and a command of a block counts for the units inside it.
     const counts = work.via !== "cluster" && (this.#units === 0 || this.#outermost.via === "cluster");
     if (counts && meta.revision !== revision) this.commandCount++;
     return outcome;
@@ -463,7 +503,10 @@ export class Runner implements Executor {
     return command;
   }
 
-  /** Runs the command of a unit. */
+  /**
+   * Checks and runs the top-level command of a unit of work, and returns its reply. `found` is the command's definition, if the
+   * command exists. Nested commands use `call` instead.
+   */
   runCommand(words: readonly ByteString[], found: TableEntry | undefined): Reply {
     return this.#run(this.#checked(words, found, this.authority), words);
   }
@@ -505,7 +548,13 @@ export class Runner implements Executor {
     }
   }
 
-  /** No limit counts the strings of a script that has ended, or dropped records. So the reply must not keep them in memory. */
+  /**
+   * Returns the reply of a command that another command has run, with its strings replaced by copies where necessary.
+   *
+   * In V8, a substring keeps its whole original string in memory. A reply could thus keep a string alive that no longer counts
+   * against the memory limit: a string of a script that has ended, or a record that was overwritten and whose memory was
+   * refunded. A copy does not refer to the original.
+   */
   #innerReply(reply: Reply, command: TableEntry | undefined): Reply {
     if (command?.runsScript === true) copyStrings(reply);
     else if (this.savepoints.dropsRecords) copyStrings(reply, SMALL_RECORD_BYTES);
@@ -513,13 +562,16 @@ export class Runner implements Executor {
   }
 
   /**
-   * Clients choose the data and the functions that such a command meets. So it is a unit with its own limits. They
-   * also choose the change captures, which multiply its writes. So the commands of one background unit have a common
-   * limit too.
+   * Runs a command that a deadline or a hook calls. The command becomes a unit of work with its own limits, because its cost
+   * depends on data and functions that clients have chosen.
+   *
+   * All commands of one deadline or hook together also have a limit. It is needed because clients can multiply the work of these
+   * commands: they can create many feeds or other change captures, each of which records every write.
    */
   #callFromBackground(words: readonly ByteString[], found: TableEntry | undefined): Reply {
     const { changeRecordBytes, steps } = this.#callsEnd;
-    // Otherwise the end belongs to an earlier unit, and the queries of this replica have counted since then.
+    // Outside of a background unit, `#callsEnd` belongs to an earlier unit, and the queries of this replica have counted since
+    // then.
     const hasEnd = this.#units > 0 && this.#outermost.budgetClass === "background";
     if (hasEnd && (this.budget.stepsUsed >= steps || this.derivedIndexes.changeRecordBytes >= changeRecordBytes))
       return errors.tooMuchInnerWork.reply();
@@ -561,7 +613,11 @@ export class Runner implements Executor {
     if (this.#isInScript) this.#checkNoAdministration(command, words);
   }
 
-  /** A timer or a vote would run the command later, outside of the script. */
+  /**
+   * Throws if a command is administrative, or contains such a command. It is called for the commands that a script stores in a
+   * timer or a vote. Without the check, a script could get around the ban on administrative commands, because a stored command
+   * runs later, outside of the script.
+   */
   #checkNoAdministration(outermost: TableEntry, words: readonly ByteString[]): void {
     const inner = commandsWithin(this.commands, outermost, words.slice(1));
     for (const { command, depth, words: own } of [{ command: outermost, depth: 0, words }, ...inner]) {
@@ -581,7 +637,11 @@ export class Runner implements Executor {
     return reply;
   }
 
-  /** `inner` is the size of the replies of nested commands before this command. */
+  /**
+   * Counts a command's reply against the size limit for replies, and throws if it exceeds the limit. The replies of commands that
+   * run inside another command, such as a script, also count together against that limit, in `innerReplyBytes`. `inner` is the
+   * value of that total before this command started.
+   */
   #countReply(reply: Reply, inner: number): void {
     const { replyBytesMax } = this.#work;
     const bytes = replyBytes(reply, replyBytesMax);
@@ -615,6 +675,9 @@ export class Runner implements Executor {
 const isNestable = ({ flags, name }: TableEntry, authority: Authority): boolean =>
   !flags.includes("no-multi") || isVotedUserChange(name, authority);
 
-/** Such a command has nothing to undo. Other reads may call commands that write. */
+/**
+ * Whether a command has the flags `readonly` and `fast`. Such a command has nothing to undo, and so needs no savepoint. Other
+ * read-only commands do need one, because they may call commands that write.
+ */
 const isPlainRead = (command: BuiltInCommand | undefined): boolean =>
   command?.flags.includes("readonly") === true && command.flags.includes("fast");

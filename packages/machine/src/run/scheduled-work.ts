@@ -8,11 +8,18 @@ import { isCapture } from "../keys/derived-indexes.ts";
 import type { KernelContext } from "./kernel-context.ts";
 import type { Attempt, ScheduledWork } from "./module.ts";
 
-/** Paused work is tried again after this time. A limit rarely changes, but the readers of a change capture often make space. */
+/**
+ * The time after which the paused background work of a derived index is tried again. For a change capture, such as a feed, the
+ * shorter `CAPTURE_PAUSE_MS` applies, because its readers often free the space that it waits for. Other work can continue only
+ * when a limit is raised, which is rare.
+ */
 const PAUSE_MS = 1000;
 const CAPTURE_PAUSE_MS = 250;
 
-/** Runs one turn, or schedules it for the time at which its payers have steps. Returns its work in steps. */
+/**
+ * Runs one part of a derived index's scheduled work, and returns the steps that this part has cost. If the work is paused, or if
+ * the member or tenant that pays for it has no steps left, the function only schedules the work for later, and returns 0.
+ */
 export function runTurn(
   context: KernelContext,
   derivedIndex: DerivedIndex,
@@ -67,8 +74,11 @@ function attempt(context: KernelContext, run: () => void): Attempt {
 }
 
 /**
- * Bills the running deadline to the member with the most steps left, if that member has half of the steps that it can save. Its
- * commands get the other half. Returns the log time from which the member has these steps.
+ * Chooses which of `members` pays for the running deadline, and returns the log time from which that member can pay. If that is
+ * now or earlier, the member becomes the deadline's payer; otherwise the deadline must wait until then.
+ *
+ * A member can pay once its token bucket of steps is at least half full, because the other half is reserved for its commands. The
+ * function chooses the member that reaches this level first.
  */
 export function billOneOf(context: KernelContext, members: readonly MemberNumber[]): Millis {
   const { rateLimits, time } = context;

@@ -17,17 +17,24 @@ import { Unpacker, u48, varint } from "../base/packing.ts";
 import type { Reply } from "../base/reply.ts";
 import type { RateLimits } from "../cluster/rate-limits.ts";
 import type { Databases } from "../keys/databases.ts";
+import { pagesOf } from "../store/store.ts";
 
-/** Scripts that are kept because EVAL ran them. */
+/** The maximum number of scripts that are kept only because EVAL ran them. */
 const RECENT_MAX = 500;
-const LIBRARIES_MAX = 1000;
-/** The caches find a script by its text, so each use compares the whole text several times. */
+/**
+ * The bytes of a script's source that cost one step at each use. The caches find a script by its text, so each use compares the
+ * whole text several times.
+ */
 const FOUND_BYTES_PER_STEP = 512;
 
 const SCRIPTS: RecordsName = { name: "scripts", isForTenants: true };
 const COUNTERS_KEY = "c";
 
-/** SCRIPT FLUSH begins a new generation. `first` and `next` are the ends of the queue of the scripts that EVAL has run. */
+/**
+ * The counters of the stored scripts. `generation` is part of the keys of their records, and SCRIPT FLUSH starts a new one.
+ * Scripts that EVAL has run are kept in a queue, so that the oldest can be removed; `first` and `next` are the positions of its
+ * start and its end.
+ */
 interface Counters {
   generation: number;
   count: number;
@@ -55,7 +62,10 @@ interface ScriptsContext {
   records(kind: RecordsName): Records;
 }
 
-/** Stores and runs the scripts of a command with `runsScript`. The module has the interpreter. */
+/**
+ * Stores scripts and function libraries in the state, and provides the context in which a script runs. The interpreter itself is
+ * in the module that defines the script commands.
+ */
 export class Scripts {
   readonly #context: ScriptsContext;
   readonly #meta: Meta;
@@ -70,7 +80,10 @@ export class Scripts {
     this.#observe = observe;
   }
 
-  /** Counts the work to find a script and to compile it, even if this replica has compiled it. `idOf` gives a hash in hexadecimal. */
+  /**
+   * Charges for looking a script up and for compiling it. It charges even if this replica has the compiled script in its cache,
+   * so that all replicas charge the same. `idOf` returns a hash of the source, in hexadecimal.
+   */
   use(source: ByteString, idOf: (source: ByteString) => ByteString): void {
     const { rateLimits, author, budget, isByzantine, isQuery } = this.#context;
     budget.step(Math.floor(source.length / FOUND_BYTES_PER_STEP));
@@ -78,7 +91,10 @@ export class Scripts {
     if (isByzantine && !isQuery) rateLimits.spendOnScript(author, idOf(source), scriptSize(source));
   }
 
-  /** Runs a script, which may select another database for itself. With `mayExceedMemory`, it may add data at `maxmemory`. */
+  /**
+   * Runs a script. If the script selects another database, the previous one is selected again afterwards. With `mayExceedMemory`,
+   * the script may add data even if `maxmemory` is reached.
+   */
   run(call: Pick<ScriptRun, "args" | "keys"> & { readonly mayExceedMemory: boolean }, script: () => Reply): Reply {
     const context = this.#context;
     const { selected } = context.databases;
@@ -93,7 +109,10 @@ export class Scripts {
     }
   }
 
-  /** As `CommandContext.call`, for a command of the running script. The servers learn of it, for example for `MONITOR`. */
+  /**
+   * Runs a command that the running script has called, like `CommandContext.call`. It also reports the command to this replica's
+   * servers, so that `MONITOR`, for example, can show it.
+   */
   call(words: Arguments): Reply {
     if (this.#running !== undefined) this.#observe(words, this.#running);
     return this.#context.call(words);
@@ -104,12 +123,15 @@ export class Scripts {
     return this.#counters.count;
   }
 
-  /** The source of a script. It is a record of its own, so that the cache of compiled scripts finds the same string again. */
+  /**
+   * Returns the source of the stored script with this name, or undefined. The source is stored alone in its record, so reading it
+   * needs no substring, and the cache of compiled scripts sees the same string each time.
+   */
   read(name: string): ByteString | undefined {
     return this.#records.get(scriptKey(this.#counters, name));
   }
 
-  /** Keeps a script until `flush`. */
+  /** Stores a script for SCRIPT LOAD. It is kept until SCRIPT FLUSH. */
   load(name: string, source: ByteString): void {
     const counters = this.#counters;
     if (this.read(name) === undefined) counters.count++;
@@ -118,7 +140,7 @@ export class Scripts {
     this.#save(counters);
   }
 
-  /** Keeps a script until 500 others have been run. */
+  /** Stores a script that EVAL has run. It is kept until 500 newer scripts have been stored in this way. */
   remember(name: string, source: ByteString): void {
     const counters = this.#counters;
     const key = scriptKey(counters, name);
@@ -139,7 +161,7 @@ export class Scripts {
     counters.count--;
   }
 
-  /** Removes all scripts, but no library. */
+  /** Removes all stored scripts, but not the function libraries. */
   flush(): void {
     const counters = this.#counters;
     if (counters.count === 0) return;
@@ -147,7 +169,11 @@ export class Scripts {
     this.#records.delete(COUNTERS_KEY);
   }
 
-  /** Without scripts, the generation is one that no record has yet. */
+  /**
+   * The bookkeeping data of the stored scripts, such as their number. The field `generation` is a number that is part of the key
+   * of each script's record. If there are no scripts, the result has a new `generation`, so that new scripts do not reuse the
+   * keys of old records that still await deletion after SCRIPT FLUSH.
+   */
   get #counters(): Counters {
     const record = this.#records.peek(COUNTERS_KEY);
     if (record === undefined) return { generation: this.#meta.generation + 1, count: 0, first: 0, next: 0 };
@@ -165,13 +191,13 @@ export class Scripts {
     return this.#records.get(LIBRARIES + name);
   }
 
-  /** All function libraries, by name. */
+  /** Returns the name and the source code of each function library (FUNCTION LOAD), ordered by name. */
   libraries(): readonly (readonly [name: ByteString, source: ByteString])[] {
-    const records = this.#records.range({ from: LIBRARIES, to: endOf(LIBRARIES), limit: LIBRARIES_MAX });
+    const records = [...pagesOf(this.#records, LIBRARIES, endOf(LIBRARIES))].flat();
     return records.map(([key, source]) => [key.slice(LIBRARIES.length), source]);
   }
 
-  /** The library of a function. */
+  /** Returns the name of the library that has this function. */
   libraryOf(name: ByteString): ByteString | undefined {
     return this.#records.get(FUNCTIONS + name);
   }
@@ -183,11 +209,8 @@ export class Scripts {
 
   removeLibraries(): void {
     const records = this.#records;
-    for (const prefix of [LIBRARIES, FUNCTIONS]) {
-      const range = { from: prefix, to: endOf(prefix), limit: LIBRARIES_MAX };
-      for (let page = records.range(range); page.length > 0; page = records.range(range))
-        for (const [key] of page) records.delete(key);
-    }
+    for (const prefix of [LIBRARIES, FUNCTIONS])
+      for (const page of pagesOf(records, prefix, endOf(prefix))) for (const [key] of page) records.delete(key);
   }
 
   removeLibrary(name: ByteString, functions: readonly ByteString[]): void {

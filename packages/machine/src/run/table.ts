@@ -38,7 +38,8 @@ export function tableOf(ofServices: readonly Module[], builtIn: readonly BuiltIn
         if (since > level || since < before) continue;
         const isForTenants = family.isForTenants === true && !command.flags.includes("admin");
         const categories = deriveCategories(command, family);
-        // Another user may have replaced the function that an administrator calls.
+        // Scripts may not run administrative commands, because another user may have replaced the function that an administrator
+        // calls.
         const flags = command.flags.includes("admin") ? [...command.flags, "no-script" as const] : command.flags;
         const run = command.discardsChanges === true ? withoutChanges(command) : command.run;
         table.set(name, { ...command, ...origin, run, flags, family: family.name, categories, isForTenants });
@@ -85,16 +86,23 @@ export function moduleOfDerivedIndex({ modules }: CommandTable, { module: name }
   return module;
 }
 
+/** A command that another command contains and would run, such as one of the commands of a transaction. */
 export interface InnerCommand {
-  /** In lower case. */
+  /** The name of the contained command, such as one of the commands of a transaction, in lower case. */
   readonly name: string;
-  /** Undefined if the command is unknown. */
+  /**
+   * The command table's entry for a command that another command, such as a transaction, would run. Undefined if no command has
+   * that name.
+   */
   readonly command: TableEntry | undefined;
-  /** With the name. */
+  /** The name and the arguments of the contained command, such as one of the commands of a transaction. */
   readonly words: Arguments;
-  /** 1 for commands directly inside the outermost one. */
+  /** How deeply this command is nested in other commands. It is 1 for a command that the top-level command runs directly. */
   readonly depth: number;
-  /** It may run with more permissions than the user has. */
+  /**
+   * Whether this command, which another command contains, may run with more permissions than the user has. For example, a command
+   * that is attached to a vote can run with the permissions of the panel.
+   */
   readonly isDelegated: boolean;
 }
 
@@ -131,7 +139,10 @@ export function mayGrow(commands: CommandTable, command: BuiltInCommand, args: A
   return commandsWithin(commands, command, args).some((inner) => inner.command?.flags.includes("grows"));
 }
 
-/** Whether it can do so through a change capture. */
+/**
+ * Whether the command, or a command inside it, has the flag `growsCaptures`. Such a command, for example RENAME, adds no data
+ * itself, but can make a feed or another change capture record the whole value of a key.
+ */
 export function mayGrowCaptures(commands: CommandTable, command: BuiltInCommand, args: Arguments): boolean {
   return [{ command }, ...commandsWithin(commands, command, args)].some((each) => each.command?.growsCaptures);
 }

@@ -5,10 +5,13 @@ import type { BudgetClass, StepLimit } from "../accounts/budget.ts";
 import type { Authority } from "../base/command.ts";
 import type { ErrorReply, Reply } from "../base/reply.ts";
 
-/** The way by which work has come. */
+/** What has started a unit of work, such as a client's command, a script or a timer. */
 export type Via = "client" | "script" | "timer" | "vote" | "module" | "server" | "cluster";
 
-/** For whom, and when, a unit of work runs. `KernelContext` describes the fields that it also has. */
+/**
+ * The user for whom a unit of work runs, the member that has submitted it, and its times. See `CommandContext` and
+ * `KernelContext` for the meaning of the fields with the same names.
+ */
 export interface Origin {
   readonly user: string;
   readonly authority: Authority;
@@ -20,27 +23,39 @@ export interface Origin {
 }
 
 export interface Terms extends Origin {
-  /** For operators: `command`, the kind of a deadline, `eviction`, ... */
+  /** The kind of the work as operators see it, such as `command`, `eviction`, or the kind of a deadline. */
   readonly kind: string;
   readonly database: number;
-  /** The tenant that pays, as its database; 0: none. The payers of the outermost unit also pay for the units inside it. */
+  /**
+   * The number of the database of the tenant whose step quota is charged for the work; 0 if there is none. Nested units of work
+   * are charged to the tenant and member of the outermost unit.
+   */
   readonly tenant: number;
-  /** The member that pays in Byzantine mode. The work may name another one while it runs. */
+  /** The member whose rate limit is charged for the work, in Byzantine mode. The work may change it while it runs. */
   payer: MemberNumber | undefined;
   readonly budgetClass: BudgetClass;
   readonly limit: StepLimit;
 }
 
-/** Work that is no command. The terms that it leaves out are those of the cluster's own work. */
+/**
+ * A unit of work that is not a command, such as a deadline or eviction. The fields that it leaves out get the values for the
+ * cluster's own background work, which has no user and all permissions.
+ */
 export interface Task extends Partial<Terms> {
   readonly kind: string;
   run(): void;
 }
 
 export type Outcome =
-  /** The reply may be an error that the work has returned. */
+  /** The work has run to its end. The reply may be an error that the work has returned. */
   | { readonly kind: "done"; readonly reply: Reply }
-  /** The work has not started, or it was undone. It is charged. */
+  /**
+   * The work was refused before it started, or it has failed and was undone. Its member and its tenant are still charged for the
+   * steps that it used.
+   */
   | { readonly kind: "failed"; readonly reply: ErrorReply; readonly isOverLimit: boolean }
-  /** The commit budget is spent, or the payer has no steps. The work was undone, and its author submits it again. */
+  /**
+   * The command must wait, because the commit budget is spent or its member has used up its rate limit. It was not applied, and
+   * that member submits it again.
+   */
   | { readonly kind: "postponed"; readonly reply: ErrorReply };

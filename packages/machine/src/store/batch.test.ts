@@ -9,7 +9,10 @@ import { type Entry, STORE_KEY_BYTES_MAX, type StoreReader } from "./store.ts";
 
 const keyOf = (number: number): ByteString => `k${String(number).padStart(4, "0")}`;
 
-/** A simple implementation of the same operations. */
+/**
+ * A simple reference implementation of `Batch`, the buffer of uncommitted changes to the store. The tests apply the same
+ * operations to both, and compare the results.
+ */
 class Model {
   #content: Map<ByteString, ByteString>;
   #marked: Map<ByteString, ByteString>;
@@ -41,7 +44,7 @@ class Model {
 
 const KEYS = 60;
 const key = fc.nat(KEYS - 1).map(keyOf);
-/** Few different bounds, so that ranges are read repeatedly. */
+/** Generates the start key of a range. There are only three values, so that the same ranges are read repeatedly. */
 const start = fc.constantFrom(keyOf(0), keyOf(20), keyOf(40));
 const bound = fc.oneof(fc.constant(""), start);
 const step = fc.oneof(

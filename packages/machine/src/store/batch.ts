@@ -11,37 +11,50 @@ import { UndoLog } from "./undo-log.ts";
 import { UndoableMap } from "./undoable-map.ts";
 
 type Pending = ByteString | undefined;
-/** As `Pending`, for maps and trees, in which undefined is a key without a write: null is a deleted key. */
+/**
+ * The value of a pending write, as the batch's maps store it. A deletion is null and not undefined, because a map returns
+ * undefined for a key that has no write.
+ */
 type Written = ByteString | null;
 
-/** A range that skipped more deleted keys than this remembers its first key. */
+/**
+ * The number of deleted keys that a range read may skip before the batch caches its starting point. If a read skips more, the
+ * batch remembers the first existing key of that range, so that the next read can start there.
+ */
 const WALKED_MIN = 8;
-/** Number of ranges with a remembered first key. */
+/**
+ * The maximum number of key ranges in the cache `#begins`, which stores the first existing key of each range, so that reads need
+ * not skip the deleted keys before it.
+ */
 const REMEMBERED_MAX = 16;
 
-/** Number of writes that a savepoint refers to. */
+/** A position in the undo log of a batch: the number of writes before the savepoint. */
 export type BatchSavepoint = number;
 
 export class Batch implements StoreReader {
   readonly #base: StoreReader;
   readonly #pending = new UndoableMap<ByteString, Written>();
-  /** The keys written since the mark, and their previous values in `#pending`. */
+  /** The undo log: the keys written since the last call of `mark`, each with the pending value that it had before. */
   readonly undo: UndoLog<ByteString, Written | undefined> = new UndoLog((key, value) =>
     this.tryDrop(key, value ?? undefined),
   );
   /**
-   * The writes in key order, by the first character of their keys, which is the kind of record. A tree is created by the
-   * first read of a range of its kind, because keeping it costs more than the write itself.
+   * The pending writes in key order, for range reads. There is one sorted tree for each first character of a key, which stands
+   * for the kind of record. A tree is created only by the first range read of its kind, because keeping it up to date costs more
+   * than the write itself.
    */
   readonly #ordered = new Map<string, ByteTree<Written>>();
   /**
-   * The first existing key of a range, by the start of the range. Lists such as the deadlines lose their first entries
-   * one by one, but the store below still contains the deleted keys. Without this map, every read from the start of the
-   * list would skip all of them.
+   * A cache that maps the start of a range to the first key in it that is not deleted. Queues such as the deadlines lose their
+   * first entries one by one, but the store contains the deleted keys until the next flush. Without this cache, every read from
+   * the start of such a queue would have to skip all of them.
    */
   readonly #begins = new Map<ByteString, ByteString>();
 
-  /** By how much `put` and `delete` have grown the written values, and the size of the large values that they replaced. */
+  /**
+   * An estimate of the bytes that the next flush must process: the growth of the pending values through `put` and `delete`, plus
+   * the size of the large stored values that they replace.
+   */
   bytes = 0;
 
   constructor(base: StoreReader) {
@@ -57,7 +70,7 @@ export class Batch implements StoreReader {
     return this.peek(key);
   }
 
-  /** As `get`. Subclasses do not change it. */
+  /** Reads a value like `get`, but never charges steps for it. Subclasses that charge for reads override only `get`. */
   peek(key: ByteString): ByteString | undefined {
     if (key.length > STORE_KEY_BYTES_MAX) return undefined;
     const value = this.#pending.get(key);
@@ -96,17 +109,17 @@ export class Batch implements StoreReader {
     return merge(base, pending, range);
   }
 
-  /** Makes all changes so far permanent. */
+  /** Makes all changes so far final, so that `rollback` can no longer undo them. It does not write them to the store. */
   mark(): void {
     this.undo.clear();
   }
 
-  /** The position for `rollback`, valid until the next mark. */
+  /** Returns a savepoint, to which `rollback` can undo later writes. It is valid until `mark` makes the writes so far permanent. */
   save(): BatchSavepoint {
     return this.undo.save();
   }
 
-  /** Undoes all writes after a savepoint, or after the last mark. */
+  /** Undoes all writes after a savepoint. By default, it undoes all writes since `mark` last made the writes permanent. */
   rollback(savepoint: BatchSavepoint = 0): void {
     this.undo.rollback(savepoint, this.#restore);
   }
@@ -140,7 +153,7 @@ export class Batch implements StoreReader {
     this.#begins.clear();
   }
 
-  /** Writes a value that `rollback` does not undo. */
+  /** Writes a key without recording its old value, so `rollback` does not undo this write. */
   set(key: ByteString, value: Pending): void {
     this.#pending.set(key, value ?? null);
     this.#ordered.get(key[0]!)?.set(key, value ?? null);
@@ -155,17 +168,27 @@ export class Batch implements StoreReader {
     this.set(key, value);
   }
 
-  /** Whether the undo log may forget a value that the current command has written and replaced. */
+  /**
+   * Decides whether the undo log may discard a value that the current command has written and then overwritten. This class always
+   * allows it, and a subclass can override that.
+   */
   protected tryDrop(_key: ByteString, _value: Pending): boolean {
     return true;
   }
 
-  /** The size of a record of the base, if it is known to be large. */
+  /**
+   * Returns the size of the record with this key in the underlying store, which a write to this batch replaces, if that record is
+   * known to be large. Otherwise returns 0. The size is added to the batch's `bytes`. This default knows no sizes; `LimitedBatch`
+   * overrides it.
+   */
   protected replacedBytes(_key: ByteString): number {
     return 0;
   }
 
-  /** Corrects the remembered first keys: `key` may exist now. */
+  /**
+   * Keeps the cache `#begins` correct after a write or an undo that may have created `key`. For the start of a range, that cache
+   * holds the first key that exists from there on. If `key` lies between the two, it becomes the new first key.
+   */
   #beginAt(key: ByteString): void {
     if (this.#begins.size === 0) return;
     for (const [from, first] of this.#begins) if (from <= key && key < first) this.#begins.set(from, key);
@@ -184,7 +207,10 @@ export class Batch implements StoreReader {
     return found;
   }
 
-  /** The kinds of written records in a range, in order. */
+  /**
+   * Returns the kinds of records that the pending writes may have in a range of keys, in ascending order. A kind is the first
+   * character of a key. `first` is the kind at which the range begins, and `to` is the exclusive end of the range.
+   */
   #kindsBetween(first: string, to: ByteString | undefined): string[] {
     // Nearly all ranges are inside one kind.
     if (first !== "" && to !== undefined && to <= String.fromCharCode(first.charCodeAt(0) + 1)) return [first];
@@ -204,7 +230,10 @@ export class Batch implements StoreReader {
   }
 }
 
-/** A range with the same keys. No key lies between a long bound and the first possible string after its beginning. */
+/**
+ * Returns a range that contains the same keys, but whose bounds are short enough for the store. A bound that is too long is cut
+ * to the maximum length of a key, and a zero byte is appended. No valid key lies between the old bound and the new one.
+ */
 function withShortBounds(range: Range): Range {
   const { from, to } = range;
   if (from.length <= STORE_KEY_BYTES_MAX && (to === undefined || to.length <= STORE_KEY_BYTES_MAX)) return range;
@@ -253,7 +282,10 @@ class Pages<Value extends Written> {
 
 interface Merged {
   readonly entries: Entry[];
-  /** Number of deleted keys before the first entry. */
+  /**
+   * The number of deleted keys that the merge of the store's entries with the pending writes had to skip before it found the
+   * first entry of `entries`.
+   */
   readonly walked: number;
 }
 

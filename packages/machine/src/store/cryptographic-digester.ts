@@ -9,10 +9,13 @@ import { type ByteString, byteString, writeBytes } from "../base/byte-string.ts"
 import { sized } from "../base/packing.ts";
 import type { ContentHash, Digester, EntryHash } from "./digester.ts";
 
-/** 1,024 numbers of 16 bits, little-endian. */
+/**
+ * The size of the lattice hash (LtHash) that covers all entries of the store. It consists of 1,024 numbers of 16 bits,
+ * little-endian.
+ */
 const SUM_BYTES = 2048;
 const BLOCK_BYTES = 64;
-/** Entries that one pass over the sum adds. */
+/** The number of entries that are added to the hash of the store's content together, in one loop over the bytes of that hash. */
 const GROUP = 4;
 
 /** Fills `stream` with the ChaCha20 key stream of a key, with nonce 0. */
@@ -24,8 +27,9 @@ const streams = Array.from({ length: GROUP }, (_, nth) => expanded.subarray(nth 
 const expandedView = new DataView(expanded.buffer);
 
 /**
- * `hash` is a collision-resistant hash of 32 bytes, such as `Crypto.hash` of the core. A native `keyStream` gives the same digests
- * as the default, in less time.
+ * Returns the cryptographic hash functions for the digests of the state, which Byzantine mode uses. `hash` is a
+ * collision-resistant hash of 32 bytes, such as `Crypto.hash` of the core. `keyStream` is an implementation of ChaCha20; a native
+ * one gives the same digests as the default, in less time.
  */
 export function cryptographicDigester(
   hash: (bytes: Uint8Array) => Uint8Array,
@@ -44,7 +48,10 @@ class LatticeContent implements ContentHash {
   readonly #keyStream: KeyStream;
   readonly #sum = new Uint8Array(SUM_BYTES);
   readonly #view = new DataView(this.#sum.buffer);
-  /** Entries that the sum does not reflect yet. */
+  /**
+   * The hashes of added entries that are not yet included in the total hash (`#sum`), because entries are processed in groups.
+   * `#removed` has those of removed entries.
+   */
   readonly #added: ByteString[] = [];
   readonly #removed: ByteString[] = [];
 
@@ -72,7 +79,7 @@ class LatticeContent implements ContentHash {
     return byteString(this.#sum);
   }
 
-  /** Moves entries into the sum. */
+  /** Adds a list of entry hashes to the total hash of the store's content, or subtracts them if `sign` is -1. Empties the list. */
   #combine(entries: ByteString[], sign: 1 | -1): void {
     for (const stream of streams) {
       const entry = entries.pop();
@@ -86,7 +93,10 @@ class LatticeContent implements ContentHash {
   }
 }
 
-/** Each word of 32 bits holds two numbers. They are added separately, so that no carry passes between them. */
+/**
+ * Adds the four vectors in `group` to the vector `sum`, or subtracts them. Each vector consists of 16-bit numbers. The loop reads
+ * 32 bits at a time, and adds the two halves separately, so that no carry passes between them.
+ */
 function addGroup(sum: DataView, group: DataView, sign: 1 | -1): void {
   const size = SUM_BYTES;
   for (let at = 0; at < size; at += 4) {
@@ -111,7 +121,7 @@ function chacha20(key: Uint8Array, stream: Uint8Array): void {
   }
 }
 
-/** The result of `chachaBlock`. */
+/** The buffer to which `chachaBlock` writes its result, one block of the ChaCha20 key stream. */
 const block = new Int32Array(16);
 
 /**

@@ -8,7 +8,10 @@
 import { mixWords, toHex } from "@quorate/core";
 import { type ByteString, bytesOf, writeBytes } from "../base/byte-string.ts";
 
-/** The hash of one entry. */
+/**
+ * The hash of one entry of the store, that is, of its key and value. Its representation depends on the `ContentHash` that has
+ * computed it.
+ */
 export type EntryHash = object | string;
 
 /** A hash of a multiset of entries. The order of additions and removals has no effect. */
@@ -23,13 +26,16 @@ export interface ContentHash {
 /** The hash functions of the state digest: fast ones in crash mode, cryptographic ones in Byzantine mode. */
 export interface Digester {
   digest(bytes: ByteString): ByteString;
-  /** The content hash with this value; of an empty state if undefined. */
+  /**
+   * Returns an incremental hash of a set of store entries. It starts from `value`, the result of an earlier such hash, or from
+   * the empty set if `value` is undefined.
+   */
   content(value?: ByteString): ContentHash;
 }
 
 const LANES = 4;
 
-/** Two numbers of 32 bits. */
+/** The hash of one store entry under the fast, non-cryptographic hash function: two numbers of 32 bits. */
 interface FastEntry {
   readonly left: number;
   readonly right: number;
@@ -43,7 +49,7 @@ class FastContent implements ContentHash {
   }
 
   hash(key: ByteString, value: ByteString): FastEntry {
-    // To join a long value with its key would copy it.
+    // Joining a long value with its key would copy it.
     const isLong = value.length > CHUNK_BYTES;
     mix(isLong ? key : key + value, 0x243f6a88 ^ key.length, 0x85a308d3 ^ value.length);
     if (isLong) mixLong(value);
@@ -81,15 +87,22 @@ export const fastDigester: Digester = {
   content: (value?: ByteString): ContentHash => new FastContent(value),
 };
 
-/** The result of `mix`. */
+/** The buffer to which the hash function `mix` writes its result: two numbers of 32 bits. */
 const mixed = new Int32Array(2);
 
-/** `mix` copies its text here: to read the characters of a joined string one by one takes several times as long. */
+/**
+ * The size of the buffer into which the hash function `mix` copies its input, part by part. It copies because reading the
+ * characters of a concatenated string one by one takes several times as long.
+ */
 const CHUNK_BYTES = 8192;
 const chunk = new Uint8Array(CHUNK_BYTES + 8);
 const chunkView = new DataView(chunk.buffer);
 
-/** Hashes words of 32 bits alternately in two lanes, and combines the lanes at the end. The seeds must contain the length. */
+/**
+ * Computes a fast, non-cryptographic hash of a text, and writes it to `mixed`. The 32-bit words of the text go alternately into
+ * two accumulators, which start from the seeds `left` and `right`, and are combined at the end. The caller must mix the text's
+ * length into the seeds.
+ */
 function mix(text: ByteString, left: number, right: number): void {
   for (let start = 0; start < text.length; start += CHUNK_BYTES) {
     const part = text.length <= CHUNK_BYTES ? text : text.slice(start, start + CHUNK_BYTES);
@@ -108,7 +121,7 @@ function mix(text: ByteString, left: number, right: number): void {
   mixed[1] = finish(right + Math.imul(left, 0x27d4eb2f));
 }
 
-/** Continues the result of `mix` with a long text. */
+/** Continues the hash that the last call of `mix` has computed with a long text, and updates the result in `mixed`. */
 function mixLong(text: ByteString): void {
   for (let start = 0; start < text.length; start += CHUNK_BYTES) {
     const part = text.slice(start, start + CHUNK_BYTES);

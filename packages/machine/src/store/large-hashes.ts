@@ -3,14 +3,20 @@ import type { ByteString } from "../base/byte-string.ts";
 import { SMALL_RECORD_BYTES } from "../base/layout.ts";
 import type { EntryHash } from "./digester.ts";
 
-/** About 200 bytes each. */
+/**
+ * The maximum number of large records whose hashes are remembered, so that replacing such a record need not read and hash it
+ * again. Each hash takes about 200 bytes.
+ */
 const HASHES_MAX = 32_768;
 
 export class LargeHashes {
-  /** Of the records that the store has, by key. */
+  /** The hashes of large records that the store has, by key. */
   readonly #hashes = new Map<ByteString, EntryHash>();
 
-  /** Removes and returns the hash of a record that is being replaced. */
+  /**
+   * Removes the cached hash of a record that is being replaced, and returns it. Returns undefined if no hash is cached for this
+   * key.
+   */
   take(key: ByteString): EntryHash | undefined {
     const hash = this.#hashes.size === 0 ? undefined : this.#hashes.get(key);
     if (hash !== undefined) this.#hashes.delete(key);

@@ -59,7 +59,7 @@ class MemorySnapshot extends TreeReader implements StoreSnapshot {
 /** A `Store` without persistence. */
 export class MemoryStore extends TreeReader implements Store {
   #index: CommitIndex = 0;
-  /** Writes that are not in the tree yet. They are sorted into it when somebody reads in order. */
+  /** The writes that are not in the tree yet. They are sorted into it at the next range read or snapshot. */
   #recent = new Map<ByteString, ByteString | undefined>();
 
   get index(): CommitIndex {

@@ -10,9 +10,9 @@ import { allowGlobals, isGuarded } from "../base/forbidden-globals.ts";
 import { HEADER, SMALL_RECORD_BYTES } from "../base/layout.ts";
 import type { Entry, StoreReader } from "./store.ts";
 
-/** Memory of a cached record besides its bytes, roughly. */
+/** The approximate memory overhead of a cached record, on top of its bytes. */
 const OVERHEAD_BYTES = 100;
-/** The share of the cache for the keys of missing records. */
+/** The fraction of the cache that remembers keys for which the store has no record. */
 const MISSING_SHARE = 0.1;
 
 export class RecordCache implements StoreReader {
@@ -24,7 +24,7 @@ export class RecordCache implements StoreReader {
   #youngBytes = 0;
   readonly #missing = new Set<ByteString>();
   #missingBytes = 0;
-  /** Oldest first. */
+  /** The cached large records by key, oldest first. */
   readonly #large = new Map<ByteString, ByteString>();
   #largeBytesLeft: number;
 
@@ -43,7 +43,7 @@ export class RecordCache implements StoreReader {
     return record;
   }
 
-  /** As `get`, but does not keep the record. */
+  /** Reads a record like `get`, but does not add it to the cache. */
   peek(key: ByteString): ByteString | undefined {
     return this.#young.get(key) ?? this.#large.get(key) ?? (this.#missing.has(key) ? undefined : this.#load(key));
   }
@@ -56,7 +56,10 @@ export class RecordCache implements StoreReader {
     return isGuarded() ? allowGlobals(() => this.#store.range(range)) : this.#store.range(range);
   }
 
-  /** Adds a record that the store has, or will have before the next read of it. */
+  /**
+   * Puts a record into the cache; undefined means that the key has no record. The store must have the same content for this key,
+   * or get it before the key is read again.
+   */
   add(key: ByteString, record: ByteString | undefined): void {
     this.#dropLarge(key);
     if (this.#missing.delete(key)) this.#missingBytes -= key.length + OVERHEAD_BYTES;

@@ -12,7 +12,10 @@ import type { Range } from "../base/byte-tree.ts";
 
 export type Entry = readonly [key: ByteString, value: ByteString];
 
-/** Whether a limit of the range ended this page, so that more entries may follow. */
+/**
+ * Whether `page`, the result of reading a range, has reached the range's limit on the number of entries or on their size. If so,
+ * more entries may follow.
+ */
 export function isFullPage(
   page: readonly (readonly [ByteString, ByteString | null])[],
   { limit, bytesMax }: Range,
@@ -21,7 +24,7 @@ export function isFullPage(
   return bytesMax !== undefined && page.reduce((bytes, [, value]) => bytes + (value?.length ?? 0), 0) >= bytesMax;
 }
 
-/** Entries, and bytes, that a walk over many records reads at once. */
+/** The number of entries, and their size, that a walk over many records reads in one page. */
 const PAGE = { limit: 256, bytesMax: 1024 * 1024 };
 
 /** All entries from `from` to `to` in ascending order, in pages of limited size. */
@@ -35,8 +38,9 @@ export function* pagesOf(reader: StoreReader, from: ByteString, to?: ByteString)
 }
 
 /**
- * Thrown by a store that cannot read its data, for example because it is corrupt. Other replicas can still execute the
- * command, so it does not become an error reply. The replica must stop using this store.
+ * The error that a store throws if it cannot read its data, for example because the data is corrupt. It is never turned into an
+ * error reply to the running command, because the other replicas can execute that command, and all replicas must get the same
+ * result. The replica must stop using this store.
  */
 export class StoreFailure extends Error {
   override readonly name: string = "StoreFailure";
@@ -47,20 +51,23 @@ export interface StoreReader {
   range(range: Range): Entry[];
 }
 
-/** One change of a commit; undefined deletes the key. */
+/** One write to the store: a key with its new value, or with undefined to delete the key. */
 export type Write = readonly [key: ByteString, value: ByteString | undefined];
 
 export interface Store extends StoreReader {
   /** The index of the last commit; 0 for a new store. */
   readonly index: CommitIndex;
   /**
-   * Set by the machine, which keeps recent changes. A store that writes to disk from time to time calls it before, and the
-   * machine commits what the store does not have yet.
+   * A callback that flushes the state machine's recent changes, which it keeps in memory, to this store. The machine sets it. A
+   * store that writes to disk periodically calls it before each such write.
    */
   collect?: () => void;
-  /** Applies all writes and the index atomically. All keys are different, and their order has no meaning. */
+  /**
+   * Atomically applies the writes, and records `index` as the last commit in the store. Each key occurs at most once in `writes`,
+   * so their order does not matter.
+   */
   commit(index: CommitIndex, writes: readonly Write[]): void;
-  /** The current state. Later commits do not change it. Must be cheap. */
+  /** Returns a snapshot of the current state. Later commits do not change it. Must be cheap. */
   snapshot(): StoreSnapshot;
   /** Starts to replace the whole content, for restoring a snapshot. */
   replace(): StoreReplacement;
@@ -68,9 +75,12 @@ export interface Store extends StoreReader {
 
 /** The new content of a store. The store does not change before `finish`. */
 export interface StoreReplacement {
-  /** Adds entries. All keys are different, and their order has no meaning. */
+  /** Adds entries to the new content of the store. The caller must not pass a key twice, and may pass the entries in any order. */
   add(entries: readonly Entry[]): void;
-  /** Atomically replaces the content and the index of the store. Existing snapshots do not change. */
+  /**
+   * Atomically replaces the content of the store with the added entries. `index` is the commit that the new content belongs to.
+   * Existing snapshots do not change.
+   */
   finish(index: CommitIndex): void;
   abort(): void;
 }
@@ -82,8 +92,8 @@ export interface StoreSnapshot extends StoreReader {
 }
 
 /**
- * Maximum size of a key, also for reading. Keys are not empty, and values have any size. The bounds of a range may be
- * empty, or one byte longer than a key. (The limit of LMDB with its default page size is 1,978 bytes.)
+ * The maximum size of a key in the store, even for a read. Keys are not empty, and values have any size. The bounds of a range
+ * may be empty, or one byte longer than a key. (The limit of LMDB with its default page size is 1,978 bytes.)
  */
 export const STORE_KEY_BYTES_MAX: number = 1500;
 

@@ -4,19 +4,29 @@
 // length at which that begins depends only on the command.
 import { UndoableMap } from "./undoable-map.ts";
 
-/** Shorter logs are not searched for keys. */
+/**
+ * The number of entries up to which an undo log records the old value at every write. Beyond this number, it saves memory: if a
+ * key is written several times after the innermost savepoint, only the value before the first of these writes is kept.
+ */
 const SHORT_LENGTH = 1024;
 
 export class UndoLog<Key, Value> {
   readonly #keys: Key[] = [];
   readonly #values: Value[] = [];
-  /** For the entries from `SHORT_LENGTH` on: the last position of each key, and for each entry the position before, or -1. */
+  /**
+   * For each key, the position of its last entry in the undo log. The next field, `#earlier`, has for each entry the position of
+   * the previous entry with the same key, or -1. Both fields leave out the first `SHORT_LENGTH` entries of the undo log.
+   */
   readonly #last = new UndoableMap<Key, number>();
   readonly #earlier: number[] = [];
   #floor = 0;
   readonly #tryDrop: (key: Key, value: Value) => boolean;
 
-  /** `tryDrop` gets each value that no savepoint needs. If it returns false, the log keeps the value. */
+  /**
+   * Creates an undo log. If a key is written several times after a savepoint, undoing needs only the value that the first write
+   * replaced. So once the log has `SHORT_LENGTH` entries, it calls `tryDrop` with the value that each further write of such a key
+   * replaces. The log stores that value only if `tryDrop` returns false.
+   */
   constructor(tryDrop: (key: Key, value: Value) => boolean) {
     this.#tryDrop = tryDrop;
   }
@@ -29,7 +39,10 @@ export class UndoLog<Key, Value> {
     return this.#keys.length > SHORT_LENGTH;
   }
 
-  /** Whether the key was written since the log became long. */
+  /**
+   * Whether the undo log knows that the key has been written before. Another write of such a key costs fewer steps. The log does
+   * not track the keys of its first `SHORT_LENGTH` entries, so it knows only of later writes.
+   */
   isRewrite(key: Key): boolean {
     return this.#keys.length > SHORT_LENGTH && this.#last.get(key) !== undefined;
   }
@@ -46,17 +59,23 @@ export class UndoLog<Key, Value> {
     this.#values.push(value);
   }
 
-  /** The position of the innermost savepoint. */
+  /** The position of the innermost savepoint, that is, the number of entries that the undo log had when that savepoint was made. */
   get floor(): number {
     return this.#floor;
   }
 
-  /** Makes the present position a savepoint, until `release` or `clear`. */
+  /**
+   * Makes the current end of the undo log a savepoint, which lasts until `release` or `clear`. Returns the savepoint's position,
+   * which is the number of entries in the log.
+   */
   save(): number {
     return (this.#floor = this.#keys.length);
   }
 
-  /** Ends a savepoint and those inside it, and keeps the writes. `outer` is the `floor` before the savepoint. */
+  /**
+   * Ends the savepoint at the position `length`, and those inside it, without undoing their writes. `outer` is the position of
+   * the enclosing savepoint, which is the value that `floor` had before this one was made.
+   */
   release(length: number, outer: number): void {
     this.#floor = outer;
     if (this.#keys.length <= SHORT_LENGTH) return;

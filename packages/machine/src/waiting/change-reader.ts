@@ -8,36 +8,39 @@ import type { ObservedState, ReadOutcome } from "./observed-state.ts";
 
 export interface KeyChange {
   readonly revision: number;
-  /** As in Redis's keyspace notifications: `lpush`, `expired`. */
+  /** The name of the event, as in Redis's keyspace notifications, such as `lpush` or `expired`. */
   readonly event: ByteString;
-  /** Begins with the database if that is not 0. */
+  /** The name of the key in the change log. It begins with the database's prefix, unless the database is 0. */
   readonly name: ByteString;
   readonly database: number;
-  /** Empty if all keys were removed. */
+  /** The changed key, without its database; empty if all keys were removed. */
   readonly key: ByteString;
-  /** The key did not exist before. */
+  /** Whether the change has created the key. */
   readonly isNew: boolean;
-  /** The key does not exist afterwards. */
+  /** Whether the change has removed the key. */
   readonly isRemoved: boolean;
   readonly index: CommitIndex;
-  /** Log time. */
+  /** The log time of the change. */
   readonly time: Millis;
 }
 
-/** `next` is the revision at which the next page starts. */
+/** A page of the change log. `next` is the revision at which the next page starts. */
 export interface ChangePage {
   readonly kind: "page";
   readonly changes: readonly KeyChange[];
   readonly next: number;
 }
 
-/** The revision of the last change; 0 if there was none. */
+/**
+ * The result of a successful read of the change log's newest revision. `revision` is that of the last change of any key, or 0 if
+ * there was none.
+ */
 export interface LastRevision {
   readonly kind: "revision";
   readonly revision: number;
 }
 
-/** A key as it is now, with the revision of its last change. */
+/** The result of reading a key's current type and value, with the revision of its last change. */
 export interface KeyValue {
   readonly kind: "value";
   readonly revision: number;
@@ -45,7 +48,10 @@ export interface KeyValue {
   readonly value: Reply;
 }
 
-/** `compacted`: the revision is no longer in the log. `gap`: it is in the future. `unavailable`: the state cannot be read now. */
+/**
+ * The reason why the change log could not be read. `compacted`: the revision is no longer in the log. `gap`: it is in the future.
+ * `unavailable`: the state cannot be read now.
+ */
 export interface ChangeFailure {
   readonly kind: "failure";
   readonly code: "compacted" | "gap" | "unavailable";
@@ -53,25 +59,29 @@ export interface ChangeFailure {
 }
 
 /**
- * Gets the changes after each commit; undefined: some are not known, because the state came from another member.
- * `isOneCommand`: all of them were made by the same command, or by time.
+ * A function that gets the changes of keys after each commit. `changes` is undefined if some changes are not known, because the
+ * replica has replaced its state with a snapshot from another member. `isOneCommand` says that all changes were made by the same
+ * command, or by the passing of time, as in an expiry.
  */
 export type ChangeListener = (changes: readonly KeyChange[] | undefined, isOneCommand: boolean) => void;
 
 const PAGE_SIZE = 1000;
 
-/** For callers that need a linearizable read. `lastRevisionIn` decodes the outcome. */
+/**
+ * The command that reads the revision of the last change of a key. It is for callers that need an up-to-date result, and so run
+ * it themselves as a linearizable read. `lastRevisionIn` decodes the outcome.
+ */
 export const LAST_REVISION_QUERY: readonly Uint8Array[] = [bytesOf("CHANGES.RANGE")];
 
 export function lastRevisionIn(outcome: ReadOutcome): LastRevision | ChangeFailure {
   return decode(outcome, ([, last]) => ({ kind: "revision", revision: integerIn(last) }));
 }
 
-/** Reads the own state of the replica, which may be out of date. */
+/** Reads the change log from the replica's local state, which may be out of date. */
 export class ChangeReader {
   readonly #state: ObservedState;
   readonly #listeners = new Set<ChangeListener>();
-  /** The first revision that the listeners did not get. */
+  /** The first revision that the listeners have not received yet. */
   #next = 1;
   #stopListening: (() => void) | undefined;
 
@@ -92,7 +102,7 @@ export class ChangeReader {
     }));
   }
 
-  /** The change log stores no values. The value is null if the user may not read it. */
+  /** Reads the current value of a key, because the change log stores no values. The value is null if the user may not read it. */
   value(key: ByteString, user: string): KeyValue | ChangeFailure | { readonly kind: "no-steps" } {
     const outcome = this.#state.readStale(["CHANGES.VALUES", key].map(bytesOf), user);
     if (outcome.kind === "reply" && outcome.reply.kind === "error" && outcome.reply.text.startsWith("QUOTA"))
@@ -103,7 +113,7 @@ export class ChangeReader {
     });
   }
 
-  /** Returns a function that removes the listener. */
+  /** Adds a listener for the changes of later commits. Returns a function that removes the listener. */
   listen(listener: ChangeListener): () => void {
     if (this.#listeners.size === 0) {
       this.#skipToEnd();

@@ -1,4 +1,4 @@
-// What the tests of votes share.
+// Fixtures that the tests of votes share.
 import { createPrivateKey, createPublicKey, sign } from "node:crypto";
 import { type DriveOptions, Driver } from "@quorate/test-kit/driver";
 import type { Reply } from "../../src/base/reply.ts";
@@ -18,7 +18,7 @@ export class VoteDriver extends Driver {
     }
   }
 
-  /** A field of VOTE.GET, as text. */
+  /** Returns one field of the reply to `VOTE.GET`, as text. */
   field(id: number, name: string): string | undefined {
     const vote = this.query(["VOTE.GET", String(id)]) as Reply;
     const entries = vote.kind === "map" ? vote.entries : [];
@@ -32,7 +32,10 @@ export class VoteDriver extends Driver {
   }
 }
 
-/** `root` is an administrator. The others may read and write, but not run FLUSHALL. The key `precious` exists. */
+/**
+ * Returns a test driver for a state machine with several users and the key `precious`. `root` is an administrator. The other
+ * users may read and write, but may not run FLUSHALL.
+ */
 export function withUsers(options: DriveOptions = {}): VoteDriver {
   const driver = new VoteDriver(options);
   driver.cli(`USER.SET root HASH ${HASH} +@all`);
@@ -41,7 +44,9 @@ export function withUsers(options: DriveOptions = {}): VoteDriver {
   return driver;
 }
 
-/** Signs with OpenSSL, so the machine's library meets another implementation. */
+/**
+ * A voter's Ed25519 key. It signs with OpenSSL, so that the machine's signature library is tested against another implementation.
+ */
 export class Key {
   readonly voter: string;
   readonly #privateKey;
@@ -58,7 +63,7 @@ export class Key {
     return sign(null, message, this.#privateKey).toString("hex");
   }
 
-  /** The command line of a signed ballot. */
+  /** Returns the `VOTE.CAST` command line that casts a ballot with `value` in the vote `id`, signed with this key. */
   ballot(driver: VoteDriver, id: number, value: string): string {
     return `VOTE.CAST ${id} ${this.voter} ${value} SIGNATURE ${this.sign(driver, id, value)}`;
   }

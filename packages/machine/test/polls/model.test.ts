@@ -50,7 +50,10 @@ const sum = (numbers: readonly number[]): number => numbers.reduce((left, right)
 
 class Reference {
   readonly votes: Vote[] = [];
-  /** What the attached commands have appended. */
+  /**
+   * The values that the commands attached to the votes must have appended so far, in order: `then ID` for an approved vote, and
+   * `else ID` for a rejected or expired one.
+   */
   readonly ran: string[] = [];
   weights: readonly number[] = [];
   time = 0;

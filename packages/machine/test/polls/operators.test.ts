@@ -12,7 +12,7 @@ const REMOVE = "THEN 2 MEMBER.REMOVE r5";
 it("the operators vote at maxmemory, and other panels do not", () => {
   const driver = withUsers({ cluster });
   driver.cli("PANEL.SET p VOTERS ann");
-  driver.cli("EVICTION.SET 1 noeviction");
+  driver.cli("SETTING.SET memory-limit 1 noeviction");
   for (const line of ["VOTE.OPEN p s 60000", "PANEL.SET p VOTERS bob"]) expect(driver.cli(line)).toContain("OOM");
   const change = `4 PANEL.SET ${OPERATORS_PANEL} VOTERS ${successor.voter}`;
   expect(driver.as("root", `${OPEN} ${REMOVE} ${change}`)).toBe("(integer) 1");
@@ -35,7 +35,7 @@ it("a member that fills the quotas of a user does not stop that user's votes thr
 
 it("an administrator does not end a vote of the operators by dropping its opener", () => {
   const driver = withUsers({ cluster: { ...clusterOf(5), operators: cluster.operators } });
-  expect(driver.as("ann", `${OPEN} THEN 3 EVICTION.SET 0 noeviction`)).toBe("(integer) 1");
+  expect(driver.as("ann", `${OPEN} THEN 4 SETTING.SET memory-limit 0 noeviction`)).toBe("(integer) 1");
   expect(driver.as("root", "USER.DROP ann")).toBe("(integer) 1");
   driver.passDeadlines(100);
   expect(driver.cli(operator.ballot(driver, 1, "yes"))).toBe("approved");

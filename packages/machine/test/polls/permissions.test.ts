@@ -3,7 +3,7 @@ import { moduleOf } from "@quorate/test-kit/driver";
 import { describe, expect, it } from "vitest";
 import { NO_KEYS } from "../../src/base/command.ts";
 import { integer, OK } from "../../src/base/reply.ts";
-import { foundOperators } from "../../src/features/votes/operators.ts";
+import { createOperators } from "../../src/features/votes/operators.ts";
 import type { KernelContext } from "../../src/run/kernel-context.ts";
 import type { CommandDefinition } from "../../src/run/module.ts";
 import { Key, type VoteDriver, withUsers } from "./fixtures.ts";
@@ -13,7 +13,11 @@ const isIntact = (driver: VoteDriver): boolean => driver.cli("EXISTS precious") 
 const approve = (driver: VoteDriver, id: number, ...voters: string[]): string | undefined =>
   voters.map((voter) => driver.as(voter, `VOTE.CAST ${id} ${voter} yes`)).at(-1);
 
-/** Two of `ann`, `bob` and `cy` may run dangerous commands. `ann` and `eve` open the votes. */
+/**
+ * Returns a test driver for a state machine with the panel `ops`, whose voters are `ann`, `bob` and `cy`. If two of them approve
+ * a vote of this panel, the commands attached to the vote may be dangerous ones, such as FLUSHALL. `ann` and `eve` may open such
+ * votes.
+ */
 function guarded(): VoteDriver {
   const driver = withUsers();
   driver.as("eve", "PANEL.SET ops VOTERS ann bob cy");
@@ -197,10 +201,10 @@ describe("a panel of the cluster", () => {
   const keys = [new Key(1), new Key(2)];
   const base = { arity: 1, flags: ["write"], keys: NO_KEYS, summary: "", syntax: "", examples: [] } as const;
 
-  function founded(): { driver: VoteDriver; approvals: boolean[] } {
+  function withOperators(): { driver: VoteDriver; approvals: boolean[] } {
     const approvals: boolean[] = [];
-    const found: CommandDefinition["run"] = (context) => {
-      foundOperators(
+    const create: CommandDefinition["run"] = (context) => {
+      createOperators(
         context as KernelContext,
         keys.map(({ voter }) => voter.slice("key:".length)),
         "all",
@@ -208,7 +212,7 @@ describe("a panel of the cluster", () => {
       return OK;
     };
     const commands: CommandDefinition[] = [
-      { ...base, name: "FOUND", run: found },
+      { ...base, name: "CREATE", run: create },
       {
         ...base,
         name: "PROBE",
@@ -217,12 +221,12 @@ describe("a panel of the cluster", () => {
       },
     ];
     const driver = withUsers({ modules: [moduleOf({ name: "probe", title: "", commands })] });
-    driver.cli("FOUND");
+    driver.cli("CREATE");
     return { driver, approvals };
   }
 
   it.each(["root", ""])("is out of reach for a member that logs commands as '%s'", (user) => {
-    const { driver, approvals } = founded();
+    const { driver, approvals } = withOperators();
     driver.as("ann", `VOTE.OPEN ${NAME} s 1000 THEN 1 PROBE`);
     for (const line of [
       "PANEL.SET system:other VOTERS eve",
@@ -243,7 +247,7 @@ describe("a panel of the cluster", () => {
   });
 
   it("replaces its voters by its own signed vote", () => {
-    const { driver } = founded();
+    const { driver } = withOperators();
     driver.as("ann", `VOTE.OPEN ${NAME} s 1000 THEN 4 PANEL.SET ${NAME} VOTERS ${new Key(3).voter}`);
     for (const key of keys) driver.as("ann", key.ballot(driver, 1, "yes"));
     expect(driver.cli(`PANEL.VOTERS ${NAME}`)).toBe(`1) 1) "${new Key(3).voter}"\n   2) (integer) 1`);

@@ -89,7 +89,7 @@ describe("the rules for unusual points", () => {
   const { n: ORDER, p: PRIME } = Point.CURVE();
   const hex = (value: bigint): string =>
     Buffer.from(value.toString(16).padStart(64, "0"), "hex").reverse().toString("hex");
-  /** (0, -1) */
+  /** The Ed25519 point of order two, (0, -1). */
   const ORDER_TWO = Point.fromHex(hex(PRIME - 1n));
   const SECRET = 12_345n;
   const KEY = Point.BASE.multiply(SECRET);

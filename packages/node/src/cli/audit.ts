@@ -75,7 +75,7 @@ function readText(path: string, todo: string): Promise<string> {
   });
 }
 
-/** Returns the output. */
+/** Verifies an export of the audit log in a file, and returns the text to print. */
 async function verify(path: string, verifier: Verifier, isJson: boolean): Promise<string> {
   const verified = await verifyAudit(await readText(path, "check the path"), verifier).catch((error: unknown) => {
     if (!(error instanceof QuorateError)) throw error;

@@ -45,12 +45,12 @@ export function addBackup(program: Command, context: Context): void {
     .option("--url <url>", URL_HELP)
     .option("--user <name>", USER_HELP)
     .option("--token <token>", TOKEN_HELP)
-    .option("--stale", "also copy a replica without a quorum; the copy can lack acknowledged writes")
+    .option("--stale", "copy the data even if the replica has no quorum; the copy can lack acknowledged writes")
     .option("--config <file>", "instead, copy the data of the stopped replica with this configuration", text)
     .addHelpText(
       "after",
       `
-The copy is of one moment, and has all writes that were acknowledged before the command. The cluster works on meanwhile.
+The copy is of one moment, and has all writes that were acknowledged before the command. The cluster stays available.
 It contains everything, users too: only administrators can make one. quorate restore creates a cluster from it.
 
 With --config, the command verifies each state in the data directory, and copies the one with the highest commit.
@@ -70,7 +70,7 @@ Examples:
         context.stdout(`${other}: ${await check(other, keys)}\n`);
         return;
       }
-      if (other !== undefined) throw new UsageError(`backup takes one file, not also ${JSON.stringify(other)}`);
+      if (other !== undefined) throw new UsageError(`backup takes one file, but also got ${JSON.stringify(other)}`);
       if (existsSync(file)) throw new UsageError(`${file} exists; name another file`);
       await access(dirname(file), constants.W_OK).catch(({ code }: NodeJS.ErrnoException) => {
         throw new UsageError(`cannot write to the folder ${dirname(file)} (${code}); create it, or name another one`);
@@ -102,7 +102,10 @@ async function write(source: Readable, path: string, context: Context): Promise<
   }
 }
 
-/** Returns the keys that it has used: the given ones, or those of the configuration. */
+/**
+ * Writes a backup from the data directory of a stopped replica. Returns the encryption keys that it has used: the given ones, or
+ * those of the configuration.
+ */
 async function copyStopped(
   file: string,
   given: EncryptionKeys | undefined,

@@ -1,4 +1,4 @@
-// `quorate bridge`, `relay` and `reconcile`: messages between two ledgers with stake. The actions load the EVM only when they run.
+// `quorate bridge`: messages between two ledgers with stake. The actions load the EVM only when they run.
 import { type Command, InvalidArgumentError } from "@commander-js/extra-typings";
 import type { Address } from "@quorate/evm";
 import type { Context } from "./base/io.ts";
@@ -22,17 +22,29 @@ function replicaUrl(value: string): string {
 }
 
 export function addBridge(program: Command, context: Context): void {
+  const bridge = program
+    .command("bridge")
+    .description("deploy and operate a bridge between two ledgers with stake")
+    .addHelpText(
+      "after",
+      `${CLUSTERS_HELP}
+
+Examples:
+  quorate bridge deploy http://127.0.0.1:8001 http://127.0.0.1:8101 --account relayer.key
+  quorate bridge relay http://127.0.0.1:8001 http://127.0.0.1:8101 --gateways 0x5fbd…,0x5fbd… --account relayer.key
+  quorate bridge reconcile http://127.0.0.1:8001 http://127.0.0.1:8101 --vault 0x9fe4…`,
+    );
   const between = (verb: string, description: string) =>
-    program
+    bridge
       .command(verb)
       .description(description)
       .argument("<A>", "replicas of one cluster", list(replicaUrl))
       .argument("<B>", "replicas of the other cluster", list(replicaUrl))
       .option("--account <file>", "key of the account (default: the key in QUORATE_ACCOUNT_KEY)", text)
-      .option("--max-gwei <n>", "highest price of gas that the account pays", wholeNumber(0, 10_000), 100)
+      .option("--max-gwei <n>", "highest gas price that the account pays", wholeNumber(0, 10_000), 100)
       .option("--json", JSON_HELP);
 
-  between("bridge", "deploy a gateway and a light client on each of two ledgers with stake")
+  between("deploy", "deploy a gateway and a light client on each of two ledgers with stake")
     .option(
       "--guardian <address>",
       "account that can close the bridge, and revive it after an expiry (default: none)",
@@ -41,13 +53,13 @@ export function addBridge(program: Command, context: Context): void {
     .addHelpText(
       "after",
       `${CLUSTERS_HELP}
-The bridge trusts the first replica of each cluster for the present validators, so name replicas that you run.
+The bridge trusts the first replica of each cluster for the current validators, so name replicas that you run.
 
 --json prints one object:
   { ends: [{ chainId, cluster, term, gateway }] }
 
 Examples:
-  quorate bridge http://127.0.0.1:8001 http://127.0.0.1:8101 --account relayer.key`,
+  quorate bridge deploy http://127.0.0.1:8001 http://127.0.0.1:8101 --account relayer.key`,
     )
     .action(async (a, b, options) => (await import("./bridge/actions.ts")).deployBridge([a, b], options, context));
 
@@ -64,13 +76,13 @@ A relayer keeps no state, and cannot forge a message. Several may run, each with
   { from, to, sent, delivered, term, expiresAt, attempts: { delivered, duplicate, failed }, failedRounds }
 
 Examples:
-  quorate relay http://127.0.0.1:8001 http://127.0.0.1:8101 --gateways 0x5fbd…,0x5fbd… --account relayer.key`,
+  quorate bridge relay http://127.0.0.1:8001 http://127.0.0.1:8101 --gateways 0x5fbd…,0x5fbd… --account relayer.key`,
     )
     .action(async (a, b, options) => (await import("./bridge/actions.ts")).relay([a, b], options, context));
 
-  between("reconcile", "list the lost and the unsettled transfers of a token, and what its vault lacks")
+  between("reconcile", "list the lost and the unsettled transfers of a token, and the shortfall of its vault")
     .requiredOption("--vault <address>", "address of the TokenVault on A", address)
-    .option("--resend", "send the unsettled transfers of former bridges over the present one")
+    .option("--resend", "send the unsettled transfers of former bridges over the current one")
     .addHelpText(
       "after",
       `${CLUSTERS_HELP}
@@ -81,7 +93,7 @@ no transfer moves.
   { locked, minted, shortfall, resent, lost: [{ chainId, index, from, to, amount }], unsettled: [the same] }
 
 Examples:
-  quorate reconcile http://127.0.0.1:8001 http://127.0.0.1:8101 --vault 0x9fe4…`,
+  quorate bridge reconcile http://127.0.0.1:8001 http://127.0.0.1:8101 --vault 0x9fe4…`,
     )
     .action(async (a, b, options) => (await import("./bridge/actions.ts")).reconcileToken([a, b], options, context));
 }

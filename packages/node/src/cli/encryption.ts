@@ -77,7 +77,10 @@ export function withKeyOptions<Args extends unknown[], Options extends OptionVal
     .option("--encryption-command <command>", "instead, the shell command that prints them", text) as never;
 }
 
-/** From the flags, or else from the variables of the settings. */
+/**
+ * Returns where to read the encryption keys from: a file, an environment variable or a command. The flags decide, or else the
+ * environment variables of the `encryption.*` settings.
+ */
 export function keySourceOf(options: KeyOptions, { env }: Context): KeySource | undefined {
   const { encryptionCommand: command, encryptionFile: file, encryptionVariable: variable } = options;
   const flagged = keySources((kind) => ({ file, variable, command })[kind]);
@@ -92,7 +95,10 @@ export async function keysOf(options: KeyOptions, context: Context): Promise<Enc
   return source && (await readEncryptionKeys(source, context.env));
 }
 
-/** For a configuration that no variable may override. The source of its keys needs the other variables. */
+/**
+ * Returns the environment without the `QUORATE_*` variables, so that they cannot override a configuration file. The other
+ * variables stay, because the encryption keys may come from one of them, or from a command that needs them.
+ */
 export function withoutSettings(env: Context["env"]): Context["env"] {
   return Object.fromEntries(Object.entries(env).filter(([name]) => !name.startsWith("QUORATE_")));
 }

@@ -41,11 +41,15 @@ export function addForward(program: Command, context: Context): void {
     .argument("<target>", "address of a cluster, a Redis server, a stream or a topic", text)
     .option("--name <name>", "name of the position in the target (default: that of the feed, stream or topic)", text)
     .option("--trim", "remove forwarded entries from the source; only if it has no other reader")
-    .option("--replace", "begin anew if the target has keys with the feed's prefix, or the position of another source")
+    .option("--replace", "start over if the target has keys with the feed's prefix, or the position of another source")
     .option("--accept-gaps", "report lost entries and continue, instead of stopping")
     .option("--skip <ids>", "leave out the transactions that begin with these entries", list(text))
     .option("--catch-up", "end when the source has no more entries")
-    .option("--retry-for <seconds>", "end after failures for so long (default: never)", wholeNumber(0, 2 ** 31))
+    .option(
+      "--retry-for <seconds>",
+      "exit after failures that last this long (default: never)",
+      wholeNumber(0, 2 ** 31),
+    )
     .option("--metrics <host:port>", METRICS_HELP, hostAndPort)
     .addHelpText("after", HELP)
     .action(async (from, to, options) => {
@@ -102,11 +106,11 @@ function progress(counts: ForwardCounts): string {
 
 function measure({ counterOf, gauge }: Instruments, counts: ForwardCounts): void {
   counterOf("forward_entries_total", "Entries that the target has stored.", (set) => set(counts.entries));
-  counterOf("forward_bytes_total", "Size of these entries.", (set) => set(counts.bytes));
+  counterOf("forward_bytes_total", "Size of the entries that the target has stored.", (set) => set(counts.bytes));
   counterOf("forward_retries_total", "Failures after which the connector connected again.", (set) =>
     set(counts.retries),
   );
-  counterOf("forward_gaps_total", "Gaps that the connector has passed.", (set) => set(counts.gaps));
+  counterOf("forward_gaps_total", "Gaps that the connector has skipped.", (set) => set(counts.gaps));
   counterOf("forward_splits_total", "Writes that ended inside a transaction.", (set) => set(counts.splits));
   gauge("forward_connected", "1 if both sides answer.", (set) => set(Number(counts.isConnected)));
   gauge("forward_lag_entries", "Entries that the target lacks, as of the last read.", (set) => set(counts.behind));
@@ -122,7 +126,9 @@ function readServer(text: string, defaultPort: number): Address | undefined {
 
 function readEndpoint(address: string, secret = ""): Endpoint {
   const invalid = (): UsageError =>
-    new UsageError(`${address.replace(/\/\/.*@/, "//…@")} is no address of a feed, a stream, a cluster or a topic`);
+    new UsageError(
+      `${address.replace(/\/\/.*@/, "//…@")} is not the address of a feed, a stream, a cluster or a topic`,
+    );
   const decoded = (part = ""): string => {
     try {
       return decodeURIComponent(part);

@@ -38,7 +38,7 @@ If a certificate is signed by your own authority, set NODE_EXTRA_CA_CERTS to its
 
 From etcd, it copies keys with their revisions, and leases with their remaining times, into a cluster without etcd keys. It then
 compares both stores. Until that end, the cluster refuses the writes of etcd clients. If the import is interrupted, run it again:
-it begins anew. Users, roles and earlier revisions are not copied. As for etcdctl, ETCDCTL_USER, ETCDCTL_PASSWORD, ETCDCTL_CACERT,
+it starts over. Users, roles and earlier revisions are not copied. As for etcdctl, ETCDCTL_USER, ETCDCTL_PASSWORD, ETCDCTL_CACERT,
 ETCDCTL_CERT and ETCDCTL_KEY give the credentials. See docs/etcd-migration.md.
 
 Exit codes:
@@ -92,7 +92,7 @@ interface Credentials {
   readonly password: string | undefined;
 }
 
-/** `credentials` are used if the URL has none. */
+/** Parses a `redis://` or `rediss://` URL. `credentials` are used if the URL has no password. */
 function readAddress(text: string, credentials: Credentials): RespAddress & { readonly database: number | undefined } {
   const url = URL.canParse(text) ? new URL(text) : undefined;
   const [, database] = /^\/?(\d{0,4})$/.exec(url?.pathname ?? "-") ?? [];

@@ -131,7 +131,11 @@ function withClusterOptions<Args extends unknown[]>(command: Command<Args>) {
     .option("--secure", "create an administrator and certificates, and let the servers listen on all addresses")
     .option("--etcd", "also serve the etcd API")
     .option("--admin <name>", "with --secure: the name of the administrator (default: admin)", userName)
-    .option("--hosts <name,...>", "with --secure: further names of all members, as of a load balancer", list(hostName))
+    .option(
+      "--hosts <name,...>",
+      "with --secure: additional host names of all members, such as the name of a load balancer",
+      list(hostName),
+    )
     .option(
       "--authority <dir>",
       "with --secure: keep the authority (ca.crt, ca.key) of this folder of an earlier cluster",
@@ -147,7 +151,7 @@ function withClusterOptions<Args extends unknown[]>(command: Command<Args>) {
     .option("--operator-threshold <keys>", "how many of them must approve (default: a majority)", wholeNumber(1, 100))
     .option("--stakes <3,1,1>", "stake of each member (default: 1 each)", list(wholeNumber(1, STAKE_TOTAL_MAX)))
     .addOption(
-      new Option("--durability <level>", "how far a write reaches before it is acknowledged")
+      new Option("--durability <level>", "where a write is stored before it is acknowledged")
         .choices(["fsync", "os", "memory"] as const)
         .default("fsync" as const),
     )

@@ -10,7 +10,7 @@ import type { Context } from "./base/io.ts";
 import { hostAndPort, text } from "./base/options.ts";
 import { addSettingOptions, runConfigured } from "./start.ts";
 
-/** The token and the folder determine these settings. */
+/** The settings that `quorate join` does not accept, because the token and the folder determine them. */
 const FIXED: readonly string[] = ["member", "genesis", "key"];
 
 export function addJoin(program: Command, context: Context): void {

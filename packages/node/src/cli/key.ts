@@ -1,5 +1,5 @@
-// `quorate key`: makes the key of a user, a voter or an operator, and gives a member a new key. The next key is on disk before the cluster learns it, and the replica
-// replaces its key file. So a repetition after a crash continues with the same key.
+// `quorate key`: makes the key of a user, a voter or an operator, and gives a member a new key. The next key is on disk before
+// the cluster learns it, and the replica replaces its key file. So a repetition after a crash continues with the same key.
 import type { KeyObject } from "node:crypto";
 import { existsSync } from "node:fs";
 import { setTimeout } from "node:timers/promises";
@@ -37,7 +37,7 @@ const POLL_MS = 20;
 export function addKey(program: Command, context: Context): void {
   const key = program
     .command("key")
-    .description("make a key for a user, a voter or an operator, or rotate that of a member");
+    .description("make a key for a user, a voter or an operator, or rotate a member's key");
   addMake(key, context);
   addRotate(key, context);
 }
@@ -130,7 +130,11 @@ function ownUrl({ servers }: ReplicaConfig): string {
   return `${http.tls === undefined ? "http" : "https"}://${address}`;
 }
 
-/** The folder of a replaced member must not take the key away from its successor of the same name. */
+/**
+ * Returns the member that this configuration belongs to, after checking its cluster, name and key. The name alone is not enough,
+ * because a member may have been replaced by one with the same name. A rotation that is run in the old member's folder must not
+ * replace the key of the new member.
+ */
 async function checkedMember(
   remote: Remote,
   config: ReplicaConfig,
@@ -143,12 +147,12 @@ async function checkedMember(
       "failed",
       `${response.url} belongs to another cluster; name a replica of this one with --url`,
     );
-  // In this order, because the replica may rename the next key meanwhile.
+  // Read the next key first, because the replica may rename it meanwhile.
   const next = await readPrivateKey(nextKeyPath(config.key)).catch(() => undefined);
   const keys = [await readPrivateKey(config.key), ...(next === undefined ? [] : [next])].map(hexOf);
   const member = members.find(({ key, name }) => name === config.member && keys.includes(key));
   if (member !== undefined) return { member, isByzantine: fault.byzantine > 0 };
-  const what = `${config.key} is not the key of a present member ${config.member}; see quorate member list`;
+  const what = `${config.key} is not the key of a current member ${config.member}; see quorate member list`;
   throw new ConfigProblems([{ key: "key", where: "", what }]);
 }
 

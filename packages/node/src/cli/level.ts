@@ -51,14 +51,14 @@ Examples:
   )
     .argument(
       "[level]",
-      "the level of that version (default: the next one); the present level closes the upgrade",
+      "the level of that version (default: the next one); the current level closes the upgrade",
       wholeNumber(1, 1_000_000),
     )
     .option("--json", JSON_HELP)
     .action((wanted, options) => open(wanted, options, context));
   withRemoteOptions(level.command("raise").description("raise the level; earlier versions cannot run afterwards"))
     .argument("[level]", "the new level (default: the highest that all members support)", wholeNumber(1, 1_000_000))
-    .option("--force", "also if a member is down, or an observer lacks the level")
+    .option("--force", "raise the level even if a member is down, or an observer lacks the level")
     .option("--json", JSON_HELP)
     .action((wanted, options) => raise(wanted, options, context));
 }
@@ -69,7 +69,11 @@ const isDown = ({ members }: StatusReport, member: string): boolean =>
 const lacking = (replicas: LevelReport["members"], wanted: number): string =>
   replicas.flatMap(({ level, name }) => (level < wanted ? name : [])).join(", ");
 
-/** The next level if a replica supports it, although others do not. */
+/**
+ * Returns the feature level that `quorate level raise` uses by default. If no member or observer supports more than the current
+ * level, that is the current level. Otherwise it is the highest level that all members support, but at least the current level
+ * plus one.
+ */
 function aimOf({ level: { current, members, observers, possible } }: StatusReport): number {
   return [...members, ...observers].some(({ level }) => level > current) ? Math.max(possible, current + 1) : current;
 }
@@ -91,7 +95,7 @@ function printLevel(status: StatusReport, command: string): string {
   return [`level ${current}`, "", ...columns([["member", "supports", "state"], ...rows]), "", advice].join("\n");
 }
 
-/** Why a raise needs `--force`. */
+/** Returns one message for each risk of raising the feature level now. If there is any, the raise needs `--force`. */
 function risksOf(status: StatusReport, level: number): readonly string[] {
   const down = status.level.members.flatMap(({ name }) => (isDown(status, name) ? name : [])).join(", ");
   const behind = lacking(status.level.observers, level);
@@ -101,7 +105,10 @@ function risksOf(status: StatusReport, level: number): readonly string[] {
   ].filter((risk) => risk !== "");
 }
 
-/** Runs a command, or opens a vote of the operators on it in Byzantine mode. Returns the id of that vote. */
+/**
+ * Runs a command and returns undefined. In Byzantine mode, it opens a vote of the operators on the command instead, and returns
+ * the ID of that vote.
+ */
 async function administer(
   remote: Remote,
   status: StatusReport,
@@ -136,7 +143,8 @@ async function raise(wanted: number | undefined, options: Options, context: Cont
   // A replica that is not ready may know only an old state.
   if (!status.ready) throw new RemoteError("unavailable", `${status.replica.name} is not ready; see quorate explain`);
   if (level === current) return print(`The cluster has level ${level} already.`, { level });
-  if (level < current) throw new RemoteError("failed", `the cluster has level ${current}, and a level never falls`);
+  if (level < current)
+    throw new RemoteError("failed", `the cluster has level ${current}, and a level cannot be lowered`);
   if (level > possible)
     throw new RemoteError(
       "failed",

@@ -55,7 +55,7 @@ export function addLocal(program: Command, context: Context): void {
       text,
     )
     .addOption(
-      new Option("--durability <level>", "how far a write reaches before it is acknowledged (default: fsync)").choices([
+      new Option("--durability <level>", "where a write is stored before it is acknowledged (default: fsync)").choices([
         "fsync",
         "os",
         "memory",
@@ -70,7 +70,7 @@ export function addLocal(program: Command, context: Context): void {
     .option("--admin", "close the cluster: create the user admin, with the key DIR/admin.key")
     .option(
       "--candidates <n>",
-      "with --ledger: run so many replicas, and let stake select --replicas of them every 10 s",
+      "with --ledger: run this many replicas, and let stake select --replicas of them every 10 s",
       wholeNumber(4, 10),
     )
     .option(
@@ -138,6 +138,12 @@ interface ClusterText extends RunningCluster {
   readonly command: string;
 }
 
+/**
+ * The first major version of Node.js in which a newly started replica reaches its full speed noticeably sooner, because the JIT
+ * compiler optimizes earlier. With older versions, `quorate local` prints a hint.
+ */
+const FASTER_NODE = 24;
+
 function printCluster(files: LocalClusterFiles, text: ClusterText): string {
   const { directory, genesis, isExisting } = files;
   const { command, fault, isTemporary, members, pids } = text;
@@ -196,6 +202,9 @@ function printCluster(files: LocalClusterFiles, text: ClusterText): string {
     ]),
     "",
     `  Data and logs: ${directory} (${isTemporary ? "deleted at the end; keep a cluster with --dir" : "kept"})`,
+    ...(Number.parseInt(process.versions.node, 10) < FASTER_NODE
+      ? [`  This is Node.js ${process.versions.node}. With Node.js ${FASTER_NODE}, replicas start and warm up faster.`]
+      : []),
     "  Press Ctrl-C to stop all replicas.",
     "",
     "",
@@ -247,7 +256,10 @@ interface InProcessOptions {
   readonly show: (running: RunningCluster) => void;
 }
 
-/** Runs all replicas in this process, with the same disks and links. Rejects if one of them fails. */
+/**
+ * Runs all replicas of a local cluster in this process. They use real disks and network links, as separate processes would.
+ * Rejects if one of them fails.
+ */
 async function runInProcess(cluster: LocalClusterFiles, { io, stop, show }: InProcessOptions): Promise<void> {
   // Loaded here, because the other verbs do not need the modules of a replica.
   const { openReplica } = await import("./start/run-replica.ts");

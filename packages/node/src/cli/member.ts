@@ -15,7 +15,7 @@ import { withRemoteOptions } from "./remote-commands.ts";
 
 const MINUTES_MAX = 30 * 24 * 60;
 const PROGRESS_MS = 1000;
-const FORCE_HELP = "also if the cluster tolerates fewer failures afterwards, or has no quorum";
+const FORCE_HELP = "proceed even if the cluster tolerates fewer failures afterwards, or has no quorum";
 const KINDS: readonly MemberChange["kind"][] = ["add", "replace", "remove", "set"];
 
 interface Options extends RemoteOptions {
@@ -35,7 +35,7 @@ const stake = () => new Option("--stake <stake>", "its weight in a quorum").argP
 const successor = () => new Option("--as <name>", "name of the new member (default: the same name)").argParser(text);
 const address = () => new Option("--address <host:port>", "its address for the other members").argParser(hostAndPort);
 const spare = () =>
-  new Option("--spare <seconds>", "it waits, and replaces a member that has been dead for so long")
+  new Option("--spare <seconds>", "make it a spare, which replaces a member that has been down for this long")
     .argParser(wholeNumber(1, 60 * MINUTES_MAX))
     .conflicts("stake");
 const observer = () =>
@@ -57,7 +57,7 @@ export function addMember(program: Command, context: Context): void {
     .addHelpText(
       "after",
       `
-Ask any replica that serves. add and replace print a token as their last line; quorate join uses it on the new machine.
+Ask any ready replica. add and replace print a token as their last line; quorate join uses it on the new machine.
 A change that lowers the number of members that may fail needs --force. See docs/members.md.
 
 Exit codes:
@@ -123,9 +123,13 @@ async function openVote(remote: Remote, subject: string, command: readonly strin
   return bodyOf<{ readonly reply: number }>(response).reply;
 }
 
-/** The replica has composed the command. The key must not sign another change, or the token of that replica. */
+/**
+ * Throws unless `command`, which the contacted replica has composed for the user to sign, makes exactly the requested change of
+ * the members. Otherwise a Byzantine replica could get the user's signature for another change, or for a join token that it has
+ * made itself.
+ */
 function checkCommand(request: MemberChangeRequest, command: readonly string[]): void {
-  // Only the replica has told the usual stake, so the lowest one is the only safe default.
+  // The usual stake is known only from the untrusted replica, so the lowest stake is the only safe default.
   if (isDeepStrictEqual(command, memberCommand(request, 1))) return;
   const todo = request.kind === "add" && request.stake === undefined ? "give --stake, or ask" : "ask";
   throw new RemoteError("failed", `the replica proposed another change; ${todo} another one`);
@@ -176,7 +180,11 @@ async function change(wanted: MemberChange, options: Options, context: Context):
   if (options.wait === true) await showProgress(remote, changed, context);
 }
 
-/** The invitation is not listed before its vote has passed, or just after a change of the members. */
+/**
+ * Prints the progress of an invited replica until it is a member. If the cluster does not list the replica as joining, that is
+ * not always a failure: the replica is not listed before the operators have approved its invitation, or just after a change of
+ * the members.
+ */
 async function showProgress(remote: Remote, { epoch, invitation }: MemberChanged, context: Context): Promise<void> {
   const { expiresAt, name } = invitation!;
   for (let [shown, before] = ["", epoch]; ; await sleep(PROGRESS_MS)) {

@@ -25,7 +25,7 @@ describe("quorate plan --json", () => {
       tolerance: {
         stopped: { any: 1, best: 1 },
         byzantine: { any: 0, best: 0 },
-        stoppedBesideByzantine: { any: 1, best: 1 },
+        stoppedWithByzantine: { any: 1, best: 1 },
         critical: [],
         powerless: [],
       },

@@ -58,7 +58,7 @@ Expected latency:
   total, fault { crash, byzantine }
   thresholds   { quorum, readQuorum, skip, link, active, client }
   reasons      { name: text } for the thresholds
-  tolerance    { stopped, byzantine, stoppedBesideByzantine: { any, best } in members,
+  tolerance    { stopped, byzantine, stoppedWithByzantine: { any, best } in members,
                  critical: [name], powerless: [name] or null }
   quorums      { count, minimal: [[name]], or null beyond ${QUORUMS_LIST_MAX} }
   availability share of time with a quorum, null without --reliability

@@ -59,7 +59,7 @@ Examples:
   );
   verb("apply", "write the folder of a new cluster with the data of this survivor")
     .requiredOption("--dir <dir>", "where to write; must be new or empty", text)
-    .option("--force", "also if the plan names a risk")
+    .option("--force", "proceed even if the plan names a risk")
     .action((options) => withMember(options.config, context, (member) => apply(member, options, context)));
 }
 
@@ -98,7 +98,10 @@ async function apply(member: Member, options: ApplyOptions, context: Context): P
   context.stdout(`${options.json ? JSON.stringify({ cluster: genesis.clusterId, config }) : lines.join("\n")}\n`);
 }
 
-/** Holds the lock of the member's data directory meanwhile. */
+/**
+ * Loads the configuration and the files of the stopped member, and calls `use` while it holds the lock of the member's data
+ * directory.
+ */
 async function withMember(
   given: string | undefined,
   { env }: Context,

@@ -3,8 +3,8 @@ import type { Command } from "@commander-js/extra-typings";
 import type {
   Answer,
   CommandRequest,
+  Diagnostic,
   ExplainReport,
-  Finding,
   JsonReply,
   MemberReport,
   Problem,
@@ -45,7 +45,7 @@ export function addStatus(program: Command, context: Context): void {
       "after",
       `
 Exit codes:
-  ${EXIT.ok} the replica serves linearizable operations; ${EXIT.unavailable} it does not, or no replica responded
+  ${EXIT.ok} the replica is ready; ${EXIT.unavailable} it is not ready, or no replica responded
 
 --json prints the response of /v1/status:
   { version, cluster { id, rule, fault, stake, quorum },
@@ -147,19 +147,19 @@ export function addExplain(program: Command, context: Context): void {
     .addHelpText(
       "after",
       `
-Findings, most severe first:
+Diagnostics, most severe first:
   critical  an operation is not served, or a slot is not decided
   warning   the cluster works, but tolerates fewer failures than configured
   note      for information
   A replica reports its own links only. If members disagree, ask each of them with --url.
-  See docs/reference/findings.md for each finding.
+  See docs/reference/diagnostics.md for each diagnostic.
 
 Exit codes:
-  ${EXIT.ok} no critical finding; ${EXIT.unavailable} a critical finding, or no replica responded
+  ${EXIT.ok} no critical diagnostic; ${EXIT.unavailable} a critical diagnostic, or no replica responded
 
 --json prints the response of /v1/explain:
   { healthy, summary,
-    findings: [{ kind, severity: "critical" | "warning" | "note", what, rule?, members?, forMs?, amount?, todo }],
+    diagnostics: [{ kind, severity: "critical" | "warning" | "note", what, rule?, members?, forMs?, amount?, todo }],
     waiting: [{ round, because: [text] }] }
 
 Examples:
@@ -171,23 +171,23 @@ Examples:
       if (response.status !== 200) throw problemError(response);
       const report = response.body as ExplainReport;
       context.stdout(options.json ? `${JSON.stringify(report)}\n` : printExplain(report));
-      if (report.findings.some(isCritical)) context.exitCode = EXIT.unavailable;
+      if (report.diagnostics.some(isCritical)) context.exitCode = EXIT.unavailable;
     });
 }
 
-const isCritical = ({ severity }: Finding) => severity === "critical";
+const isCritical = ({ severity }: Diagnostic) => severity === "critical";
 
-function printExplain({ summary, findings, waiting }: ExplainReport): string {
-  // After its first words, such a summary repeats the first finding.
-  const lines = [findings.some(isCritical) ? `${summary.split(":")[0]}.` : summary];
-  for (const { severity, what, rule, forMs, todo } of findings) {
+function printExplain({ summary, diagnostics, waiting }: ExplainReport): string {
+  // If a diagnostic is critical, the summary repeats the first diagnostic after its colon, so only its start is printed.
+  const lines = [diagnostics.some(isCritical) ? `${summary.split(":")[0]}.` : summary];
+  for (const { severity, what, rule, forMs, todo } of diagnostics) {
     const since = forMs === undefined ? "" : ` (for ${printDuration(forMs)})`;
     lines.push("", `${severity}${since}: ${what}`, ...(rule === undefined ? [] : [`  rule: ${rule}`]), `  do: ${todo}`);
   }
   const undecided = waiting.flatMap(({ because }) => because.filter(isUndecided));
   // Without a quorum, no slot can be decided.
-  const hasQuorum = findings.every(({ kind }) => kind !== "no-quorum");
-  if (findings.some(isCritical) && hasQuorum && undecided.length > 0) {
+  const hasQuorum = diagnostics.every(({ kind }) => kind !== "no-quorum");
+  if (diagnostics.some(isCritical) && hasQuorum && undecided.length > 0) {
     lines.push("", "oldest undecided slots", ...undecided.map((slot) => `  ${slot}`));
   }
   return `${lines.join("\n")}\n`;
@@ -198,7 +198,7 @@ export function addCall(program: Command, context: Context): void {
     .command("call")
     .description("run one command on a replica: quorate call SET a 1")
     .argument("<word...>", "the command and its arguments; see docs/commands.md and docs/commands/")
-    // Every word after the command's name belongs to the command, also those that look like flags.
+    // Every word after the command's name belongs to the command, even if it looks like a flag.
     .passThroughOptions()
     .option("--url <url>", URL_HELP)
     .option("--user <name>", USER_HELP)
@@ -208,7 +208,7 @@ export function addCall(program: Command, context: Context): void {
     .addHelpText(
       "after",
       `
-Flags stand before the command: quorate call --json LRANGE list 0 -1
+Flags go before the command: quorate call --json LRANGE list 0 -1
 
 Exit codes:
   ${EXIT.ok} committed; ${EXIT.notFound} the reply is nil, or the lease is fenced; ${EXIT.unavailable} not applied;
@@ -237,7 +237,10 @@ Examples:
     });
 }
 
-/** The answer in a response: the body itself, or a problem with an outcome; undefined for other problems. */
+/**
+ * Extracts the outcome of a command (committed, rejected or indeterminate) from the body of an HTTP response. Returns undefined
+ * if the body is an error that names no outcome.
+ */
 function readAnswer(body: unknown): Answer | undefined {
   const answer = body as (Answer & Partial<Omit<Problem, "outcome" | "code">>) | undefined | null;
   if (answer?.outcome === "committed") return answer;

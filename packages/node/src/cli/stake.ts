@@ -14,16 +14,16 @@ import { addSettingOptions } from "./start.ts";
 
 type Actions = typeof import("./stake/actions.ts");
 
-const LOCK_HELP = "notice period, as in 30d, 12h, 5m or 90s (default: the present one, or none)";
+const LOCK_HELP = "notice period, as in 30d, 12h, 5m or 90s (default: the current one, or none)";
 
-/** Returns wei. */
+/** Parses an amount of ether, and returns it in wei. */
 function ether(value: string): bigint {
   const [, whole, fraction = ""] = /^(\d{1,20})(?:\.(\d{1,18}))?$/.exec(value) ?? [];
   if (whole === undefined) throw new InvalidArgumentError("Give ether, as in 100 or 0.5.");
   return BigInt(whole + fraction.padEnd(18, "0"));
 }
 
-/** Returns hundredths of a percent. */
+/** Parses a percentage, and returns it in hundredths of a percent. */
 function percent(value: string): number {
   if (/^\d{1,3}(\.\d{1,2})?$/.test(value) && Number(value) <= 100) return Math.round(100 * Number(value));
   throw new InvalidArgumentError("Give a number from 0 to 100.");
@@ -41,7 +41,7 @@ export function addStake(program: Command, context: Context): void {
     .addHelpText(
       "after",
       `
-Amounts are in ether. CANDIDATE is a name or a bonding account; the default is the own account. See docs/stake.md.
+Amounts are in ether. CANDIDATE is a name or a bonding account; the default is your own account. See docs/stake.md.
 The file of --account has the private key of an account of the ledger, in hexadecimal.
 
 Exit codes:
@@ -80,7 +80,7 @@ Examples:
     run(options, (actions) => actions.list()),
   );
   signing("show", "show the positions, fees and withdrawals of an account")
-    .argument("[holder]", "an address (default: the own account)")
+    .argument("[holder]", "an address (default: your own account)")
     .action((holder, options) => run(options, (actions) => actions.show(holder)));
   const register = withReplica("register", "become a candidate, and make the folder of its replica")
     .argument("<name>", "name of the candidate; it never changes", name)
@@ -94,7 +94,7 @@ Examples:
   const replace = withReplica(
     "replace",
     "give the candidate a new replica with new keys; the old keys end at once",
-  ).option("--force", "also while another member is down");
+  ).option("--force", "proceed even if another member is down");
   const replaceFlags = addSettingOptions(replace, ["member", "genesis", "key"]);
   replace.action((options) => run(options, (actions) => actions.replace(replicaOf(options, replaceFlags(options)))));
   signing("adopt", "after quorate restore: give the candidate the member of the same name")
@@ -104,19 +104,19 @@ Examples:
   signing("set-address", "change the address at which the other replicas reach the candidate")
     .argument("<host:port>", "the new address", hostAndPort)
     .action((address, options) => run(options, (actions) => actions.setAddress(address)));
-  signing("bond", "bond tokens to the own candidate, or delegate them to another one")
+  signing("bond", "bond tokens to your own candidate, or delegate them to another one")
     .argument("<amount>", "tokens to bond; with 0, only --lock changes", ether)
     .argument("[candidate]")
     .option("--lock <time>", LOCK_HELP, readLock)
     .action((amount, candidate, options) => run(options, (actions) => actions.bond(amount, candidate)));
-  signing("unbond", "end the weight of tokens, and begin their notice period")
+  signing("unbond", "unbond tokens: they lose their weight, and their notice period begins")
     .argument("<amount>", "tokens to unbond", ether)
     .argument("[candidate]")
     .action((amount, candidate, options) => run(options, (actions) => actions.unbond(amount, candidate)));
-  signing("withdraw", "take back all tokens whose notice period is over").action((options) =>
+  signing("withdraw", "withdraw all tokens whose notice period is over").action((options) =>
     run(options, (actions) => actions.withdraw()),
   );
-  signing("claim", "take the fees of a position")
+  signing("claim", "claim the fees of a position")
     .argument("[candidate]")
     .action((candidate, options) => run(options, (actions) => actions.claim(candidate)));
 }

@@ -26,7 +26,7 @@ export function addStart(program: Command, context: Context): void {
 Configuration:
   Each setting is a key of the file, a variable and a flag: redis.tls.key, QUORATE_REDIS_TLS_KEY and
   --redis-tls-key. Flags override variables, and variables override the file. See docs/configuration.md.
-  With --join-secret and --join-founders, replicas need no quorate init: see docs/founding.md.
+  With --join-secret and --join-members, replicas need no quorate init: see docs/bootstrap.md.
 
 Signals:
   SIGTERM, SIGINT   accept no new commands, answer pending ones, close the log, exit 0
@@ -61,7 +61,10 @@ Examples:
   });
 }
 
-/** Adds a flag for each setting. The returned function reads their texts from the parsed options, by key. */
+/**
+ * Adds a command-line flag to `command` for each setting whose key is not in `omitted`. Returns a function that takes the parsed
+ * options, and returns the text of each given flag by the key of its setting.
+ */
 export function addSettingOptions(
   command: { addOption(option: Option): unknown },
   omitted: readonly string[],
@@ -92,7 +95,7 @@ export async function runConfigured(
   // Otherwise the replica would run without backups.
   if (config.backup?.s3 !== undefined) await readS3Credentials(config.backup.s3);
   if (config.join !== undefined) {
-    const { runWithSecret } = await import("./founding/run-with-secret.ts");
+    const { runWithSecret } = await import("./bootstrap/run-with-secret.ts");
     return await runWithSecret({ config, env, join: config.join, rebuild, reload }, context);
   }
   const first = await reload();
@@ -102,8 +105,8 @@ export async function runConfigured(
 }
 
 /**
- * Operators copy the folder of a member, and programs that copy do not sync. A loss of power could then leave a replica with
- * acknowledged writes, but without its genesis or its key.
+ * Syncs the configuration, genesis and key files to disk. A member's folder is often copied into place, and copy programs do not
+ * fsync. Without this sync, a power loss could leave a replica that has acknowledged writes, but has lost its genesis or its key.
  */
 function syncConfiguredFiles({ config, file, paths }: LoadedConfig): void {
   const others = [join(dirname(config.genesis), INITIAL_STATE_FILE), join(config.data, "meta.json")];

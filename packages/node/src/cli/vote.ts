@@ -24,7 +24,10 @@ function threshold(value: string): Threshold {
   throw new InvalidArgumentError("Give majority, twothirds, all or a weight.");
 }
 
-/** Adds a command line to those of earlier flags. Quotes keep spaces in a word. */
+/**
+ * Splits the value of a flag such as `--on-approval` into the words of one command, and returns the `earlier` commands with this
+ * one appended. A word in quotes may contain spaces.
+ */
 function commandLine(line: string, earlier: readonly { words: string[] }[] = []): { words: string[] }[] {
   const pattern = /\s*(?:"([^"]*)"|'([^']*)'|([^\s"']+))(?=\s|$)/gy;
   const matches = [...line.trim().matchAll(pattern)];
@@ -172,7 +175,7 @@ function addReads(vote: Command, context: Context): void {
 }
 
 function addCancel(vote: Command, context: Context): void {
-  remoteVerb(vote, "cancel", "end an own vote without running its commands")
+  remoteVerb(vote, "cancel", "cancel your own vote without running its commands")
     .argument("<id>", "the vote", positive)
     .action(async (id, options) => {
       await withVotes(options, context, ({ cancel }) => cancel(id));

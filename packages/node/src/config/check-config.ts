@@ -7,7 +7,10 @@ import type { ConfigProblem } from "./problem.ts";
 import type { ReplicaConfig } from "./replica-config.ts";
 import { isMemberName } from "./settings.ts";
 
-/** `where` returns the source of a setting's value. */
+/**
+ * Returns the problems of a configuration that involve several settings. `where` returns the place, such as a file or a flag,
+ * from which a setting has its value.
+ */
 export function checkConfig(config: ReplicaConfig, where: (key: string) => string): readonly ConfigProblem[] {
   const problems: ConfigProblem[] = [];
   const report = (key: string, what: string) => void problems.push({ key, where: where(key), what });
@@ -53,16 +56,16 @@ export function checkConfig(config: ReplicaConfig, where: (key: string) => strin
 }
 
 function checkJoinConfig(member: string, join: JoinConfig, report: (key: string, what: string) => void): void {
-  const { address, admin, founders, monitor, secret } = join;
+  const { address, admin, members, monitor, secret } = join;
   if (secret === "") report("join.secret", "missing; name a file with the output of openssl rand -hex 32");
-  if (founders.size === 0 || founders.size > MEMBERS_MAX)
-    report("join.founders", `name 1 to ${MEMBERS_MAX} replicas, as in a=10.0.0.1:9001,b=10.0.0.2:9001,c=10.0.0.3:9001`);
+  if (members.size === 0 || members.size > MEMBERS_MAX)
+    report("join.members", `name 1 to ${MEMBERS_MAX} replicas, as in a=10.0.0.1:9001,b=10.0.0.2:9001,c=10.0.0.3:9001`);
   else if (address.port === 0)
-    report("join.address", `missing; ${member} is not a founder, so name its address for the other members`);
-  for (const name of new Set([member, ...founders.keys()]))
+    report("join.address", `missing; ${member} is not an initial member, so name its address for the other members`);
+  for (const name of new Set([member, ...members.keys()]))
     if (!isMemberName(name))
       report(
-        name === member ? "member" : "join.founders",
+        name === member ? "member" : "join.members",
         `${JSON.stringify(name)} is not a name; use up to 63 letters, digits, dots, hyphens or underscores`,
       );
   if (monitor !== undefined && admin === undefined)

@@ -9,35 +9,41 @@ import type { Certified } from "@quorate/replica/open";
 import { tokenHash } from "@quorate/server";
 
 export const TOKEN_FILE = "admin.token";
-/** In Byzantine mode, the first administrator has a key instead of a token. */
+/** The file with the key of the first administrator. In Byzantine mode, that administrator has a key instead of a token. */
 export const ADMIN_KEY_FILE = "admin.key";
-/** The names of pairs of files, NAME.crt and NAME.key. Kubernetes uses the same ones. */
+/**
+ * The base name of the certificate authority's files, NAME.crt and NAME.key. `SERVER_FILES` is the base name of a server's
+ * certificate and key. Kubernetes uses the same names.
+ */
 export const AUTHORITY_FILES = "ca";
 export const SERVER_FILES = "tls";
 
 const AUTHORITY_DAYS = 3650;
-/** Apple's systems refuse server certificates that are valid for longer. */
+/** The default validity of a certificate. Apple's systems refuse server certificates that are valid for longer. */
 export const CERTIFICATE_DAYS = 820;
 const LOOPBACK_HOSTS = ["localhost", "127.0.0.1", "::1"];
 
 export interface SecureOptions {
   /** The name of the first administrator. */
   readonly admin: string;
-  /** Names of all replicas besides their own, such as that of a load balancer. */
+  /** Additional host names for the certificates of all replicas, such as the name of a load balancer. */
   readonly hosts: readonly string[];
-  /** That of an earlier cluster, which clients already trust. Default: a new one. */
+  /** The certificate authority of an earlier cluster, which clients already trust. Default: a new authority. */
   readonly authority?: Certified | undefined;
 }
 
 export interface Credentials {
   readonly users: FirstUsers;
-  /** Writes the token or the key, and the authority. */
+  /** Writes the first administrator's token or key, and the files of the certificate authority, into `directory`. */
   write(directory: string): Promise<void>;
-  /** Writes the certificate of a member's servers, and that of the authority. */
+  /**
+   * Writes the TLS certificate and key of a member's servers, and the certificate of the certificate authority, into the member's
+   * folder.
+   */
   writeMember(folder: string, host: string): Promise<void>;
 }
 
-/** The arguments of USER.SET. */
+/** Returns the arguments of USER.SET that create an administrator who signs with this key. */
 export const keyAdministrator = (name: string, { publicKey }: KeyPair): readonly string[] => [
   name,
   "RESET",
@@ -55,7 +61,7 @@ export async function makeCredentials(options: SecureOptions, isByzantine: boole
   const authority =
     options.authority ?? makeAuthority(`Quorate authority ${randomBytes(4).toString("hex")}`, AUTHORITY_DAYS);
   return {
-    // A backup may have a user of this name.
+    // `RESET` is needed because a backup may have a user of this name.
     users: [key ? keyAdministrator(admin, key) : [admin, "RESET", "TOKENHASH", tokenHash(token), "+@all"]],
     async write(directory) {
       if (key) await writePrivateKey(join(directory, ADMIN_KEY_FILE), key.privateKey);
@@ -70,7 +76,7 @@ export async function makeCredentials(options: SecureOptions, isByzantine: boole
   };
 }
 
-/** Commands and health checks on the machine of a replica use a loopback name. */
+/** Adds the loopback names to the hosts of a certificate, because commands and health checks on a replica's machine use them. */
 export const withLoopback = (hosts: readonly string[]): readonly string[] => [
   ...new Set([...hosts, ...LOOPBACK_HOSTS]),
 ];

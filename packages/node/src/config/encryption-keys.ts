@@ -8,7 +8,10 @@ export const KEY_SOURCES = ["file", "variable", "command"] as const;
 
 export interface KeySource {
   readonly kind: (typeof KEY_SOURCES)[number];
-  /** A path, the name of a variable, or a command of the shell. */
+  /**
+   * The source of the encryption keys. Depending on `kind`, it is the path of a file, the name of an environment variable, or a
+   * shell command.
+   */
   readonly value: string;
 }
 
@@ -22,11 +25,14 @@ export function keySources(given: (kind: KeySource["kind"]) => string | undefine
   return KEY_SOURCES.flatMap((kind) => (given(kind) ? { kind, value: given(kind)! } : []));
 }
 
-/** Throws a `StorageError` with the code `configuration`. */
+/**
+ * Reads the encryption keys from their source. Throws a `StorageError` with the code `configuration` if they are missing or
+ * invalid.
+ */
 export async function readEncryptionKeys({ kind, value }: KeySource, env: Variables): Promise<EncryptionKeys> {
   if (kind === "file") return parseEncryptionKeys(await readKeyFile(value), value);
   if (kind === "command") return parseEncryptionKeys(await runKeyCommand(value, env), "the output of the command");
-  // Some programs cannot put a line end into a variable.
+  // Commas also separate keys, because some programs cannot put a line break into a variable.
   return parseEncryptionKeys((env[value] ?? "").replaceAll(",", "\n"), `the variable ${value}`);
 }
 

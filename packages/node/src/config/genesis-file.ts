@@ -38,7 +38,10 @@ export function newGenesis(
     users,
   }: Pick<Genesis, "members" | "fault" | "operators" | "services" | "users"> & {
     readonly limits?: Partial<Limits> | undefined;
-    /** The heap of the smallest replica. Commands may allocate what fits into it. Default: the heap of this process. */
+    /**
+     * The heap size of the replica with the smallest heap. It determines how much memory one command may allocate. Default: the
+     * heap size that this process can have.
+     */
     readonly heapBytes?: number | undefined;
   },
   /** The backup with which the cluster starts. */
@@ -70,7 +73,7 @@ export function newGenesis(
 
 const OPERATORS_MAX = 100;
 
-/** The first commit could not be applied with invalid operators. */
+/** Throws if the operators' keys or threshold are invalid, because the cluster could not apply its first commit with them. */
 function checkOperators(operators: Genesis["operators"]): void {
   if (operators === undefined) return;
   const { keys, threshold } = operators;
@@ -125,7 +128,10 @@ const SCHEMA = z.strictObject({
   ),
 });
 
-/** Throws `ConfigProblems`, or a `ConfigurationError` if the fault bounds are impossible. */
+/**
+ * Parses and validates the text of a genesis file. `name` names the file in messages. Throws `ConfigProblems`, or a
+ * `ConfigurationError` if the fault bounds are impossible.
+ */
 export function readGenesis(text: string, name: string): Genesis {
   let json: unknown;
   try {

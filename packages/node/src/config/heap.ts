@@ -3,8 +3,9 @@ import { totalmem } from "node:os";
 import { heapLimitBytes } from "@quorate/replica";
 
 /**
- * The heap for each of this many replicas on this machine. All of them run the same command at the same time, so they share the
- * memory. The system and the page cache get the share of one more replica.
+ * Returns the heap size that each of `replicas` replicas can have on this host. The memory is divided equally, because all
+ * replicas apply the same command at the same time and so reach their peak use together. One more equal share is left for the
+ * operating system and the page cache.
  */
 export function heapBytesOfMachine(replicas = 1): number {
   // Without a limit of the container, Node.js returns 0, undefined or a huge number.

@@ -7,10 +7,10 @@ export type FirstBackup =
   | { readonly kind: "file"; readonly path: string }
   | (S3Options & { readonly kind: "s3"; readonly object: S3Location });
 
-/** Paths are absolute. */
+/** The `join.*` settings of a replica, with which it forms or joins a cluster by itself. Paths are absolute. */
 export interface JoinConfig {
   readonly secret: string;
-  readonly founders: ReadonlyMap<string, Address>;
+  readonly members: ReadonlyMap<string, Address>;
   readonly address: Address;
   readonly cluster: string | undefined;
   readonly admin: string | undefined;
@@ -31,13 +31,13 @@ const file = (key: string, help: string): Setting => ({
 export const JOIN_SETTINGS: readonly Setting[] = [
   file("secret", "shared secret with which an empty replica forms or joins the cluster by itself"),
   {
-    key: "join.founders",
-    help: "the replicas that form the cluster, with their addresses for peers; the same for all",
+    key: "join.members",
+    help: "the initial members of the cluster, with their peer addresses; the same on all replicas",
     ...MEMBER_ADDRESSES,
   },
   {
     key: "join.address",
-    help: "address of this replica for the other members, if it is not a founder",
+    help: "address of this replica for the other members, if it is not an initial member",
     value: "HOST:PORT",
     schema: addressSchema(1),
   },
@@ -54,9 +54,9 @@ export const JOIN_SETTINGS: readonly Setting[] = [
   {
     ...file(
       "restore",
-      "backup whose content a new cluster starts with, also s3://BUCKET/KEY; the same for all founders",
+      "backup whose content a new cluster starts with: a file or s3://BUCKET/KEY; the same for all initial members",
     ),
-    // The newest backup of a folder could change while the founders read it.
+    // A folder is refused, because its newest backup could change while the initial members read it.
     schema: z
       .string({ error: "give the path of a file" })
       .min(1, { error: "give the path of a file" })
@@ -66,18 +66,21 @@ export const JOIN_SETTINGS: readonly Setting[] = [
   },
 ];
 
-/** `checkConfig` refuses the empty values. */
+/**
+ * Assembles the `join.*` settings, or returns undefined if none is given. A missing required value becomes an empty one, which
+ * `checkConfig` refuses.
+ */
 export function joinConfigOf(
   { join, member }: { readonly join?: ParsedJoin; readonly member: string },
   path: (key: string) => string | undefined,
   s3: S3Options,
 ): JoinConfig | undefined {
   if (join === undefined) return undefined;
-  const { founders = new Map<string, Address>(), address = founders.get(member), cluster } = join;
+  const { members = new Map<string, Address>(), address = members.get(member), cluster } = join;
   const [object, backup] = [parseS3Url(join.restore ?? ""), path("join.restore")];
   return {
     secret: path("join.secret") ?? "",
-    founders,
+    members,
     address: address ?? { host: "", port: 0 },
     cluster,
     admin: path("join.admin"),

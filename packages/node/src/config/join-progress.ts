@@ -6,11 +6,14 @@ import { writeWholeFile } from "./whole-file.ts";
 export const PROGRESS_FILE = "join.json";
 
 export interface Progress {
-  /** The public key of the token, in hex. */
+  /** The public key of the join token with which this replica joins, in hex. */
   readonly invitation: string;
-  /** Set when the folder is complete. The cluster may know this address from then on. */
+  /**
+   * The address at which the other replicas reach this one. It is set once `quorate join` has written all files of the replica's
+   * folder. From then on, the cluster may already know this address.
+   */
   readonly address?: string;
-  /** The cluster has accepted the key. */
+  /** Whether the cluster has accepted the replica's key. */
   readonly isJoined?: true;
 }
 

@@ -63,7 +63,7 @@ describe("loadConfig", () => {
   it("prefers a flag to a variable and a variable to the file, for every setting", async () => {
     const texts: Readonly<Record<string, readonly [string, string, string]>> = {
       "peers.addresses": ["x=h:1", "y=h:2", "z=h:3"],
-      "join.founders": ["a=h:1", "a=h:2", "a=h:3"],
+      "join.members": ["a=h:1", "a=h:2", "a=h:3"],
       "join.cluster": ["1".repeat(32), "2".repeat(32), "3".repeat(32)],
       "http.others": ["x=h:1", "y=h:2", "z=h:3"],
       "etcd.others": ["x=h:1", "y=h:2", "z=h:3"],
@@ -101,7 +101,7 @@ describe("loadConfig", () => {
       }
       const env: Record<string, string> = { ...others };
       if (key.startsWith("join."))
-        Object.assign(env, { QUORATE_JOIN_SECRET: "s", QUORATE_JOIN_FOUNDERS: "a=h:1", QUORATE_JOIN_ADMIN: "t" });
+        Object.assign(env, { QUORATE_JOIN_SECRET: "s", QUORATE_JOIN_MEMBERS: "a=h:1", QUORATE_JOIN_ADMIN: "t" });
       delete env[variableOf(key)];
       const value = async (sources: Sources) =>
         (await load(sources)).settings.find((setting) => setting.key === key)?.value;
@@ -115,9 +115,9 @@ describe("loadConfig", () => {
   });
 
   it("names what the join settings lack", async () => {
-    expect(await problems({ flags: { "join.founders": "b=h:1,../c=h:2", "join.monitor": "m" } })).toEqual([
+    expect(await problems({ flags: { "join.members": "b=h:1,../c=h:2", "join.monitor": "m" } })).toEqual([
       expect.stringMatching(/^join.secret: missing/),
-      expect.stringMatching(/^join.address: missing; a is not a founder/),
+      expect.stringMatching(/^join.address: missing; a is not an initial member/),
       expect.stringContaining('"../c" is not a name'),
       expect.stringContaining("set join.admin too"),
     ]);

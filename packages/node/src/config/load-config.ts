@@ -16,20 +16,20 @@ import type { LogLevel, ReplicaConfig, ServerConfig, TlsFiles } from "./replica-
 import { CONFIG_SCHEMA, flagOf, keysAt, SETTINGS, variableOf } from "./settings.ts";
 
 export interface ConfigSources {
-  /** Default: the file that QUORATE_CONFIG names, or none. */
+  /** The path of the configuration file. Default: the file that QUORATE_CONFIG names, or none. */
   readonly file?: string | undefined;
   readonly env: Readonly<Record<string, string | undefined>>;
-  /** Texts by setting key; a switch is "true". */
+  /** The values of the command-line flags as text, by setting key. A switch has the value "true". */
   readonly flags: ReadonlyMap<string, string>;
-  /** Working directory: the start of relative paths in variables and flags. */
+  /** The working directory, against which relative paths in variables and flags are resolved. */
   readonly directory: string;
 }
 
 export interface EffectiveSetting {
   readonly key: string;
-  /** As a file would hold it; undefined if there is neither a value nor a default. */
+  /** The setting's value in the form that a file would have. Undefined if there is neither a value nor a default. */
   readonly value: unknown;
-  /** `quorate.yaml:7`, `QUORATE_DATA`, `--data` or `default`. */
+  /** The source of the value, such as `quorate.yaml:7`, `QUORATE_DATA`, `--data` or `default`. */
   readonly origin: string;
 }
 
@@ -40,14 +40,14 @@ export interface LoadedConfig {
   readonly settings: readonly EffectiveSetting[];
   /** The absolute paths of the settings that name a file or a folder, by key. */
   readonly paths: ReadonlyMap<string, string | undefined>;
-  /** The source of the encryption keys may need it. */
+  /** The environment variables. They are kept because the source of the encryption keys may need them. */
   readonly env: ConfigSources["env"];
 }
 
 interface SourcedValue {
   readonly value: unknown;
   readonly origin: string;
-  /** The start of a relative path in the value. */
+  /** The directory against which a relative path in the value is resolved. */
   readonly base: string;
 }
 
@@ -65,10 +65,13 @@ const OTHER_VARIABLES: readonly string[] = [
   "QUORATE_CERT_KEY",
   "QUORATE_ACCOUNT_KEY",
 ];
-/** Variables that Kubernetes sets in every container if a service is called quorate or quorate-something. */
+/**
+ * Matches the names of the environment variables that Kubernetes sets in every container for a Kubernetes service. If that
+ * service is called quorate or quorate-something, the names begin with QUORATE_, although they are not settings.
+ */
 const SERVICE_LINK = /_(SERVICE_HOST|SERVICE_PORT(_\w{1,63})?|PORT|PORT_\d+_(TCP|UDP|SCTP)(_(PROTO|PORT|ADDR))?)$/;
 
-/** Throws `ConfigProblems` if the configuration is invalid. */
+/** Reads the configuration of a replica from its file, the environment and the flags. Throws `ConfigProblems` if it is invalid. */
 export async function loadConfig(sources: ConfigSources): Promise<LoadedConfig> {
   const { env, flags, directory } = sources;
   const file = sources.file ?? (env[CONFIG_VARIABLE] || undefined);
@@ -146,7 +149,10 @@ function unknownVariables(env: ConfigSources["env"]): readonly ConfigProblem[] {
     });
 }
 
-/** Sets the value of a dotted key. Returns false if the file has another value in place of a group; the schema refuses that. */
+/**
+ * Sets the value of a dotted key, such as `redis.tls.key`, in the nested object `target`. Returns false if a part of the key that
+ * should name an object, such as `redis.tls`, has another kind of value. The schema reports that error later.
+ */
 function put(target: Record<string, unknown>, key: string, value: unknown): boolean {
   const names = key.split(".");
   const last = names.pop()!;
@@ -182,7 +188,10 @@ function explainIssue(
   return [{ key: path, where: isFromFile ? inFile : (origin ?? ""), what: issue.message }];
 }
 
-/** The key of a setting that stands in the wrong group. */
+/**
+ * Returns the full dotted key of a setting whose last part is `name`. It is suggested to a user who has put that setting into the
+ * wrong section of the configuration file.
+ */
 function nearestKey(name: string): string | undefined {
   return SETTINGS.map(({ key }) => key).find((key) => key.split(".").at(-1) === name);
 }
@@ -192,7 +201,7 @@ function pathOf(setting: Setting, sourced: SourcedValue | undefined, base: strin
   return path === undefined ? undefined : resolve(sourced?.base ?? base, path);
 }
 
-/** What `CONFIG_SCHEMA` accepts, before defaults. */
+/** The settings as `CONFIG_SCHEMA` parses them, before defaults are applied. */
 interface Parsed {
   readonly member: string;
   readonly durability?: Durability;
@@ -258,7 +267,7 @@ function assemble(
     durability: parsed.durability ?? "fsync",
     peers: {
       listen: parsed.peers.listen,
-      addresses: new Map([...(join?.founders ?? []), ...(parsed.peers.addresses ?? [])]),
+      addresses: new Map([...(join?.members ?? []), ...(parsed.peers.addresses ?? [])]),
     },
     join,
     servers,
@@ -280,12 +289,15 @@ function defaultOf({ default: text, fromText = String, schema }: Setting): unkno
 
 interface ConfigFile {
   readonly values: Readonly<Record<string, unknown>>;
-  /** The value of a dotted key, with its file and line. */
+  /**
+   * Returns the value of a dotted key in the configuration file, with the file name and line as its `origin`. Returns undefined
+   * if the file does not have the key.
+   */
   find(key: string): { readonly value: unknown; readonly origin: string } | undefined;
   readonly problems: readonly ConfigProblem[];
 }
 
-/** Parses YAML, and so JSON. `name` is the name of the file in messages. */
+/** Parses the text of a configuration file as YAML, which also accepts JSON. `name` is the name of the file in messages. */
 function parseFile(text: string, name: string): ConfigFile {
   const lines = new LineCounter();
   const document = parseDocument(text, { lineCounter: lines, prettyErrors: false, uniqueKeys: true });

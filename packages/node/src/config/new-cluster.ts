@@ -44,20 +44,30 @@ import { writeWholeFile } from "./whole-file.ts";
 export interface NewMember {
   readonly name: string;
   readonly stake: number;
-  /** Address for the other members. */
+  /** The address at which the other members reach this member. */
   readonly peer: Address;
-  /** Addresses for clients, by the name of the service. The other servers are off. */
+  /**
+   * The addresses on which the member listens for clients, by the name of the service. The member runs no server for a service
+   * that is not listed.
+   */
   readonly servers: Readonly<Record<string, Address>>;
 }
 
-/** The address of each server: its local port plus `offset`. */
+/**
+ * Returns the address of each server of a replica, by service name. Its port is the default port of that server in a local
+ * cluster, plus `offset`.
+ */
 export function localServers(offset: number, flags: ServerFlags = {}, host = "127.0.0.1"): NewMember["servers"] {
   return Object.fromEntries(
     serversWith(flags).map(({ localPort, name }) => [name, { host, port: localPort + offset }]),
   );
 }
 
-/** Where a member with this address listens. Its own host name may not resolve on its machine. */
+/**
+ * Returns the host on which a member should listen if the other replicas reach it at `host`. A loopback host is returned
+ * unchanged. Any other host becomes the address of all interfaces, because the member's host name may not resolve on its own
+ * machine.
+ */
 export function listenHost(host: string): string {
   if (isLoopback(host)) return host;
   return isIPv6(host) ? "::" : "0.0.0.0";
@@ -70,28 +80,34 @@ export function printServers({ servers }: Pick<NewMember, "servers">): Readonly<
 export interface NewClusterOptions {
   readonly directory: string;
   readonly members: readonly NewMember[];
-  /** Further replicas without a seat, which the data of a service name. */
+  /** Additional replicas to create that are not members at first. The genesis lists them as proof-of-stake candidates. */
   readonly candidates?: readonly NewMember[];
-  /** The addresses may differ at each start, so the genesis must not contain them. */
+  /**
+   * Whether all replicas run on this machine. Their addresses may then differ at each start, so the genesis must not contain
+   * them.
+   */
   readonly isLocal?: boolean;
   readonly fault: FaultBounds;
   readonly operators?: Genesis["operators"];
   readonly durability: Durability;
   /** Size of the largest value; default: that of the backup, or 8 MiB. */
   readonly valueMib?: number | undefined;
-  /** The heap of the smallest replica; default: what this machine can give to each replica that it runs. */
+  /** The heap size of the replica with the smallest heap, in MiB. Default: what this host can give to each replica that it runs. */
   readonly heapMib?: number | undefined;
   readonly services?: Genesis["services"];
   readonly users?: Genesis["users"];
-  /** Creates an administrator and certificates. */
+  /** The options for creating an administrator and certificates. Without them, neither is created. */
   readonly secure?: SecureOptions | undefined;
   /** Where each member finds its encryption keys. */
   readonly encryption?: KeySource | undefined;
-  /** The content to start with. */
+  /** The backup whose content the cluster starts with. */
   readonly backup?: (BackupOfGenesis & { readonly path: string }) | undefined;
 }
 
-/** Throws `ConfigProblems` if the directory is not empty. */
+/**
+ * Creates the genesis and the members' folders of a new cluster, and returns the genesis. Throws `ConfigProblems` if the
+ * directory is not empty.
+ */
 export async function makeCluster(options: NewClusterOptions): Promise<Genesis> {
   try {
     return await writeCluster(options);
@@ -122,7 +138,7 @@ async function writeCluster(options: NewClusterOptions): Promise<Genesis> {
   const heapBytes = heapMib === undefined ? heapBytesOfMachine(options.isLocal ? keyed.length : 1) : heapMib * 2 ** 20;
   await makeFolders(directory, 0o777);
   await checkEmpty(directory);
-  const founders = keyed.map(({ isMember, key: { privateKey, publicKey }, name, peer }) => {
+  const initialMembers = keyed.map(({ isMember, key: { privateKey, publicKey }, name, peer }) => {
     return {
       name,
       publicKey,
@@ -131,7 +147,7 @@ async function writeCluster(options: NewClusterOptions): Promise<Genesis> {
       isMember,
     };
   });
-  const services = await completeServices(options.services, founders);
+  const services = await completeServices(options.services, initialMembers);
   const credentials = options.secure && (await makeCredentials(options.secure, options.fault.byzantine > 0));
   const users = credentials ? [...credentials.users, ...(options.users ?? [])] : options.users;
   const genesis = newGenesis(
@@ -163,7 +179,11 @@ async function checkEmpty(directory: string, except?: string): Promise<void> {
   }
 }
 
-/** Creates the first folder. Of two commands that write to the same directory, at most one gets past this, and may remove files. */
+/**
+ * Reserves an empty directory for the new cluster, by creating the first member's folder in it. If two processes try to create a
+ * cluster in the same directory, this function throws in at least one of them. Only a process in which it succeeds may later
+ * remove files from the directory.
+ */
 async function claim(directory: string, name: string): Promise<void> {
   await mkdir(join(directory, name), { mode: 0o700 });
   try {
@@ -177,7 +197,7 @@ async function claim(directory: string, name: string): Promise<void> {
 export const GENESIS_FILE = "genesis.json";
 export const KEY_FILE = "key.pem";
 export const CONFIG_FILE = "quorate.yaml";
-/** Beside the genesis, in clusters that were restored from a backup. */
+/** The name of the backup file with which a restored cluster starts. It is in the same folder as the genesis. */
 export const INITIAL_STATE_FILE = "initial-state";
 
 async function writeMember(
@@ -196,7 +216,10 @@ async function writeMember(
   if (member.isMember) await makeDataDirectory(join(folder, "data"), genesis);
 }
 
-/** Opens the file at the first read. A stream would report an error of its opening before anything listens. */
+/**
+ * Yields the bytes of a file, and opens the file only at the first read. A plain read stream opens the file at once, and could
+ * emit an `error` event before the caller has added a listener.
+ */
 async function* bytesOf(path: string): AsyncGenerator<Uint8Array, void> {
   yield* createReadStream(path);
 }
@@ -218,7 +241,7 @@ interface ConfigFileOptions {
 
 function printConfigFile(member: NewMember, { members, durability, genesis, secure }: ConfigFileOptions): string {
   const { peer } = member;
-  // Peers must prove their key on every interface.
+  // Listening on all interfaces is safe, because peers must prove their key.
   const listen = { host: listenHost(peer.host), port: peer.port };
   const more = (server: string): string => {
     if (secure === undefined) return "";
@@ -246,7 +269,7 @@ ${members.map(({ name, peer }) => `    ${quote(name)}: ${quote(printAddress(peer
 ${servers.join("")}`;
 }
 
-/** Without quotes, YAML reads member names such as `no` and `1` as other types. */
+/** Quotes a string for YAML. Without quotes, YAML reads member names such as `no` and `1` as other types. */
 function quote(text: string): string {
   return JSON.stringify(text);
 }

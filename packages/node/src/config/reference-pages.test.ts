@@ -15,7 +15,7 @@ import { CONFIG_SCHEMA } from "./settings.ts";
 
 const page = (name: string) => readFileSync(new URL(`../../../../docs/${name}.md`, import.meta.url), "utf8");
 
-/** The rows of the table with this head. */
+/** Returns the rows of the Markdown table that has this header line. */
 function tableBelow(text: string, head: string): readonly string[] {
   const lines = text.split("\n");
   const at = lines.indexOf(head);
@@ -76,7 +76,7 @@ describe("docs/reference/metrics.md", () => {
         tenants: [{ name: "shop", keys: 1, bytes: 66 }],
         suspended: 0,
         isUpgrading: false,
-        isOpenBesideUsers: false,
+        isOpenDespiteUsers: false,
       }),
       transport,
       directory: tmpdir(),

@@ -13,13 +13,13 @@ export interface TlsFiles {
 export interface ServerConfig {
   readonly listen: Address;
   readonly tls: TlsFiles | undefined;
-  /** The settings of the service. */
+  /** The settings that are specific to this server's service, that is, all except `listen` and `tls`. */
   readonly settings: object;
 }
 
 export type LogLevel = "debug" | "info" | "warn" | "error";
 
-/** Paths are absolute. */
+/** The validated configuration of a replica, with defaults applied. Paths are absolute. */
 export interface ReplicaConfig {
   readonly member: string;
   readonly genesis: string;
@@ -27,7 +27,7 @@ export interface ReplicaConfig {
   readonly data: string;
   readonly durability: Durability;
   readonly peers: { readonly listen: Address; readonly addresses: ReadonlyMap<string, Address> };
-  /** Undefined if no setting of the group is given. */
+  /** The settings for forming or joining a cluster with a join secret. Undefined if no `join.*` setting is given. */
   readonly join: JoinConfig | undefined;
   /** The servers that are on, by the name of their service. */
   readonly servers: ReadonlyMap<string, ServerConfig>;
@@ -35,10 +35,10 @@ export interface ReplicaConfig {
   readonly snapshotBytesPerSecond: number;
   readonly byzantineMin: number;
   readonly allowsSmallHeap: boolean;
-  /** `users`: clients must sign in. */
+  /** The access mode for clients. With `users`, they must sign in. */
   readonly access: "open" | "users";
   readonly insecure: boolean;
-  /** At most one. */
+  /** The sources of the encryption keys. A valid configuration has at most one. */
   readonly encryption: readonly KeySource[];
   readonly backup: BackupScheduleOptions | undefined;
   readonly log: { readonly level: LogLevel };

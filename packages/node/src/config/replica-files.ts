@@ -22,11 +22,14 @@ export interface ReplicaFiles {
   readonly genesis: Genesis;
   readonly privateKey: KeyObject;
   readonly encryptionKeys?: EncryptionKeys | undefined;
-  /** For the servers that use TLS, by name. */
+  /** The certificates and keys of the servers that use TLS, by server name. */
   readonly tls: ReadonlyMap<string, ServerTls>;
 }
 
-/** Throws `ConfigProblems` with every problem. */
+/**
+ * Reads and checks the genesis, the private key, the encryption keys and the certificates that a configuration names. Throws
+ * `ConfigProblems` with every problem found.
+ */
 export async function readReplicaFiles({ config, env, settings }: LoadedConfig): Promise<ReplicaFiles> {
   const problems: ConfigProblem[] = [];
   const origin = (key: string) => settings.find((one) => one.key === key)?.origin ?? "";
@@ -80,7 +83,10 @@ export async function readReplicaFiles({ config, env, settings }: LoadedConfig):
   if (problems.length > 0 || genesis === undefined || privateKey === undefined) throw new ConfigProblems(problems);
   return { genesis, privateKey, encryptionKeys, tls };
 
-  /** Members, names and keys change, so only a key of the genesis tells whose replica this is. */
+  /**
+   * Reports a problem if the genesis lists this private key's public key under another name than the configured member's. A key
+   * that is not in the genesis is accepted, because members, names and keys can change after the cluster has started.
+   */
   function checkMember({ members }: Genesis, key: KeyObject): void {
     const owner = members.find(({ publicKey }) => equalBytes(publicKey, publicKeyOf(key)));
     if (owner === undefined || owner.name === config.member) return;

@@ -13,7 +13,9 @@ const DURABILITIES = ["fsync", "os", "memory"] as const;
 const LEVELS = ["debug", "info", "warn", "error"] as const;
 const ACCESS = ["open", "users"] as const;
 
-/** A member's name is also a folder name and a metrics label. */
+/**
+ * Whether a name is valid for a member. The characters are restricted because the name is also a folder name and a metrics label.
+ */
 export function isMemberName(name: string): boolean {
   return NAME.test(name);
 }
@@ -54,7 +56,7 @@ export const SETTINGS: readonly Setting[] = [
   },
   {
     key: "durability",
-    help: "how far a write reaches before it is acknowledged: disk, operating system, process",
+    help: "where a write is stored before it is acknowledged: disk, operating system, process",
     value: "fsync|os|memory",
     schema: oneOf(DURABILITIES),
     default: "fsync",
@@ -68,30 +70,30 @@ export const SETTINGS: readonly Setting[] = [
   },
   {
     key: "peers.addresses",
-    help: "addresses of other members, besides those that the cluster has recorded",
+    help: "addresses of other members, in addition to those that the cluster has recorded",
     ...MEMBER_ADDRESSES,
   },
   ...JOIN_SETTINGS,
   ...SERVERS.flatMap(settingsOf),
   {
     key: "skip",
-    help: "work that is left out, because it stops replicas: one unit, or all commands of a commit; the same for all members",
+    help: "work to skip because it stops replicas: one unit, or all commands of a commit; the same for all members",
     value: "COMMIT[/PLACE],…",
     fromText: commaList,
     schema: z.array(z.coerce.string().regex(/^[1-9]\d*(?:\/[1-9]\d*)?$/, { error: SKIP_ERROR }), { error: SKIP_ERROR }),
   },
   {
     key: "snapshot.rate",
-    help: "MiB of snapshots that this replica sends in a second, to all others together",
+    help: "total MiB per second at which this replica sends snapshots to other replicas",
     value: "MIB",
     fromText: Number,
-    // With less, a receiver would take its source for silent.
+    // With a lower rate, a receiver would consider its source silent.
     schema: z.number({ error: "give a number of MiB" }).min(4, { error: "give 4 or more" }),
     default: "128",
   },
   {
     key: "minimum.byzantine",
-    help: "take no part and no data in an epoch that tolerates less Byzantine stake",
+    help: "do not take part in, or accept data from, an epoch that tolerates less Byzantine stake",
     value: "STAKE",
     fromText: Number,
     schema: z.int({ error: "give a whole number" }).min(0, { error: "give 0 or more" }),
@@ -113,7 +115,7 @@ export const SETTINGS: readonly Setting[] = [
   },
   {
     key: "insecure",
-    help: "allow servers without TLS or users to listen on other addresses than loopback",
+    help: "allow servers without TLS or users to listen on addresses other than loopback",
     fromText: yesNo,
     schema: z.boolean({ error: "give true or false" }),
     default: "false",
@@ -154,7 +156,7 @@ export const SETTINGS: readonly Setting[] = [
   },
   {
     key: "backup.s3.endpoint",
-    help: "S3 service, if it is not that of AWS",
+    help: "S3 endpoint, if it is not AWS",
     value: "URL",
     schema: checked("an address such as https://s3.example:8333, without a path", isS3Endpoint),
   },
@@ -174,7 +176,7 @@ export const SETTINGS: readonly Setting[] = [
   },
   {
     key: "backup.hours",
-    help: "hours between two backups",
+    help: "hours between backups",
     value: "HOURS",
     fromText: Number,
     schema: z.number({ error: "give a number of hours" }).positive({ error: "give a number of hours above 0" }),
@@ -182,7 +184,7 @@ export const SETTINGS: readonly Setting[] = [
   },
   {
     key: "backup.keep",
-    help: "number of backups that stay in the folder, and in S3",
+    help: "number of backups to keep in the folder, and in S3",
     value: "COUNT",
     fromText: Number,
     schema: z.int({ error: "give a number of backups" }).min(1, { error: "give 1 or more" }),
@@ -255,7 +257,10 @@ function groupSchema(path: string): z.ZodType {
   return z.strictObject(Object.fromEntries(shape), { error: `give the keys ${names.join(", ")}` });
 }
 
-/** The keys of a group in the file; an empty path for the top level. */
+/**
+ * Returns the names that may appear directly below the dotted key `path` in the configuration file, such as `listen` and
+ * `addresses` for `peers`. An empty path stands for the top level.
+ */
 export function keysAt(path: string): readonly string[] {
   const prefix = path === "" ? "" : `${path}.`;
   const inside = SETTINGS.filter(({ key }) => key.startsWith(prefix));

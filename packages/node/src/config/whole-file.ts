@@ -1,4 +1,4 @@
-// Files that a crash leaves complete or unchanged.
+// Writes files atomically, so that a crash leaves them either complete or unchanged.
 import type { KeyObject } from "node:crypto";
 import { existsSync } from "node:fs";
 import { writeFile } from "node:fs/promises";
@@ -10,7 +10,7 @@ export function writeWholeFile(path: string, text: string): Promise<void> {
   });
 }
 
-/** The key in the file; a new one if there is no such file. */
+/** Returns the private key in a file. If the file does not exist, it makes a new key and writes it there. */
 export async function readOrMakeKey(path: string): Promise<KeyObject> {
   if (existsSync(path)) return await readPrivateKey(path);
   const { privateKey } = makeKeyPair();

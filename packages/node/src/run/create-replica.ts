@@ -50,18 +50,24 @@ export interface ReplicaOptions
   readonly privateKey: KeyObject;
   /** Address for connections from the other members. */
   readonly listen: Listen;
-  /** Addresses of other members, by name, besides those in the epoch. Read before each attempt, so entries may change. */
+  /**
+   * Addresses of other members by name, in addition to those that the cluster has recorded for the current epoch. The map is read
+   * before each connection attempt, so the caller may change its entries later.
+   */
   readonly peers: ReadonlyMap<string, Listen>;
-  /** Puts something between the replica and its links. Called for each transport, with the way to make it. */
+  /** Wraps the transport of the replica's peer links. It is called with a function that creates the real transport. */
   readonly wrapTransport?: ((create: () => Transport) => Transport) | undefined;
-  /** Answers replicas with the join secret. `quorate start` sets it. */
+  /**
+   * The cluster's join secret, and the function that answers the requests of replicas that have proved that they know it.
+   * `quorate start` sets it.
+   */
   readonly secretServer?: SecretServer | undefined;
-  /** Default: none. */
+  /** The servers for clients that the replica opens. Default: none. */
   readonly servers?: ServersOptions;
 }
 
 export interface DeployedReplica extends RunningReplica, Pick<OpenedReplica, "rotateEncryptionKey"> {
-  /** Adds metrics to those of the replica. */
+  /** The registry with which the application adds its own metrics to those of the replica. */
   readonly instruments: Instruments;
   /**
    * Replaces the certificates of servers, by server name. Existing connections continue. Throws if a server does not
@@ -111,7 +117,7 @@ export async function createReplica(options: ReplicaOptions): Promise<DeployedRe
           secretServer: options.secretServer,
           logger,
         });
-        // Peers refuse an older link of the same boot.
+        // A new transport needs a new boot id, because peers refuse an older link of the same boot.
         boot = randomInt(1, 2 ** 31);
         return transport;
       });
@@ -144,13 +150,16 @@ export async function createReplica(options: ReplicaOptions): Promise<DeployedRe
 }
 
 export interface NewDataDirectoryOptions {
-  /** Created if it does not exist; must not contain data. */
+  /** The path of the data directory. It is created if it does not exist, and must not contain data. */
   readonly directory: string;
-  /** The same for all members. */
+  /** The genesis of the new cluster, which must be the same for all members. */
   readonly genesis: Genesis;
 }
 
-/** Creates the data directory of a member of a new cluster. Throws a `StorageError` if there is data. */
+/**
+ * Creates the data directory of a member of a new cluster. Throws a `StorageError` if the directory already contains data of a
+ * replica.
+ */
 export function newDataDirectory({ directory, genesis }: NewDataDirectoryOptions): Promise<void> {
   const hash = genesisHash(genesis, createNodeCrypto({ publicKeys: [] }));
   return createDataDirectory({ directory, clusterId: genesis.clusterId, genesisHash: hash });

@@ -45,9 +45,9 @@ export interface LocalClusterOptions
   readonly services?: Genesis["services"];
   /** The first users: the arguments of one `USER.SET` for each, with hashes instead of secrets. */
   readonly users?: Genesis["users"];
-  /** In Byzantine mode: the keys whose vote changes the members. */
+  /** The keys of the operators, whose vote changes the members in Byzantine mode. */
   readonly operators?: Genesis["operators"];
-  /** Opens the servers of each replica. */
+  /** A function that is called for each replica to start the servers through which it serves clients. */
   readonly openServers?: (replica: RunningReplica) => ReturnType<NonNullable<ReplicaOptions["openServers"]>>;
   /** Wraps the transport of each replica, for example to record messages. */
   readonly wrapTransport?: (transport: Transport, index: number) => Transport;
@@ -55,34 +55,46 @@ export interface LocalClusterOptions
 
 export interface LocalCluster {
   readonly genesis: Genesis;
-  /** In the order of their creation; undefined while a replica is stopped, and after it has retired. */
+  /**
+   * The replicas in the order of their creation. An entry is undefined while its replica is stopped, and after it has been
+   * removed from the cluster.
+   */
   readonly replicas: readonly (RunningReplica | undefined)[];
   readonly links: MemoryHub;
-  /** Throws if the replica is not running. */
+  /** Returns the running replica with this index. Throws if it is not running. */
   replica(index: number): RunningReplica;
-  /** `r1` for index 0, and so on. */
+  /** Returns the member name of a replica: `r1` for index 0, and so on. */
   nameOf(index: number): string;
   directoryOf(index: number): string;
-  /** Stops a replica in order. */
+  /** Stops a replica gracefully. */
   stop(index: number): Promise<void>;
   /**
-   * Ends a replica as `kill -9` does: it stops to write, send and answer before this returns. Pending commands are
-   * indeterminate. Resolves when it can be started again.
+   * Kills a replica as `kill -9` does: it stops writing, sending and answering before this returns. Pending commands are
+   * indeterminate. Resolves when the replica can be started again.
    */
   kill(index: number): Promise<void>;
   /** Starts a stopped or killed replica with its data. */
   start(index: number, options?: StartOptions): Promise<RunningReplica>;
-  /** Starts a new replica. Resolves with its index when it is a member and serves. */
+  /** Starts a new replica and adds it to the cluster. Resolves with its index when it is a member and ready for commands. */
   add(options?: ChangeOptions & { readonly stake?: number }): Promise<number>;
-  /** Starts a new observer, which these observers feed; by default, the members do. Resolves with its index when it serves. */
+  /**
+   * Starts a new observer, and resolves with its index when it is ready for commands. It gets its commits from the observers with
+   * the indexes in `feeders`, or by default from the members.
+   */
   addObserver(feeders?: readonly number[]): Promise<number>;
-  /** As `add`, and the member `index` leaves in the same step. It may be stopped. */
+  /**
+   * Starts a new replica that replaces the member `index` in one membership change, and resolves with the new index. The old
+   * member may be stopped.
+   */
   replace(index: number, options?: ChangeOptions): Promise<number>;
-  /** Resolves when the member or observer is removed, and its replica has retired if it was running. */
+  /** Removes a member or an observer. Resolves when it is removed, and its replica has stopped if it was running. */
   remove(index: number, options?: ChangeOptions): Promise<void>;
-  /** Gives a member a new key. Resolves when its replica uses the key; at once after the command if it is stopped. */
+  /**
+   * Gives a member a new key. Resolves when its replica uses the new key. If the replica is stopped, it resolves as soon as the
+   * cluster has accepted the key.
+   */
   rotateKey(index: number): Promise<void>;
-  /** Resolves when all running replicas serve. */
+  /** Resolves when all running replicas are ready for commands. */
   ready(): Promise<void>;
   close(): Promise<void>;
 }
@@ -94,7 +106,7 @@ export interface ChangeOptions {
 
 export type StartOptions = Pick<ReplicaOptions, "rebuild" | "bootId" | "durability" | "skip">;
 
-/** Resolves when the cluster serves. */
+/** Creates and starts a cluster in this process. Resolves when all its replicas are ready for commands. */
 export async function createLocalCluster(options: LocalClusterOptions = {}): Promise<LocalCluster> {
   const { replicas: count = 3, byzantine = 0 } = options;
   if (!Number.isSafeInteger(count) || count < 1) {
@@ -288,11 +300,14 @@ class InProcessCluster implements LocalCluster {
     return index;
   }
 
-  /** Runs the command on the first replica that serves, and repeats it while the cluster prepares the change. */
+  /**
+   * Sends a command that changes the members to the first replica that is ready. Repeats the command as long as the reply is
+   * `PREPARING`.
+   */
   async #change(name: string, ...words: readonly Word[]): Promise<void> {
-    const serving = () => this.replicas.find((replica) => replica?.ready().ready === true);
-    do await this.#until(() => serving() !== undefined);
-    while ((await call(serving()!, name, ...words)) === "PREPARING");
+    const readyReplica = () => this.replicas.find((replica) => replica?.ready().ready === true);
+    do await this.#until(() => readyReplica() !== undefined);
+    while ((await call(readyReplica()!, name, ...words)) === "PREPARING");
   }
 
   async #until(holds: () => boolean): Promise<void> {
@@ -316,7 +331,10 @@ class InProcessCluster implements LocalCluster {
     if (this.#parts.isTemporary) await rm(this.#parts.directory, { recursive: true, force: true });
   }
 
-  /** If the replica is ending already, waits for that. */
+  /**
+   * Stops or kills the running replica with this index, by calling `how` with it. If the replica is already being stopped or
+   * killed, it waits for that instead.
+   */
   #end(index: number, how: (running: Running) => Promise<void>): Promise<void> {
     const running = this.#running[index];
     this.#running[index] = undefined;

@@ -14,7 +14,7 @@ import {
 } from "@quorate/server";
 import { SERVICES, serversOf } from "../services/services.ts";
 
-/** The other fields are the settings of the service. */
+/** The listen address and the TLS certificate of one server. Any other fields are the settings of the server's service. */
 export interface ServerOptions {
   readonly listen: Listen;
   readonly tls?: ServerTls | undefined;
@@ -26,13 +26,13 @@ export interface ServersOptions {
   readonly http?: (ServerOptions & HttpSettings) | undefined;
   readonly etcd?: (ServerOptions & EtcdSettings) | undefined;
   readonly [service: string]: unknown;
-  /** Services besides the built-in ones. Their modules must be among the `modules` of every replica. */
+  /** Services in addition to the built-in ones. Their modules must be among the `modules` of every replica. */
   readonly services?: readonly Service[];
-  /** Clients must sign in, even if there are no users. */
+  /** Whether clients must sign in, even if there are no users. */
   readonly signInRequired?: boolean;
 }
 
-/** Opens all servers or none. */
+/** Starts the requested servers of a replica. If one fails to start, the others are closed again. */
 export async function startServers(
   { services = [], signInRequired = false, ...wanted }: ServersOptions,
   { replica, logger, instruments }: Pick<ServerHost, "replica" | "logger" | "instruments">,

@@ -6,10 +6,10 @@ import { ledgerService } from "@quorate/ledger";
 import { guardModules, type Module } from "@quorate/machine";
 import { redisService } from "@quorate/redis";
 import { searchService } from "@quorate/search";
-import type { ConnectionExtension, Founder, ServerDefinition, Service } from "@quorate/server";
+import type { ConnectionExtension, InitialMember, ServerDefinition, Service } from "@quorate/server";
 import { CONSOLE_DIRECTORY } from "./console-directory.ts";
 
-/** Modules run their hooks in this order, and servers start in it. */
+/** The built-in services. Their modules run their hooks in this order, and their servers start in this order. */
 export const SERVICES: readonly Service[] = [
   redisService,
   httpService(CONSOLE_DIRECTORY),
@@ -41,16 +41,22 @@ export const serversWith = (flags: ServerFlags): readonly NamedServer[] =>
 export interface AdditionalModules {
   /** Additional modules. All replicas of a cluster need the same ones, in the same order. */
   readonly modules?: readonly Module[];
-  /** Runs each command of these modules twice, and stops if the results differ. Default: true, unless NODE_ENV is production. */
+  /**
+   * Whether to check `modules` for determinism: each of their commands runs twice, and the replica stops if the results differ.
+   * Default: true, unless NODE_ENV is production.
+   */
   readonly guard?: boolean;
 }
 
-/** The genesis data with which the examples of all commands run. */
+/** The services' part of the genesis for a cluster that runs the documented examples of all commands. */
 export const EXAMPLE_GENESIS: Pick<Genesis, "services"> = {
   services: Object.fromEntries(SERVICES.flatMap(({ name, genesis }) => (genesis ? [[name, genesis.example]] : []))),
 };
 
-/** Throws a `ConfigurationError` if the data of a service are invalid. */
+/**
+ * Throws a `ConfigurationError` if the data that a genesis has for its services are invalid or too large, or belong to an unknown
+ * service.
+ */
 export function checkServices({ services = {} }: Pick<Genesis, "services">): void {
   if (Buffer.byteLength(JSON.stringify(services)) > SERVICES_BYTES_MAX)
     throw new ConfigurationError(`the data of the services exceed ${SERVICES_BYTES_MAX} bytes`, ["start with less"]);
@@ -64,19 +70,22 @@ export function checkServices({ services = {} }: Pick<Genesis, "services">): voi
   }
 }
 
-/** The data for a new genesis with these replicas. */
+/**
+ * Completes the section `services` of a new genesis, and returns it. Each service may add data to its own entry that it derives
+ * from the initial members.
+ */
 export async function completeServices(
   services: Genesis["services"],
-  founders: readonly Founder[],
+  initialMembers: readonly InitialMember[],
 ): Promise<Genesis["services"]> {
   const entries = Object.entries(services ?? {}).map(async ([name, data]) => {
     const section = SERVICES.find((service) => service.name === name)?.genesis;
-    return [name, section?.complete === undefined ? data : await section.complete(data, founders)] as const;
+    return [name, section?.complete === undefined ? data : await section.complete(data, initialMembers)] as const;
   });
   return services && Object.fromEntries(await Promise.all(entries));
 }
 
-/** The modules of the services for this genesis, and the additional ones. */
+/** Returns the modules of the built-in services for this genesis, followed by the application's additional `modules`. */
 export async function allModules(
   { services = {} }: Pick<Genesis, "services">,
   { modules = [], guard = process.env["NODE_ENV"] !== "production" }: AdditionalModules = {},

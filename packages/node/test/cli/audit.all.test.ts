@@ -114,7 +114,7 @@ it("an export verifies offline, and not with a changed, removed, added or reorde
     await expect(verifyAudit([start, ...variant].join("\n"), verifier)).rejects.toMatchObject({ code: "UNPROVEN" });
   const disguised = JSON.stringify({ ...JSON.parse(start), ...JSON.parse(lines[0]!), user: "ann" });
   await expect(verifyAudit([disguised, ...lines].join("\n"), verifier)).rejects.toThrow("the first line");
-  await expect(verifyAudit(forged, verifier)).rejects.toThrow("not one of AUDIT.HEAD");
+  await expect(verifyAudit(forged, verifier)).rejects.toThrow("not for AUDIT.HEAD");
 
   writeFileSync(`${file}.cut`, [start, ...lines.slice(1)].join("\n"));
   expect(await run("audit", "verify", `${file}.cut`, "--genesis", genesis)).toMatchObject({

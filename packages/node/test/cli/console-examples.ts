@@ -17,13 +17,16 @@ export function consoleExamples(page: string): readonly ConsoleExample[] {
   );
 }
 
-/** The text with `…` for whatever stands there, up to the end of the line at most. */
+/**
+ * Turns the expected output of a command, as a documentation page shows it, into a regular expression. `…` matches any text
+ * within one line.
+ */
 export function outputPattern(output: string): RegExp {
   const escaped = output.replace(/[.*+?^${}()|[\]\\]/g, "\\$&");
   return new RegExp(`^${escaped.replaceAll("…", "[^\\n]*?")}$`);
 }
 
-/** The code blocks of a page in one language. */
+/** Returns the contents of the fenced code blocks of a Markdown page that are marked with this language. */
 export function blocksOf(page: string, language = "sh"): string[] {
   return [...page.matchAll(new RegExp(`^\`\`\`${language}\n(.*?)^\`\`\``, "gms"))].map(([, block]) => block!.trim());
 }

@@ -12,7 +12,10 @@ const hasEtcd = ["etcd", "etcdctl"].every((program) => spawnSync(program, ["--he
 // The default times of etcdctl are too short for a busy machine.
 for (const kind of ["DIAL", "COMMAND"]) vi.stubEnv(`ETCDCTL_${kind}_TIMEOUT`, "120s");
 
-/** An address for an etcd server. No test of this file uses the machines 4 and 5. */
+/**
+ * Returns a free address for an etcd server. The test's shell reserves ports for five simulated hosts, and this function uses
+ * those of hosts 4 and 5, which no test of this file starts.
+ */
 const spareAddress = (shell: Shell, index: number): string =>
   `127.0.0.1:${shell.port(7000 + 1000 * (index % 3), 4 + Math.floor(index / 3))}`;
 

@@ -14,12 +14,18 @@ const START = "quorate start --config quorate.yaml";
 const ONE_MEMBER = "quorate init --members a=10.0.0.1:9001 --dir old";
 const hasTlsClient = /--tls/.test(spawnSync("redis-cli", ["--help"]).output?.join() ?? "");
 
-/** Fails if the page has more or fewer shell blocks than the test runs. */
+/**
+ * Returns the shell code blocks of a documentation page as an object, whose keys are `names` in the order of the blocks. Fails if
+ * the page has more or fewer blocks than there are names.
+ */
 function blocks<Name extends string>(path: string, ...names: readonly Name[]): Record<Name, string> {
   const found = blocksOf(readPage(path));
   expect(found, path).toHaveLength(names.length);
   return Object.fromEntries(names.map((name, at) => [name, found[at]])) as Record<Name, string>;
 }
+
+const serverBlocks = () =>
+  blocks("docs/server.md", "build", "install", "create", "enable", "connect", "join", "restore", "init", "start");
 
 const startThree = (shell: Shell, parent: string, line = START) =>
   Promise.all([..."abc"].map((name, at) => shell.serve(line, { machine: at + 1, folder: `${parent}/${name}` })));
@@ -27,13 +33,13 @@ const startThree = (shell: Shell, parent: string, line = START) =>
 it("the cluster of the guides for operators is examined, rebuilt, backed up and restored, and gets a spare", async () => {
   // `one-cluster.all.test.ts` runs the blocks with the name `local`.
   const page = {
-    ...blocks("docs/operations.md", "init", "start"),
     ...blocks("docs/backup.md", "backUp", "restore", "local"),
     ...blocks("docs/repair.md", "examine", "rebuild"),
   };
   const shell = await openShell();
-  await shell.run(page.init);
-  const [a, ...others] = await startThree(shell, "cluster", page.start);
+  const { init, start } = serverBlocks();
+  await shell.run(init);
+  const [a, ...others] = await startThree(shell, "cluster", start);
   await shell.run("quorate call SET a kept");
   expect(await shell.run(page.examine)).toMatch(/quorum[\s\S]*"kept"$/);
   await a!.stop();
@@ -53,7 +59,7 @@ it("the cluster of the guides for operators is examined, rebuilt, backed up and 
 
 it.runIf(hasTlsClient)("the guide for servers gives a closed cluster, and a fourth server joins", async () => {
   // `scripts/pack.all.test.ts` builds, installs and restores. The page marks the commands for systemd and `scp` as not tested.
-  const page = blocks("docs/server.md", "build", "install", "create", "enable", "connect", "join", "restore");
+  const page = serverBlocks();
   const shell = await openShell();
   const copies = Object.fromEntries([..."abc"].map((name, at) => [`root@10.0.0.${at + 1}:/var/lib/quorate`, name]));
   await shell.run(page.create, { names: { scp: "cp", ...copies } });
@@ -89,7 +95,7 @@ it("a replica and its backup are encrypted as the guide says, and the restored c
 
 it("the commands that check a configuration print what the guide shows", async () => {
   const [page, shell, folder] = [readPage("docs/configuration.md"), await openShell(), "cluster/a"];
-  await shell.run(blocksOf(readPage("docs/operations.md"))[0]!);
+  await shell.run(serverBlocks().init);
   const { check } = blocks("docs/configuration.md", "check");
   expect(await shell.run(check, { folder })).toMatch(/durability.*fsync.*quorate.yaml[\s\S]*"\$schema"/);
   const misspelt = blocksOf(page, "yaml")[0]!.replace("fsync", "fsnc").replace("redis:\n  listen", "redis:\n  lisen");

@@ -12,10 +12,17 @@ import { start } from "./run.ts";
 const PASSWORD = "p@ss/word é";
 const LARGE = 12_000;
 
-/** The times of consumers and the sizes of trees are not those of the original. Redis 8 has more fields. */
+/**
+ * Matches the fields of a reply that the test ignores when it compares Redis with the data imported from it. An import does not
+ * preserve the activity times of stream consumers or the sizes of Redis's internal radix trees. The other fields exist only in
+ * Redis 8.
+ */
 const IGNORED = /^(seen-time|active-time|inactive|idle|radix-tree-.*|idmp-.*|[ip]ids-.*)$/;
 
-/** Versions of Redis also print the same score differently. */
+/**
+ * Normalizes a reply for comparison: removes the `IGNORED` fields, and reformats scores, because versions of Redis print the same
+ * score differently.
+ */
 function normalized({ type, value }: Wire): Wire {
   if (typeof value === "string" && /^-?\d+\.\d{6,}$/.test(value)) return { type, value: String(Number(value)) };
   if (!Array.isArray(value)) return { type, value };

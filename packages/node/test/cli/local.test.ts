@@ -25,9 +25,9 @@ interface Shown {
 
 interface Local {
   readonly process: ChildProcess;
-  /** Standard error so far. */
+  /** Returns the text that the process has written to standard error so far. */
   errors(): string;
-  /** Resolves with the JSON that shows the cluster. */
+  /** Resolves with the description of the cluster that `quorate local --json` prints. */
   shown(): Promise<Shown>;
 }
 
@@ -53,10 +53,10 @@ async function startLocal(...flags: readonly string[]): Promise<Local> {
   };
 }
 
-/** Ports that no other test uses. */
+/** Returns the flags that move a local cluster to ports that no other test uses. */
 const ports = async (replicas: number) => ["--port-offset", String(await freeOffset(replicas))];
 
-/** Runs a command as soon as the replica serves. */
+/** Runs a Redis command on a replica, and returns the reply. It retries until the replica accepts commands. */
 async function redis({ redis: address }: Shown["members"][number], ...words: readonly string[]): Promise<string> {
   let reply = "";
   const serves = async () => {
@@ -161,7 +161,7 @@ describe.runIf(atScale("all"))("the processes of quorate local", () => {
     await waitUntil(() => !children.some((pid) => isAlive(Number(pid))), "the end of the replicas");
   });
 
-  it.runIf(process.platform === "linux")("all serve when the cluster is shown, also if one starts slowly", async () => {
+  it.runIf(process.platform === "linux")("all serve when the cluster is shown, even if one starts slowly", async () => {
     const local = await startLocal("--replicas", "3", ...(await ports(3)));
     const path = `/proc/${local.process.pid}/task/${local.process.pid}/children`;
     const children = () => readFileSync(path, "latin1").trim().split(" ").map(Number);

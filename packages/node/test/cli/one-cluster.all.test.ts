@@ -11,10 +11,13 @@ import { openShell, readPage } from "./page-shell.ts";
 const hasRedisCli = spawnSync("redis-cli", ["--version"]).status === 0;
 const ROOT = fileURLToPath(new URL("../../../..", import.meta.url));
 const POLL = { timeout: 120_000, interval: 500 };
-/** The ports of replica i on the pages. */
+/**
+ * Matches the ports of replicas as the documentation shows them: 7001, 8001 and 9001 for the first replica, 7002, 8002 and 9002
+ * for the second, and so on.
+ */
 const PORT = /\b([789]00)([1-4])\b/g;
 
-/** The text from a heading to the next one. */
+/** Returns the section of a documentation page that has this heading, up to the next heading. */
 const sectionOf = (path: string, heading: string): string =>
   readPage(path)
     .split(/^#+ /m)
@@ -26,7 +29,10 @@ async function openTerminal() {
   writeFileSync(variables, "");
   const withPorts = (text: string): string =>
     text.replace(PORT, (_, base, nth) => `${shell.port(10 * base, Number(nth))}`);
-  /** Variables stay for later scripts. */
+  /**
+   * Runs a shell script from a documentation page, with the page's ports replaced by those of the test. The variables for ids and
+   * tokens that it sets stay set for later scripts.
+   */
   const run = (script: string, folder = "."): Promise<string> =>
     shell.run(
       `. ${variables}\nset -a\n${withPorts(script)}\nexport -p | grep -E ' (ID|\\w*TOKEN|REDISCLI_AUTH)=' > ${variables} || true`,
@@ -37,7 +43,10 @@ async function openTerminal() {
     run,
     directory: shell.directory,
 
-    /** Runs the lines of the `console` blocks, and compares their output. */
+    /**
+     * Runs the commands in the `console` code blocks of this documentation text, and checks that each prints the output that the
+     * text shows.
+     */
     async follow(text: string): Promise<void> {
       const examples = consoleExamples(text).filter(({ line }) => !line.startsWith("kill "));
       expect(examples).not.toEqual([]);
@@ -52,14 +61,20 @@ async function openTerminal() {
       return shell.serve(command, { env, until: /Ctrl-C/ });
     },
 
-    /** The new replica gets the fifth ports, as it does beside four others. */
+    /**
+     * Runs the command line that joins a new replica to the cluster, and waits until the replica is a member. The replica listens
+     * on the ports that the test reserves for a fifth replica.
+     */
     join(line: string) {
       const script = `. ${variables}\n${line.replace(/ &$/, "")}`;
       const env = { QUORATE_URL: `http://127.0.0.1:${shell.port(8000)}` };
       return shell.serve(script, { env, machine: 5, until: /promoted to a member/ });
     },
 
-    /** Makes a folder with these files, and with the packages of the tests of a service. */
+    /**
+     * Creates a project folder with these files. Its `node_modules` has the npm packages that are installed for the tests of
+     * `service`.
+     */
     makeProject(folder: string, service: string, files: readonly (readonly [string, string])[]): void {
       for (const [name, text] of files) {
         const path = join(shell.directory, folder, name);
@@ -89,7 +104,7 @@ it.runIf(hasRedisCli)(
     expect(seats[0]! + seats[1]!).toBe(10);
     await follow(sectionOf("docs/votes.md", "Attached commands"));
 
-    await follow(readPage("docs/locks.md"));
+    await follow(sectionOf("docs/redis.md", "Take a lock"));
 
     const users = readPage("docs/users.md");
     await follow(users);

@@ -10,15 +10,18 @@ import { expect } from "vitest";
 const WAIT_MS = 240_000;
 const MACHINES = 5;
 export const HOST_NAMES: string = new URL("host-names.mjs", import.meta.url).href;
-/** An address, or the options of `redis-cli`. */
+/** Matches the address of a replica in a documentation page, either as `host:port` or as `host -p port` for `redis-cli`. */
 const ADDRESS = /(?:10\.0\.0\.(\d)|0\.0\.0\.0|127\.0\.0\.1)(:| -p )([789]00)1\b/g;
 
 interface Place {
-  /** The last number of the machine's address. Default: 1. */
+  /**
+   * The host on which the script is meant to run. The documentation uses the hosts 10.0.0.1 to 10.0.0.5, and this is the last
+   * number of that address. Default: 1.
+   */
   readonly machine?: number;
-  /** Default: the directory of the shell. */
+  /** The folder in which the script runs. Default: the directory of the shell. */
   readonly folder?: string;
-  /** Further texts of the page, and their replacements. */
+  /** Additional texts to replace in the script, each mapped to its replacement. */
   readonly names?: Readonly<Record<string, string>>;
   readonly env?: NodeJS.ProcessEnv;
 }
@@ -28,7 +31,10 @@ export const readPage = (path: string): string => readFileSync(new URL(`../../..
 interface ShellOptions {
   /** The path of an installed `quorate`. Default: the command of the workspace. */
   readonly program?: string;
-  /** The machines become `db1.example.com` and so on, at addresses that no certificate has. Only Node.js resolves these names. */
+  /**
+   * Whether the example hosts of the documentation get the names `db1.example.com` and so on. Their addresses are then in no
+   * certificate, so TLS works only through the names. Only Node.js processes can resolve these names.
+   */
   readonly hasHostNames?: boolean;
 }
 
@@ -36,7 +42,10 @@ export async function openShell({ hasHostNames = false, program }: ShellOptions 
   const [directory, bin, offset] = [temporaryDirectory("page"), temporaryDirectory("bin"), await freeOffset(MACHINES)];
   const [node, entry] = program === undefined ? await quorateCommand() : [process.execPath, program];
   writeFileSync(join(bin, "quorate"), `#!/bin/sh\nexec "${node}" "${entry}" "$@"\n`, { mode: 0o755 });
-  /** `base` is 7000 for Redis, 8000 for HTTP, and 9000 for peers. */
+  /**
+   * Returns the loopback port that stands in for a server on one of the documentation's example hosts. `base` is 7000 for Redis,
+   * 8000 for HTTP, and 9000 for peers. `machine` is the number of the host.
+   */
   const port = (base: number, machine = 1): number => base + offset + machine;
   const hostOf = (machine: string | undefined): string =>
     hasHostNames && machine !== undefined ? `db${machine}.example.com` : "127.0.0.1";
@@ -77,7 +86,7 @@ export async function openShell({ hasHostNames = false, program }: ShellOptions 
     port,
     translate,
 
-    /** Returns both outputs. */
+    /** Runs a script to its end, checks its exit code, and returns its standard output and standard error together. */
     async run(script: string, place: Place & { readonly exitCode?: number } = {}): Promise<string> {
       const { child, output } = launch(script, place);
       const [code] = await once(child, "close");
@@ -85,7 +94,10 @@ export async function openShell({ hasHostNames = false, program }: ShellOptions 
       return output().trim();
     },
 
-    /** For a script whose last `quorate` keeps running. By default, it waits until a replica is ready. */
+    /**
+     * Starts a script whose last `quorate` command keeps running, and waits until its output matches `until`. By default, it
+     * waits until a replica is ready.
+     */
     async serve(script: string, place: Place & { readonly until?: RegExp } = {}) {
       const { child, output } = launch(script.replace(/^(.*\n)?(quorate )/s, "$1exec $2"), place);
       const stop = () => endProcess(child);

@@ -12,7 +12,10 @@ import { type Run, run, start } from "./run.ts";
 
 const page = readFileSync(new URL("../../../../docs/recover.md", import.meta.url), "utf8");
 
-/** The words of the example that begins with `quorate VERB`, and its output. */
+/**
+ * Finds the example in docs/recover.md that runs `quorate` with the subcommand `verb`. Returns its arguments, with the
+ * replacements in `names`, and a pattern for the output that the page shows.
+ */
 function example(verb: string, names: Readonly<Record<string, string>>) {
   const [, line = "", output = ""] = new RegExp(
     `^\\w+\\$ quorate (${verb}.*?)(?: &)?\n([^$\`]*?)^(?:\\w+\\$|\`)`,
@@ -41,7 +44,7 @@ async function serve(
   return { replica, port, url: `http://127.0.0.1:${http}` };
 }
 
-/** Each connection adds numbers to the list until its first error. */
+/** Starts one writer for each replica, which appends numbers to a list until its first error. */
 function write(cluster: ProcessCluster, replicas: readonly number[]) {
   const acknowledged = replicas.map((): string[] => []);
   const loops = replicas.map(async (replica, writer) => {
@@ -69,7 +72,7 @@ async function listAt(port: number, ...first: readonly string[]): Promise<readon
   return value.map((item) => String(item.value));
 }
 
-/** The hash of each file with data. */
+/** Returns the hash of each data file in a directory, keyed by its path. */
 function dataIn(directory: string): Readonly<Record<string, string>> {
   const paths = readdirSync(directory, { recursive: true, encoding: "utf8" });
   const hashOf = (path: string) =>
@@ -186,17 +189,17 @@ it("the recovered cluster starts although the old settings name the old cluster 
   const [secret, directory] = [join(root, "secret"), join(root, "recovered")];
   writeFileSync(secret, "s".repeat(64), { mode: 0o600 });
   const idIn = (folder: string): string => JSON.parse(readFileSync(join(folder, "genesis.json"), "utf8")).clusterId;
-  const founders = { r1: printAddress(cluster.peerAddress(0)) };
+  const members = { r1: printAddress(cluster.peerAddress(0)) };
   const added = {
     minimum: { byzantine: 1 },
-    join: { secret, founders, cluster: idIn(cluster.directoryOf(0)), restore: "old.backup" },
+    join: { secret, members, cluster: idIn(cluster.directoryOf(0)), restore: "old.backup" },
   };
   writeFileSync(configOf(cluster, 0), stringify({ ...parse(readFileSync(configOf(cluster, 0), "utf8")), ...added }));
   const applied = await run("recover", "apply", "--config", configOf(cluster, 0), "--dir", directory, "--force");
   expect(applied).toMatchObject({ code: 0 });
   const config = join(directory, "quorate.yaml");
   const settings = parse(readFileSync(config, "utf8"));
-  expect([settings.minimum, settings.join]).toEqual([undefined, { secret, founders, cluster: idIn(directory) }]);
+  expect([settings.minimum, settings.join]).toEqual([undefined, { secret, members, cluster: idIn(directory) }]);
   const { port } = await serve("start", "--config", config);
   expect(await listAt(port)).toEqual(expect.arrayContaining(writers.acknowledged[0]!));
 });

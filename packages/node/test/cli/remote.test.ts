@@ -14,7 +14,7 @@ const servers: Server[] = [];
 
 interface Place {
   readonly replica: SoloReplica;
-  /** Runs a verb against this replica. */
+  /** Runs a `quorate` subcommand against this replica. */
   ask(...argv: readonly string[]): Promise<{ code: number; stdout: string; stderr: string }>;
   readonly url: string;
 }
@@ -34,7 +34,7 @@ async function askAt(url: string, verb: string, ...words: readonly string[]) {
   return { code: await code, ...output };
 }
 
-/** A server with the given responses. */
+/** Starts an HTTP server with this request handler, and returns its URL. */
 async function serve(answer: Parameters<typeof createServer>[1]): Promise<string> {
   const server = createServer(answer!);
   servers.push(server);
@@ -42,7 +42,7 @@ async function serve(answer: Parameters<typeof createServer>[1]): Promise<string
   return `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
 }
 
-/** An address without a server. */
+/** Returns a local URL at which no server listens. */
 async function nowhere(): Promise<string> {
   const url = await serve(() => undefined);
   await new Promise((resolve) => servers.pop()!.close(resolve));
@@ -225,7 +225,9 @@ describe("explain", () => {
   const report = (severity: string) => ({
     healthy: severity === "note",
     summary: "In one sentence.",
-    findings: [{ severity, what: "b is missing", rule: "n − c = 2", members: ["b"], forMs: 12_000, todo: "start b" }],
+    diagnostics: [
+      { severity, what: "b is missing", rule: "n − c = 2", members: ["b"], forMs: 12_000, todo: "start b" },
+    ],
     waiting: [{ round: 7, because: ["A7 commits: 2 votes", "B7 is undecided: 1 of 2 votes"] }],
   });
 
@@ -233,7 +235,7 @@ describe("explain", () => {
     ["critical", 4],
     ["warning", 0],
     ["note", 0],
-  ])("prints findings with remedies, and with a %s one exits %i", async (severity, exit) => {
+  ])("prints diagnostics with remedies, and with a %s one exits %i", async (severity, exit) => {
     const url = await serve((_, response) => response.end(JSON.stringify(report(severity))));
     const { code, stdout } = await askAt(url, "explain");
     expect(code).toBe(exit);

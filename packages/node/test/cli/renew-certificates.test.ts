@@ -26,7 +26,10 @@ const lines = ({ output }: Run) =>
     .split("\n")
     .map((line) => JSON.parse(line) as Record<string, unknown>);
 
-/** Creates a cluster of one member whose servers use the same certificate. */
+/**
+ * Creates the files of a cluster with one member, whose Redis and HTTP servers use the same TLS certificate. Returns helpers that
+ * write this certificate and start the replica.
+ */
 async function initialize() {
   const dir = temporaryDirectory("certificates");
   expect((await run("init", "--members", "a=127.0.0.1:1", "--dir", dir)).code).toBe(0);
@@ -52,7 +55,10 @@ async function initialize() {
   return { config, flags, put, begin };
 }
 
-/** Opens a TLS connection. */
+/**
+ * Opens a TLS connection to a local port. Returns helpers that tell which certificate the server has presented, and that send a
+ * request.
+ */
 async function open(port: number) {
   const socket = connect({ port, host: "127.0.0.1", rejectUnauthorized: false });
   sockets.push(socket);

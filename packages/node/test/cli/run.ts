@@ -6,13 +6,13 @@ import { runCommand } from "../../src/cli/program.ts";
 export interface Run {
   readonly code: Promise<number>;
   readonly output: { stdout: string; stderr: string };
-  /** Messages for the parent process. */
+  /** The messages that the command has sent to its parent process. */
   readonly messages: object[];
-  /** Exit codes of immediate exits. */
+  /** The exit codes with which the command has asked to exit immediately. */
   readonly exits: number[];
-  /** Sends a signal or another event. */
+  /** Simulates a signal, or another event of the process, for the running command. */
   signal(event: HostEvent): void;
-  /** Resolves when the command has sent a message of this kind. */
+  /** Resolves when the command has sent a message of this kind to its parent process. */
   sent(kind: string): Promise<void>;
 }
 

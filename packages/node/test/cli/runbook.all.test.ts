@@ -9,7 +9,7 @@ import { type ProcessCluster, quorateCommand, startProcessCluster } from "@quora
 import { expect, it } from "vitest";
 
 interface Entry {
-  /** Texts that show the failure. */
+  /** The texts that docs/repair.md lists as symptoms of this failure. */
   readonly symptoms: readonly string[];
   readonly commands: readonly string[];
 }
@@ -17,7 +17,10 @@ interface Entry {
 const page = readFileSync(new URL("../../../../docs/repair.md", import.meta.url), "utf8");
 const START = "quorate start --config quorate.yaml";
 
-/** The row about that failure. */
+/**
+ * Returns the symptoms and the commands that docs/repair.md lists for a failure. `what` is the start of that failure's row in the
+ * page's table.
+ */
 function entryOf(what: string): Entry {
   const row = page.split("\n").find((line) => line.startsWith(`| ${what}`));
   if (row === undefined) throw new Error(`docs/repair.md does not say what to do: ${what}`);
@@ -26,7 +29,10 @@ function entryOf(what: string): Entry {
   return { symptoms: codes(symptoms), commands: codes(commands).filter((code) => code.startsWith("quorate ")) };
 }
 
-/** Runs a command of the page. Returns what it prints, also if it fails. */
+/**
+ * Runs a `quorate` command line from docs/repair.md, with the replacements in `names`. Returns its output even if the command
+ * fails.
+ */
 async function run(command: string, names: Readonly<Record<string, string>> = {}): Promise<string> {
   const [node = "", entry = ""] = await quorateCommand();
   const words = command.split(" ").slice(1);
@@ -43,13 +49,19 @@ const explain = (cluster: ProcessCluster, replica: number): Promise<string> =>
 const shows = (cluster: ProcessCluster, replica: number, symptom: string): Promise<void> =>
   waitUntil(async () => (await explain(cluster, replica)).includes(symptom), symptom);
 
-/** Runs `quorate start` as the page says, with the ports of the test. */
+/**
+ * Starts a replica again with the flags of the `quorate start` command that docs/repair.md gives for this failure, but with the
+ * ports of the test.
+ */
 async function startAgain(cluster: ProcessCluster, replica: number, { commands }: Entry): Promise<void> {
   const command = commands.find((each) => each.startsWith(START))!;
   await cluster.start(replica, command.slice(START.length).split(" ").filter(Boolean));
 }
 
-/** Runs the commands on the first member, and starts the new cluster with that member's ports. */
+/**
+ * Runs the two commands with which docs/repair.md recovers a new cluster from a surviving member, here the first member. Then
+ * starts the new cluster on that member's ports.
+ */
 async function recover(cluster: ProcessCluster, [plan = "", apply = ""]: Entry["commands"]): Promise<void> {
   const recovered = temporaryDirectory("runbook");
   const names = { "quorate.yaml": join(cluster.directoryOf(0), "quorate.yaml"), recovered };
@@ -183,5 +195,5 @@ it("a backup brings deleted keys back, and a cluster that is restored from it ac
   // The new cluster accepts no member with a key of the old one.
   await copy.stop(1);
   copyFileSync(join(cluster.directoryOf(1), "key.pem"), join(copy.directoryOf(1), "key.pem"));
-  await expect(copy.start(1)).rejects.toThrow("but the key of r2 is of none");
+  await expect(copy.start(1)).rejects.toThrow("but the key of r2 is not in the genesis");
 });

@@ -53,7 +53,10 @@ export async function startSecure(names: readonly string[], verb: readonly strin
     client: (user: string, days = 1) => issueCertificate(authority, { kind: "client", user }, days),
     admin: async (...words: string[]) =>
       expect(await run("call", ...remote, "--token", token, ...words)).toMatchObject({ code: 0 }),
-    /** The answers of both servers to a read. */
+    /**
+     * Sends a read to the Redis server and to the HTTP server with these TLS options. Returns the start of the Redis reply, and
+     * the HTTP status.
+     */
     reads: async (options: ConnectionOptions) => [
       (await (await open(redis, options)).ask("DBSIZE")).slice(0, 7).trim(),
       (await (await open(http, options)).ask("GET /v1/status HTTP/1.1\r\nhost: localhost\r\n")).slice(9, 12),

@@ -65,7 +65,7 @@ describe("a cluster of quorate init --secure", () => {
     const file = join(old.root, "backup");
     expect((await run("backup", file, ...old.remote, "--token", old.token)).code).toBe(0);
     const four = [1, 2, 3, 4].map((at) => `r${at}=127.0.0.1:${at}`).join(",");
-    const guarded = await run(
+    const byzantine = await run(
       "restore",
       file,
       "--byzantine",
@@ -73,9 +73,9 @@ describe("a cluster of quorate init --secure", () => {
       "--members",
       four,
       "--dir",
-      join(old.root, "guarded"),
+      join(old.root, "byzantine"),
     );
-    expect(guarded).toMatchObject({ code: 2, stderr: expect.stringContaining("add --secure") });
+    expect(byzantine).toMatchObject({ code: 2, stderr: expect.stringContaining("add --secure") });
     const { remote, token } = await startSecure(["x"], ["restore", file]);
     const codeOf = async (secret: string) => (await run("call", ...remote, "--token", secret, "DBSIZE")).code;
     expect([await codeOf(token), await codeOf("w".repeat(32)), await codeOf(old.token)]).toEqual([0, 0, 6]);
@@ -120,7 +120,7 @@ describe("a client certificate", () => {
     await admin("USER.DROP", "ann");
     expect(await reads(ann)).toEqual(REFUSED);
     const refusal = await run("call", ...remote, "--cert", pair, "DBSIZE");
-    expect(refusal).toMatchObject({ code: 6, stdout: expect.stringContaining('"ann" is no enabled user') });
+    expect(refusal).toMatchObject({ code: 6, stdout: expect.stringContaining('"ann" is not an enabled user') });
   });
 
   it.each(["TLSv1.2", "TLSv1.3"] as const)("gains nothing from a resumed session of %s", async (maxVersion) => {

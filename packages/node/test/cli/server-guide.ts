@@ -12,7 +12,7 @@ const APPLICATION = new URL("../../../../services/redis/test/programs/processes/
 const MEMBERS = ["a", "b", "c"];
 const HANGS_MS = 90_000;
 
-/** `program` is the installed command. */
+/** Follows docs/server.md from start to end. `program` is the path of the installed `quorate` command. */
 export async function followServerGuide(program: string): Promise<void> {
   const page = readPage("docs/server.md");
   const [, , create = "", , connect = "", , restore = ""] = blocksOf(page);
@@ -42,7 +42,10 @@ export async function followServerGuide(program: string): Promise<void> {
   expect(await runJob("restored")).toBe("restored 3");
 }
 
-/** Returns a function that runs a job, and resolves with its result, or with the errors of an application that hangs. */
+/**
+ * Starts the example application with these connection options. Returns a function that runs one job and resolves with its
+ * result, or with the application's error output if it hangs.
+ */
 function startApplication(shell: Shell, options: string): (word: string) => Promise<string> {
   const source = `import { readFileSync } from "node:fs";\n${shell.translate(options)}\nexport { options };`;
   writeFileSync(join(shell.directory, "options.mjs"), source);

@@ -13,14 +13,17 @@ import { start } from "./run.ts";
 const PAGE = readPage("docs/stake.md") + readPage("docs/reference/stake.md");
 const WAIT_MS = 240_000;
 const OPTIONS = { timeout: 900_000 };
-/** Of the test accounts 0 and 9. */
+/**
+ * The private key of the ledger's owner, which is test account 0, as docs/stake.md shows it. `NEWCOMER_KEY` is the key of test
+ * account 9.
+ */
 const OWNER_KEY = /QUORATE_ACCOUNT_KEY=(\w+)/.exec(PAGE)![1]!;
 const NEWCOMER_KEY = "0x2a871d0798f97d79848a013d4936a73bf4cc922c825d33c1cf7073dff6d409c6";
 
 const blocksOf = (language: string): string[] =>
   [...PAGE.matchAll(new RegExp(`\`\`\`${language}\n([^\`]*)\`\`\``, "g"))].map(([, block]) => block!.trim());
 
-/** Runs a verb that does not end by itself, until the test ends. */
+/** Starts a `quorate` subcommand that does not exit by itself, and stops it when the test ends. Returns its output. */
 function keepRunning(argv: readonly string[]) {
   const running = start(argv);
   onTestFinished(async () => {
@@ -42,7 +45,10 @@ async function startLocal(flags: string, count: number) {
   );
   const urlOf = (replica: number): string => `http://127.0.0.1:${8000 + offset + replica}`;
   const env: Record<string, string> = { QUORATE_URL: urlOf(1), QUORATE_ACCOUNT_KEY: OWNER_KEY };
-  /** Returns both outputs. A replica that changes its role is unavailable for a moment. */
+  /**
+   * Runs a `quorate` command line, and returns its standard output and standard error together. It retries while the replica is
+   * unavailable, which happens briefly when a replica changes its role.
+   */
   const quorate = async (line: string, more: Record<string, string> = {}): Promise<string> => {
     const { code, output } = start(line.replace(/^quorate /, "").split(" "), { env: { ...env, ...more } });
     return (await code) === EXIT.unavailable ? await quorate(line, more) : (output.stdout + output.stderr).trim();
@@ -52,7 +58,10 @@ async function startLocal(flags: string, count: number) {
     const matches = async () => pattern.test((printed = await quorate(line, more)));
     await waitUntil(matches, () => `${line}: ${pattern}, but it prints\n${printed}`, WAIT_MS);
   };
-  /** Runs the two commands of the page, with free ports, and a lock that the local cluster allows. */
+  /**
+   * Runs the two commands of docs/stake.md that register a candidate and start its replica. It substitutes free ports, and
+   * shortens the time for which the stake is locked to one that the local cluster allows.
+   */
   const runCandidate = async (): Promise<void> => {
     const [register, run] = blocksOf("sh")[1]!
       .replace(/(--dir |--config |--account )/g, `$1${root}/`)
@@ -106,7 +115,7 @@ it("quorate init takes the file of docs/stake.md", async () => {
 });
 
 it(
-  "in a guarded cluster, a key user stakes at any replica, and a bound user writes while its replica has a seat",
+  "in signed-command mode, a key user stakes at any replica, and a bound user writes while its replica has a seat",
   OPTIONS,
   async () => {
     const { directory, env, prints, quorate, runCandidate, urlOf } = await startLocal(

@@ -16,7 +16,16 @@ import { start } from "./run.ts";
 const hasRedisCli = spawnSync("redis-cli", ["--version"]).status === 0;
 const read = (path: string): string => readFileSync(new URL(`../../../../${path}`, import.meta.url), "utf8");
 
-/** Checks the output of each line. Returns the URL of a replica. */
+/**
+ * The heading of the last section of docs/votes.md. The examples in that section create users, so they need a cluster of their
+ * own.
+ */
+const GRANTS = "## Guard a command by a vote\n";
+
+/**
+ * Runs the console examples of a documentation page on a new cluster, and checks that each prints the output that the page shows.
+ * Returns the URL of a replica.
+ */
 async function runExamples(page: string): Promise<string> {
   const listen = { host: "127.0.0.1", port: 0 };
   const cluster = await createLocalCluster({
@@ -35,7 +44,10 @@ async function runExamples(page: string): Promise<string> {
 
   let id = "";
 
-  /** `redis-cli` prints the types of replies only to a terminal. */
+  /**
+   * Runs one example line, and returns its output. `isTerminal` makes `redis-cli` print the types of replies, as it does only on
+   * a terminal.
+   */
   async function run(line: string, isTerminal = true): Promise<string> {
     if (line.startsWith("ID=")) {
       id = await run(line.slice("ID=$(".length, -1), false);
@@ -72,12 +84,12 @@ describe.skipIf(!hasRedisCli)("the examples of votes", () => {
     await runExamples(section);
   });
 
-  it("in docs/grants.md show the real output", async () => {
-    await runExamples(read("docs/grants.md"));
+  it("in the section on grants of docs/votes.md show the real output", async () => {
+    await runExamples(read("docs/votes.md").split(GRANTS)[1]!);
   });
 
-  it("in docs/votes.md show the real output", async () => {
-    const page = read("docs/votes.md");
+  it("in the other sections of docs/votes.md show the real output", async () => {
+    const page = read("docs/votes.md").split(GRANTS)[0]!;
     const url = await runExamples(page);
     const code = /```ts\n([\s\S]*?)```/
       .exec(page)![1]!

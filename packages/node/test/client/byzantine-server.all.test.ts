@@ -8,7 +8,7 @@ import { openRealCluster } from "./real-cluster.ts";
 
 interface ByzantineServer {
   readonly url: string;
-  /** Number of changed messages, by kind. */
+  /** The number of requests and responses that the proxy has altered. */
   alterations: number;
   alters: (request: CommandRequest) => CommandRequest;
   answers: (path: string, original: unknown) => unknown;

@@ -3,7 +3,7 @@ import { type Change, cmd, connect, type Outcome } from "@quorate/client";
 import { describe, expect, it } from "vitest";
 import { openRealCluster, pause, type RealCluster } from "./real-cluster.ts";
 
-/** Restarts the replicas in turn while `running` returns true. */
+/** Restarts the replicas one after another while `running` returns true. Returns the number of restarts. */
 async function restartInTurn(cluster: RealCluster, running: () => boolean): Promise<number> {
   let rounds = 0;
   for (; running(); rounds++) {

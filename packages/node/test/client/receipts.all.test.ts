@@ -3,7 +3,7 @@ import { createHash, sign } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { runInNewContext } from "node:vm";
 import * as quorate from "@quorate/client";
-import type { EndsReport, ReceiptReport } from "@quorate/client/api";
+import type { EpochsReport, ReceiptReport } from "@quorate/client/api";
 import * as light from "@quorate/client/receipts";
 import {
   encodeEpochCertificate,
@@ -55,7 +55,7 @@ describe("a receipt", () => {
     const { entry, receipt } = await receipts.get(1);
     expect(entry).toEqual({ ...first.entry, epoch: 2 });
     expect(await verifier.verify(first.receipt)).toMatchObject({ epoch: 0, words: ["SET", "k", "v"], reply: "OK" });
-    await verifier.takeEnds(verifier.ends);
+    await verifier.addEpochs(verifier.epochs);
     await expect(verifier.verify(first.receipt, { epochMin: 1 })).rejects.toMatchObject(UNPROVEN);
     const stranger = await createVerifier(printGenesis(newGenesis(cluster.genesis)));
     await expect(stranger.verify(receipt)).rejects.toMatchObject(UNPROVEN);
@@ -166,13 +166,13 @@ describe("a receipt", () => {
     const [entry, previous] = [Uint8Array.of(1, 0, 1, 0, 0, 0, 0, 4), new Uint8Array(32)];
     const signatures = signed(headStatement(cluster, 1, 1, hash(headInput(previous, hash(leafInput(entry))))));
     const base64 = (bytes: Uint8Array) => Buffer.from(bytes).toString("base64");
-    const forged = base64(encodeReceipt({ entry, previous, leaves: [], epoch: 1, signatures, ends: [endAt(5)] }));
+    const forged = base64(encodeReceipt({ entry, previous, leaves: [], epoch: 1, signatures, epochs: [endAt(5)] }));
 
     const fooled = await createVerifier(printGenesis(genesis));
     await fooled.verify(forged);
     await expect(fooled.verify(forged, { epochMin: 1 })).rejects.toMatchObject({ code: "USAGE" });
     const warned = await createVerifier(printGenesis(genesis));
-    await warned.takeEnds([base64(endAt(7))]);
+    await warned.addEpochs([base64(endAt(7))]);
     await expect(warned.verify(forged, { epochMin: 1 })).rejects.toThrow(/two different epoch certificates/);
   });
 
@@ -190,7 +190,7 @@ describe("a receipt", () => {
     await cluster.rotateKey(0);
     await client.command("USER.SET", "root", "PASSWORD", "a long password", "+@all");
     await expect.poll(async () => (await fetch(`${urls[0]}/v1/receipts/1`)).status).toBe(401);
-    await verifier.takeEnds(((await (await fetch(`${urls[0]}/v1/ends`)).json()) as EndsReport).ends);
+    await verifier.addEpochs(((await (await fetch(`${urls[0]}/v1/epochs`)).json()) as EpochsReport).epochs);
     expect(verifier.epoch).toBe(1);
     const headers = { authorization: `Basic ${btoa("root:a long password")}` };
     const { receipt } = (await (await fetch(`${urls[0]}/v1/receipts/1?from=1`, { headers })).json()) as ReceiptReport;

@@ -16,7 +16,7 @@ it("after all clocks were a day ahead, explain names the jump, keys expire, and 
   errorMs = 0;
   await waitUntil(() =>
     cluster.replicas.every((each) =>
-      each!.explain().findings.some(({ what }) => what.includes("24 h ahead of the clocks")),
+      each!.explain().diagnostics.some(({ what }) => what.includes("24 h ahead of the clocks")),
     ),
   );
   expect(Math.abs(replica.unixTime() - Date.now())).toBeLessThan(DAY_MS / 100);

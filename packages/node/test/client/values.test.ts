@@ -49,6 +49,20 @@ describe("a watch with values", () => {
     await client.close();
   });
 
+  it("repeats a key of the initial state after a flush that came before the key was read", async () => {
+    const { client } = await open();
+    const watch = client.watch({ prefix: "flag:", initial: true });
+    await watch.started;
+    await client.command("FLUSHALL");
+    await client.set("flag:a", "1");
+    expect(await take(watch, 3)).toEqual([
+      ["flag:a", "current", "string", "1"],
+      ["", "flushall", "none", null],
+      ["flag:a", "set", "string", "1"],
+    ]);
+    await client.close();
+  });
+
   it.each(atScale("all") ? [0, 1] : [0])(
     "follows the state without gap or repetition while keys change (byzantine: %i)",
     async (byzantine) => {

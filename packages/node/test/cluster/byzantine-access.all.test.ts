@@ -1,4 +1,4 @@
-// A guarded cluster with real signatures. The adversary has the key and the process of r4, and sees each command of the log.
+// Signed-command mode with real signatures. The adversary has the key and the process of r4, and sees each command of the log.
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { cmd, connect } from "@quorate/client";
@@ -48,7 +48,10 @@ async function open(hasUsers = true) {
   return { admin, app, cluster, keyFile, quorate: commandAt(cluster.urls, keyFile) };
 }
 
-/** Runs `quorate`, by default with the key file. Returns its output. */
+/**
+ * Returns a function that runs `quorate` against these URLs and returns its output. By default, the command signs with the key in
+ * `keyFile`.
+ */
 function commandAt(urls: readonly string[], keyFile: string) {
   return async (words: readonly string[], env: Record<string, string> = { QUORATE_USER_KEY: keyFile }) => {
     const { code, output } = start(words, {
@@ -95,7 +98,7 @@ it("a member's key and process create no user, act for no other user, repeat not
     "TIMER.SET t 1 SET n 0",
     `SET n ${"0".repeat(300_000)}`,
     "FLUSHALL",
-    "ALLOWANCE.SET 65536",
+    "SETTING.SET rate-limit 65536",
   ];
   for (const user of ["", "admin", "app", "shop", "eve"]) {
     const replies = await Promise.all(attacks.map((line) => log(adversary, commandOf(user, line))));
@@ -199,7 +202,7 @@ it("watches and connections end when their user loses a key, or its binding to t
 });
 
 it("the commands of the page work, a key user changes the members by a vote, and an observer forwards its commands", async () => {
-  const [directory, offset] = [temporaryDirectory("guarded"), await freeOffset(4)];
+  const [directory, offset] = [temporaryDirectory("signed"), await freeOffset(4)];
   const words = /`quorate (local .*?) --dir/.exec(PAGE)![1]!.split(" ");
   const local = start([
     ...words,
@@ -247,7 +250,7 @@ it("the commands of the page work, a key user changes the members by a vote, and
   };
   const { replicas } = JSON.parse(await asShop("/v1/cluster")) as ClusterReport;
   expect(replicas.map(({ figures }) => figures?.member)).toEqual(["r1", "r2", "r3", "r4"]);
-  expect(await asShop("/metrics")).toMatch(/^quorate_guarded\S* 1$/m);
+  expect(await asShop("/metrics")).toMatch(/^quorate_signed_command_mode\S* 1$/m);
   const { tokenKey, vote } = JSON.parse(await quorate(["member", "add", "r5", "--force", "--json"]));
   expect(await quorate(["vote", "show", String(vote)])).toContain(`MEMBER.INVITE r5 ${tokenKey}`);
   expect(await quorate(["vote", "cast", String(vote), "yes", "--key", keyFile])).toBe("approved");
@@ -265,7 +268,7 @@ it("the commands of the page work, a key user changes the members by a vote, and
   expect(await atObserver(["call", "INCR", "n"], { QUORATE_TOKEN: SHOP_TOKEN })).toContain("observers forward only");
 });
 
-/** Returns its URL. */
+/** Joins an observer to the cluster with this token, waits until it is ready, and returns its HTTP URL. */
 async function startObserver(token: string): Promise<string> {
   const [peer, http] = (await freePorts(2)).map((port) => `127.0.0.1:${port}`);
   const settings = ["--address", peer!, "--http-listen", http!, "--redis-listen", "off", "--durability", "os"];
@@ -301,7 +304,7 @@ it("the operators replace a stolen key without a user, with the commands of the 
   }
   expect(printed).toBe("approved");
   await tryCall(cluster.replica(0), ["DBSIZE"]);
-  expect(await quorate(["call", "USER.GUARDED"])).toBe("(integer) 1");
+  expect(await quorate(["call", "USER.SIGNED"])).toBe("(integer) 1");
   expect(await quorate(["call", "GET", "a"], env)).toContain("NOPERM");
 });
 
@@ -329,5 +332,5 @@ it("quorate init --secure gives a cluster in Byzantine mode an administrator wit
 it("an open cluster refuses its first user, and says how to guard it", async () => {
   const { admin, quorate } = await open(false);
   expect(await quorate(["call", "USER.SET", "admin", "KEY", admin.publicKey, "+@all"], {})).toContain("--secure");
-  expect(await quorate(["call", "USER.GUARDED"], {})).toBe("(integer) 0");
+  expect(await quorate(["call", "USER.SIGNED"], {})).toBe("(integer) 0");
 });

@@ -38,7 +38,7 @@ const SHORT_LOG = { gcDepth: 24, weakDepth: 12, checkpointCommits: 32 };
 const stateFile = (cluster: LocalCluster, member: number): string =>
   join(cluster.directoryOf(member), "state-1", "data.mdb");
 
-/** Flips a bit in the last byte of each occurrence of the text. */
+/** Corrupts a file: wherever `text` occurs in it, flips a bit in the last byte of that text. */
 function flip(file: string, text: string): void {
   const bytes = readFileSync(file);
   expect(bytes.includes(text)).toBe(true);
@@ -46,7 +46,10 @@ function flip(file: string, text: string): void {
   writeFileSync(file, bytes);
 }
 
-/** Makes the state too large for a complete verification at the start. */
+/**
+ * Writes 18 MB of values. A starting replica verifies all of its state only if that state is small, and this makes it too large
+ * for that.
+ */
 async function enlarge(cluster: LocalCluster): Promise<void> {
   for (const key of ["a", "b", "c"]) await write(cluster.replica(0), `SETRANGE ${key} 6000000 x`);
 }
@@ -105,7 +108,10 @@ it("a replica with a truncated state file names the file, and rebuilds the state
   expect(replyValue(await read(replica, "STRLEN a"))).toBe(100_000);
 });
 
-/** Writes until each member has deleted the start of its log. Only a snapshot can then replace a state. */
+/**
+ * Writes until each member has deleted the first segment of its block log. After that, a replica that loses its state cannot
+ * rebuild it from the log, and needs a snapshot.
+ */
 async function shortenLogs(cluster: LocalCluster): Promise<void> {
   const hasStart = (member: number): boolean =>
     existsSync(join(cluster.directoryOf(member), "log-1", "0000000001.log"));

@@ -17,7 +17,10 @@ const NAMES = ["a", "b", "c"];
 const KEYS = 200;
 const page = readFileSync(new URL("../../../../docs/repair.md", import.meta.url), "utf8");
 
-/** Creates a cluster with this command. `dice.roll` stores another number on each member. */
+/**
+ * Creates a cluster with the `quorate` subcommand in `command`, and starts its replicas with a nondeterministic module. On member
+ * i, the module's command `dice.roll` stores the value `rolls[i]`, so different values make the states diverge.
+ */
 async function createCluster(command: readonly string[], rolls: readonly number[]) {
   const directory = join(temporaryDirectory("divergence"), "cluster");
   const members = NAMES.map((name, index) => `${name}=127.0.0.1:${9001 + index}`).join(",");
@@ -109,7 +112,7 @@ it("two replicas that differ refuse stale reads and backups too, and explain nam
   expect(replicas[0]!.readStale(wordsOf("GET a"))).toEqual({ kind: "refused", reason: "diverged" });
   expect(replicas[0]!.readStale(wordsOf("USER.LIST"))).toMatchObject({ kind: "reply" });
   expect(replicas[0]!.backup()).toBeUndefined();
-  expect(replicas[0]!.explain().findings[0]).toMatchObject({
+  expect(replicas[0]!.explain().diagnostics[0]).toMatchObject({
     what: expect.stringContaining("differs from that of b at commit"),
     todo: expect.stringMatching(/\(c\).*quorate backup --config/),
   });

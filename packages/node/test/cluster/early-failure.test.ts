@@ -8,7 +8,7 @@ import { overridden } from "../../../replica/test/transport/overridden.ts";
 import { createLocalCluster, type LocalCluster } from "../../src/run/local-cluster.ts";
 import { write } from "../power/requests.ts";
 
-/** Files with a hook before each sync. */
+/** Wraps `files` so that `check` is called before each sync. */
 function checked(files: Files, check: () => void): Files {
   const wrap = (file: OpenFile): OpenFile => ({
     size: file.size,
@@ -32,9 +32,9 @@ function checked(files: Files, check: () => void): Files {
 
 interface Subject {
   readonly cluster: LocalCluster;
-  /** Called before each sync, which throws what this throws. */
+  /** A hook that is called before each sync. If the hook throws, the sync fails with that error. */
   syncing: () => void;
-  /** Delays the opening of the links. */
+  /** A hook that the replica awaits before it opens its links, so that a test can delay them. */
   opening: () => Promise<void>;
   openServers: (replica: RunningReplica) => Promise<readonly ClientServer[]>;
   /** Called when the replica logs an error. */
@@ -42,7 +42,7 @@ interface Subject {
   transportsOpen: number;
 }
 
-/** A cluster of one running replica. */
+/** Starts a cluster of one replica, with hooks through which a test can make it fail. */
 async function subject(): Promise<Subject> {
   const own: Omit<Subject, "cluster"> = {
     syncing: () => undefined,
@@ -81,7 +81,7 @@ function brokenDevice(): never {
   throw Object.assign(new Error("the device is gone"), { code: "EIO" });
 }
 
-/** Checks that the replica can be started again. */
+/** Checks that the failed replica has closed its transport, and that it starts again once the test's faults are removed. */
 async function startsAgain(own: Subject): Promise<void> {
   expect(own.transportsOpen).toBe(0);
   own.syncing = () => undefined;

@@ -1,4 +1,4 @@
-// Encryption at rest on real processes. A search of all files decides.
+// Tests encryption at rest on real processes, by searching all their files for plaintext.
 import { readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { StatusReport } from "@quorate/client/api";
@@ -148,7 +148,7 @@ it("no file shows a key or a value after encryption, an interrupted rotation, a 
 }, 180_000);
 
 it.each([
-  [["--encryption-command", "echo hunter2"], "line 1 of the output of the command is no encryption key"],
+  [["--encryption-command", "echo hunter2"], "line 1 of the output of the command is not an encryption key"],
   [["--encryption-command", "echo hunter2; echo denied >&2; exit 3"], "has failed with 3 (denied)"],
   [["--encryption-variable", "UNSET"], "the variable UNSET has no encryption key"],
   [["--encryption-file", "missing.key"], "cannot read the encryption key"],

@@ -12,7 +12,11 @@ const hashOf = (token: string): string => createHash("sha256").update(token).dig
 const ADMIN = ["admin", "TOKENHASH", hashOf(TOKEN), "+@all"];
 const users = [ADMIN, ["web", "+@read"]];
 
-/** Starts a cluster, and records how its replicas would answer an anonymous client in each turn of the event loop. */
+/**
+ * Starts a cluster that has users from its genesis. From the moment that each replica opens its servers, it keeps checking
+ * whether the replica would refuse a client that has not signed in. Returns the cluster, and the set of the error codes seen;
+ * undefined in this set means that such a client was accepted.
+ */
 async function startWatched(options: LocalClusterOptions = {}) {
   const answers = new Set<string | undefined>();
   let isWatching = true;

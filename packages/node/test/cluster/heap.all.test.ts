@@ -13,7 +13,7 @@ beforeAll(async () => {
 const connect = (replica = 0): Promise<RespClient> => RespClient.connect(cluster.redisPort(replica));
 const list = (count: number, item: string): string => `[${Array.from({ length: count }, () => item)}]`;
 
-/** A replica answers a write only after it has applied all earlier commits. */
+/** Asserts that every replica acknowledges a write. This also shows that it has applied all earlier commits. */
 async function expectAllToServe(): Promise<void> {
   for (let replica = 0; replica < cluster.size; replica++) {
     const client = await connect(replica);
@@ -22,7 +22,10 @@ async function expectAllToServe(): Promise<void> {
   expect(cluster.serving).toHaveLength(cluster.size);
 }
 
-/** A replica that was killed applies the commits after its last checkpoint again. */
+/**
+ * Asserts that all replicas serve. Then kills and restarts them, and asserts that they serve again. This tests the recent
+ * commands a second time, because a restarted replica reapplies the commits after its last checkpoint.
+ */
 async function expectAllToSurvive(): Promise<void> {
   await expectAllToServe();
   const replicas = cluster.serving;

@@ -13,7 +13,10 @@ const LIMITS = { gcDepth: 24, weakDepth: 12 };
 let cluster: LocalCluster;
 afterEach(() => cluster.close());
 
-/** Messages that do not reach the restarted member. */
+/**
+ * The kind of messages that the test withholds from the restarted member. "positions" are the messages in which the other members
+ * report their newest rounds. "history" is the bulk data from which the member catches up.
+ */
 type Withheld = "nothing" | "positions" | "history";
 
 describe.each([
@@ -25,7 +28,11 @@ describe.each([
 
   it("serves through a restarted member after it has caught up", async () => {
     let withheld: Withheld = "nothing";
-    /** Adds a million to the round that the Byzantine member reports. */
+    /**
+     * Rewrites a frame in transit in which a member reports the newest rounds that it knows. If the sender is the Byzantine
+     * member, a million is added to its own round. Returns undefined if the test currently withholds such frames from the
+     * receiver. Other frames pass unchanged.
+     */
     const alter = (frame: Uint8Array, from: number, to: number): Uint8Array | undefined => {
       const message = frame[0] === HEADS ? decodeMessage(frame, replicas) : undefined;
       if (message?.kind !== HEADS) return frame;

@@ -97,20 +97,38 @@ it(
   TEST_MS,
 );
 
-/** CPU time of a process in hundredths of a second. */
+/** Returns the user CPU time of the main thread of a process, in hundredths of a second. */
 const cpuTicks = (pid: number): number =>
-  Number(readFileSync(`/proc/${pid}/stat`, "latin1").split(") ")[1]!.split(" ")[11]);
+  Number(readFileSync(`/proc/${pid}/task/${pid}/stat`, "latin1").split(") ")[1]!.split(" ")[11]);
+
+/**
+ * Resolves when the first replica is inside a long command, or when `reply` has arrived. The replica is inside one if it works for
+ * 0.1 s without answering a `PING`. CPU time alone is no proof, because the replica also works for its other clients.
+ */
+async function untilBlocked(cluster: ProcessCluster, probe: RespClient, reply: Promise<unknown>): Promise<void> {
+  const pid = cluster.process(0).pid!;
+  let isOver = false;
+  void reply.then(() => (isOver = true));
+  while (!isOver) {
+    const before = cpuTicks(pid);
+    let isAnswered = false;
+    void probe.run("PING").then(() => (isAnswered = true));
+    for (; !isAnswered; await pause(5)) if (cpuTicks(pid) >= before + 10) return;
+  }
+}
 
 // A stopped process stands for a loaded machine: the other replicas see no difference.
 it.runIf(process.platform === "linux")(
   "a replica that stays in one command for longer than all time-outs loses no link and no client",
   async () => {
     const cluster = await startCluster();
-    const client = await connect(cluster, 0);
+    const [client, probe] = [await connect(cluster, 0), await connect(cluster, 0)];
+    const loop = (count: number): string[] => script(`for i = 1, ${count} do local a = i % 7.5 end return 1`);
     await besideOtherClients(cluster, async () => {
-      const before = cpuTicks(cluster.process(0).pid!);
-      const reply = client.run(...script("for i = 1, 3e7 do local a = i % 7.5 end return 1"));
-      while (cpuTicks(cluster.process(0).pid!) < before + 15) await pause(5);
+      // The first script of a replica is slow even if it is short, and would be mistaken for the long command.
+      expect(await client.run(...loop(1e6))).toBe(":1");
+      const reply = client.run(...loop(3e7));
+      await untilBlocked(cluster, probe, reply);
       cluster.process(0).kill("SIGSTOP");
       await pause(12_000);
       cluster.process(0).kill("SIGCONT");

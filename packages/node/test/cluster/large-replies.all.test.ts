@@ -1,4 +1,5 @@
-// A server needs memory of its own to convert a reply. Each way to a client gets the replies that grow most by that.
+// A server needs additional memory to convert a reply. These tests send the replies that grow most in that conversion through
+// each client interface.
 import { once } from "node:events";
 import { RespClient } from "@quorate/test-kit";
 import { type ProcessCluster, startProcessCluster } from "@quorate/test-kit/process-cluster";
@@ -10,7 +11,10 @@ type Words = readonly string[];
 const TEST_MS = 120_000;
 const repeated = <Item>(count: number, item: Item): Item[] => new Array(count).fill(item);
 
-/** Each reply is near the limit for one command. */
+/**
+ * The read commands under test, by a description of their replies. Each reply is close to the size limit for the reply to one
+ * command.
+ */
 const READS: Readonly<Record<string, Words>> = {
   "control characters and a wide character": ["MGET", "wide", ...repeated(3, "zeros")],
   "many short binary values": ["SRANDMEMBER", "binary", "-500000"],
@@ -27,7 +31,7 @@ beforeAll(async () => {
   await client.run("EVAL", "redis.call('SET', 'wide', '\\226\\130\\172') redis.call('SADD', 'binary', '\\255')", "0");
 }, TEST_MS);
 
-/** The replica may refuse the request, or close the connection. */
+/** Posts a request to the first replica, and asserts that it succeeds, is refused as too large, or has its connection closed. */
 async function post(path: string, body: object): Promise<void> {
   const request = { method: "POST", headers: { "Content-Type": "application/json" }, body: JSON.stringify(body) };
   const response = await fetch(cluster.httpUrl(0) + path, request).catch(() => undefined);

@@ -18,13 +18,22 @@ const MEMBERS = scaled({ small: 0, all: 5000, long: 20_000 });
 const HEAP_MIB = 512;
 const ATTACKERS = 3;
 const WRITERS = 4;
-/** The attackers use database 0, and may empty it. */
+/**
+ * The Redis database of the clients whose writes must not be lost. The clients that send worst-case commands use database 0, and
+ * may empty it, so it must be a different one.
+ */
 const WRITERS_DATABASE = "1";
 const REPLY_MS = 15_000;
-/** A replica that starts has to apply what the attackers did meanwhile, and they do not wait for it. */
+/**
+ * How long a restarted replica may take to become ready. The limit is high because the replica must apply all worst-case commands
+ * that ran while it was down, and the clients keep sending more.
+ */
 const READY_MS = 600_000;
 const PAGE = 5000;
-/** Commands of the server that read much, or that once ended the process. */
+/**
+ * The hostile commands of this test that the Redis server answers itself, without the state machine. Each of them reads much
+ * data, or crashed the process in an earlier version.
+ */
 const SERVER_COMMANDS: readonly Words[] = [
   ["INFO", "all"],
   ["INFO", "everything"],
@@ -38,7 +47,10 @@ const SERVER_COMMANDS: readonly Words[] = [
   ["CLUSTER", "SLOTS"],
   ["FLUSHDB"],
 ];
-/** These reach the data of the writers. */
+/**
+ * Whether the clients that send worst-case commands may use this command. The excluded commands would affect another database, in
+ * which the test checks that no write is lost.
+ */
 const isAllowed = (name: string): boolean => !["flushall", "swapdb", "move"].includes(name);
 
 it(
@@ -75,7 +87,7 @@ it(
   RUN_MS + 2 * READY_MS,
 );
 
-/** Kills a replica, starts it again, and continues with the next one. Returns the number of kills. */
+/** Kills and restarts one random replica after another until `isOver` returns true. Returns the number of kills. */
 async function killInTurn(cluster: ProcessCluster, chance: Chance, isOver: () => boolean): Promise<number> {
   let kills = 0;
   for (; !isOver(); kills++) {
@@ -97,13 +109,16 @@ function endOf(cluster: ProcessCluster, replica: number): string | undefined {
   return `r${replica + 1} ended with ${exitCode ?? signalCode}: ${log.slice(-3000)}`;
 }
 
-/** Lines of the log about a replica that failed, or that did not trust its data after a kill. */
+/** Returns the error lines in a replica's log. They show that the replica failed, or did not trust its data after a kill. */
 function failuresOf(cluster: ProcessCluster, replica: number): readonly string[] {
   const log = readFileSync(join(cluster.directoryOf(replica), "log.jsonl"), "utf8");
   return log.split("\n").filter((line) => line.includes('"level":"error"'));
 }
 
-/** Runs legal commands. An ECHO behind each tells where its reply ends, so that no client has to parse it. */
+/**
+ * A client that sends valid commands with worst-case arguments. After each command it sends an ECHO, whose reply marks the end of
+ * the command's reply, so that it need not parse that reply.
+ */
 class Attacker {
   answered = 0;
   readonly #cluster: ProcessCluster;
@@ -175,9 +190,9 @@ async function answered(socket: Socket, commands: readonly Words[]): Promise<voi
   });
 }
 
-/** Appends increasing numbers to a list. None is sent twice. */
+/** A client that appends increasing numbers to a list. It never sends a number twice. */
 class Writer {
-  /** The acknowledged ones. */
+  /** The numbers whose append was acknowledged. */
   readonly numbers: number[] = [];
   slowestMs = 0;
   /** Errors that neither a killed replica nor a missing quorum explains. */
@@ -216,7 +231,10 @@ class Writer {
     throw new Error(reply);
   }
 
-  /** Acknowledged numbers that a replica does not have. Throws if they are in disorder, or if any number is there twice. */
+  /**
+   * Reads the list to which this writer appends numbers, and returns the acknowledged numbers that are missing from it on the
+   * given replica. Throws if the acknowledged numbers are out of order, or if any number occurs twice.
+   */
   async lost(replica: number): Promise<readonly number[]> {
     const client = await this.#connect(replica);
     const found: number[] = [];

@@ -66,9 +66,9 @@ describe("a cluster of three", () => {
     await waitUntil(() => !made.replica(2).ready().ready);
     expect(await write(made.replica(2), "SET lost 1")).toMatchObject({ kind: "refused", reason: "no-quorum" });
     expect(await read(made.replica(2), "GET lost")).toMatchObject({ kind: "refused", reason: "no-quorum" });
-    const { findings, healthy } = made.replica(2).explain();
+    const { diagnostics, healthy } = made.replica(2).explain();
     expect(healthy).toBe(false);
-    expect(findings[0]?.members).toEqual(expect.arrayContaining(["r1", "r2"]));
+    expect(diagnostics[0]?.members).toEqual(expect.arrayContaining(["r1", "r2"]));
     expect(valueIn(await write(made.replica(0), "SET kept 1"))).toMatchObject({ text: "OK" });
     made.links.rejoin(2);
     await made.ready();

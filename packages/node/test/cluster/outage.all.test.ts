@@ -14,7 +14,7 @@ const LARGE = "x".repeat(1_000_000);
 const dataOf = (cluster: ProcessCluster, index: number): string => join(cluster.directoryOf(index), "data");
 const copyOf = (cluster: ProcessCluster, index: number): string => join(cluster.directoryOf(index), "after-outage");
 
-/** The lock is a socket, which cannot be copied. */
+/** Copies a data directory, except for its lock, which is a socket and cannot be copied. */
 const copy = (from: string, to: string): void =>
   cpSync(from, to, { recursive: true, filter: (path) => path !== join(from, "lock") });
 
@@ -33,7 +33,11 @@ async function isFlushed(cluster: ProcessCluster, index: number): Promise<boolea
   return storage.flushedIndex === commitIndex;
 }
 
-/** A log deletes a segment when it is 512 rounds older than a checkpoint, and a checkpoint follows after 64 MiB of blocks. */
+/**
+ * Kills the replica r3, and writes until r1 and r2 have deleted the first segment of their block logs, so that r3 is too far
+ * behind to catch up from blocks. This needs both many rounds and much data: a segment is deleted when it is 512 rounds older
+ * than a checkpoint, and a checkpoint is written after 64 MiB of blocks.
+ */
 async function leaveBehind(cluster: ProcessCluster): Promise<void> {
   const client = await RespClient.connect(cluster.redisPort(R1));
   const set = async (key: string, value: string) => expect(await client.run("SET", key, value)).toBe("OK");

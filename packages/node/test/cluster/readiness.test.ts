@@ -70,7 +70,7 @@ it("a replica that lost its disk explains itself without a sign-in, and offers n
   rmSync(cluster.directoryOf(0), { recursive: true });
   expect((await cluster.start(0)).backup()).toBeUndefined();
   expect(await (await get("/v1/explain")).json()).toMatchObject({
-    findings: [{ what: expect.stringContaining("has lost its disk") }],
+    diagnostics: [{ what: expect.stringContaining("has lost its disk") }],
   });
   for (const path of ["/readyz", "/v1/status", "/v1/kv/a", "/v1/backup"]) expect((await get(path)).status).toBe(503);
 });

@@ -9,7 +9,10 @@ import { volatileFiles } from "../../../replica/test/disk/log/volatile-files.ts"
 import { createLocalCluster } from "../../src/run/local-cluster.ts";
 import { replyValue, within, write } from "../power/requests.ts";
 
-/** Open files and mappings in a folder, and active timers and handles. */
+/**
+ * Returns the resources that this process holds: its open files and memory mappings in a folder, and the number of its active
+ * timers and handles.
+ */
 function held(directory: string): { readonly files: string[]; readonly maps: string[]; readonly awake: number } {
   const files: string[] = [];
   for (const handle of readdirSync("/proc/self/fd")) {

@@ -14,10 +14,16 @@ import { allModules } from "../../src/services/services.ts";
 import { run } from "../cli/run.ts";
 
 const KEYS = 20;
-/** Each value fills a piece of the backup. */
+/**
+ * The size of each test value. A backup is read in pieces, and a value of this size fills a whole piece, so that the backup has
+ * many pieces.
+ */
 const VALUE_BYTES = 100_000;
 
-/** Returns the folder of the only member of a restored cluster. */
+/**
+ * Backs up a small cluster, and restores the backup as a new cluster with one member. Returns the folder of that member, which
+ * has not been started yet.
+ */
 async function restoredFolder(): Promise<string> {
   const old = (await startCluster({ replicas: 1 })).replica(0);
   for (let key = 0; key < KEYS; key++) await call(old, "SETRANGE", `k${key}`, VALUE_BYTES - 1, "x");

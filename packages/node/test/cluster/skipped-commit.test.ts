@@ -16,7 +16,11 @@ const broken = (): never => {
 };
 const modules = [defineModule({ name: "bad", commands: { run: broken } })];
 
-/** Stops a quorum with the command, and starts all replicas with the name that `nameOf` takes from their log. */
+/**
+ * Runs the command `line`, which crashes a quorum of replicas. Then restarts all replicas with the option that skips the commit
+ * or the unit of work that caused the crash. `nameOf` derives the value of that option from the logged error. Returns a restarted
+ * replica.
+ */
 async function skipAfter(
   line: string,
   nameOf: (facts: { commit: number; work: string }) => string,
@@ -47,7 +51,7 @@ it("a command that stops a quorum can be skipped with its commit", async () => {
 
 it("a timer that stops a quorum can be skipped by the name in the log, and is suspended", async () => {
   const replica = await skipAfter("TIMER.SET job 1 BAD.RUN", ({ work }) => work);
-  expect(replica.explain().findings.map(({ kind }) => kind)).toContain("work-suspended");
+  expect(replica.explain().diagnostics.map(({ kind }) => kind)).toContain("work-suspended");
   expect(await write(replica, "WORK.DROP 1")).toMatchObject({ reply: { value: 1 } });
   expect(await write(replica, "TIMER.GET job")).toMatchObject({ reply: { kind: "null" } });
 });

@@ -44,7 +44,7 @@ async function until(condition: () => boolean): Promise<void> {
   while (!condition()) await advance(50);
 }
 
-/** The distinct answers of `ready` during this time. */
+/** Polls a replica for `ms` on whether it is ready, and returns the distinct answers. */
 async function readinessFor(ms: number, replica: RunningReplica): Promise<readonly boolean[]> {
   const seen = new Set<boolean>();
   for (let waited = 0; waited < ms; waited += 250) {
@@ -87,9 +87,9 @@ it("a replica is not ready while its commands wait without a commit, and is read
   expect(await request(replica, "/readyz")).toMatch(/^503 .*commands wait, and nothing was committed for \d+ s/);
   expect(await request(replica, "/livez")).toMatch(/^200 /);
   expect(Math.max(...stalled.mock.calls.flat())).toBeGreaterThan(2 * STALL_MS);
-  const [finding] = replica.explain().findings;
-  expect(finding).toMatchObject({ kind: "undecided", severity: "critical", members: ["r2", "r3"] });
-  expect(finding!.what).toContain("r2 is connected, but has sent no block since round");
+  const [diagnostic] = replica.explain().diagnostics;
+  expect(diagnostic).toMatchObject({ kind: "undecided", severity: "critical", members: ["r2", "r3"] });
+  expect(diagnostic!.what).toContain("r2 is connected, but has sent no block since round");
 
   release();
   await until(() => replica.ready().ready);
@@ -105,7 +105,7 @@ it("a replica is not ready while its reads wait without a commit, and a tick mak
   hold((from) => from > 0);
   void read(replica, "GET a");
   await until(() => !replica.ready().ready);
-  expect(replica.explain().findings[0]).toMatchObject({ kind: "undecided" });
+  expect(replica.explain().diagnostics[0]).toMatchObject({ kind: "undecided" });
   release();
   await until(() => replica.ready().ready);
   expect(replica.status().appliedIndex).toBeGreaterThan(appliedIndex);
@@ -118,12 +118,12 @@ it("an observer is not ready while its commands wait, although it is up to date"
   hold((_, frame) => frame[0] === BLOCK_KIND);
   void write(observer, "SET a 1");
   await until(() => observer.ready().why.startsWith("commands wait"));
-  expect(observer.explain().findings[0]).toMatchObject({ what: expect.stringContaining("supply no commit") });
+  expect(observer.explain().diagnostics[0]).toMatchObject({ what: expect.stringContaining("supply no commit") });
   release();
   await until(() => observer.ready().ready);
 });
 
-it("a replica stays ready during a long command, also while slower members still run it", async () => {
+it("a replica stays ready during a long command, even while slower members still run it", async () => {
   let blockedMs = 0;
   const slow: Module = {
     name: "slow",

@@ -1,7 +1,10 @@
 import { createHash } from "node:crypto";
 import type { ProcessCluster } from "@quorate/test-kit/process-cluster";
 
-/** Hashes of the whole states. Replicas that have applied different commits have different ones. */
+/**
+ * Returns one string for each replica, with its commit index and a hash of its whole state. The strings are equal only if the
+ * replicas have the same state at the same commit.
+ */
 export async function stateHashesOf(cluster: ProcessCluster): Promise<readonly string[]> {
   const all: string[] = [];
   for (let replica = 0; replica < cluster.size; replica++) {

@@ -21,7 +21,7 @@ const READY_MS = 60_000;
 const LIMITS = { gcDepth: 24, weakDepth: 12, checkpointCommits: 32 };
 const RESTORED = "restored the state of a peer's snapshot";
 
-/** The state: large values under few keys, and small values under many. */
+/** The data that the test writes and expects: large values under a few keys, and small values under many keys. */
 class Content {
   readonly values = new Map<string, string>();
   #step = 0;
@@ -57,7 +57,7 @@ class Content {
   }
 }
 
-/** The number of the oldest segment that the member has not reclaimed. */
+/** Returns the number of the oldest segment of a member's block log that the member has not deleted yet. */
 const oldestSegment = (cluster: LocalCluster, index: number): number =>
   Number.parseInt(readdirSync(join(cluster.directoryOf(index), "log-1")).sort()[0]!, 10);
 
@@ -152,7 +152,7 @@ describe.each([
   });
 });
 
-/** Stops all replicas at the same commit, and compares their states. */
+/** Stops all replicas at the same commit, and asserts that their states have the same digest. */
 async function sameDigests(cluster: LocalCluster): Promise<void> {
   const { genesis } = cluster;
   const replicas = cluster.replicas.map((_, index) => cluster.replica(index));

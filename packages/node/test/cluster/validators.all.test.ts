@@ -8,7 +8,7 @@ const KILLED = [
   [0, 4, 9],
   [1, 5, 8],
 ];
-/** In each phase. */
+/** The number of acknowledged writes that the test waits for before it goes on to kill or restart the next members. */
 const WRITES = scaled({ small: 30, all: 30, long: 300 });
 
 it("ten validators lose no write while three are killed, return, and replace three others in the quorum", {

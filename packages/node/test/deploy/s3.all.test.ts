@@ -13,7 +13,7 @@ import { atEnd, freePorts, RespClient, temporaryDirectory, waitUntil } from "@qu
 import { installSeaweedfs, S3_KEY as KEY, startSeaweedfs } from "@quorate/test-kit/seaweedfs";
 import { beforeAll, describe, expect, it, vi } from "vitest";
 import { start } from "../cli/run.ts";
-import { createFounders, formed, TOKENS, valueAt } from "../members/founders.ts";
+import { createInitialMembers, formed, TOKENS, valueAt } from "../members/initial-members.ts";
 
 const ROOT = fileURLToPath(new URL("../../../..", import.meta.url));
 const WEED = installSeaweedfs();
@@ -117,30 +117,30 @@ describe.runIf(WEED !== undefined)("with SeaweedFS", () => {
     expect(await (await startMember(join(dir, "new/b"))).client.run("GET", "a")).toContain("swordfish");
   });
 
-  it("founders start with an encrypted backup from S3, and make their own backups there", async () => {
+  it("initial members start with an encrypted backup from S3, and make their own backups there", async () => {
     const env = { ...KEY, AWS_ENDPOINT_URL: endpoint, QUORATE_ENCRYPTION_VARIABLE: "KEYS", KEYS: "7".repeat(64) };
-    const [old, cluster] = [await formed("a"), await createFounders({ inProcess: true, env })];
-    const backup = ["backup", "s3://backups/founders/last", "--url", old.url("a"), "--token", TOKENS.admin];
+    const [old, cluster] = [await formed("a"), await createInitialMembers({ inProcess: true, env })];
+    const backup = ["backup", "s3://backups/initial/last", "--url", old.url("a"), "--token", TOKENS.admin];
     expect((await quorate(backup, env)).code).toBe(0);
-    await objects.write({ bucket, key: "founders/junk" }, [Buffer.from("junk\n")]);
+    await objects.write({ bucket, key: "initial/junk" }, [Buffer.from("junk\n")]);
     for (const [key, code, message] of [
       ["", 7, "of one backup"],
-      ["none", 3, "s3://backups/founders/none has no backup"],
-      ["junk", 8, "s3://backups/founders/junk"],
+      ["none", 3, "s3://backups/initial/none has no backup"],
+      ["junk", 8, "s3://backups/initial/junk"],
     ] as const) {
-      const flags = ["--join-founders", `a=${cluster.peer("a")}`, "--join-restore", `s3://backups/founders/${key}`];
+      const flags = ["--join-members", `a=${cluster.peer("a")}`, "--join-restore", `s3://backups/initial/${key}`];
       expect(await cluster.start("a", ...flags).code).toBe(code);
       expect(cluster.logOf("a")).toContain(message);
     }
-    expect(readdirSync(cluster.path("a")).sort()).toEqual(["founding.json", "key.pem"]);
+    expect(readdirSync(cluster.path("a")).sort()).toEqual(["bootstrap.json", "key.pem"]);
     for (const name of "abc")
-      cluster.start(name, "--join-restore", "s3://backups/founders/last", "--backup-s3-url", "s3://backups/founders");
+      cluster.start(name, "--join-restore", "s3://backups/initial/last", "--backup-s3-url", "s3://backups/initial");
     await cluster.ready("abc");
     for (const name of "abc") {
       expect(await valueAt(cluster, name)).toBe('"kept"\n');
       await cluster.logs(name, /made a backup/);
     }
-    expect(await keysIn(`founders/${cluster.clusterOf("a")}/`)).toHaveLength(3);
+    expect(await keysIn(`initial/${cluster.clusterOf("a")}/`)).toHaveLength(3);
   });
 
   it("a command names TMPDIR if it cannot write there", async () => {

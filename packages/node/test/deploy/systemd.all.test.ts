@@ -7,7 +7,7 @@ import { EXIT } from "../../src/cli/base/exit-code.ts";
 
 const UNIT = readFileSync(new URL("../../../../deploy/systemd/quorate.service", import.meta.url), "utf8");
 const analyze = (...args: string[]) => spawnSync("systemd-analyze", args, { encoding: "utf8" });
-/** Older versions cannot rate a file. */
+/** Whether systemd 250 or newer is installed. Older versions cannot rate the security exposure of a unit file. */
 const hasSystemd = Number(/\d+/.exec(analyze("--version").stdout ?? "")?.[0]) >= 250;
 
 describe("the unit for systemd", () => {

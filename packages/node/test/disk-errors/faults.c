@@ -216,3 +216,20 @@ int unlink(const char *path) {
   if (!is_below_root(path)) return REAL(unlink)(path);
   return leave(enter("remove", path, EIO) ? -1 : REAL(unlink)(path));
 }
+
+/** Node.js 24 removes files with this function, whose own call of `unlink` stays inside the C library. */
+int remove(const char *path) {
+  if (!is_below_root(path)) return REAL(remove)(path);
+  return leave(enter("remove", path, EIO) ? -1 : REAL(remove)(path));
+}
+
+// The builds of Node.js differ in the names by which they call the C library: with the suffix 64, without it, or with a check of
+// the arguments. On a 64-bit system, all these names mean the same function.
+#define ALIAS(name, target) typeof(name) name __attribute__((alias(#target)))
+ALIAS(open, open64);
+ALIAS(pwrite, pwrite64);
+ALIAS(pwritev, pwritev64);
+ALIAS(ftruncate, ftruncate64);
+ALIAS(scandir, scandir64);
+
+int __open_2(const char *path, int flags) { return open64(path, flags, 0); }

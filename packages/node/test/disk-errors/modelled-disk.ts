@@ -21,15 +21,21 @@ import { startProcess, temporaryDirectory } from "@quorate/test-kit";
 const PAGE_BYTES = 4096;
 const FOLDER_MODE = 0o040000;
 
-/** The library needs Linux and a compiler. */
+/**
+ * Whether this host can inject disk faults. The tests do so by preloading a library, compiled from faults.c, which needs Linux
+ * and a C compiler.
+ */
 export const CAN_INJECT: boolean = process.platform === "linux" && spawnSync("cc", ["--version"]).status === 0;
 
 export interface Fault {
-  /** A pattern of the shell for the names of calls. */
+  /**
+   * A shell glob pattern that selects the file system calls which may fail. It is matched against the kind and the path of a
+   * call, as in `sync /data/*`.
+   */
   readonly pattern: string;
-  /** Which of the calls with that pattern fails, from 1; 0 for none. */
+  /** Which of the file system calls that match `pattern` fails, counted from 1. With 0, no call fails. */
   readonly nth: number;
-  /** What the calls after it do. */
+  /** What happens to the file system calls that follow the failed one: they succeed, fail too, or block. */
   readonly later: "succeed" | "fail" | "block";
 }
 
@@ -37,16 +43,16 @@ export const NO_FAULT: Fault = { pattern: "*", nth: 0, later: "succeed" };
 
 export interface Call {
   readonly unixMs: number;
-  /** `ok`, or the name of the error. */
+  /** The result of the call: `ok`, or the name of the error. */
   readonly result: string;
   /** The kind of the call, and its path on the disk: `sync /r1/data/epochs`. */
   readonly name: string;
 }
 
-/** A file or a folder. */
+/** The model of a file or a folder, with its content both in the page cache and on the device. */
 class Inode {
   readonly mode: number;
-  /** The names of a folder on the device. */
+  /** For a folder, the entries that have been synced to the simulated device, and so would survive a power loss, keyed by name. */
   names = new Map<string, Inode>();
   readonly #cached = new Map<number, Buffer>();
   readonly #dirty = new Set<number>();
@@ -88,7 +94,10 @@ class Inode {
     if (succeeds) this.#durableSize = this.#size;
   }
 
-  /** Creates the file or the folder as the device has it. */
+  /**
+   * Writes this modelled file or folder to the real file system at `path`, as a power loss would leave it: with only the content
+   * that has been synced to the simulated device.
+   */
   restore(path: string): void {
     if ((this.mode & FOLDER_MODE) !== 0) {
       mkdirSync(path, { mode: this.mode & 0o777 });
@@ -102,7 +111,10 @@ class Inode {
   }
 }
 
-/** Compiles faults.c, and returns the path of the library. */
+/**
+ * Compiles faults.c, the library that is preloaded into a process to log its file system calls and make one of them fail. Returns
+ * the path of the library.
+ */
 export function compileFaults(): string {
   const library = join(temporaryDirectory("faults"), "faults.so");
   const source = fileURLToPath(new URL("faults.c", import.meta.url));
@@ -112,12 +124,12 @@ export function compileFaults(): string {
 
 export class ModelledDisk {
   readonly root: string;
-  /** A folder beside the disk. */
+  /** A temporary folder for files that are not on the modelled disk, and so are not affected by its faults. */
   readonly outside: string = realpathSync(temporaryDirectory("disk"));
   readonly #library: string;
   readonly #journal = join(this.outside, "journal");
   readonly #armed = join(this.outside, "armed");
-  /** By their numbers in the real file system. */
+  /** The modelled files and folders, keyed by their inode numbers in the real file system. */
   readonly #inodes = new Map<string, Inode>();
   #top: Inode | undefined;
 
@@ -127,7 +139,10 @@ export class ModelledDisk {
     mkdirSync(this.root);
   }
 
-  /** Begins the model with the present files, as if a program had just written them, with or without syncs. */
+  /**
+   * Initializes the model of the disk from the real files that exist now, as if a program had just written them. `state` says
+   * whether they count as synced, and so survive a simulated power loss.
+   */
   adopt(state: "synced" | "unsynced"): void {
     const read = (path: string): Inode => {
       const status = lstatSync(path, { bigint: true });
@@ -144,7 +159,10 @@ export class ModelledDisk {
     this.#top = read(this.root);
   }
 
-  /** Starts a process on the disk. Call `follow` after its end, and before the next one starts. */
+  /**
+   * Starts a process whose file system calls are logged, and in which the given fault makes one of them fail. After the process
+   * has exited, and before the next one starts, call `follow` to update the model of the disk from that log.
+   */
   run(command: readonly string[], { later, nth, pattern }: Fault): ChildProcess {
     const env = {
       TMPDIR: process.env["TMPDIR"],
@@ -161,12 +179,18 @@ export class ModelledDisk {
     return startProcess(command, { env, stdio: ["ignore", "ignore", "pipe"] });
   }
 
-  /** Calls count from now on. */
+  /**
+   * Enables the fault of the running process. The fault makes the n-th matching file system call fail, and only the calls from
+   * now on are counted.
+   */
   arm(): void {
     writeFileSync(this.#armed, "");
   }
 
-  /** Applies the journal of a process that has ended, and returns its counted calls. */
+  /**
+   * Updates the model of the disk from the log of file system calls that an exited process has left. Returns the calls that the
+   * process made after `arm` had enabled its fault.
+   */
   follow(): readonly Call[] {
     const journal = existsSync(this.#journal) ? readFileSync(this.#journal) : Buffer.alloc(0);
     for (const path of [this.#journal, this.#armed]) rmSync(path, { force: true });
@@ -189,7 +213,10 @@ export class ModelledDisk {
     return calls;
   }
 
-  /** Replaces the files by those of the device. No process may run on the disk. */
+  /**
+   * Simulates a power loss: replaces the real files by the content that, according to the model, has been synced to the device.
+   * No process may be using the files.
+   */
   losePower(): void {
     rmSync(this.root, { recursive: true });
     this.#top!.restore(this.root);

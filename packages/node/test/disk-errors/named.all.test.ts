@@ -20,7 +20,7 @@ describe.runIf(CAN_INJECT)("errors of the disk", () => {
       once("open */lock.mdb"),
     );
     expect(status).toBe(1);
-    expect(stderr).toMatch(/quorate: open the state in .*state-1: EMFILE.*raise the limit of open files/);
+    expect(stderr).toMatch(/quorate: open the state in .*state-1: EMFILE.*raise the open file limit/);
   });
 
   it.for([
@@ -30,7 +30,8 @@ describe.runIf(CAN_INJECT)("errors of the disk", () => {
   ])("a replica exits with advice if %s of a flush fails", async ([, pattern]) => {
     const { status, stderr } = await SCENARIOS["writes with a flush"](await Trial.create(library), once(pattern!));
     expect(status).toBe(1);
-    expect(stderr).toMatch(/quorate: \w+ the state/);
+    // After a failed header, LMDB also refuses reads. Such a read can fail before the writer's thread has reported its error.
+    expect(stderr).toMatch(/quorate: (\w+ the state|use the data directory .*MDB_PANIC.*check the device)/);
   });
 
   it("a replica keeps its later writes after a failed sync of its log, a restart and a loss of power", async () => {

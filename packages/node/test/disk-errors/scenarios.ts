@@ -1,5 +1,6 @@
-// What the sweep interrupts. Each scenario runs one process with the fault. If that process fails, the scenario repeats the command
-// on the same page cache, as a service manager does. Then the power fails, and the replica must start with all its data.
+// The scenarios into which the sweep injects disk faults. Each scenario runs one process with the fault. If that process fails,
+// the scenario repeats the command on the same page cache, as a service manager does. Then the power fails, and the replica must
+// start with all its data.
 //
 // Most scenarios have one member, so that no peer can hide a loss.
 import { readdirSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
@@ -12,15 +13,25 @@ import { type Call, type Fault, NO_FAULT } from "./modelled-disk.ts";
 import { type Ended, expectNoCorruption, type Member, serve, succeed, type Trial, type Victim } from "./trial.ts";
 
 export interface Outcome extends Ended {
-  /** The calls that belong to the scenario, without those of the stop that follows it. */
+  /**
+   * The file system calls of this run that the test will make fail, one in each further run. These are the calls of the scenario
+   * itself, without those of the shutdown that follows it.
+   */
   readonly swept: readonly Call[];
 }
 
 export type Scenario = (trial: Trial, fault: Fault) => Promise<Outcome>;
 
-/** Larger than a page, so that the next write does not make a dropped page dirty again by chance. */
+/**
+ * The size of a test value. After a failed sync, Linux drops the affected pages, and they reach the disk only if they are written
+ * again. With values smaller than a page, the next write could rewrite all these pages by chance, and so hide the loss from the
+ * test. Therefore a value is larger than a page.
+ */
 const VALUE_BYTES = 5_000;
-/** So many values of this size start a flush of the state at once, and fill a segment of the log. */
+/**
+ * The number and the size of the values of a bulk write. They are enough to trigger a flush of the state immediately, and to fill
+ * a segment of the log.
+ */
 const BULK = { count: 40, bytes: 230_000 };
 const SHORT_LOG = { gcDepth: 24, weakDepth: 12, checkpointCommits: 32 };
 
@@ -29,7 +40,10 @@ const membersFlag = (members: readonly Member[]): readonly string[] => [
   members.map(({ name, peer }) => `${name}=${peer}`).join(","),
 ];
 
-/** Creates a cluster whose replicas soon delete old blocks. */
+/**
+ * Creates the files of a cluster whose limits are so low that its replicas delete old blocks from their block logs after a few
+ * commits.
+ */
 export async function createCluster(directory: string, members: readonly Member[]): Promise<void> {
   await succeed("init", "--dir", directory, ...membersFlag(members));
   const made = readGenesis(readFileSync(join(directory, "genesis.json"), "utf8"), directory);
@@ -41,7 +55,10 @@ export async function createCluster(directory: string, members: readonly Member[
   }
 }
 
-/** Returns the words of a `quorate restore` with the backup of some acknowledged writes. */
+/**
+ * Makes some acknowledged writes on a source cluster and backs it up. Returns the arguments of the `quorate restore` command for
+ * that backup.
+ */
 export async function prepareRestore(trial: Trial): Promise<readonly string[]> {
   const [first, source] = trial.members;
   const [directory, backup] = [join(trial.disk.outside, "source"), join(trial.disk.root, "backup")];
@@ -59,7 +76,10 @@ function filesIn(directory: string): Readonly<Record<string, string>> {
   return Object.fromEntries(names.map((name) => [name, contentOf(join(directory, name))]));
 }
 
-/** Runs a verb that creates a cluster. Returns the folder of the cluster too. */
+/**
+ * Runs a `quorate` subcommand that creates a cluster, while `fault` makes one file system call fail. Then checks that the
+ * cluster's files survive a simulated power loss. Returns the outcome of the process, and the folder of the cluster.
+ */
 async function create(trial: Trial, words: readonly string[], fault: Fault): Promise<[Outcome, string]> {
   const { disk } = trial;
   let directory = join(disk.root, "new", "cluster");
@@ -79,14 +99,20 @@ async function create(trial: Trial, words: readonly string[], fault: Fault): Pro
 }
 
 interface Work {
-  /** Default: a start of the first member. */
+  /** The arguments of the `quorate` command to run. By default, the command starts the first member. */
   readonly words?: readonly string[];
-  /** Runs when the replica is ready. If it is given, it decides from when calls count. */
+  /**
+   * The actions that the test performs once the replica is ready. If they are given, they must enable the disk fault themselves
+   * by calling `arm`. Otherwise the fault is enabled from the start of the process.
+   */
   readonly steps?: (victim: Victim) => Promise<void>;
   readonly sweepsStop?: boolean;
 }
 
-/** Runs the first member, whose folder is at the top of the disk. */
+/**
+ * Runs the first member on a simulated disk on which `fault` makes one file system call fail. Then simulates a power loss, and
+ * checks that the member restarts with all its data. The member's folder must be directly in the root of that disk.
+ */
 export async function runReplica(trial: Trial, fault: Fault, work: Work = {}): Promise<Outcome> {
   const { disk, members } = trial;
   const [member] = members;
@@ -121,7 +147,10 @@ export async function writeAndKill(trial: Trial, words: readonly string[]): Prom
   expectNoCorruption(stderr);
 }
 
-/** The first member starts with its first log, and has all acknowledged writes. */
+/**
+ * Starts the first member, and asserts that it has all acknowledged writes, and that it still uses its original block log instead
+ * of starting over as after a lost disk.
+ */
 export async function expectRecovery(trial: Trial, directory: string): Promise<void> {
   const [member] = trial.members;
   const stop = await serve(member.startIn(directory));
@@ -158,15 +187,18 @@ export const SCENARIOS = {
     return outcome;
   },
 
-  /** The joiner becomes the second of two members, so each later write needs its log. */
+  /**
+   * The scenario in which disk faults hit a new replica that joins a cluster. It becomes the second of two members, so every
+   * later write needs this replica to write its block log.
+   */
   async join(trial, fault) {
     const { disk, members } = trial;
-    const [joiner, founder] = members;
-    const directory = join(disk.outside, "founder");
-    await createCluster(directory, [founder]);
-    await serve([...founder.startIn(directory), "--durability", "os"]);
-    await trial.write(founder, 5, VALUE_BYTES);
-    const token = (await succeed("member", "add", joiner.name, "--force", "--url", founder.url))
+    const [joiner, initialMember] = members;
+    const directory = join(disk.outside, "initial");
+    await createCluster(directory, [initialMember]);
+    await serve([...initialMember.startIn(directory), "--durability", "os"]);
+    await trial.write(initialMember, 5, VALUE_BYTES);
+    const token = (await succeed("member", "add", joiner.name, "--force", "--url", initialMember.url))
       .trim()
       .split("\n")
       .at(-1)!;
@@ -175,7 +207,10 @@ export const SCENARIOS = {
     return await runReplica(trial, fault, { words });
   },
 
-  /** The first start of a restored cluster creates the log and the state, and fills the state. */
+  /**
+   * The scenario in which disk faults hit the first start of a replica that was restored from a backup. At this start, the
+   * replica creates its block log and its store, and loads the backup into the store.
+   */
   async "a first start"(trial, fault) {
     const { disk, members } = trial;
     const directory = join(disk.outside, "restored");
@@ -205,7 +240,10 @@ export const SCENARIOS = {
     return await runReplica(trial, fault, { steps });
   },
 
-  /** The member has a log and a state, but the others have deleted the blocks that follow them. */
+  /**
+   * The scenario in which disk faults hit a member during a state transfer. The member has its own block log and store, but needs
+   * a snapshot because the other members have deleted the blocks that it needs next.
+   */
   async "a transfer"(trial, fault) {
     const { disk, members } = trial;
     const [member, ...others] = members;

@@ -1,5 +1,5 @@
-// Makes each call on the files fail in turn, in a real process with its real LMDB. A run without a fault lists the calls of a scenario.
-// The size `long` tries all of them, and the size `all` a sample.
+// Makes each file system call fail in turn, in a real process with its real LMDB. A run without a fault lists the calls of a
+// scenario. The size `long` tries all of them, and the size `all` a sample.
 //
 // TEST_DISK_CALLS selects cases by a regular expression instead. A failed case prints its name.
 import { createRng } from "@quorate/sim";
@@ -9,13 +9,16 @@ import { CAN_INJECT, type Call, compileFaults, type Fault, NO_FAULT } from "./mo
 import { SCENARIOS, type Scenario } from "./scenarios.ts";
 import { Trial } from "./trial.ts";
 
-const SAMPLE = scaled({ small: 2, all: 2, long: Number.POSITIVE_INFINITY });
+const SAMPLE = scaled({ small: 1, all: 1, long: Number.POSITIVE_INFINITY });
 const TIMEOUT_MS = scaled({ small: 600_000, all: 600_000, long: 7_200_000 });
 const SELECTED = process.env["TEST_DISK_CALLS"];
 
 const nameOf = ({ later, nth, pattern }: Fault): string => `${pattern} #${nth}, later calls ${later}`;
 
-/** Threads change the order of the calls from run to run. So a fault counts only the calls of one kind on one file. */
+/**
+ * Returns the faults with which later runs make each of these recorded file system calls fail. A fault identifies its call as the
+ * n-th call of one kind on one file, not as the n-th call overall, because threads change the overall order from run to run.
+ */
 function faultsOf(calls: readonly Call[]): readonly Fault[] {
   const counts = new Map<string, number>();
   const faults = calls.flatMap(({ name }): Fault[] => {

@@ -8,13 +8,13 @@ import { expect } from "vitest";
 import { run, start } from "../cli/run.ts";
 import { type Call, type Fault, ModelledDisk } from "./modelled-disk.ts";
 
-/** A replica that cannot go on must have ended this long after the failed call. */
+/** The time after a failed file system call within which a replica that cannot continue must exit. */
 const EXIT_MS_MAX = 10_000;
 const TIMEOUT_MS = 60_000;
 const MEMBERS_MAX = 3;
 const PORTS = 3;
 
-/** A process that has ended. */
+/** The result of a process that has exited. */
 export interface Ended {
   readonly status: number | NodeJS.Signals;
   readonly stderr: string;
@@ -22,7 +22,7 @@ export interface Ended {
   readonly calls: readonly Call[];
 }
 
-/** The addresses of a member. */
+/** A member of the test's cluster: its name, its addresses, and the command-line flags with which it is started. */
 export class Member {
   readonly name: string;
   readonly peer: string;
@@ -61,7 +61,10 @@ export class Victim {
     child.once("close", (code, signal) => (this.#end = { status: code ?? signal!, unixMs: Date.now() }));
   }
 
-  /** Runs the steps of a scenario until they are done or the process has ended. A step fails if the process closes its servers. */
+  /**
+   * Runs `steps`, the actions of a test against this replica process, until they are done or the process has exited. They may
+   * fail because the process has closed its servers after a disk fault; the process must then exit soon.
+   */
   async during(steps: () => Promise<void>): Promise<void> {
     const attempt = steps().catch((error: unknown) =>
       this.#wait(() => this.#end !== undefined, `an exit after ${String(error)}`, 2 * EXIT_MS_MAX),
@@ -75,7 +78,7 @@ export class Victim {
     if (this.#end !== undefined) throw new Error("the process has ended");
   }
 
-  /** Sends the signal, if there is one, and waits for the end. */
+  /** Sends the signal to the process, if one is given, and waits for the process to exit. */
   async end(signal?: NodeJS.Signals): Promise<Ended> {
     if (signal !== undefined) this.#child.kill(signal);
     await this.#wait(() => this.#end !== undefined, "an exit");
@@ -89,10 +92,13 @@ export class Victim {
 
 export class Trial {
   readonly disk: ModelledDisk;
-  /** The first member runs on the modelled disk. */
+  /** The three members of the test cluster. Only the first one runs on the simulated disk into which faults are injected. */
   readonly members: readonly [Member, Member, Member];
   readonly #command: readonly string[];
-  /** No key is written twice, so a write with an unknown outcome changes none of these. */
+  /**
+   * The value of each key whose write was acknowledged. No key is written twice, so a write with an unknown outcome cannot change
+   * these values.
+   */
   readonly #acknowledged = new Map<string, string>();
   #keys = 0;
 
@@ -136,7 +142,10 @@ export class Trial {
     expect(lost, "acknowledged writes that are lost").toEqual([]);
   }
 
-  /** The process went on and has ended in order, or it has exited in time with the path, the error and advice. */
+  /**
+   * Asserts that a process has handled a disk fault properly. Either it continued and later shut down cleanly, or it exited soon
+   * after the fault, with a message that names the path and the error and gives advice.
+   */
   expectProperEnd({ calls, status, stderr, unixMs }: Ended): void {
     expectNoCorruption(stderr);
     if (status === 0) return;
@@ -148,7 +157,7 @@ export class Trial {
     expect(message, "the path").toContain(this.disk.root);
     // After a failed write of its header, LMDB may refuse a read before it reports the error of the write.
     expect(message, "the error").toMatch(new RegExp(`${failed!.result}|MDB_PANIC`));
-    expect(message, "advice").toMatch(/; (check the device|raise the limit of open files), then \w+/);
+    expect(message, "advice").toMatch(/; (check the device|raise the open file limit), then \w+/);
     expect(unixMs - failed!.unixMs, "milliseconds until the exit").toBeLessThan(EXIT_MS_MAX);
   }
 }
@@ -157,7 +166,7 @@ export function expectNoCorruption(log: string): void {
   expect(log).not.toMatch(/corrupt|cannot be used|cannot be applied|internal error/);
 }
 
-/** Runs a verb in this process, on the real disk. Returns its output. */
+/** Runs a `quorate` subcommand in this process, on the real disk, and asserts that it succeeds. Returns its output. */
 export async function succeed(...words: readonly string[]): Promise<string> {
   const { code, stderr, stdout } = await run(...words);
   expect(code, stderr).toBe(0);

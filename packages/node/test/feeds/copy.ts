@@ -17,7 +17,10 @@ export class FeedDriver extends Driver {
     super({ ...options, modules: [search] });
   }
 
-  /** Reads without a commit, or with one if a deadline is due. */
+  /**
+   * Runs a read-only command, and returns the reply as plain values. It runs as a query, unless a query would have to wait for a
+   * deadline that is due; then it runs in a commit.
+   */
   read(...words: string[]): Plain {
     const reply = this.query(words);
     return plain("kind" in reply ? (reply as Reply) : this.run(...words));
@@ -36,14 +39,14 @@ export class FeedDriver extends Driver {
     });
   }
 
-  /** The entries since the last call. Each line is one transaction. */
+  /** Removes and returns the entries that a feed has gained since the last call, as one line for each transaction. */
   take(name: string): readonly string[] {
     const text = this.feed(name).map(({ words, isLast }) => words.join(" ") + (isLast ? "\n" : "; "));
     this.run("XTRIM", `quorate:feed:${name}`, "MAXLEN", "0");
     return text.join("").split("\n").slice(0, -1);
   }
 
-  /** Throws if an entry fails. */
+  /** Applies the entries of a feed to this machine. Throws if the command of an entry fails. */
   replay(entries: readonly Entry[]): void {
     for (const { words } of entries) {
       if (words[0] === "RESET") for (const key of this.keys(words[1]!)) this.run("DEL", key);
@@ -58,7 +61,7 @@ export class FeedDriver extends Driver {
     return (this.read("KEYS", `${prefix}*`) as string[]).filter((key) => !key.startsWith("quorate:feed:")).sort();
   }
 
-  /** All that a feed copies. */
+  /** Returns everything that a feed copies for the keys with this prefix: their contents and their expiry times. */
   contents(prefix: string): Record<string, unknown> {
     const all = this.keys(prefix).map((key) => [key, this.#contentOf(key), this.read("PEXPIRETIME", key)] as const);
     return Object.fromEntries(all.filter(([, content]) => content !== undefined).map(([key, ...rest]) => [key, rest]));

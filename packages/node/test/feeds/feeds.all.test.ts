@@ -95,7 +95,7 @@ it("a feed stays inside its tenant, and ends with it", () => {
 it.each(["TRIM", "REFUSE"])("a feed with %s stops growing at twice a quota or maxmemory", (policy) => {
   const limits = [
     ["USER.RULES root on nopass +@all ~*", "TENANT.SET shop BYTES 20000", "USER.SET web +@all TENANT shop"],
-    ["EVICTION.SET 20000 noeviction"],
+    ["SETTING.SET memory-limit 20000 noeviction"],
   ];
   for (const lines of limits) {
     const driver = new FeedDriver();
@@ -115,7 +115,11 @@ it.each(["TRIM", "REFUSE"])("a feed with %s stops growing at twice a quota or ma
 const SHOP = ["USER.RULES root on nopass +@all ~*", "TENANT.SET shop", "USER.SET web +@all TENANT shop"];
 const numbers = (count: number): string[] => Array.from({ length: count }, (_, at) => String(at));
 
-/** The flushes of a tenant have no entries in the audit log, whose steps would hide those of the feeds. */
+/**
+ * Returns a test driver for a state machine with a low step limit, which sends its commands as the user of a tenant. The tests
+ * measure the steps that feeds add to commands such as FLUSHDB. Outside of a tenant, these commands would also write to the audit
+ * log, and its steps would hide those of the feeds.
+ */
 function smallTenant(): FeedDriver {
   const driver = new FeedDriver({ config: { stepsPerCommand: 20_000 } });
   for (const line of SHOP) driver.cli(line);
@@ -180,8 +184,8 @@ it("a feed that starts again does not wait for the room of its old entries", () 
 });
 
 it.each([
-  ["maxmemory", "", ["EVICTION.SET 20000 noeviction"]],
-  ["eviction", "", ["EVICTION.SET 20000 allkeys-random"]],
+  ["maxmemory", "", ["SETTING.SET memory-limit 20000 noeviction"]],
+  ["eviction", "", ["SETTING.SET memory-limit 20000 allkeys-random"]],
   ["a quota of bytes", "web", [...SHOP, "TENANT.SET shop BYTES 20000"]],
   ["a quota of steps", "web", [...SHOP, "TENANT.SET shop STEPS 20000"]],
 ])("feeds that trim leave %s to the writers", (_, user, lines) => {
@@ -200,7 +204,7 @@ it.each([
   for (const name of numbers(16)) driver.cli(`FEED.DROP f${name}`);
   driver.cli("DEL a b");
   driver.user = "";
-  expect(driver.cli("EVICTION.GET")).toContain("3) (integer) 0\n4) (integer) 0");
+  expect(driver.cli("SETTING.GET memory-limit")).toContain("3) (integer) 0\n4) (integer) 0");
 });
 
 it("entries that a client adds to the stream of a feed count for its quota", () => {
@@ -254,7 +258,7 @@ it("the gauges count feeds, stopped feeds and entries", async () => {
 });
 
 // Without users, a Byzantine member can state any name.
-it("the owner of a feed is the same after a restart, also if its name is not ASCII", () => {
+it("the owner of a feed is the same after a restart, even if its name is not ASCII", () => {
   const driver = new FeedDriver();
   driver.user = "€";
   driver.cli("FEED.CREATE f PREFIX a");
@@ -272,11 +276,11 @@ it.each(["RENAME quorate:feed:f0 copy", "RENAMENX quorate:feed:f0 copy", "MOVE q
   "%s is refused, because the feed would create its stream again beyond all limits",
   (line) => {
     const driver = new FeedDriver();
-    for (const each of ["EVICTION.SET 20000 noeviction", `SET a0 ${"x".repeat(5000)}`]) driver.cli(each);
+    for (const each of ["SETTING.SET memory-limit 20000 noeviction", `SET a0 ${"x".repeat(5000)}`]) driver.cli(each);
     addFeeds(driver, 1);
     for (let at = 0; at < 100; at++)
       for (const each of [`RENAME a${at % 2} a${(at + 1) % 2}`, line.replace("copy", `copy${at}`)]) driver.cli(each);
-    expect((driver.read("EVICTION.GET") as number[])[2]).toBeLessThan(6000);
+    expect((driver.read("SETTING.GET", "memory-limit") as number[])[2]).toBeLessThan(6000);
     expect(driver.cli(line)).toContain("use COPY");
   },
 );
@@ -306,7 +310,7 @@ it("a feed gets its share of the room that an older feed has filled", () => {
 
 it("eviction leaves the stream of a feed that trims, because its entries do not count for maxmemory", () => {
   const driver = new FeedDriver();
-  for (const line of ["EVICTION.SET 100000 allkeys-random", "FEED.CREATE f PREFIX a"]) driver.cli(line);
+  for (const line of ["SETTING.SET memory-limit 100000 allkeys-random", "FEED.CREATE f PREFIX a"]) driver.cli(line);
   for (const at of numbers(200)) for (const line of ["INCR a", `SET b${at} ${"x".repeat(9000)}`]) driver.cli(line);
   expect(driver.info("f", "length")).toBe(driver.info("f", "entries"));
 });

@@ -60,7 +60,7 @@ it("a connector that is stopped while a server is unreachable does not report th
   ]);
 });
 
-/** Two clusters. The feed `f` of the first has the prefix `a:`. */
+/** Starts a source cluster and a target cluster. The source has the feed `f` for the prefix `a:`. */
 async function startPair(options = "") {
   const ports = [await startOne(), await startOne()];
   const [source, target] = [await RespClient.connect(ports[0]!), await RespClient.connect(ports[1]!)];
@@ -69,7 +69,7 @@ async function startPair(options = "") {
   return { argv, source, target };
 }
 
-/** The samples without their labels and without `quorate_`. */
+/** Fetches the metrics at this URL, and returns their values keyed by name, without labels and without the prefix `quorate_`. */
 async function metricsAt(url: string): Promise<Readonly<Record<string, number>>> {
   const text = await (await fetch(`${url}/metrics`)).text();
   return Object.fromEntries(
@@ -80,7 +80,7 @@ async function metricsAt(url: string): Promise<Readonly<Record<string, number>>>
 it("a connector splits a transaction that exceeds the target's limits, passes a gap, and counts both", async () => {
   const [{ argv, source, target }, [port]] = [await startPair(), await freePorts(1)];
   const [address, options] = [`127.0.0.1:${port}`, ["--accept-gaps", "--metrics"]];
-  await target.run("STEPS.SET", "20000");
+  await target.run("SETTING.SET", "step-limit", "20000");
   await run(...argv, "--catch-up");
   await source.run("SET", "a:lost", "x");
   await source.run("XTRIM", "quorate:feed:f", "MAXLEN", "0");
@@ -102,9 +102,9 @@ it("a connector writes a transaction with a deferred key at once", async () => {
   const { argv, source, target } = await startPair();
   await run(...argv, "--catch-up");
   await source.run("RPUSH", "big", ...Array<string>(3000).fill("x".repeat(1000)));
-  await source.run("STEPS.SET", "20000");
+  await source.run("SETTING.SET", "step-limit", "20000");
   await source.run(..."TXN THEN 3 RENAME big a:big 3 SET a:flag 1".split(" "));
-  await source.run("STEPS.SET", "0");
+  await source.run("SETTING.SET", "step-limit", "0");
   expect(await source.run("XRANGE", "quorate:feed:f", "-", "+", "COUNT", "3")).toContain("DEFER");
   expect((await run(...argv, "--catch-up")).code).toBe(0);
   expect(await target.run("LLEN", "a:big")).toBe(":3000");
@@ -123,9 +123,9 @@ it("a connector keeps back the transaction of a deferred key if the feed stops b
   await send("ann", "SET a:big old", "SETRANGE big 1000000 x", "FEED.CREATE f PREFIX a:");
   await forward();
   // The deferred key waits for steps of the tenant.
-  await send("default", "STEPS.SET 20000", "TENANT.SET shop STEPS 10");
+  await send("default", "SETTING.SET step-limit 20000", "TENANT.SET shop STEPS 10");
   await send("web", "RENAME big a:big");
-  await send("default", "USER.SET ann OFF", "TENANT.SET shop STEPS 0", "STEPS.SET 0");
+  await send("default", "USER.SET ann OFF", "TENANT.SET shop STEPS 0", "SETTING.SET step-limit 0");
   await send("web", "SET a:flag 1");
   expect(await source.run("XRANGE", "quorate:feed:f", "-", "+")).toMatch(/DEFER.*STOP/);
   expect((await forward()).stderr).toContain("has stopped");

@@ -16,7 +16,10 @@ const KEYS = 8;
 const PREFIX = "in:";
 const TIGHT_STEPS = 1500;
 
-/** A quarter of the keys is outside of the feed. */
+/**
+ * Puts the prefix of the test's feed before a word if it is one of the keys k0 to k5. The random commands use the keys k0 to k7,
+ * so a quarter of the keys stays outside of the feed.
+ */
 const placed = (word: string): string => (/^k[0-5]$/.test(word) ? PREFIX + word : word);
 const errorOf = (reply: Reply): string => (reply.kind === "error" ? printReply(reply) : "");
 const counted = (words: Words): Words => [String(words.length), ...words];
@@ -59,7 +62,7 @@ const others: Generator = (chance) => {
   ];
 };
 
-/** The copy of such a key takes several commits. */
+/** A script that fills a key with so many elements that copying it to a feed takes several commits. */
 const FILL = `redis.call('DEL', KEYS[1])
 for at = 1, 400 do
   local word, long = 'v' .. at, string.rep('x', 100)
@@ -111,7 +114,9 @@ it.each(Array.from({ length: SEEDS }, (_, at) => SEED + at))(
       if (!isTight || commands.length === 0) apply(located);
       else
         for (const words of located)
-          for (const each of words[1] === FILL ? [["STEPS.SET", "200000"], words, ["STEPS.SET", "0"]] : [words])
+          for (const each of words[1] === FILL
+            ? [["SETTING.SET", "step-limit", "200000"], words, ["SETTING.SET", "step-limit", "0"]]
+            : [words])
             applyAlone(each);
     };
     const unapplied: Entry[] = [];
@@ -143,7 +148,7 @@ it.each(Array.from({ length: SEEDS }, (_, at) => SEED + at))(
     if (seed % 4 === 0)
       for (const words of [
         ["SETRANGE", "filler", "3970000", "x"],
-        ["EVICTION.SET", "4000000", "volatile-random"],
+        ["SETTING.SET", "memory-limit", "4000000", "volatile-random"],
       ])
         commit([words]);
     for (const commands of commitsOf(chance)) {
@@ -153,7 +158,7 @@ it.each(Array.from({ length: SEEDS }, (_, at) => SEED + at))(
       expect(lastMark === "READY").toBe(isComplete);
       if (isComplete && chance.once(5)) compare();
     }
-    commit([["EVICTION.SET", "0", "noeviction"]]);
+    commit([["SETTING.SET", "memory-limit", "0", "noeviction"]]);
     while (source.info("all", "state") !== "following") commit([]);
     follow();
     compare();
@@ -163,10 +168,13 @@ it.each(Array.from({ length: SEEDS }, (_, at) => SEED + at))(
 
 const LIMIT = 30_000;
 const NAMES = ["f", "g", "h"];
-/** Many small entries precede large ones. */
+/**
+ * A Lua script that sets one key 60 times: 50 times to a short number, and then 10 times to its argument. With a large argument,
+ * a feed gets many small entries followed by large ones.
+ */
 const SKEWED = "for at = 1, 60 do redis.call('SET', KEYS[1], at > 50 and ARGV[1] or at) end";
 
-/** Users misuse feeds and their streams. */
+/** Returns a random command with which a user misuses feeds and their streams. */
 function misuse(chance: Chance, fresh: string): Words {
   const name = chance.pick(NAMES);
   const stream = `quorate:feed:${name}`;
@@ -213,7 +221,7 @@ function misuse(chance: Chance, fresh: string): Words {
   )();
 }
 
-const keyBytesIn = (driver: FeedDriver): number => (driver.read("EVICTION.GET") as number[])[2]!;
+const keyBytesIn = (driver: FeedDriver): number => (driver.read("SETTING.GET", "memory-limit") as number[])[2]!;
 
 it.each(Array.from({ length: scaled({ small: 1, all: 2, long: 600 }) }, (_, at) => SEED + at))(
   "a replica that restarts stays equal, and feeds escape no limit, in seed %i",
@@ -243,7 +251,7 @@ it.each(Array.from({ length: scaled({ small: 1, all: 2, long: 600 }) }, (_, at) 
     const user = seed % 2 === 0 ? "" : "web";
     const setup =
       user === ""
-        ? [`EVICTION.SET ${LIMIT} ${seed % 4 === 0 ? "noeviction" : "allkeys-random"}`]
+        ? [`SETTING.SET memory-limit ${LIMIT} ${seed % 4 === 0 ? "noeviction" : "allkeys-random"}`]
         : [
             "USER.RULES root on nopass +@all ~*",
             `TENANT.SET shop BYTES ${LIMIT} KEYS 10 STEPS ${chance.pick([0, 100_000])}`,

@@ -7,7 +7,11 @@ import { expect, it } from "vitest";
 
 const COUNT = 2 ** 15;
 
-/** Both blocks of a line lead from one inner state of the hash to the next. So each choice of blocks gives the same hash. */
+/**
+ * Pairs of byte strings from which the test builds many keys with the same hash. A key consists of one string of each pair, in
+ * order. Both strings of a pair take the hash function from the same inner state to the same next state, so every such key has
+ * the same hash.
+ */
 const PAIRS = readFileSync(new URL("colliding-blocks.txt", import.meta.url), "utf8")
   .trim()
   .split("\n")
@@ -31,7 +35,10 @@ it("eviction, a feed and an index read only a part of the keys of one hash in a 
   for (let first = 0; first < COUNT; first += 1024)
     driver.run("MSET", ...Array.from({ length: 1024 }, (_, at) => [keyOf(first + at), "v"]).flat());
   driver.machine.flush();
-  /** The most headers that one commit reads, from the command until its work is done. */
+  /**
+   * Runs a command line, and then the commits of the background work that it starts. Returns the largest number of keys that any
+   * one of these commits reads from the store in range scans.
+   */
   const mostRead = (line: string): number => {
     store.headersRead = 0;
     expect(driver.cli(line)).toBe("OK");
@@ -44,10 +51,10 @@ it("eviction, a feed and an index read only a part of the keys of one hash in a 
     }
     return most;
   };
-  const bytes = Number(/\d{6,}/.exec(driver.cli("EVICTION.GET"))![0]);
+  const bytes = Number(/\d{6,}/.exec(driver.cli("SETTING.GET memory-limit"))![0]);
   for (const line of [
-    `EVICTION.SET ${bytes - 10_000} allkeys-lru`,
-    "EVICTION.SET 0 noeviction",
+    `SETTING.SET memory-limit ${bytes - 10_000} allkeys-lru`,
+    "SETTING.SET memory-limit 0 noeviction",
     "FEED.CREATE changes PREFIX other",
     "FT.CREATE words ON HASH SCHEMA text TEXT",
   ])

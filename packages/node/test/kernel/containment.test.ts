@@ -11,7 +11,11 @@ import { DUE_MS, MODULES, World } from "./world.ts";
 const { begin, end, step } = Budget.prototype;
 afterEach(() => void Object.assign(Budget.prototype, { begin, end, step }));
 
-/** Runs the load. The call of the meter with this number throws, counted inside the work of this kind. */
+/**
+ * Sets up background work with `load` and lets it run, while call number `faultAt` of the meter throws an exception. Only the
+ * calls that the meter gets during background work of the given `kind` are numbered. Returns the state machine, and the number of
+ * these calls.
+ */
 function runWithFault(kind: string, load: Load, faultAt: number) {
   const world = new World();
   for (const line of [
@@ -85,7 +89,10 @@ it.each(Object.entries({ ...DEADLINE_LOADS, ...BACKGROUND_LOADS }))(
   },
 );
 
-/** Runs the example. The call of the meter with this number throws, counted inside its last command. */
+/**
+ * Runs a documented example of a command, and injects an exception into it: call number `faultAt` of the meter's method `step`
+ * throws. Only the calls during the example's last command are numbered.
+ */
 function runExampleWithFault(example: Example, faultAt: number) {
   const [world, user] = [new World(), userOf(example)];
   for (const words of example.lines.slice(0, -1)) world.all(user, [words]);
@@ -112,7 +119,10 @@ function runExampleWithFault(example: Example, faultAt: number) {
   return { world, calls, before, reply: reply! };
 }
 
-/** Without the digests, the counters, and the audit log, which records a failure. */
+/**
+ * Returns the entries of the store that a failed command must leave unchanged. It omits the kernel's digests and counters, and
+ * the audit log, which records the failure.
+ */
 const dataOf = (world: World) => world.entries().filter(([key]) => !/^[!m]$|^(u|qn)\0.?audit/.test(key));
 
 it.each(FAMILIES)("a command of the family %s that throws is undone", (family) => {
@@ -139,7 +149,7 @@ it("a module whose hook has failed refuses writes and answers reads, until a ret
   expect(world.as("root", send)).toContain("the module 'ledger' is suspended");
   expect([height(), world.as("root", "WORK.DROP 1")]).toEqual([
     expect.stringContaining("0x0"),
-    expect.stringContaining("no deadline"),
+    expect.stringContaining("not a deadline"),
   ]);
   world.must("root", "WORK.RETRY 1");
   expect(height()).toContain("0x1");

@@ -37,7 +37,10 @@ const RUNAWAYS = [
   ["string", BYTES],
 ] as const;
 
-/** Applies each commit to three machines. The last one starts again before each commit, and answers a query during it. */
+/**
+ * Three state machines that apply the same commits, and must count the same work. The third one differs in ways that must not
+ * matter: it restarts before each commit, and answers a query during it.
+ */
 class Replicas {
   readonly #options: DriveOptions;
   readonly #drivers: Driver[];
@@ -51,7 +54,10 @@ class Replicas {
     return this.#drivers[0]!;
   }
 
-  /** Returns the reply, or undefined if the digests differ. A minute passes before each commit, so rate limits have recovered. */
+  /**
+   * Runs a command on each of the three state machines that this object compares. Returns the reply of the first, or undefined if
+   * their digests differ afterwards. A minute of log time passes before each commit, so that no rate limit postpones the command.
+   */
   run(...words: Words): string | undefined {
     const { store, time } = this.#drivers[2]!;
     const restarted = (this.#drivers[2] = new Driver({ ...this.#options, store, time }));
@@ -93,7 +99,7 @@ it("a command pays for the work that it has not declared", () => {
   expect(driver.machine.counterDecidedAt).toBe(2);
 });
 
-/** The largest number for which the command succeeds. */
+/** Finds, by binary search, the largest count for which the command from `wordsOf` succeeds. */
 function largest(driver: Driver, wordsOf: (count: number) => Words): number {
   let [low, high] = [0, ALLOCATED_BYTES];
   while (high - low > 1) {
@@ -104,7 +110,7 @@ function largest(driver: Driver, wordsOf: (count: number) => Words): number {
   return low;
 }
 
-describe("a script at the limit of bytes", () => {
+describe("a script at the byte limit", () => {
   const steps = { allocatedBytesPerCommand: ALLOCATED_BYTES };
   const wordsOf = (count: number): Words => ["EVAL", "return #('x'):rep(ARGV[1] + 0)", "0", String(count)];
 
@@ -272,7 +278,7 @@ describe("the module of an application", () => {
     expect(uncountedModules([loaded.runaway, ...guardModules([loaded.runaway])])).toEqual([]);
     const cluster = await createLocalCluster({ replicas: 3, modules: [loaded.runaway] });
     atEnd(() => cluster.close());
-    await call(cluster.replica(0), "STEPS.SET", 100_000);
+    await call(cluster.replica(0), "SETTING.SET", "step-limit", 100_000);
     for (const name of ["loop", "recursion", "read"])
       await expect(call(cluster.replica(0), `runaway.${name}`)).rejects.toThrow(STEPS);
     expect(await call(cluster.replica(1), "runaway.written")).toBe(false);

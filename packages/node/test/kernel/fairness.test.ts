@@ -5,12 +5,15 @@ import { expect, it } from "vitest";
 import { BACKGROUND_LOADS, DEADLINE_LOADS, FAMILY_LOADS, hostileUserOf } from "./loads.ts";
 import { DUE_MS, World } from "./world.ts";
 
-/** Small commits, so that 60 deadlines are a backlog. */
+/** Limits under which a commit does little work, so that 60 deadlines that are due together already take several commits. */
 const CONFIG = { deadlinesPerCommit: 8, stepsPerCommit: 20_000 };
 
 const FAMILY_COPIES = scaled({ small: 2, all: 8, long: 60 });
 
-/** The deadlines of `ann` are due after those of the backlog. */
+/**
+ * Sets timers and a lock for the user `ann`. Their deadlines are due just after the many deadlines of another user, which must
+ * not delay them.
+ */
 function armVictim(world: World, timers: number): void {
   world.many("ann", timers, (name) => ["TIMER.SET", name, String(DUE_MS + 5), "INCR", "done"]);
   world.must("ann", `LOCK.TRY lock first ${DUE_MS + 5}`);

@@ -1,4 +1,5 @@
-// Each cache and each budget has a limit of its own. This test fills all of them at once, and compares the sum with the formula of the heap.
+// Each cache and each budget has a limit of its own. This test fills all of them at the same time, and compares the sum with the
+// formula for the heap size.
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import { ALLOCATED_BYTES_MIN, cacheBytesFor, DEFAULT_LIMITS, heapBytesFor } from "@quorate/core";
@@ -12,15 +13,24 @@ import { OffHeapStore } from "./off-heap-store.ts";
 import { runaway } from "./runaway.counted.ts";
 
 const MIB = 2 ** 20;
-/** The code of a replica with all servers, and the least free space for the garbage collector. */
+/**
+ * The part of a replica's heap that caches and commands cannot use: 48 MiB for the code of a replica with all servers, and 32 MiB
+ * of free space that the garbage collector needs.
+ */
 const OTHER_BYTES = (48 + 32) * MIB;
-/** Node.js keeps a longer record outside of the heap. */
+/**
+ * The size of a large test value. It is just small enough to count against the JavaScript heap, because Node.js keeps longer
+ * strings outside of the heap.
+ */
 const VALUE_BYTES = 900_000;
 const CONTRACTS = 84;
 
 const times = <T>(count: number, make: (at: number) => T): T[] => Array.from({ length: count }, (_, at) => make(at));
 const script = (source: string, ...args: string[]): Words => ["EVAL", source, "0", ...args];
-/** `byte` makes V8 join the parts of the string. */
+/**
+ * Lua code that builds a large string `value`. The call of `byte` forces V8 to flatten the string, so that it takes its full
+ * size.
+ */
 const VALUE = `local value = ('x'):rep(${VALUE_BYTES}) value:byte(2)`;
 const write = (name: string, count: number): Words =>
   script(`for i = 1, ${count} do redis.call('SETRANGE', ARGV[1] .. i, ${VALUE_BYTES}, 'x') end`, name);

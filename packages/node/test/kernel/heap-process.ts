@@ -15,7 +15,10 @@ const CONFIG = {
     Object.entries(DEFAULT_CONFIG).flatMap(([name, limit]) => (SCALED.test(name) ? [[name, limit / 16]] : [])),
   ),
 };
-/** Together, so many of the largest values exceed the heap. */
+/**
+ * The number of copies of a worst-case input that the test runs, each on its own keys. If a state machine kept the large values
+ * of this many copies in memory at once, they would exceed the heap.
+ */
 const COPIES = 160;
 
 function start(name: string): World {
@@ -29,10 +32,17 @@ function finish(world: World): void {
   if (world.machine.stats.suspended > 0) throw new Error(world.read("", "WORK.LIST"));
 }
 
-/** The families and words whose copies have run. */
+/**
+ * The kinds of input of which the test has already run many copies, so that it does so only once for each kind. A kind is a
+ * command family together with the argument that was made long.
+ */
 const copied = new Set<string>();
 
-/** Alone, as a query, and many times in one commit. If the input leaves a deadline, many copies of it are due together. */
+/**
+ * Runs a worst-case input on a new state machine, to check that it fits into the heap. Its last command runs alone, then as a
+ * query, and then eight times in one commit. If the input has a long argument and sets a deadline, many copies of it run too, so
+ * that their deadlines are due together.
+ */
 function run({ lines, name }: Input, user: string, family: string): void {
   const world = start(name);
   const last = lines.at(-1)!;

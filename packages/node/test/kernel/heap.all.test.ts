@@ -8,7 +8,11 @@ import { expect, it } from "vitest";
 import { EXAMPLES, userOf } from "./examples.ts";
 import { World } from "./world.ts";
 
-/** The loaded code takes 48 MB, and V8 needs room to collect. The rest is a sixteenth of the 512 MB that the docs promise. */
+/**
+ * The heap limit of the test process, which runs a state machine with a sixteenth of the default limits. The heap has room for a
+ * sixteenth of the 512 MB that the documentation says is enough for a replica. The rest is for the loaded code, which takes 48
+ * MB, and for V8's garbage collection.
+ */
 const HEAP_MB = 96;
 
 it("the worst inputs of all families and kinds fit into a fixed heap", async () => {

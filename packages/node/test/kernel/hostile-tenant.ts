@@ -6,7 +6,10 @@ import { BACKGROUND_LOADS, DEADLINE_LOADS } from "./loads.ts";
 import { World } from "./world.ts";
 import { inputsOf, productsOf } from "./worst.ts";
 
-/** Keeps the commands of `eve` for a real cluster. */
+/**
+ * A stand-in for the test state machine that runs no commands. It records the commands of `eve`, the user of the hostile tenant,
+ * so that they can be sent to a real cluster.
+ */
 class Recorder extends World {
   readonly lines: Words[] = [];
 
@@ -21,7 +24,11 @@ class Recorder extends World {
   }
 }
 
-/** Without an end. Each load or product of large inputs is followed by some of the inputs from examples. */
+/**
+ * Yields, forever, lists of commands with which a tenant causes as much work as it can. It alternates between two sorts. The
+ * first sets up much background work, or has a cost that is the product of two large arguments. The second is derived from the
+ * documented examples of the commands.
+ */
 export function* worstInputs(seed: number): Generator<readonly Words[], never> {
   const loads = Object.values({ ...DEADLINE_LOADS, ...BACKGROUND_LOADS }).filter(
     (load) => load.isOutsideTenants !== true,

@@ -1,4 +1,5 @@
-// V8 keeps a whole string in memory as long as a part of it is in use. Scripts, timers and votes run commands whose words are such parts.
+// V8 keeps a whole string in memory as long as a substring of it is in use. Scripts, timers and votes run commands whose words
+// are such substrings.
 import { getHeapSpaceStatistics, setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import { Runner } from "@quorate/machine/internals";
@@ -12,7 +13,11 @@ import { OffHeapStore } from "./off-heap-store.ts";
 import { World } from "./world.ts";
 
 const WHOLE_BYTES = 2 * 2 ** 20;
-/** V8 copies a part of less than 13 bytes. The machine stores a value of more than 4,000 in a record of its own. */
+/**
+ * The lengths of the substrings with which the test checks that no substring keeps its whole parent string in memory. Both are at
+ * least 13 bytes, because V8 copies shorter substrings instead of referring to the parent. The second exceeds 4,000 bytes, above
+ * which the state machine stores a value in a separate entry.
+ */
 const PART_BYTES = [20, 5000];
 
 let collect: () => void;
@@ -21,7 +26,10 @@ beforeAll(() => {
   collect = runInNewContext("gc") as () => void;
 });
 
-/** The number of whole strings that the runs leave in memory. Each has a new machine. */
+/**
+ * Calls each function of `runs` on a new state machine, and returns the number of large strings that are still in memory
+ * afterwards. The functions pass only short substrings of these strings to commands, so each string that remains is a leak.
+ */
 function wholesKeptBy(runs: readonly ((world: World) => void)[]): number {
   const largeBytes = (): number => {
     // V8 keeps the subject of the last match.
@@ -42,7 +50,10 @@ function wholesKeptBy(runs: readonly ((world: World) => void)[]): number {
 const partOfWhole = (word: string): string =>
   word.length < 13 ? word : word.padEnd(WHOLE_BYTES, "-").slice(0, word.length);
 
-/** The lines with long keys, and with long keys and values. */
+/**
+ * Returns variants of the commands in `lines` with very long arguments. In one variant only the keys are long. The others, one
+ * for each size in `PART_BYTES`, also have values of that size.
+ */
 const variantsOf = (lines: readonly Words[], newName: () => string): readonly Words[] => [
   ...copiesOf(lines, 1, () => newName().padEnd(PART_BYTES[0]!, "x")),
   ...PART_BYTES.flatMap((bytes) =>
@@ -115,10 +126,13 @@ it.each(["return part", "return {ok = part}", "return {{err = part}}", "error({e
   },
 );
 
-/** A replica with a heap of less than `REQUESTS` words of `WORD_BYTES`. */
+/** Starts one replica whose heap is too small to hold `REQUESTS` strings of `WORD_BYTES` bytes. */
 const startSmallReplica = () =>
   startProcessCluster({ replicas: 1, etcd: true, durability: "os", nodeFlags: ["--max-old-space-size=128"] });
-/** Node.js keeps a longer word outside of the heap. */
+/**
+ * The size of a long argument. It is just small enough to count against the JavaScript heap, because Node.js keeps longer strings
+ * outside of the heap.
+ */
 const WORD_BYTES = 1_000_000;
 const REQUESTS = 150;
 const NAMES = Array.from({ length: REQUESTS }, (_, at) => `k${at}`);

@@ -1,4 +1,5 @@
-// A replica that is behind still lets in a client that an acknowledged commit shuts out. No interface may then read or write for it.
+// A replica that is behind still admits a client that an acknowledged commit has locked out. No interface may then read or write
+// for that client.
 import { etcdService } from "@quorate/etcd";
 import { etcdModule } from "@quorate/etcd/module";
 import { httpService } from "@quorate/http";
@@ -26,7 +27,7 @@ async function open(lines: readonly string[]) {
     for (const server of servers) await server.close();
     await replica.close();
   });
-  /** As from another replica. */
+  /** Submits a command directly to the log, as if it came from another replica. */
   const log = (line: string): Promise<unknown> => {
     const words = line.split(" ").map((word) => Buffer.from(word));
     return new Promise((resolve) => replica.submit({ words, user: "", notAfter: 2 ** 47 }, resolve));
@@ -141,7 +142,7 @@ describe("a replica that is behind", () => {
   });
 });
 
-it("MONITOR ends with its administrator, also if another user has signed in behind it", async () => {
+it("MONITOR ends with its administrator, even if another user has signed in behind it", async () => {
   const { connect, log } = await open([ROOT, ANN, `USER.SET bob TOKENHASH ${tokenHash(NEW)}`]);
   const spy = await connect(OLD);
   spy.send(["SET", "x", "1"], ["MONITOR"], ["AUTH", NEW]);

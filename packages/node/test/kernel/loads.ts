@@ -1,13 +1,16 @@
-// The worst input of each kind of work that no command contains.
+// The worst input for each kind of work that runs outside of a command, such as deadlines and background work.
 import { encoded } from "@quorate/test-kit/driver";
 import { SLOWEST } from "../../../../services/ledger/test/wallet.ts";
 import { COMMANDS, copiesOf, EXAMPLES, type Example, FAMILIES, withWord } from "./examples.ts";
 import { DUE_MS, World } from "./world.ts";
 
 export interface Load {
-  /** Only a user outside of tenants can cause it. */
+  /** Whether only a user who belongs to no tenant can cause this kind of background work. */
   readonly isOutsideTenants?: boolean;
-  /** Leaves `count` units of the work for the commits of the next `DUE_MS`. */
+  /**
+   * Runs commands as `user` that set up `count` items of this kind of background work, such as keys that expire. The state
+   * machine must then do that work within `DUE_MS`.
+   */
   arm(world: World, user: string, count: number): void;
 }
 
@@ -30,7 +33,10 @@ function park(world: World, user: string, count: number, wakes: boolean): void {
   );
 }
 
-/** By the kind of deadline. */
+/**
+ * The hand-written loads, keyed by the kind of deadline. Each load sets up many deadlines of its kind, with the most expensive
+ * work that a user can cause.
+ */
 const WRITTEN: Readonly<Record<string, Load>> = {
   "keys.expiry": {
     arm(world, user, count) {
@@ -41,6 +47,9 @@ const WRITTEN: Readonly<Record<string, Load>> = {
     },
   },
   "locks.end": {
+    arm: (world, user, count) => world.many(user, count, (name) => ["LOCK.TRY", name, world.filler, due]),
+  },
+  "locks.handover": {
     arm(world, user, count) {
       const script = `redis.call('lock.try', KEYS[1], 'a', ${due}) redis.call('lock.wait', KEYS[1], ARGV[1], ${due}, ${3 * DUE_MS})`;
       world.many(user, count, (name) => ["EVAL", script, "1", name, world.filler]);
@@ -116,7 +125,11 @@ const WRITTEN: Readonly<Record<string, Load>> = {
   "ledger.parked": { isOutsideTenants: true, arm: (world, user, count) => park(world, user, count, false) },
 };
 
-/** The first example that leaves a deadline of this kind. */
+/**
+ * Builds a test load (commands that set many deadlines) for a kind of deadline that has no hand-written load in `WRITTEN`. The
+ * load repeats the first documented example of the kind's module that sets such a deadline. Returns a list with one pair of the
+ * kind and its load, or an empty list if there is no such example.
+ */
 function derivedLoad(kind: string): readonly [string, Load][] {
   const { module } = COMMANDS.deadlines.get(kind)!;
   const example = EXAMPLES.filter(({ command }) => command.module === module).find(({ lines }) => {
@@ -129,12 +142,18 @@ function derivedLoad(kind: string): readonly [string, Load][] {
   return example === undefined ? [] : [[kind, loadOf([example])]];
 }
 
-/** By the kind of deadline. A kind without a written load gets one from the examples of its module. */
+/**
+ * For each kind of deadline, a load that sets up many deadlines of that kind. If no such load is written by hand, it is derived
+ * from the documented examples of the kind's module.
+ */
 export const DEADLINE_LOADS: Readonly<Record<string, Load>> = Object.fromEntries(
   [...COMMANDS.deadlines.keys()].flatMap((kind) => (kind in WRITTEN ? [[kind, WRITTEN[kind]!]] : derivedLoad(kind))),
 );
 
-/** Copies of the examples. A long filler takes the place of their last plain word. */
+/**
+ * Returns a load that runs many copies of these documented examples, each on its own keys. If the test has set a long
+ * `world.filler`, that text replaces the last lower-case argument of each example, so that the copies store large values.
+ */
 function loadOf(examples: readonly Example[]): Load {
   return {
     isOutsideTenants: !examples.some(({ command }) => command.isForTenants),
@@ -151,14 +170,17 @@ function loadOf(examples: readonly Example[]): Load {
   };
 }
 
-/** By the family of commands. */
+/** For each family of commands, a load that runs many copies of the family's documented examples. */
 export const FAMILY_LOADS: Readonly<Record<string, Load>> = Object.fromEntries(
   FAMILIES.map((family) => [`family ${family}`, loadOf(EXAMPLES.filter(({ command }) => command.family === family))]),
 );
 
 const LARGE = "word ".repeat(2000);
 
-/** By the kind of work. It runs in the commit of the last command. */
+/**
+ * For each kind of background work, such as building a search index, a load that causes much of that work. The work runs in the
+ * commit of the load's last command.
+ */
 export const BACKGROUND_LOADS: Readonly<Record<string, Load>> = {
   "derived-index": {
     arm(world, user, count) {
@@ -181,7 +203,7 @@ export const BACKGROUND_LOADS: Readonly<Record<string, Load>> = {
   eviction: {
     arm(world, user, count) {
       world.many(user, count, (name) => ["SET", name, LARGE, "PX", String(9 * DUE_MS)]);
-      world.as("root", "EVICTION.SET 5000 volatile-lru");
+      world.as("root", "SETTING.SET memory-limit 5000 volatile-lru");
     },
   },
   garbage: {

@@ -8,7 +8,7 @@ import { worstInputs } from "./hostile-tenant.ts";
 const LOAD_MS = scaled({ small: 10_000, all: 15_000, long: 300_000 });
 const DELAY_MS = 50;
 
-/** The milliseconds by which a timer and the end of a lease are late, as a client sees them. */
+/** Measures repeatedly how many milliseconds late a timer fires and a lock's lease expires, as a client sees it. */
 async function measure(client: RespClient, until: number): Promise<Record<"timer" | "lock", number[]>> {
   const delays = { timer: [] as number[], lock: [] as number[] };
   do {

@@ -1,9 +1,12 @@
-// A store in memory that treats the heap as a store on disk does.
+// An in-memory store that uses the heap in the same way as a store on disk.
 import { type Entry, MemoryStore, type Range, type Write } from "@quorate/machine";
 
 const copyOf = (text: string): string => Buffer.from(text, "latin1").toString("latin1");
 
-/** Keeps long records outside of the heap, makes a new string for each read, and counts the bytes that it returns. */
+/**
+ * An in-memory store that uses the JavaScript heap as a store on disk does: it keeps long values outside of the heap, and makes a
+ * new string for each read. It also counts the bytes that it returns.
+ */
 export class OffHeapStore extends MemoryStore {
   readBytes = 0;
   readonly #long = new Map<string, Buffer>();

@@ -1,4 +1,4 @@
-// Features meet: pairs of loads, pairs of commands, and pairs of users.
+// Tests how features interact, with pairs of loads, pairs of commands, and pairs of users.
 import { keysOf, MemoryStore, printReply, varint } from "@quorate/machine";
 import { SEED, scaled } from "@quorate/test-kit";
 import { encoded } from "@quorate/test-kit/driver";
@@ -32,7 +32,11 @@ const EVENTS: Readonly<Record<string, (world: World) => void>> = {
   },
 };
 
-/** Each round has each load once as the first one, and once as the second. */
+/**
+ * The number of times that the test repeats its runs, each time with a different pairing of the loads. A load is a set of
+ * commands that cause background work, and each run combines two loads. In one repetition, each load is once the first and once
+ * the second of a pair.
+ */
 const ROUNDS = scaled({ small: 1, all: 1, long: LOADS.length });
 const STRIDE = scaled({ small: 10, all: 1, long: 1 });
 
@@ -41,10 +45,17 @@ const pairsOf = (round: number) =>
     (_, at) => (at + round) % STRIDE === 0,
   );
 
-/** The records, usage and deadlines of the first tenant `noisy`, whose database is 17. */
+/**
+ * Whether a store key holds a record, a usage count or a deadline of the tenant `noisy` as it was first created, with database
+ * 17. Some tests drop this tenant and create a new one with the same name.
+ */
 const isOfTenant = (key: string): boolean =>
   ["u", "o", "x", "qn", "qt"].some((kind) => key.startsWith(kind + varint(17)));
-/** Their ids are the places of their creation. `ann` has 2. */
+/**
+ * Whether a store key holds a usage count of the test users `eve` or `mallory` as they were first created. Some tests drop these
+ * users and create new ones with the same names. Ids are assigned in order of creation and `ann` has 2, so the original `eve` and
+ * `mallory` have the ids 3 and 4.
+ */
 const isOfFirstUsers = (key: string): boolean => [3, 4].some((id) => key.startsWith(`qo${varint(2 * id)}`));
 
 it.each(Object.entries(EVENTS))("pairs of loads leave a consistent state after %s", (event, happen) => {

@@ -2,14 +2,28 @@
 // place of `tally.ts`. A site is a function or a loop, of the kernel or of a module.
 
 export const SITES: string[] = [];
-/** The ticks of each site. Those of a module lack its built-in functions. */
+/**
+ * The units of work (ticks) that were counted in each function or loop of the kernel and the modules, indexed like `SITES`. For
+ * code of a module, the work of the JavaScript built-in functions that it calls is not included.
+ */
 export const ticksBySite = new Float64Array(2 ** 15);
-/** The kernel's ticks since `reset`. */
+/**
+ * The counter of the kernel's work in this test build. `ticks` is the work since `reset`, `ticksMax` the limit above which the
+ * kernel is stopped, and `site` the index of the function or loop that it entered last.
+ */
 export const kernel = { ticks: 0, ticksMax: Number.POSITIVE_INFINITY, site: 0 };
-/** The prices subtract bytes here. The limits of records bound the kernel's memory, and heap.all.test.ts checks them. */
+/**
+ * The counters that measure the kernel's use of built-in functions. This test build inserts counters into the kernel's own code
+ * too, and that code subtracts the cost of each built-in function here, in units of work (`ticks`) and in allocated bytes. No
+ * test checks these bytes, because the limits on the size of records bound the kernel's memory, and heap.all.test.ts tests those
+ * limits.
+ */
 export const counters = { ticks: 0, bytes: 0 };
 
-/** Returns the number of the first one. */
+/**
+ * Adds the names of functions and loops whose work this test build counts to `SITES`, and returns the index of the first added
+ * name.
+ */
 export const addSites = (names: readonly string[]): number => SITES.push(...names) - names.length;
 
 export function reset(ticksMax: number): void {

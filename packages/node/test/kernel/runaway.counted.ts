@@ -54,7 +54,10 @@ export const runaway: Module = defineModule({
   },
 });
 
-/** Keeps its results in a closure, where the build cannot see them. */
+/**
+ * Returns a faulty module that caches its results in a closure, where the build's checks for hidden state cannot see the cache.
+ * Its counted work then depends on what the process has run before.
+ */
 export function withHiddenCache(): Module {
   const known = new Map<string, number>();
   const lengthOf = (text: string): number => known.get(text) ?? known.set(text, [...text].length).get(text)!;

@@ -9,12 +9,15 @@ import { inputsOf } from "./worst.ts";
 const VALUE_BYTES = 20_000;
 const FITTING = 8;
 const PASSES = 10;
-/** ARGV has the commands, each after the number of its words. */
+/** A Lua script that runs a list of commands `PASSES` times. ARGV has the commands, each preceded by the number of its words. */
 const CYCLE = `for _ = 1, ${PASSES} do
   local at = 1
   while ARGV[at] do redis.pcall(unpack(ARGV, at + 1, at + ARGV[at])) at = at + 1 + ARGV[at] end
 end`;
-/** The kernel reads such a user's record for each command, and no limit counts that. */
+/**
+ * ACL rules that make a user's entry in the store large. The kernel reads that entry for each command of the user, and these
+ * reads count against no limit.
+ */
 const LONG_RULES = ["resetkeys", ...Array.from({ length: 50 }, (_, at) => `~${"y".repeat(100)}${at}`), "~*?"];
 
 function storesLargeRecord(lines: readonly Words[], user: string): boolean {
@@ -23,7 +26,10 @@ function storesLargeRecord(lines: readonly Words[], user: string): boolean {
   return world.entries().some(([, record]) => record.length >= VALUE_BYTES);
 }
 
-/** The number of times that one commit reads the whole state from the store. */
+/**
+ * Measures how often the same data is read from the store again. It makes `copies` copies of a command, each on its own keys, and
+ * runs all of them repeatedly in one commit. Returns the bytes read from the store, as a multiple of the size of the whole state.
+ */
 function passesOver(lines: readonly Words[], user: string, copies: number): number {
   const store = new OffHeapStore();
   const world = new World({ readBytesPerCommit: FITTING * (VALUE_BYTES + 64) }, store);

@@ -4,7 +4,11 @@ import { COMMANDS, EXAMPLES, type Example, grown, userOf, type Words, withWord }
 import type { Input } from "./work.ts";
 
 const ELEMENTS = 1000;
-/** Even at the price of a comparison, the product of both is above the ticks that their sum pays for. */
+/**
+ * The size of a long argument in the test inputs that combine such an argument with `ELEMENTS` elements. These inputs detect
+ * commands that process the long argument once for each element. The work of such a command is the product of the two sizes, but
+ * it is charged only for their sum. With this size, the work exceeds the charge even if the command only compares each byte.
+ */
 const WORD_BYTES = 250_000;
 
 export const repeated = (count: number, ...words: Words): Words => Array.from({ length: count }, () => words).flat();
@@ -21,7 +25,10 @@ function* longWordWithManyElements({ lines }: Example): Generator<readonly Words
       for (const filler of ["-", "*", word]) yield [...setup, last.with(at, word.padEnd(WORD_BYTES, filler))];
 }
 
-/** The lines before the command, each time with another long value. */
+/**
+ * Returns variants of the commands that prepare the data for a documented example. In each variant, a different value is made
+ * very long.
+ */
 function withLongValues({ command, lines }: Example): readonly (readonly Words[])[] {
   const [setup, keys] = [lines.slice(0, -1), keysOf(command.keys, lines.at(-1)!)];
   const values = new Set(
@@ -50,7 +57,11 @@ function* longValueWithManyKeys(example: Example): Generator<readonly Words[]> {
     for (const key of [last[at]!, "missing"]) yield [...setup, counted.toSpliced(at, 0, ...repeated(ELEMENTS, key))];
 }
 
-/** The free steps of a command hide a price that is a little too low. */
+/**
+ * Yields a test input in which a script runs the command of a documented example in a loop, on a large collection. The test
+ * checks that the steps charged for the command cover the work that it really does. The loop is needed because the test tolerates
+ * a few unpaid steps for each input. If the command ran only once, that tolerance would hide a charge that is slightly too low.
+ */
 function* manyElementsInLoop({ lines }: Example): Generator<readonly Words[]> {
   const setup = grown(lines.slice(0, -1), ELEMENTS);
   if (setup.some((words) => words.length >= ELEMENTS)) yield [...setup, inLoop(lines.at(-1)!)];
@@ -121,7 +132,10 @@ const KNOWN: readonly (readonly [string, readonly Words[]])[] = [
   ],
 ];
 
-/** A script cannot run a script, so a transaction repeats the command. */
+/**
+ * Yields test inputs that run a very long stored Lua script or function many times. They repeat the command that runs it in a
+ * transaction, because a loop in a script cannot run another script.
+ */
 function* longScripts(): Generator<Input> {
   const comment = `--${"x".repeat(1_000_000)}\n`;
   const source = `${comment}return 1`;
@@ -137,11 +151,16 @@ function* longScripts(): Generator<Input> {
   }
 }
 
-/** It matches no key of these letters, and a test finds that out at its last character, at each place of the key. */
+/**
+ * Returns a glob pattern that is slow to match against a key of a thousand letters `a`. From each position of the key, 200
+ * characters match before the number in the pattern fails.
+ */
 const slowPattern = (at: number): string => `*${"a".repeat(200)}${at}*`;
 const SLOW_KEY = "a".repeat(1000);
 
-/** Administrators choose the patterns, and clients the names that are compared with them. */
+/**
+ * Yields inputs in which an administrator sets slow glob patterns, and a client chooses the names that are matched against them.
+ */
 function* slowPatterns(): Generator<Input> {
   const patterns = Array.from({ length: 8 }, (_, at) => slowPattern(at));
   const rules = (...keys: Words): Words => ["USER.RULES", "mallory", "resetkeys", ...keys.map((key) => `~${key}`)];

@@ -57,7 +57,7 @@ it.each<[string, Words, (count: number) => Words]>([
     ["XADD", "k", "1-1", ...repeated(2000, "")],
     (count) => ["XREAD", "STREAMS", ...repeated(count / 100, "k"), ...repeated(count / 100, "0")],
   ],
-])("the limit of memory counts the %s until that command returns", (_, setup, wordsOf) => {
+])("the memory limit counts the %s until that command returns", (_, setup, wordsOf) => {
   const world = new World({ allocatedBytesPerCommand: 2_000_000 });
   const script = "for i = 1, 20 do redis.call(unpack(ARGV)) end return 1";
   const [, few, many] = world.all("mallory", [setup, ["EVAL", script, "0", ...wordsOf(100)], wordsOf(1000)]);

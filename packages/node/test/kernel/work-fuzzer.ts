@@ -7,18 +7,27 @@ import { World } from "./world.ts";
 
 const STEPS_MAX = 10_000;
 const [BYTES_MAX, WORDS_MAX, LINES_MAX] = [120_000, 3000, 400];
-/** A new machine takes longer than most inputs. */
+/**
+ * The number of fuzzed inputs that run on the same state machine before a new one is created. They share it because creating a
+ * state machine takes longer than running most inputs.
+ */
 const INPUTS_PER_WORLD = 100;
 const FILLERS = [..."x09 ,*-\\\xff\x01"];
 const EXTREMES = "0 1 -1 100 10000 -10000 4000000 1e300 1e-300 1e-19999 0x1 * + - $..*  9223372036854775807".split(" ");
 
 const entryOf = (words: Words) => COMMANDS.get(words[0]!.toLowerCase());
 
-/** Administrators could change the users and the limits that later inputs need. */
+/**
+ * The examples from which the fuzzer starts. Commands for administrators are excluded, because they could change the users and
+ * the limits that later inputs need.
+ */
 const SEEDS = EXAMPLES.filter((example) => userOf(example) !== "root");
 export const FUZZED_FAMILIES = FAMILIES.filter((name) => SEEDS.some(({ command }) => command.family === name));
 
-/** Another number, ID or name. A keyword stays. */
+/**
+ * Returns a variation of a command's argument for the fuzzer: `by` is added to a number or a stream ID, or appended to a name. A
+ * keyword is returned unchanged.
+ */
 function varied(word: string, by: number): string {
   if (/^\d{1,9}$/.test(word)) return String(Number(word) + by);
   if (/^\d+-\d+$/.test(word)) return `${Number.parseInt(word, 10) + by}-0`;
@@ -115,13 +124,19 @@ class Mutator {
 export interface Fuzzed {
   readonly family: string;
   readonly inputs: number;
-  /** The functions and loops that an input has reached. */
+  /** The number of functions and loops of the kernel and the modules that the fuzzed inputs have reached. */
   readonly sites: number;
-  /** The worst one for each command. */
+  /**
+   * For each command in which the fuzzer has found a problem, a description of the worst one. A problem is work that the
+   * command's steps do not pay for, or an unexpected exception.
+   */
   readonly problems: readonly string[];
 }
 
-/** Runs the examples of the seed's family, and so many mutations. */
+/**
+ * Searches for commands that do more work than their steps pay for, in the family of commands that the seed selects. It runs the
+ * family's documented examples, and then `mutations` random mutations of them.
+ */
 export function fuzzWork(seed: number, mutations: number): Fuzzed {
   const family = FUZZED_FAMILIES[seed % FUZZED_FAMILIES.length]!;
   const examples = SEEDS.filter(({ command }) => command.family === family).map((each) => ({
@@ -132,7 +147,10 @@ export function fuzzWork(seed: number, mutations: number): Fuzzed {
     seed,
     examples.map(({ lines }) => lines.at(-1)!),
   );
-  /** By site: the input with the most ticks there for each step. */
+  /**
+   * For each function or loop of the kernel and the modules, the input that has caused the most work there, relative to the steps
+   * that the input was charged. The fuzzer keeps these inputs, and mutates them further.
+   */
   const records = new Map<number, { readonly input: Input; readonly ticks: number }>();
   const worst = new Map<
     string,

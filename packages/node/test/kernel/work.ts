@@ -6,43 +6,82 @@ import type { Words } from "./examples.ts";
 import { kernel, reset, SITES, ticksBySite } from "./probe.ts";
 import { World } from "./world.ts";
 
-/** The last line is the command; the others build its state. */
+/** A list of commands, of which the last one has its work measured. The earlier commands create the data that it needs. */
 export interface Input {
   readonly user: string;
-  /** Commands that an administrator runs first. */
+  /** Commands that the administrator `root` runs as a preparation, before `user` runs the commands in `lines`. */
   readonly ofRoot?: readonly Words[];
   readonly lines: readonly Words[];
 }
 
 export interface Work {
-  /** The declared steps, and what a script would pay to pass the words. */
+  /**
+   * The steps that the measured command pays. These are the steps that its code charges, plus those that a script would pay to
+   * pass the command's arguments, plus a small free allowance.
+   */
   readonly price: number;
   readonly moduleTicks: number;
-  /** With the ticks of counted code that runs outside of each unit, where no counter stops it either. */
+  /**
+   * The work of the kernel for the measured command, in ticks, the unit of the work counters. It includes counted code that runs
+   * outside of any unit of work, because that code, like the kernel, runs without a limit.
+   */
   readonly kernelTicks: number;
-  /** The ticks of the misses of `cached`. */
+  /**
+   * The work, in ticks of the work counters, that the measured command has spent on filling caches after a miss, for example on
+   * compiling a script.
+   */
   readonly fillTicks: number;
-  /** An exception that is not a declared error. */
+  /**
+   * A description of an unexpected exception during the measured command, as opposed to an ordinary error reply. Undefined if
+   * there was none.
+   */
   readonly defect: string | undefined;
 }
 
-/** Above it, the counters raise the cost of a command. */
+/**
+ * The units of counted work (ticks) that a module may use for each step that it charges. If a module uses more, a replica raises
+ * the cost of the command accordingly.
+ */
 const MODULE_TICKS_PER_STEP = 128;
-/** No counter stops the kernel. At this ratio, a command at the default step limit takes ten seconds. */
+/**
+ * The units of counted work (ticks) that these tests allow the kernel for each step that a command pays. On a replica, no counter
+ * stops the kernel, so only the tests enforce this ratio. At this ratio, a command at the default step limit takes ten seconds.
+ */
 const KERNEL_TICKS_PER_STEP = 512;
-/** The size of a commit's scripts has a limit of its own. A commit may compile each of them twice. */
+/**
+ * The units of counted work (ticks) that these tests allow for filling a cache, such as that of compiled scripts, for each byte
+ * of the input. This work need not be paid in steps, because a separate limit on the total size of a commit's scripts bounds it.
+ * The value is high enough for a commit that compiles each script twice.
+ */
 const FILL_TICKS_PER_BYTE = 1024;
-/** A module may read the words of its command a few times. In a loop of a script, that needs steps. */
+/**
+ * The work that these tests allow a module for each byte of a command, so that the module can read its arguments a few times
+ * without charging steps. The unit is one function call or loop iteration of counted code, which the counters call a tick.
+ *
+ * Only the bytes of the command that the client has sent earn this allowance. So if that command is a script that calls another
+ * command in a loop, the calls get no further allowance, and must charge steps for reading their arguments.
+ */
 const PARSE_TICKS_PER_BYTE = 4;
-/** For the commit, and for the stages of a command. */
+/**
+ * The steps that these tests add to what every command pays, before they compare that with its work. They cover the kernel's
+ * fixed work for a commit and for a command.
+ */
 const FREE_STEPS = 64;
 const BYTES_PER_STEP = 128;
-/** Each tally leaves the counter as it has found it. */
+/**
+ * The value to which the test sets the work counter before a command. The counter counts down, but each unit of work puts the
+ * previous value back when it ends. So the amount by which the counter is lower after the command is the work of counted code
+ * that ran outside of any unit of work.
+ */
 const OUTSIDE_TICKS = 2 ** 30;
 
 const bytesIn = (words: Words): number => words.reduce((sum, word) => sum + word.length, 0);
 
-/** Runs an input. The command may use `stepsMax` steps, and each other line `setupStepsMax`. */
+/**
+ * Runs the commands in `lines`, and measures the last one; the earlier ones only prepare the state. Returns the work that the
+ * counters in the code have counted for the last command, together with the steps that it was charged. That command may use
+ * `stepsMax` steps, and each earlier one `setupStepsMax`.
+ */
 export function workOf(
   world: World,
   { lines, ofRoot, user }: Input,
@@ -85,7 +124,10 @@ export function workOf(
   return { ...work, kernelTicks: work.kernelTicks + kernel.ticks };
 }
 
-/** The work divided by what the price allows. */
+/**
+ * Compares the measured work of a command with the work that its steps pay for. Returns that ratio separately for the kernel, for
+ * the module, and for the filling of caches. A ratio above 1 means that the command is charged too little.
+ */
 export function ratiosOf({ lines }: Input, work: Work): Readonly<Record<"fills" | "kernel" | "module", number>> {
   const bytes = bytesIn([...new Set(lines.flat())]);
   return {
@@ -96,7 +138,10 @@ export function ratiosOf({ lines }: Input, work: Work): Readonly<Record<"fills" 
   };
 }
 
-/** Describes the unpaid work of the input that ran last; undefined if there is none. */
+/**
+ * Returns a description of the problem if the input has caused more work than its steps pay for, or an unexpected exception.
+ * Otherwise returns undefined. It must be called before another input runs, because it reads global counters.
+ */
 export function problemOf(input: Input, work: Work): string | undefined {
   const [[part, ratio] = ["", 0]] = Object.entries(ratiosOf(input, work)).sort(([, one], [, other]) => other - one);
   if (ratio <= 1) return work.defect && `a defect in ${work.defect}, by ${show(input.lines)}`;
@@ -114,6 +159,9 @@ function show(lines: readonly Words[]): string {
   return shown.join("; ");
 }
 
-/** Runs an input on a new machine. */
+/**
+ * Runs the commands of an input on a new state machine. Returns a description of the problem if the last command does more work
+ * than its steps pay for, and otherwise undefined.
+ */
 export const checkWork = (input: Input, stepsMax: number): string | undefined =>
   problemOf(input, workOf(new World(), input, stepsMax));

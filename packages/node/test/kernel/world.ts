@@ -19,11 +19,14 @@ import { Wallet } from "../../../../services/ledger/test/wallet.ts";
 import { Key } from "../../../machine/test/polls/fixtures.ts";
 import { SERVICES } from "../../src/services/services.ts";
 
-/** All loads are due after this time. */
+/** The delay with which the kernel's tests set their timers, expiries and other deadlines. After this time, all of them are due. */
 export const DUE_MS = 60_000;
 const HASH = "scrypt$15$8$1$c2FsdHNhbHRzYWx0$aGFzaGhhc2hoYXNo";
 
-/** Only a ledger with stake sets this deadline itself. */
+/**
+ * A test command that sets a deadline of the kind `ledger.stake`, so that the tests can cover this kind. Normally only a ledger
+ * with proof of stake sets such a deadline.
+ */
 const armStake: CommandDefinition = {
   name: "ARM.STAKE",
   arity: 2,
@@ -38,7 +41,10 @@ const armStake: CommandDefinition = {
   },
 };
 
-/** A real token of etcd lasts longer than any load. */
+/**
+ * A test command that creates an etcd authentication token which expires after `DUE_MS`. A real token lasts longer than the tests
+ * run, so they could not cover its expiry.
+ */
 const armToken: CommandDefinition = {
   ...armStake,
   name: "ARM.TOKEN",
@@ -65,14 +71,23 @@ export const MODULES = modulesWith();
 /** The modules of a replica on a platform without native libraries. */
 export const PORTABLE_MODULES = modulesWith(recoverKey);
 
-/** `root` administers. `ann` is in the tenant `shop`, `eve` in the tenant `noisy`, and `mallory` in none. */
+/**
+ * A test driver for a state machine with all services and four users. `root` is the administrator, `ann` is in the tenant `shop`,
+ * `eve` in the tenant `noisy`, and `mallory` in no tenant.
+ */
 export class World extends Driver {
   readonly wallet = new Wallet(1);
-  /** Loads put it wherever a client chooses a text that the state keeps. */
+  /**
+   * The text that the test's commands use wherever a client can choose a text that is stored in the state. A test makes it long
+   * to check the handling of large values.
+   */
   filler = "kept";
   #names = 0;
 
-  /** A Byzantine one has four members and no users. */
+  /**
+   * Creates the state machine for a test. By default, its cluster has one member, and an empty store gets the test users and
+   * tenants. With `isByzantine`, the cluster has four members in Byzantine mode, and no users are created.
+   */
   constructor(
     config: Partial<MachineConfig> = {},
     store: Store = new MemoryStore(),
@@ -110,7 +125,7 @@ export class World extends Driver {
     return "kind" in reply ? printReply(reply) : "deadline";
   }
 
-  /** Runs so many commands in one commit. Each gets a name that no earlier one had. */
+  /** Runs `count` commands in one commit. `wordsOf` builds each command from a name that has not been used before. */
   many(user: string, count: number, wordsOf: (name: string) => readonly string[]): void {
     this.all(
       user,
@@ -118,7 +133,7 @@ export class World extends Driver {
     );
   }
 
-  /** Runs the commands in one commit, and those that it postpones in further ones. */
+  /** Runs the commands in one commit, and any postponed commands in further commits. Returns the replies. */
   all(user: string, commands: readonly (readonly string[])[]): readonly Reply[] {
     return this.submit(commands.map((words) => encoded(words, { user })));
   }
@@ -134,7 +149,7 @@ export class World extends Driver {
     return replies;
   }
 
-  /** The reply of a command, and its steps. */
+  /** Runs a command, and returns its reply and the steps that it used. */
   costOf(user: string, words: readonly string[]): readonly [Reply, number] {
     const { step } = Budget.prototype;
     let steps = 0;

@@ -34,7 +34,10 @@ export function inputsOf(
   ].map(({ name, lines: own }) => ({ name: `${last.join(" ").slice(0, 80)}: ${name.slice(0, 40)}`, lines: own }));
 }
 
-/** Two large inputs multiply. The steps bound the work, so the sizes follow their limit. */
+/**
+ * Returns test inputs whose work is the product of the sizes of two large parts, such as a JSON document and a path. The sizes
+ * are derived from the step limit of a command, so that the inputs come close to that limit or exceed it.
+ */
 export function productsOf({ stepsPerCommand }: Pick<MachineConfig, "stepsPerCommand">): readonly Input[] {
   const documentOf = (numbers: number): Words => ["JSON.SET", "document", "$", `[[${"1,".repeat(numbers)}1]]`];
   const path = (times: number): string => `$[${"0,".repeat(times)}0]`;

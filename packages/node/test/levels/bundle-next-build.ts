@@ -21,7 +21,10 @@ const higherLevel: Plugin = {
     })),
 };
 
-/** Returns the path of the command. The bundle is removed with the scope of the test kit. */
+/**
+ * Bundles a `quorate` program whose highest feature level is one above this build's, and returns its path. The bundle is removed
+ * when the current test ends, or at `endScope` outside of a test.
+ */
 export async function bundleNextBuild(): Promise<string> {
   const folder = join(root, "packages/node/.run", `next-${process.pid}`);
   atEnd(() => rmSync(folder, { recursive: true, force: true }));

@@ -23,7 +23,10 @@ import {
 
 const numbers = (count: number): string => Array.from({ length: count }, (_, at) => at).join(" ");
 
-/** Each write leaves a kind of record, and the read shows it. No reply depends on the time. */
+/**
+ * The sample data that is saved for each feature level, so that later builds can prove that they still read it. Each entry has a
+ * write that creates one kind of stored data, and a read that shows this data. No reply depends on the time.
+ */
 const DATA: readonly (readonly [write: string, read: string])[] = [
   ["SET text hello", "GET text"],
   [`SETRANGE long 20000 end`, "GETRANGE long -4 -1"],
@@ -53,7 +56,7 @@ async function runExamples(replicas: readonly RunningReplica[]): Promise<void> {
   // The examples about members would change them.
   const commands = [...replicas[0]!.commands.values()].filter(({ family }) => family !== "member");
   for (const [at, { examples }] of commands.entries()) {
-    const lines = [...examples.map(({ run }) => run), "FLUSHALL", "EVICTION.SET 0 noeviction"];
+    const lines = [...examples.map(({ run }) => run), "FLUSHALL", "SETTING.SET memory-limit 0 noeviction"];
     await Promise.all(lines.map((line) => submit(replicas[at % replicas.length]!, line)));
     if (at === commands.length >> 1) await submit(replicas[0]!, "MEMBER.SET r2 ADDRESS r2:9001");
   }
@@ -97,7 +100,11 @@ async function keep(mode: (typeof MODES)[number], scratch: string, folder: strin
   writeFileSync(join(folder, "facts.json"), `${JSON.stringify({ digest, replies } satisfies Facts, undefined, 2)}\n`);
 }
 
-/** Replaces the folder. The replicas run in `scratch`. */
+/**
+ * Writes the reference files for this build's highest feature level to `folder`, replacing its content. They list the commands
+ * and errors, and hold sample data directories and backups. The repository keeps them, so that tests can check that later builds
+ * behave the same at this level. The replicas that produce the files run in `scratch`.
+ */
 export async function keepLevel(folder: string, scratch: string): Promise<void> {
   rmSync(folder, { recursive: true, force: true });
   mkdirSync(folder, { recursive: true });

@@ -25,7 +25,10 @@ import {
 const NEEDS_LEVEL =
   "Replicas of two versions would differ. Guard the change with a new feature level; if no release has this level yet, run npm run level:keep";
 
-/** Until the files of the highest level are in the repository, the test writes them itself. */
+/**
+ * The tests that compare this build with the reference files which the repository keeps for each feature level. If those of the
+ * highest level do not exist yet, the test first writes them to a temporary folder.
+ */
 describe.each(Array.from({ length: LEVEL_MAX }, (_, at) => at + 1))("level %i", (level) => {
   let kept = folderOf(level);
   const read = (...path: readonly string[]): string => readFileSync(join(kept, ...path), "utf8");

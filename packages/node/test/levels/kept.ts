@@ -16,11 +16,14 @@ import { allModules, EXAMPLE_GENESIS } from "../../src/services/services.ts";
 
 export const MODES = ["crash", "byzantine"] as const;
 
-/** The file `facts.json` of a mode. */
+/**
+ * The content of `facts.json`: the results that every build must get from the sample data directory that the repository keeps for
+ * a feature level. There is one such file for crash mode, and one for Byzantine mode.
+ */
 export interface Facts {
-  /** Of the state after the whole log. */
+  /** The digest of the state after the whole log has been applied. */
   readonly digest: string;
-  /** The output of redis-cli, by command line. */
+  /** The expected output of redis-cli, keyed by command line. */
   readonly replies: Readonly<Record<string, string>>;
 }
 
@@ -40,7 +43,10 @@ export async function openMember(
   return openReplica({ ...files, ...own, modules: await allModules(files.genesis) });
 }
 
-/** One line for each command, with all that decides whether a replica runs it. */
+/**
+ * Returns one line for each command of a feature level, with everything that decides whether a replica runs it: name, arity,
+ * flags and categories.
+ */
 export async function printCommands(level: Level): Promise<string> {
   const lines = [...commandTable(await allModules(EXAMPLE_GENESIS), level).values()].map(
     ({ arity, categories, flags, name }) =>
@@ -49,7 +55,10 @@ export async function printCommands(level: Level): Promise<string> {
   return lines.sort().join("");
 }
 
-/** Scripts can store the words of errors. */
+/**
+ * Returns one line for each error, with its id and its text. The texts belong to a feature level, because scripts can store them
+ * in the state.
+ */
 export async function printErrors(): Promise<string> {
   // A module declares its errors when it loads.
   await allModules(EXAMPLE_GENESIS);
@@ -57,7 +66,10 @@ export async function printErrors(): Promise<string> {
   return lines.sort().join("");
 }
 
-/** A hash for each frame and each graph of the specification. The tests of the engine tie these vectors to the code. */
+/**
+ * Returns one line with a hash for each sample frame and each sample DAG in docs/reference/vectors.json. The engine's tests check
+ * that the code matches these samples, so a change of the wire format or of the ordering rules changes these lines.
+ */
 export function printVectors(): string {
   const text = readFileSync(new URL("../../../../docs/reference/vectors.json", import.meta.url), "utf8");
   const { frames, graphs } = JSON.parse(text) as Record<"frames" | "graphs", readonly { readonly name?: string }[]>;
@@ -73,7 +85,11 @@ export function repliesOf(replica: RunningReplica, lines: readonly string[]): Fa
   return Object.fromEntries(lines.map((line) => [line, replyTo(line)]));
 }
 
-/** The digest of the state on disk with the rest of the log, and that of an empty state with the whole log. */
+/**
+ * Computes the state digest of a stopped replica's data directory in two ways, and returns both results. The first starts from
+ * the stored state, and applies the rest of the block log. The second starts from an empty state, and applies the whole block
+ * log.
+ */
 export async function digestsOf(genesis: Genesis, directory: string): Promise<readonly [string, string]> {
   const hash = genesisHash(genesis, createNodeCrypto({ publicKeys: [] }));
   const options = { genesis, genesisHash: hash, directory, modules: await allModules(genesis), skip: [] };
@@ -85,7 +101,7 @@ export async function digestsOf(genesis: Genesis, directory: string): Promise<re
   return [digest, empty.digest];
 }
 
-/** Most bytes of a data directory are zeros. */
+/** Copies a data directory with each file gzipped, because most of its bytes are zeros. */
 export function pack(directory: string, to: string): void {
   copy(directory, /(?<!lock\.mdb)$/, (path, bytes) => [join(to, `${path}.gz`), gzipSync(bytes, { level: 9 })]);
 }

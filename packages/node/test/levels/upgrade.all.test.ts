@@ -8,7 +8,7 @@ import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { connect } from "@quorate/client";
 import { LEVEL_MAX } from "@quorate/core";
-import { atEnd, RespClient, temporaryDirectory, waitUntil } from "@quorate/test-kit";
+import { atEnd, RespClient, temporaryDirectory, waitUntil, yieldToStarts } from "@quorate/test-kit";
 import { Driver } from "@quorate/test-kit/driver";
 import { type ProcessCluster, startProcessCluster } from "@quorate/test-kit/process-cluster";
 import { beforeAll, expect, it } from "vitest";
@@ -25,7 +25,7 @@ beforeAll(async () => {
   next = await bundleNextBuild();
 });
 
-/** The page calls the levels 1 and 2. */
+/** The console examples of docs/upgrades.md, with the page's levels 1 and 2 replaced by the levels of the two builds. */
 const examples = consoleExamples(
   readFileSync(join(root, "docs/upgrades.md"), "utf8").replace(
     /(?<=[Ll]evel | {3})[12]\b/g,
@@ -52,7 +52,7 @@ async function install(cluster: ProcessCluster, replica: number, entry?: string)
   await cluster.start(replica, [], entry);
 }
 
-/** Clients with default settings add to a counter, and read back what they have set. */
+/** Starts clients with default settings that increment a counter, and read back the values that they have set. */
 async function startLoad(urls: readonly string[]) {
   const load = { rounds: 0, errors: [] as unknown[], isStopped: false };
   const clients = await Promise.all(
@@ -63,6 +63,7 @@ async function startLoad(urls: readonly string[]) {
       await client.incr("rounds");
       await client.command("SET", `key:${at}`, `value ${count}`);
       expect(await client.get(`key:${at}`)).toBe(`value ${count}`);
+      await yieldToStarts();
     }
   });
   const ended = Promise.all(loops.map((loop) => loop.catch((error: unknown) => load.errors.push(error))));
@@ -81,7 +82,7 @@ async function startLoad(urls: readonly string[]) {
   return { progress, stop, client: clients[0]! };
 }
 
-/** Everything in a folder, with the times of the changes. */
+/** Returns a line for each file and folder in a directory, with its name, its modification time and a hash of its content. */
 function contentOf(directory: string): readonly string[] {
   return [".", ...readdirSync(directory, { recursive: true, encoding: "utf8" })].map((name) => {
     const stat = statSync(join(directory, name));

@@ -10,7 +10,7 @@ import { expect, it } from "vitest";
 const CONNECTIONS = 16;
 const COMMANDS = scaled({ small: 100, all: 100, long: 300 });
 
-/** Resolves when the replica has ended with 0, which it must do before it is ready. */
+/** Starts a replica that was removed from the cluster, and asserts that it exits with code 0 before it is ready. */
 async function startRemoved(cluster: ProcessCluster, index: number): Promise<void> {
   await expect(cluster.start(index)).rejects.toThrow(/ended with 0;.*was removed from the cluster/s);
 }
@@ -31,7 +31,7 @@ it("a dead member is replaced, and learns that when it returns", async () => {
   expect(await writers.finish()).toEqual([]);
 });
 
-it("a member that missed five epochs and knows no present key rejoins, and a removed one is told", async () => {
+it("a member that missed five epochs and knows no current key rejoins, and a removed one is told", async () => {
   const cluster = await startProcessCluster({ replicas: 5 });
   const writers = new Writers(cluster, CONNECTIONS);
   await writers.progress(COMMANDS);

@@ -6,7 +6,7 @@ import { expect, it } from "vitest";
 
 const namesOf = (list: readonly { readonly name: string }[]): string => list.map(({ name }) => name).join();
 
-it("a cluster grows from one member, and its servers count the clients and subscribers of the present members", async () => {
+it("a cluster grows from one member, and its servers count the clients and subscribers of the current members", async () => {
   const cluster = await startCluster({ replicas: 1, redis: {} });
   const first = await RespClient.connect(cluster.redisPort(0));
   expect(await first.run("SET", "a", "1")).toBe("OK");
@@ -70,7 +70,7 @@ it("a learner without links says what it waits for, and the members list it", as
     cluster
       .replica(0)
       .explain()
-      .findings.map(({ what }) => what),
+      .diagnostics.map(({ what }) => what),
   ).toContain("the joining member r2 has no link to r1");
   const roles: string[] = [];
   cluster.replica(1).onMembers(() => roles.push(cluster.replica(1).role));
@@ -106,6 +106,6 @@ it("a member of a new cluster does not start with a key that the genesis lacks",
   await newDataDirectory(cluster);
   const network = { listen: { host: "127.0.0.1", port: 0 }, peers: new Map() };
   await expect(createReplica({ ...cluster, ...network, ...makeKeyPair(), member: "a" })).rejects.toThrow(
-    /key of a is of none/,
+    /key of a is not in the genesis/,
   );
 });

@@ -24,7 +24,7 @@ const reaches = (cluster: Cluster, indexes: readonly number[], key: string, valu
     () => indexes.map((index) => staleValue(cluster, index, key)).join(),
   );
 
-/** Replaces a word in each frame. */
+/** Wraps a transport so that it replaces the word "honest" by "forged" in each frame that it sends. */
 function forging(transport: Transport): Transport {
   return {
     send(to, channel, frame) {
@@ -127,7 +127,7 @@ describe("observers", () => {
     expect([await stale.text(), Number(stale.headers.get("quorate-age-ms")) > 0]).toEqual(["v", true]);
     for (const method of ["GET", "DELETE"])
       expect((await fetch(`${cluster.httpUrl(edge)}/v1/kv/k`, { method })).status).toBe(503);
-    expect(cluster.replica(edge).explain().findings[0]!.what).toMatch(/was last up to date .* no link to r4/);
+    expect(cluster.replica(edge).explain().diagnostics[0]!.what).toMatch(/was last up to date .* no link to r4/);
 
     // The feeder stays down.
     await Promise.all([0, 1, 2].map((index) => cluster.start(index)));

@@ -28,7 +28,7 @@ async function stop(replica: Run): Promise<void> {
   await replica.code;
 }
 
-/** A cluster of the member `a`. The ports after its own are free. */
+/** Creates and starts a cluster whose only member is `a`. The ports that follow its own ports are free for further replicas. */
 async function startOne(...flags: readonly string[]) {
   const [directory, offset] = [temporaryDirectory("verbs"), await freeOffset(4)];
   await run("init", "--members", `a=127.0.0.1:${9_001 + offset}`, "--dir", directory);
@@ -163,7 +163,7 @@ describe("quorate join", () => {
     await runReplica("join", token, "--dir", join(directory, "new")).sent("ready");
     expect(await a.code).toBe(0);
     const stale = await run("key", "rotate", "--config", config, "--url", urlOf(2));
-    expect(stale).toMatchObject({ code: 7, stderr: expect.stringContaining("not the key of a present member") });
+    expect(stale).toMatchObject({ code: 7, stderr: expect.stringContaining("not the key of a current member") });
   });
 });
 

@@ -13,7 +13,7 @@ import { read, replyValue, within, wordsOf, write } from "./requests.ts";
 const READY_MS = 30_000;
 const FLIPS = 40;
 
-const isServing = (cluster: LocalCluster, index: number): boolean => cluster.replicas[index]?.ready().ready === true;
+const isReady = (cluster: LocalCluster, index: number): boolean => cluster.replicas[index]?.ready().ready === true;
 
 async function filled(options: LocalClusterOptions = {}): Promise<{
   readonly cluster: LocalCluster;
@@ -52,7 +52,7 @@ function flipIn(path: string, rng: Rng): void {
   flip(path, at, rng.integer(8));
 }
 
-/** Writes in place: a replica may have the file open or mapped. */
+/** Flips one bit of a file. It writes in place, because a replica may have the file open or mapped. */
 function flip(path: string, at: number, bit: number): void {
   const file = openSync(path, "r+");
   writeSync(file, Buffer.from([readFileSync(path)[at]! ^ (1 << bit)]), 0, 1, at);
@@ -88,7 +88,7 @@ it("a bit flipped in a file of a stopped member is detected or harmless, and nev
         await cluster.start(2);
       });
     }
-    await waitUntil(() => isServing(cluster, 2));
+    await waitUntil(() => isReady(cluster, 2));
     await compare(2);
   }
   expect(counts.refused).toBeGreaterThan(2);
@@ -105,7 +105,7 @@ it("a running member detects a bit flipped in its log, and rebuilds", async () =
     const at = 200 + rng.integer(bytes.findLastIndex((byte) => byte !== 0) - 400);
     flip(path, at, rng.integer(8));
     const incarnation = (): number => cluster.replica(2).status().replica.incarnation;
-    await within(READY_MS, () => incarnation() > times && isServing(cluster, 2));
+    await within(READY_MS, () => incarnation() > times && isReady(cluster, 2));
     const found = { flipped: at, incarnation: incarnation(), ...cluster.replica(2).ready() };
     expect(found).toMatchObject({ incarnation: times + 1, ready: true });
     await compare(2);

@@ -30,7 +30,10 @@ const FLIPS = 150;
 
 interface Told {
   readonly results: readonly string[];
-  /** The signal that ended the reader during its last flip; null if it finished. */
+  /**
+   * The signal that has killed the child process while it read a state file with a flipped bit; null if the process finished
+   * normally.
+   */
   readonly signal: string | null;
 }
 
@@ -122,7 +125,10 @@ it("a replica that was killed during its start keeps its state", async () => {
   expect(back.appliedIndex).toBeGreaterThan(0);
 });
 
-/** Makes both root pages of the LMDB file refer to a page beyond the end of the file. */
+/**
+ * Corrupts an LMDB file: makes its meta pages, from which LMDB finds the root of its tree, refer to a page beyond the end of the
+ * file.
+ */
 function pointBeyondTheEnd(path: string): void {
   const file = openSync(path, "r+");
   const PAGE = 4096;

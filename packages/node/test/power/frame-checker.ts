@@ -10,14 +10,17 @@ import type { LocalCluster } from "../../src/run/local-cluster.ts";
 
 export class FrameChecker {
   readonly problems: string[] = [];
-  /** Frames of members that had not recovered yet. */
+  /** The number of frames that members have sent between the loss of their disk and the end of their recovery. */
   framesWhileRecovering = 0;
   #cluster: LocalCluster | undefined;
-  /** What was sent first, by kind, member and round. */
+  /** The bytes of each block or signature sent so far, keyed by kind, member and round. */
   readonly #sent = new Map<string, string>();
   /** The author and round of each block, by its digest. */
   readonly #places = new Map<string, string>();
-  /** The members that signed a digest before its block was sent. */
+  /**
+   * For the digest of each block that has not been seen yet, the members that have already sent a signature for it. Their
+   * signatures can be checked only once the block's author and round are known.
+   */
   readonly #early = new Map<string, AuthorIndex[]>();
   #genesisHash: Uint8Array | undefined;
   readonly #recovering = new Set<AuthorIndex>();
@@ -34,7 +37,7 @@ export class FrameChecker {
     this.#cluster = cluster;
   }
 
-  /** Call it when the member has lost its disk. */
+  /** Marks a member as recovering. Call this when the member has lost its disk. */
   lost(member: AuthorIndex): void {
     this.#recovering.add(member);
   }
@@ -79,14 +82,18 @@ export class FrameChecker {
     if (recovered) this.#recovering.delete(member);
   }
 
-  /** What members sign. */
+  /** Returns the digest that members sign for a block with this content, in hexadecimal. */
   #digestOf(content: Uint8Array): string {
     const crypto = createNodeCrypto({ publicKeys: [] });
     this.#genesisHash ??= genesisHash(this.#cluster!.genesis, crypto);
     return toHex(crypto.hash(concatBytes([this.#genesisHash, content])));
   }
 
-  /** Returns whether nothing was sent for this place before. */
+  /**
+   * Detects equivocation. `place` names a block or a signature by its kind, member and round. The function records the bytes that
+   * were sent for it, and reports a problem if different bytes were sent before. Returns whether this is the first time that
+   * anything was sent for `place`.
+   */
   #checkFirst(place: string, bytes: Uint8Array): boolean {
     const before = this.#sent.get(place);
     const sent = toHex(bytes);

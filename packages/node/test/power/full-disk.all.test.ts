@@ -17,12 +17,12 @@ import { replyValue, write } from "./requests.ts";
 const PLENTY = 1024 * 1024 * 1024;
 
 interface Room {
-  /** The disk contains this folder. */
+  /** The folder that is on the simulated small disk. */
   directory: string;
   bytes: number;
 }
 
-/** Files of which those below one folder are on a small disk. */
+/** Wraps `files` so that the files below `room.directory` are on a simulated small disk, which can run out of space. */
 function cramped(files: Files, room: Room): Files {
   const isFull = (path: string): boolean => path.startsWith(room.directory) && room.bytes <= 0;
   const full = (): Error => Object.assign(new Error("no space left on device"), { code: "ENOSPC" });
@@ -102,7 +102,10 @@ it("a member stops when its reserved space is used up, loses no write, and start
 const BULK = "b".repeat(100_000);
 const SHORT_LOG = { gcDepth: 24, weakDepth: 12, checkpointCommits: 32 };
 
-/** Afterwards, the second member needs a snapshot. */
+/**
+ * Stops the second member, and writes until the other members have deleted the first segment of their block logs. The second
+ * member then needs a snapshot to catch up.
+ */
 async function leaveBehind(cluster: LocalCluster): Promise<void> {
   await cluster.stop(1);
   const hasForgotten = (index: number): boolean =>

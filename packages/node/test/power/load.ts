@@ -2,7 +2,7 @@
 // session, increments a shared counter, and reads and writes a few shared registers.
 //
 // Afterwards acknowledged writes must be there and refused ones must not. A write with an unknown outcome was applied once at
-// most, in a session also if it was sent again.
+// most, in a session even if it was sent again.
 
 import type { Outcome, RunningReplica } from "@quorate/server";
 import { HistoryRecorder, judgeHistory, pairOperations, type Rng } from "@quorate/sim";
@@ -13,13 +13,13 @@ export interface LoadCounts {
   acknowledged: number;
   refused: number;
   indeterminate: number;
-  /** Commands of sessions that were sent again because their outcome was unknown. */
+  /** The number of session commands that were sent again because their outcome was unknown. */
   repeated: number;
   reads: number;
 }
 
 const REGISTERS = 3;
-/** Keys in one `MGET` of a check. */
+/** The number of keys that a check reads with one `MGET`. */
 const KEYS_PER_READ = 400;
 
 export class Load {
@@ -45,7 +45,7 @@ export class Load {
     );
   }
 
-  /** Starts the clients, also those that stopped because their replica did. */
+  /** Starts all clients, including those that stopped because their replica had stopped. */
   begin(): void {
     for (const client of this.#clients) client.begin();
   }
@@ -56,7 +56,10 @@ export class Load {
     await Promise.all(this.#clients.map((client) => client.ended));
   }
 
-  /** Sends session commands with unknown outcomes again, then reads everything from these replicas. Returns the problems. */
+  /**
+   * Checks that the given replicas have all acknowledged writes and none of the refused ones, and returns the problems. It first
+   * sends again each command of a session whose outcome is unknown, so that this outcome is known.
+   */
   async check(members: readonly number[]): Promise<string[]> {
     const any = (): RunningReplica => this.#cluster.replica(this.#rng.pick(members));
     const settled = await Promise.all(this.#clients.map((client) => client.settle(any())));
@@ -65,7 +68,10 @@ export class Load {
     return (await Promise.all(members.map((index) => this.#compare(this.#cluster.replica(index))))).flat();
   }
 
-  /** Whether the operations on the registers are linearizable. */
+  /**
+   * Checks that the clients' reads and writes of the keys that they share are linearizable. Returns the problems, or an empty
+   * list.
+   */
   checkHistory(): string[] {
     const { verdict } = judgeHistory(pairOperations(this.#book.history.events), { model: "register" });
     return verdict.kind === "holds" ? [] : [verdict.report];
@@ -97,11 +103,11 @@ export class Load {
   }
 }
 
-/** The answers to all clients. */
+/** The results that all clients of the load have received so far. They determine which data the replicas must contain. */
 interface Book {
-  /** Acknowledged writes. */
+  /** The value of each key whose write was acknowledged. */
   readonly values: Map<string, string>;
-  /** Keys of refused writes. */
+  /** The keys whose writes were refused, and which therefore must not exist. */
   readonly absent: Set<string>;
   readonly counted: { least: number; most: number };
   readonly history: HistoryRecorder;
@@ -119,10 +125,14 @@ class Client {
   #loop: Promise<void> = Promise.resolve();
   #keys = 0;
   #writes = 0;
-  /** In a history, a process ends with an operation of unknown outcome. The client then continues as the next process. */
+  /**
+   * The number under which this client's operations currently appear in the history for the linearizability checker, which calls
+   * it a process. A process may have only one open operation, and an operation with an unknown outcome stays open forever. So
+   * after such an operation, the client continues under the next number.
+   */
   #process = 0;
   #session: string | undefined;
-  /** The last sequence number sent. `#isOpen`: its reply has not arrived. */
+  /** The last sequence number that was sent in the session. `#isOpen` is true until the reply to that command arrives. */
   #sequence = 0;
   #isOpen = false;
 
@@ -152,7 +162,7 @@ class Client {
     this.#running = false;
   }
 
-  /** Sends the open session command again. */
+  /** Sends the unanswered session command again, if there is one. Returns a problem if it still gets no reply. */
   async settle(replica: RunningReplica): Promise<string | undefined> {
     if (!this.#isOpen) return undefined;
     this.#counts.repeated += 1;
@@ -160,7 +170,10 @@ class Client {
     return this.#isOpen ? `${this.#name} cannot complete command ${this.#sequence} at ${replica.name}` : undefined;
   }
 
-  /** The list must contain each sequence number once, in order. */
+  /**
+   * Reads from a replica the list to which this client appends its sequence numbers, and checks that it contains each number once
+   * and in order. Returns a description of the problem, if any.
+   */
   async compare(replica: RunningReplica): Promise<string | undefined> {
     const answer = replyValue(await read(replica, `LRANGE list:${this.#name} 0 -1`));
     const upTo = this.#isOpen ? this.#sequence - 1 : this.#sequence;

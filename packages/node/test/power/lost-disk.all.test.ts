@@ -37,7 +37,7 @@ const empty = (cluster: LocalCluster, index: number): void => {
   rmSync(cluster.directoryOf(index), { recursive: true });
 };
 
-const isServing = (replica: RunningReplica | undefined): boolean => replica?.ready().ready === true;
+const isReady = (replica: RunningReplica | undefined): boolean => replica?.ready().ready === true;
 
 async function underLoad(load: Load, commands: number): Promise<void> {
   const until = load.counts.acknowledged + commands;
@@ -50,7 +50,7 @@ describe.each([
   { name: "five that may crash", replicas: 5, byzantine: 0, atOnce: 2, rounds: 2 },
   { name: "four that tolerate one Byzantine member", replicas: 4, byzantine: 1, atOnce: 1, rounds: 3 },
 ])("$name", ({ atOnce, byzantine, replicas, rounds }) => {
-  it("recover members with emptied disks under load, also when these are killed during the recovery", async () => {
+  it("recover members with emptied disks under load, even when these are killed during the recovery", async () => {
     const { cluster, load, checker } = await open({ replicas, byzantine });
     const rng = createRng(replicas * 10 + byzantine);
     let interrupted = 0;
@@ -76,7 +76,7 @@ describe.each([
           checker.lost(index);
         }
       }
-      await waitUntil(() => cluster.replicas.every(isServing));
+      await waitUntil(() => cluster.replicas.every(isReady));
       await load.end();
       expect(await load.check([...cluster.replicas.keys()])).toEqual([]);
       expect(checker.problems).toEqual([]);
@@ -104,7 +104,7 @@ describe("a member that is killed during its recovery", () => {
     }
     cluster.links.rejoin(1);
     await cluster.start(1);
-    await waitUntil(() => isServing(cluster.replicas[1]));
+    await waitUntil(() => isReady(cluster.replicas[1]));
     await load.end();
     expect(await load.check([0, 1, 2])).toEqual([]);
     expect(checker.problems).toEqual([]);
@@ -124,13 +124,13 @@ describe("a replica whose quorum needs a recovering member", () => {
     const left = cluster.replica(0);
     await waitUntil(() => left.ready().why.includes("(r2)"));
     expect(left.status()).toMatchObject({ mode: "normal", ready: false, quorum: { reached: true } });
-    expect(left.explain().findings[0]).toMatchObject({
+    expect(left.explain().diagnostics[0]).toMatchObject({
       severity: "critical",
       what: expect.stringContaining("1 recovers from a lost disk and does not count yet (r2)"),
     });
     const waiting = write(left, "SET waiting yes");
     await cluster.start(2);
-    await waitUntil(() => cluster.replicas.every(isServing));
+    await waitUntil(() => cluster.replicas.every(isReady));
     expect(replyValue(await waiting)).toBe("OK");
     expect(checker.problems).toEqual([]);
   });
@@ -140,7 +140,7 @@ describe("when more disks are lost than the cluster tolerates", () => {
   it("an emptied member does not recover from a member that lacks the acknowledged write", async () => {
     const { cluster, checker } = await open({ replicas: 3 });
     cluster.links.isolate(2);
-    await waitUntil(() => !isServing(cluster.replicas[2]));
+    await waitUntil(() => !isReady(cluster.replicas[2]));
     // The first two members have the write, the third does not.
     expect(replyValue(await write(cluster.replica(0), "SET promised yes"))).toBe("OK");
     await Promise.all([cluster.kill(0), cluster.kill(1)]);
@@ -161,7 +161,7 @@ describe("when more disks are lost than the cluster tolerates", () => {
     expect(cluster.replica(1).status().mode).toBe("recovering");
     expect(answers).toEqual([]);
     await cluster.start(0);
-    await waitUntil(() => cluster.replicas.every(isServing));
+    await waitUntil(() => cluster.replicas.every(isReady));
     for (const replica of cluster.replicas) expect(replyValue(await read(replica!, "GET promised"))).toBe("yes");
     // Reads are retried after a pause, so the older one may be answered last.
     await within(READY_MS, () => answers.length > 0);
@@ -197,7 +197,7 @@ describe("when more disks are lost than the cluster tolerates", () => {
     empty(cluster, 1);
     renameSync(aside, cluster.directoryOf(1));
     await cluster.start(1);
-    await waitUntil(() => cluster.replicas.every(isServing));
+    await waitUntil(() => cluster.replicas.every(isReady));
     expect(await load.check([0, 1, 2])).toEqual([]);
     // A write that still waited may have been applied: on all members or on none.
     const values = await Promise.all(
@@ -237,7 +237,7 @@ describe("an incomplete data directory", () => {
     checker.lost(2);
     const back = await cluster.start(2);
     expect(back.status().mode).toBe("recovering");
-    await waitUntil(() => isServing(back));
+    await waitUntil(() => isReady(back));
     await load.end();
     expect(await load.check([0, 1, 2])).toEqual([]);
     expect(checker.problems).toEqual([]);
@@ -252,7 +252,7 @@ describe("an incomplete data directory", () => {
       checker.lost(2);
       const back = await cluster.start(2);
       expect(back.status().mode).toBe("recovering");
-      await waitUntil(() => isServing(back));
+      await waitUntil(() => isReady(back));
       await load.end();
       expect(await load.check([0, 1, 2])).toEqual([]);
     }

@@ -1,5 +1,5 @@
-// All replicas lose power at once under load, repeatedly. Afterwards every acknowledged write is there, no refused write is,
-// and commands of a session were applied once. The same checks must fail with disks that confirm syncs and do not sync.
+// All replicas lose power at the same time under load, repeatedly. Afterwards every acknowledged write is there, no refused write
+// is, and commands of a session were applied once. The same checks must fail with disks that confirm syncs and do not sync.
 import { mkdtemp, readdir, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -14,7 +14,7 @@ import { Load } from "./load.ts";
 import { POWER_KINDS, runPowerRounds } from "./power-rounds.ts";
 import { read, replyValue, within, write } from "./requests.ts";
 
-/** Rounds of each kind of cluster. */
+/** The number of simulated power losses in the test of each cluster configuration, in the order of `POWER_KINDS`. */
 const ROUNDS = scaled({ small: [3, 2, 2], all: [3, 2, 2], long: [4, 3, 3] });
 
 describe.each(POWER_KINDS.map((kind, place) => ({ ...kind, place })))("$name", ({ byzantine, place, replicas }) => {
@@ -51,7 +51,7 @@ describe("a disk that confirms syncs that it did not do", () => {
     expect(replyValue(await read(cluster.replica(0), "GET promised"))).toBe(null);
   });
 
-  // A founder syncs its first record before it serves. Only a log without that record looks lost at the start.
+  // An initial member syncs its first record before it serves. Only a log without that record looks lost at the start.
   it.each([
     { log: "only its first record", isEmptied: false },
     { log: "no record", isEmptied: true },
@@ -143,7 +143,7 @@ async function loaded(options: LocalClusterOptions): Promise<{ readonly cluster:
   return { cluster, load: new Load(cluster, createRng(7)) };
 }
 
-/** Starts the load; resolves when that many more commands are acknowledged. The load continues. */
+/** Starts the load, and waits until this many more commands are acknowledged. The load keeps running. */
 async function underLoad(load: Load, commands: number): Promise<void> {
   const until = load.counts.acknowledged + commands;
   load.begin();

@@ -1,6 +1,6 @@
-// Rounds in which all replicas of a cluster lose power at once under load. Unsynced writes are lost or torn, states are those of
-// an earlier flush, and the replicas start again. Problems are returned, not thrown: with a disk that does not sync, a test
-// expects them.
+// Rounds in which all replicas of a cluster lose power at the same time under load. Unsynced writes are lost or torn, states are
+// those of an earlier flush, and the replicas start again. Problems are returned, not thrown, because a test with a disk that
+// does not sync expects them.
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -25,11 +25,14 @@ export interface PowerOptions {
   readonly rounds: number;
   readonly replicas: number;
   readonly byzantine: number;
-  /** The disk confirms syncs and does not sync. */
+  /** Whether the simulated disk confirms syncs without making the writes durable. */
   readonly ignoreSyncs?: boolean;
-  /** Largest number of commands between two outages. */
+  /** The maximum number of commands between two simulated power losses. */
   readonly commandsMax?: number;
-  /** What an outage may leave of a state; default: anything. */
+  /**
+   * The conditions in which a simulated power loss may leave a replica's store: unchanged, as it was at an earlier flush, or
+   * deleted. Default: all of them.
+   */
   readonly states?: readonly StateLeft[];
   readonly readyWithinMs?: number;
 }
@@ -67,7 +70,10 @@ export async function runPowerRounds(options: PowerOptions): Promise<PowerReport
 
 const LOAD_MS_MAX = 60_000;
 
-/** Longer than a state waits before it is flushed. */
+/**
+ * The duration of a sync of the block log at the member whose disk the test slows down. It is longer than the delay before a
+ * flush of the store, so that the store is due for a flush while the log is not durable yet.
+ */
 const SLOW_SYNC_MS = 250;
 
 interface Scene {
@@ -87,7 +93,7 @@ class Outages {
   readonly #problems: string[] = [];
   readonly #left: Record<string, number> = {};
   #rounds = 0;
-  /** The member whose log is slow in this round. */
+  /** The member whose block log syncs slowly until the next simulated power loss, if any. */
   #slow: number | undefined;
 
   constructor({ cluster, disk, slowness }: Scene, directory: string, options: PowerOptions) {
@@ -114,7 +120,10 @@ class Outages {
     return { counts, problems: this.#problems.map((problem) => `round ${this.#rounds}: ${problem}`) };
   }
 
-  /** Runs the load until that many more commands are acknowledged, and copies states meanwhile. */
+  /**
+   * Runs the clients until `commands` more commands are acknowledged. Meanwhile it takes copies of the replicas' stores, to which
+   * a simulated power loss can later set them back.
+   */
   async #loadFor(commands: number): Promise<void> {
     const { counts } = this.#load;
     const until = counts.acknowledged + commands;
@@ -164,7 +173,10 @@ class Outages {
     if (late.length > 0) await this.#bringUp(late, members);
   }
 
-  /** Starts replicas, and checks all that run. */
+  /**
+   * Starts the replicas in `some`, and checks the data on all replicas in `running`. Returns whether the replicas started and
+   * became ready without a problem.
+   */
   async #bringUp(some: readonly number[], running: readonly number[]): Promise<boolean> {
     try {
       await Promise.all(some.map((index) => this.#start(index)));
@@ -182,7 +194,10 @@ class Outages {
     return true;
   }
 
-  /** With a disk that syncs, no replica has lost its data and begins a new incarnation. */
+  /**
+   * Starts a replica, and records a problem if the replica starts over as after a lost disk, which its status shows as a new
+   * incarnation. If syncs work, a power loss must never cause that.
+   */
   async #start(index: number): Promise<void> {
     const replica = await this.#cluster.start(index);
     if (replica.status().replica.incarnation > 1) this.#problems.push(`${replica.name} began a new incarnation`);
@@ -198,7 +213,7 @@ class Outages {
   }
 }
 
-/** Keeps warnings and errors. */
+/** Returns a logger that appends warnings and errors to `lines`, and drops all other messages. */
 function collecting(lines: string[]): Logger {
   const collect = (facts: object, text: string): void => void lines.push(`${text}: ${JSON.stringify(facts)}`);
   return { ...SILENT, warn: collect, error: collect };

@@ -31,7 +31,10 @@ for (let flip = Number(from); flip < Number(to); flip++) {
   print(await readState());
 }
 
-/** Flips a bit, mostly in a byte that is not zero, and often in the first pages, which refer to the others. */
+/**
+ * Flips one random bit of an LMDB file. It prefers bytes that are not zero. It often chooses the first three pages, because LMDB
+ * finds all other pages through them.
+ */
 function flipBit(path: string, flip: number): void {
   const rng = createRng(`flip ${flip}`);
   const bytes = readFileSync(path);

@@ -15,7 +15,7 @@ export function write(replica: RunningReplica, line: string, session?: Submissio
   });
 }
 
-/** A linearizable read. */
+/** Runs a command line as a linearizable read on the replica, and resolves with its outcome. */
 export function read(replica: RunningReplica, line: string): Promise<Outcome> {
   return withTimeout((answer) => replica.read(wordsOf(line), answer));
 }
@@ -48,10 +48,10 @@ export function plain(reply: Reply): unknown {
   }
 }
 
-/** The value of a reply; any other outcome as it is. */
+/** Returns the plain value of an outcome's reply, or the outcome itself if it has no reply. */
 export const replyValue = (outcome: Outcome): unknown => (outcome.kind === "reply" ? plain(outcome.reply) : outcome);
 
-/** Resolves when the condition holds, or with `false` after that time. */
+/** Waits until the condition holds. Resolves with true if it does, or with false after `ms`. */
 export async function within(ms: number, condition: () => boolean): Promise<boolean> {
   const deadline = performance.now() + ms;
   while (!condition()) {

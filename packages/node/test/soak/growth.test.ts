@@ -4,7 +4,10 @@ import { growthOf, KEPT, LOG_MIB_MAX } from "./growth.ts";
 
 type Curve = (minute: number) => number;
 
-/** The names of the sizes that grow too much. Curves are in MiB. */
+/**
+ * Runs the soak's check for leaks on synthetic measurements. Each curve gives the size in MiB of one resource, such as the heap,
+ * at a given minute. Returns the names of the resources that the check finds to grow too much.
+ */
 function tooLarge(curves: { heap?: Curve; state?: Curve; log?: Curve; kept?: Curve }, minutes = 20): readonly string[] {
   const points = (curve: Curve = () => 50) =>
     Array.from({ length: 4 * minutes }, (_, at) => ({ minute: at / 4, value: curve(at / 4) * 2 ** 20 }));
@@ -50,7 +53,7 @@ it("kept data that the clients do not explain fail", () => {
   expect(tooLarge({ kept: (minute) => minute })).toEqual([KEPT]);
 });
 
-it("a log that stays above its limit fails, also if it falls before the end", () => {
+it("a log that stays above its limit fails, even if it falls before the end", () => {
   expect(tooLarge({ log: (minute) => (minute < 15 ? 30 * minute : 50) })).toEqual(["log of r1"]);
 });
 

@@ -3,7 +3,10 @@ import type { Client, Command, Outcome } from "@quorate/client";
 import { pause, waitUntil } from "@quorate/test-kit";
 import { type Failure, failureOf } from "./failure.ts";
 
-/** How long the cluster may need for anything. On a busy machine, the start of one replica has taken 100 s. */
+/**
+ * The time limit for anything that the soak waits for. It is generous because, on a busy machine, the start of one replica has
+ * taken 100 s.
+ */
 export const PATIENCE_MS = 360_000;
 const RETRY_MS = 200;
 
@@ -13,7 +16,7 @@ export interface Point {
 }
 
 export interface Requests {
-  /** Milliseconds. */
+  /** The latency of each acknowledged request, in milliseconds. */
   readonly acknowledged: Point[];
   readonly failed: (Point & Pick<Failure, "type" | "code">)[];
   lastError: string;
@@ -21,13 +24,13 @@ export interface Requests {
 
 export class Journal {
   readonly requests = new Map<string, Requests>();
-  /** Bytes, by names such as `heap of r1`. */
+  /** The samples of each measured size in bytes, keyed by names such as `heap of r1`. */
   readonly sizes = new Map<string, Point[]>();
   readonly events: string[] = [];
   readonly problems: string[] = [];
-  /** Rejects at the first `abort`. */
+  /** A promise that rejects when `abort` is first called. */
   readonly aborted: Promise<never>;
-  /** The workloads must end. */
+  /** Whether the soak is over, which tells the workloads to stop. */
   isOver = false;
   readonly #print: (line: string) => void;
   readonly #start = performance.now();
@@ -45,14 +48,14 @@ export class Journal {
     return (performance.now() - this.#start) / 60_000;
   }
 
-  /** The time of day is that of the replicas' logs. */
+  /** Records and prints an event. Its time of day is in UTC, as in the replicas' logs. */
   note(text: string): void {
     const line = `${new Date().toISOString().slice(11, 19)}, minute ${this.minute.toFixed(1)}: ${text}`;
     this.events.push(line);
     this.#print(line);
   }
 
-  /** The run fails, but continues. */
+  /** Records a problem. The run continues, but will count as failed. */
   problem(text: string): void {
     if (this.problems.includes(text)) return;
     this.problems.push(text);
@@ -72,7 +75,10 @@ export class Journal {
     return this.requests.get(name)!;
   }
 
-  /** Sends one request, and records its outcome. */
+  /**
+   * Calls `send` once, and records its latency and its success or failure under the workload `name`. Returns the result, or a
+   * description of the failure instead of throwing.
+   */
   async attempt<T>(
     name: string,
     send: () => Promise<T>,
@@ -91,7 +97,10 @@ export class Journal {
     }
   }
 
-  /** Repeats a request that is safe to repeat, until it has a result. Throws an error that no fault explains. */
+  /**
+   * Sends a request again and again until it succeeds, and returns its result. The request must be safe to repeat. Throws if it
+   * fails with an error that no injected fault can explain, or if it has no result within `PATIENCE_MS`.
+   */
   async repeat<T>(name: string, send: () => Promise<T>): Promise<T> {
     for (const deadline = performance.now() + PATIENCE_MS; ; await pause(RETRY_MS)) {
       const result = await this.attempt(name, send);
@@ -101,7 +110,10 @@ export class Journal {
     }
   }
 
-  /** Applies a command exactly once: resolves an unknown outcome, and sends a rejected command again. */
+  /**
+   * Runs a command so that it is applied exactly once despite faults, and returns its result. If the outcome is unknown, it asks
+   * the cluster for the outcome. If the command was rejected, it sends the command again.
+   */
   commit<T>(name: string, client: Client, command: Command<T>): Promise<T> {
     let resolve: (() => Promise<Outcome<unknown>>) | undefined;
     return this.repeat(name, async () => {

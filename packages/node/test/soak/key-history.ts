@@ -5,7 +5,10 @@ import { HistoryRecorder, type ProcessName, type Rng, type Value } from "@quorat
 import type { Failure } from "./failure.ts";
 import type { Journal } from "./journal.ts";
 
-/** The keys of etcd are registers apart from those of the other interfaces. */
+/**
+ * The kind of a key that the soak's clients share. A `register` holds one value, and a `list` is appended to. An `etcd` key also
+ * holds one value, but is accessed only through the etcd API.
+ */
 export type KeyKind = "register" | "list" | "etcd";
 
 export type Request =
@@ -14,23 +17,35 @@ export type Request =
   | { readonly f: "cas"; readonly key: string; readonly value: readonly [expected: string, next: string] };
 
 export interface KeyClient {
-  /** The replica, for the reader of the history. */
+  /**
+   * The name of the replica that this client uses. It serves only as a label on the client's requests in the history for the
+   * linearizability checker.
+   */
   readonly place: string;
-  /** Returns the value of a read, and false if the comparison of a `cas` has failed. Throws a `Failure`. */
+  /**
+   * Sends a request. Resolves with the value of a read, or with false if the comparison of a `cas` has failed. Rejects with a
+   * `Failure` if the request has no result.
+   */
   send(request: Request): Promise<Value>;
   close(): void;
 }
 
-/** Then the clients move on to the next key, because the checker needs short histories. */
+/**
+ * The number of requests after which the clients move on to the next key, because the linearizability checker needs short
+ * histories.
+ */
 const REQUESTS_PER_KEY = 200;
 
 export class KeyHistory {
   readonly recorder = new HistoryRecorder();
-  /** The processes whose `cas` has found another value. In a history, such a request looks like a rejected one. */
+  /**
+   * The ids, in the recorded history, of the compare-and-set requests that found a different value than expected. They are listed
+   * separately because the history records them as failed, just like requests that the cluster rejected.
+   */
   readonly mismatches = new Set<ProcessName>();
   readonly #journal: Journal;
   readonly #counts: Record<KeyKind, number> = { register: 0, list: 0, etcd: 0 };
-  /** By key: a recent value, with which a comparison can succeed. */
+  /** A recent value of each key. A compare-and-set uses it as its expected value, so that it has a good chance to succeed. */
   readonly #recent = new Map<string, string>();
   #processes = 0;
 
@@ -55,7 +70,10 @@ export class KeyHistory {
     return { f: "cas", key, value: [expected, value] };
   }
 
-  /** Sends the request, and records it. */
+  /**
+   * Sends a request through `client`, and records the request and its outcome in the history for the linearizability checker.
+   * Resolves with the failure, if there is one.
+   */
   async send(workload: string, client: KeyClient, request: Request): Promise<Failure | undefined> {
     // A request with an unknown outcome stays open, so each request has a process of its own.
     const process = `${workload} at ${client.place} #${this.#processes++}`;

@@ -7,7 +7,10 @@ import { runSoak } from "./run-soak.ts";
 const [mode, minutes, seed, canary] = process.argv.slice(2);
 const folder = fileURLToPath(new URL(`../../../../.campaign/soak/${mode}-${seed}`, import.meta.url));
 let isInterrupted = false;
-/** After an interrupt, the end of the replicas is no finding. */
+/**
+ * Prints a line of the soak's output, unless the run was interrupted by a signal. The replicas exit after such a signal, and the
+ * soak would otherwise print that as a problem.
+ */
 const print = (line: string): void => void (isInterrupted || console.log(`soak ${mode}: ${line}`));
 const command = `npm run test:long -- soak --mode ${mode} --minutes ${minutes} --seed ${seed}${canary ? " --canary" : ""}`;
 

@@ -18,7 +18,11 @@ export function drawPage(title: string, summary: readonly string[], journal: Jou
     { length: Math.max(2, Math.floor(journal.minute / STEP_MINUTES)) + 1 },
     (_, at) => at * STEP_MINUTES,
   );
-  /** Each value covers the step before its minute. A step without points repeats the last value. */
+  /**
+   * Turns measurements into a series for a chart, with one value for each half minute. `sum` combines the measurements of the
+   * half minute that ends at that point. If it returns undefined, as for a period without measurements, the series repeats its
+   * previous value.
+   */
   const series = (
     name: string,
     points: readonly Point[],

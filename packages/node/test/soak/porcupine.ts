@@ -8,7 +8,7 @@ import type { KeyHistory } from "./key-history.ts";
 
 type History = Pick<KeyHistory, "mismatches" | "recorder">;
 
-/** Builds the checker. The result returns the problems of a history. */
+/** Builds the Porcupine checker, and returns a function that checks a history and returns its problems. */
 export function buildPorcupine(): (history: History) => readonly string[] {
   const program = join(temporaryDirectory("porcupine"), "porcupine");
   const cwd = fileURLToPath(new URL("porcupine", import.meta.url));
@@ -27,7 +27,10 @@ export function buildPorcupine(): (history: History) => readonly string[] {
   };
 }
 
-/** By key, for porcupine/main.go. Its state is a text: a value, or the elements of a list with a space after each. */
+/**
+ * Converts the recorded operations into the input of the linearizability checker in porcupine/main.go, grouped by key. That
+ * program models the content of a key as one string: either its value, or the elements of its list with a space after each.
+ */
 function inputOf(operations: readonly Operation[], mismatches: History["mismatches"]): Record<string, object[]> {
   const seen = new Set<string>();
   for (const { f, key, value } of operations)

@@ -22,14 +22,19 @@ export interface Endpoint {
   readonly genesisFile: string;
 }
 
-/** What heap-probe.mjs sends. The compiled code is part of the heap. */
+/**
+ * A message from heap-probe.mjs with the size of a replica's heap. `bytes` includes the compiled code, whose size is `codeBytes`.
+ */
 interface HeapMessage {
   readonly kind: string;
   readonly bytes: number;
   readonly codeBytes: number;
 }
 
-/** A leak shows only in a process that lives long. So this replica keeps its seat, its disk and, after the first minutes, its process. */
+/**
+ * The index of the replica that the soak watches for leaks, which show only in a long-lived process. So the faults never remove
+ * this replica or wipe its disk, and restart it only in the first minutes.
+ */
 export const LASTING = 0;
 const HEAP = "--max-old-space-size=512";
 const PROBE = ["--expose-gc", "--import", new URL("heap-probe.mjs", import.meta.url).href];
@@ -66,9 +71,9 @@ export class Replicas {
   readonly cluster: ProcessCluster;
   readonly mode: Mode;
   readonly encryptionFile: string;
-  /** The replicas that clients choose from, whether they run or not. */
+  /** The indexes of the current members, including those that are down. The soak's clients choose their replicas from this list. */
   members: readonly number[];
-  /** The bundle that replicas start with. */
+  /** The path of the `quorate` bundle that replicas start with. */
   entry: string;
   readonly #journal: Journal;
   readonly #mayEnd = new WeakSet<ChildProcess>();
@@ -97,7 +102,10 @@ export class Replicas {
     return endpointOf(this.cluster, index);
   }
 
-  /** Creates the users, and enters Byzantine mode. The administrator is also the only operator. */
+  /**
+   * Creates the soak's users. If the soak runs in Byzantine mode, it then switches the cluster to that mode, with the
+   * administrator as the only operator.
+   */
   async addUsers(): Promise<void> {
     const first = await RespClient.connect(this.cluster.redisPort(LASTING));
     const reply = await first.run(...FIRST_USER);
@@ -116,17 +124,21 @@ export class Replicas {
     // A replica that answers this read has applied the users.
     for (const url of this.urls) {
       const client = connectAs("admin", url);
-      const isGuarded = await this.#journal.commit("administration", client, cmd.query("USER.GUARDED"));
-      if (isGuarded !== Number(this.mode === "byzantine")) throw new Error(`USER.GUARDED is ${isGuarded} at ${url}`);
+      const hasSignedCommands = await this.#journal.commit("administration", client, cmd.query("USER.SIGNED"));
+      if (hasSignedCommands !== Number(this.mode === "byzantine"))
+        throw new Error(`USER.SIGNED is ${hasSignedCommands} at ${url}`);
     }
   }
 
-  /** Runs a command once, as the administrator. */
+  /** Runs a command as the administrator. It retries during faults, and ensures that the command is applied exactly once. */
   run(...words: readonly string[]): Promise<Value> {
     return this.#journal.commit("administration", this.admin, cmd.command(...words));
   }
 
-  /** Runs a command that needs a vote of the operators in Byzantine mode. */
+  /**
+   * Runs an administrative command, such as a change of the members. In crash mode it runs directly. In Byzantine mode it needs a
+   * vote of the operators, which this method opens and approves.
+   */
   async change(words: readonly string[]): Promise<void> {
     if (this.mode === "crash") return void (await this.run(...words));
     const id = Number(await this.run(...operatorsVote(words[0]!, words)));
@@ -137,7 +149,10 @@ export class Replicas {
     if (state !== "approved") throw new Error(`the vote ${id} on ${words.join(" ")} is ${state}`);
   }
 
-  /** Undefined if the connection fails. A replica that was frozen closes its idle connections when it continues. */
+  /**
+   * Sends an HTTP GET request to a replica, and resolves with the status and the body. Resolves with undefined if the connection
+   * fails. That can happen even if the replica runs: a replica that was frozen closes its idle connections when it resumes.
+   */
   get(index: number, path: string): Promise<{ readonly status: number; readonly text: string } | undefined> {
     return fetch(this.cluster.httpUrl(index) + path, { headers: { authorization: `Bearer ${PROGRAMS.token}` } })
       .then(async (response) => ({ status: response.status, text: await response.text() }))
@@ -149,7 +164,7 @@ export class Replicas {
     this.#watch(index);
   }
 
-  /** The present process of the replica may end from now on. */
+  /** Marks the replica's current process as allowed to exit, so that its exit does not abort the soak. */
   expectEnd(index: number): void {
     this.#mayEnd.add(this.cluster.process(index));
   }
@@ -166,12 +181,14 @@ export class Replicas {
     return endpointOf(await startProcessCluster({ ...options, replicas: 1 }), 0, "the restored backup");
   }
 
-  /** Each running replica sends its heap a moment later. A frozen one does so when it continues. */
+  /**
+   * Asks each running replica for the size of its heap. The replica answers a moment later, or, if it is frozen, when it resumes.
+   */
   measure(): void {
     for (const index of this.cluster.serving) this.cluster.process(index).send({ kind: "heap" }, () => {});
   }
 
-  /** Resolves when the replica has written the file. */
+  /** Makes a replica write a heap snapshot to `path`, and resolves when the file is written. */
   async writeHeapSnapshot(index: number, path: string): Promise<void> {
     const child = this.cluster.process(index);
     child.send({ kind: "heap-snapshot", path }, () => {});

@@ -25,11 +25,11 @@ import { websocket } from "./workloads/websocket.ts";
 export interface SoakOptions {
   readonly mode: Mode;
   readonly minutes: number;
-  /** Selects the faults and the requests. Their timing differs from run to run. */
+  /** The seed that selects the faults and the requests. Their timing still differs from run to run. */
   readonly seed: number;
-  /** Plants a lost write. */
+  /** Whether the soak deliberately loses one write, to prove that its checks detect the loss. */
   readonly hasCanary: boolean;
-  /** For the results. It is emptied first. */
+  /** The folder for the results. It is emptied before the run. */
   readonly folder: string;
   print(line: string): void;
 }
@@ -37,7 +37,10 @@ export interface SoakOptions {
 const WORKLOADS = { redis, http, websocket, etcd, documents, counter, ledger, hostile, backups };
 const MEASURE_MS = 15_000;
 
-/** Returns the problems. The processes and clients end with the scope of the test kit. */
+/**
+ * Runs a soak test, and returns the problems that it found. The caller must call the test kit's `endScope` afterwards, which
+ * stops the soak's processes and clients.
+ */
 export async function runSoak(options: SoakOptions): Promise<readonly string[]> {
   const { folder, minutes, mode, print, seed } = options;
   const checkHistory = buildPorcupine();
@@ -118,7 +121,10 @@ function describeRequests({ requests }: Journal): readonly string[] {
   });
 }
 
-/** Keeps all logs. After a failure, also the data of the members, and the key that decrypts them. */
+/**
+ * Copies the logs of all replicas to `folder`. After a failure, it also copies the data of the members, and the key that decrypts
+ * them.
+ */
 async function keepFiles(replicas: Replicas, folder: string, hasFailed: boolean): Promise<void> {
   const { cluster, encryptionFile, members } = replicas;
   if (hasFailed) {

@@ -1,4 +1,4 @@
-// The soak detects what it must detect.
+// Tests that the checks of the soak detect the faults that they must detect.
 import { HistoryRecorder, type Invocation, type Value } from "@quorate/sim";
 import { SEED, temporaryDirectory, WITH_LARGE_PROGRAMS } from "@quorate/test-kit";
 import { beforeAll, describe, expect, it } from "vitest";
@@ -12,7 +12,10 @@ describe.runIf(WITH_LARGE_PROGRAMS)("the soak", () => {
     check = buildPorcupine();
   });
 
-  /** Each step ends before the next one begins. */
+  /**
+   * Runs the linearizability checker on a history of operations that do not overlap: each operation in `steps` ends before the
+   * next one begins. Returns the problems that the checker finds.
+   */
   function problemsOf(steps: readonly Step[]): readonly string[] {
     const recorder = new HistoryRecorder();
     const mismatches = new Set<number>();
@@ -57,7 +60,7 @@ describe.runIf(WITH_LARGE_PROGRAMS)("the soak", () => {
   });
 
   it("fails if one acknowledged write is lost", { timeout: 900_000 }, async () => {
-    // Loaded here, because its clients take seconds to load, also if the test is skipped.
+    // Loaded here, because its clients take seconds to load, even if the test is skipped.
     const { runSoak } = await import("./run-soak.ts");
     const folder = temporaryDirectory("results");
     const problems = await runSoak({ mode: "crash", minutes: 1, seed: SEED, hasCanary: true, folder, print() {} });

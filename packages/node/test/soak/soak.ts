@@ -1,4 +1,4 @@
-// What the workloads and the faults of a soak share.
+// The types that the workloads and the faults of a soak share.
 import type { Rng } from "@quorate/sim";
 import type { Journal } from "./journal.ts";
 import type { KeyHistory } from "./key-history.ts";
@@ -8,20 +8,26 @@ export interface Soak {
   readonly replicas: Replicas;
   readonly journal: Journal;
   readonly history: KeyHistory;
-  /** Each workload and the sequence of faults have their own. */
+  /** The random generator. Each workload, and the sequence of faults, has a separate generator. */
   readonly rng: Rng;
 }
 
 export interface Workload {
-  /** Its name in the journal. */
+  /** The name under which the soak records and reports the requests of this workload. */
   readonly name: string;
-  /** It has long pauses, so the next fault does not wait for its progress. */
+  /**
+   * Whether the workload has long pauses between its requests. Before the soak injects the next fault, it waits until every
+   * workload has had a request acknowledged, except for such workloads.
+   */
   readonly isOccasional?: true;
-  /** Resolves when the journal is over. */
+  /** Runs the workload until the soak is over (`journal.isOver`). */
   run(): Promise<void>;
-  /** Reads all data of the workload at one replica, which may be restored from a backup. Throws if they are wrong. */
+  /**
+   * Reads all data of this workload from one replica, and throws if the data are wrong. The replica may also be one that was
+   * restored from a backup.
+   */
   check?(endpoint: Endpoint): Promise<void>;
 }
 
-/** Resolves when the fault is repaired. */
+/** A function that injects one fault into the soak's cluster, and resolves when the fault is repaired. */
 export type Fault = (soak: Soak) => Promise<void>;

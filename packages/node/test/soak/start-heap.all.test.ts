@@ -9,7 +9,10 @@ const WRITES = 48;
 it("a replica frees the records of its log after its start", async () => {
   const nodeFlags = ["--expose-gc", "--import", new URL("heap-probe.mjs", import.meta.url).href];
   const cluster = await startProcessCluster({ replicas: 1, durability: "os", nodeFlags });
-  /** After so many rounds, the large blocks are only in the log. */
+  /**
+   * Writes for more than `gcDepth` rounds, so that the earlier large blocks fall below the horizon, and the replica needs them
+   * only on its disk. Then returns the size of the replica's heap in bytes.
+   */
   async function heapAfterRounds(): Promise<number> {
     const client = await RespClient.connect(cluster.redisPort(0));
     for (let round = 0; round <= DEFAULT_LIMITS.gcDepth; round++) await client.run("INCR", "rounds");

@@ -1,13 +1,16 @@
-// The users of a soak. They fit a guarded cluster: each has a key, or is bound to members.
+// The users of a soak. They fit signed-command mode: each has a key, or is bound to members.
 import { type Client, connect } from "@quorate/client";
 import { generateUserKey, keyUser } from "@quorate/client/keys";
 import { tokenHash } from "@quorate/server";
 import { atEnd } from "@quorate/test-kit";
 
-/** The user of the clients that cannot sign: those of Redis, WebSocket, etcd and Ethereum. */
+/**
+ * The user as whom the soak's clients sign in if they cannot sign their commands: the clients of Redis, WebSocket, etcd and
+ * Ethereum.
+ */
 export const PROGRAMS = { name: "programs", token: "programs".padEnd(32, "0") };
 
-/** `shop` is in a tenant. */
+/** The signing keys of the soak's users. The user `shop` belongs to a tenant. */
 export const KEYS = { admin: await generateUserKey(), app: await generateUserKey(), shop: await generateUserKey() };
 
 export type KeyUser = keyof typeof KEYS;
@@ -24,7 +27,7 @@ export const otherUsers = (members: readonly string[]): readonly (readonly strin
   ],
 ];
 
-/** With one URL, the client believes that replica and uses no other one. */
+/** Connects a client that signs as this user. Given a single URL, the client trusts that replica and uses no other replica. */
 export function connectAs(user: KeyUser, urls: string | readonly string[]): Client {
   const only = typeof urls === "string" ? { byzantine: 0, followMembers: false } : {};
   const client = connect(urls, { ...keyUser({ user, key: KEYS[user] }), ...only });

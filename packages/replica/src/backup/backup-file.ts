@@ -1,5 +1,5 @@
-// Files with a backup: a line of JSON that describes it, the pieces of the state, each behind its length, and a SHA-256 hash of
-// all that.
+// The format of a backup file: a line of JSON that describes the backup, the pieces of the state, each with a length prefix, and
+// a SHA-256 hash of all that.
 import { createHash } from "node:crypto";
 import { stat } from "node:fs/promises";
 import type { CommitIndex, Genesis, Level, MachineSnapshot } from "@quorate/core";
@@ -15,19 +15,28 @@ export interface BackupFacts {
   readonly cluster: string;
   /** The last commit that the state reflects. */
   readonly index: CommitIndex;
-  /** ISO 8601. */
+  /** The time at which the backup was made, in ISO 8601 format. */
   readonly time: string;
-  /** From the genesis. The state is valid only with these data. */
+  /**
+   * The initial data of the services, from the genesis. The backed-up state is valid only in a cluster whose genesis has the same
+   * data.
+   */
   readonly services?: Genesis["services"];
-  /** A cluster that is restored from the backup begins with this feature level. */
+  /** The feature level of the state. A cluster that is restored from the backup begins with this level. */
   readonly level: Level;
-  /** From the genesis. A cluster that is restored from the backup has the same limit by default. */
+  /**
+   * The limit for the size of a value, from the genesis. A cluster that is restored from the backup has the same limit by
+   * default.
+   */
   readonly valueBytesMax: number;
-  /** The state has users, and none of them could administer a cluster in Byzantine mode. */
+  /** Whether the backed-up state has users, but no administrator with a signing key, which a cluster in Byzantine mode needs. */
   readonly lacksKeyAdministrator?: boolean;
 }
 
-/** The first key encrypts the bytes. Closing the backup closes the snapshot. */
+/**
+ * Opens a backup of a snapshot, as a stream of bytes. If `keys` are given, the first key encrypts the bytes. Closing the backup
+ * closes the snapshot.
+ */
 export function openBackup(
   snapshot: MachineSnapshot,
   { lacksKeyAdministrator }: { readonly lacksKeyAdministrator: boolean },
@@ -46,7 +55,7 @@ export function openBackup(
   return { index, bytes: keys === undefined ? bytes : encryptBackup(bytes, keys[0]), close: () => snapshot.close() };
 }
 
-/** The bytes of a backup. Reads the snapshot piece by piece. */
+/** Generates the bytes of an unencrypted backup, reading the snapshot piece by piece. */
 export function* backupBytes(snapshot: MachineSnapshot, facts: Omit<BackupFacts, "level">): Generator<Uint8Array> {
   const hash = createHash("sha256");
   const hashed = (bytes: Buffer): Buffer => {
@@ -61,7 +70,7 @@ export function* backupBytes(snapshot: MachineSnapshot, facts: Omit<BackupFacts,
 
 export interface Backup {
   readonly facts: BackupFacts;
-  /** SHA-256 of the content without encryption, as hex. */
+  /** The SHA-256 hash of the backup's unencrypted content, as hex. */
   readonly hash: string;
   readonly bytes: number;
 }
@@ -81,7 +90,7 @@ export async function checkBackup(path: string, keys?: EncryptionKeys, trust?: B
   }
 }
 
-/** The pieces of a backup that was checked. */
+/** Yields the pieces of the state from a backup file that has passed `checkBackup`. */
 export function* backupPieces(path: string, keys?: EncryptionKeys, trust?: BackupTrust): Generator<Uint8Array> {
   const reader = new ByteReader(plainChunks(path, keys, trust));
   try {

@@ -1,4 +1,4 @@
-// The places for scheduled backups: a folder, or S3. A backup has its name only when it is complete.
+// The destinations for scheduled backups: a folder, or S3. A backup appears under its name only when it is complete.
 import { createWriteStream } from "node:fs";
 import { mkdir, readdir, rm } from "node:fs/promises";
 import { join } from "node:path";
@@ -10,14 +10,14 @@ import { S3Objects } from "./s3/objects.ts";
 
 export interface BackupPlace {
   readonly kind: "directory" | "s3";
-  /** The names of all its files. */
+  /** Lists the names of all files in this destination. */
   list(): Promise<readonly string[]>;
-  /** Resolves with the path or URL. */
+  /** Writes a backup under this name, and resolves with its path or URL. */
   write(name: string, bytes: Iterable<Uint8Array>): Promise<string>;
   remove(name: string): Promise<void>;
 }
 
-/** No other process writes to `directory`. */
+/** Returns a backup destination in a local directory. No other process may write to `directory`. */
 export function folderPlace(directory: string, signal: AbortSignal): BackupPlace {
   return {
     kind: "directory",
@@ -39,7 +39,7 @@ export function folderPlace(directory: string, signal: AbortSignal): BackupPlace
   };
 }
 
-/** The key of `folder` ends with a slash. */
+/** Returns a backup destination in an S3 folder. The key of `folder` must end with a slash. */
 export function s3Place(folder: S3Location, options: S3Options, signal: AbortSignal): BackupPlace {
   const objects = new S3Objects(options, signal);
   const at = (name: string): S3Location => ({ bucket: folder.bucket, key: folder.key + name });

@@ -9,29 +9,32 @@ import { type BackupPlace, folderPlace, s3Place } from "./backup-places.ts";
 import type { S3Location, S3Options } from "./s3/location.ts";
 
 export interface BackupScheduleOptions {
-  /** Created if it does not exist. */
+  /** The local directory for the backups. It is created if it does not exist. */
   readonly directory?: string | undefined;
   readonly s3?: (S3Options & { readonly folder: S3Location }) | undefined;
   readonly everyHours: number;
-  /** Number of backups that stay in each place. */
+  /** The number of backups to keep in each destination. */
   readonly keep: number;
 }
 
 const HOUR_MS = 3_600_000;
-/** How often to look whether a backup is due; also the pause after a failure. */
+/** The shortest interval between two checks for a due backup. It is also the pause after a failure. */
 const CHECK_MS = 60_000;
-/** The pause between two attempts to confirm the state. */
+/** The pause between two attempts to confirm that the replica's state is up to date. */
 const CONFIRM_MS = 1_000;
-/** The time in the name is that of the backup, in UTC: `quorate-2026-12-24T01-30-00Z.backup`. */
+/**
+ * The pattern of a scheduled backup's name, such as `quorate-2026-12-24T01-30-00Z.backup`. The name contains the time of the
+ * backup in UTC.
+ */
 const NAME = /^quorate-(\d{4}-\d\d-\d\dT\d\d-\d\d-\d\dZ)\.backup$/;
 
-/** Such names sort by their time. */
+/** Whether this is the name of a scheduled backup. Such names sort by their time. */
 export const isScheduledName = (name: string): boolean => NAME.test(name);
 
 export const scheduledName = (): string =>
   `quorate-${new Date().toISOString().slice(0, 19).replaceAll(":", "-")}Z.backup`;
 
-/** Returns a function that ends the schedule. A backup that is being written is then deleted. */
+/** Starts the scheduled backups, and returns a function that stops them. A backup that is being written at that time is deleted. */
 export function scheduleBackups(
   replica: RunningReplica,
   options: BackupScheduleOptions,
@@ -39,7 +42,7 @@ export function scheduleBackups(
 ): () => Promise<void> {
   const ending = new AbortController();
   const { signal } = ending;
-  // A place that hangs does not delay the other one.
+  // Each destination has its own schedule, so that a destination that hangs does not delay the other one.
   const schedules = placesOf(replica, options, signal).map(
     (place) => new Schedule(place, { ...options, replica, instruments, logger, signal }),
   );
@@ -74,7 +77,10 @@ export function scheduleBackups(
   };
 }
 
-/** Replicas share the settings. None deletes the backups of another one, and a new cluster keeps those of the lost one. */
+/**
+ * Returns the backup destinations of this replica, in a subfolder for its cluster and its name. Replicas share the settings, so
+ * the subfolders ensure that no replica deletes the backups of another, and that a new cluster keeps those of a lost cluster.
+ */
 function placesOf(
   { genesis: { clusterId }, name }: RunningReplica,
   { directory, s3 }: BackupScheduleOptions,
@@ -99,17 +105,15 @@ class Schedule {
   readonly place: BackupPlace;
   readonly ended: Promise<void>;
   failures = 0;
-  /** The time of the newest backup in the place. */
+  /** The time of the newest backup in this destination. */
   newestAt: number | undefined;
   readonly #options: ScheduleOptions;
-  readonly #aborted: Promise<undefined>;
-  /** If the place shows no backup, the first one is due at the start. */
+  /** The time at which the next backup is due. If the destination has no backup, the first one is due at the start. */
   #dueAt = Date.now();
 
   constructor(place: BackupPlace, options: ScheduleOptions) {
     this.place = place;
     this.#options = options;
-    this.#aborted = once(options.signal, "abort").then(() => undefined);
     this.ended = this.#run();
   }
 
@@ -125,14 +129,14 @@ class Schedule {
         this.failures++;
         logger.error({ error: String(error) }, "the scheduled backup failed");
       });
-      // Each request to S3 has a price.
+      // Sleep until the backup is due, up to an hour, because each request to S3 costs money.
       await this.#pause(Math.min(HOUR_MS, Math.max(CHECK_MS, this.#dueAt - Date.now())));
     }
   }
 
   async #backUpIfDue(): Promise<void> {
     const { keep, logger } = this.#options;
-    // A name from a wrong clock would stop the backups until its time.
+    // Ignore names in the future, because a name from a wrong clock would stop the backups until its time.
     const older = (await this.place.list()).filter((name) => isScheduledName(name) && name <= scheduledName()).sort();
     if (older.length === 0) this.#dueAt = Math.min(this.#dueAt, Date.now());
     else this.#setNewest(older.at(-1)!);
@@ -155,7 +159,10 @@ class Schedule {
     this.#options.instruments.noteBackup(this.newestAt);
   }
 
-  /** Waits until a linearizable read confirms the state. Resolves with undefined if the schedule ends first. */
+  /**
+   * Opens a backup once a linearizable read has confirmed that the state is up to date. Resolves with undefined if the schedule
+   * is stopped first.
+   */
   async #currentState(): Promise<OpenBackup | undefined> {
     const { logger, replica, signal } = this.#options;
     for (let hasWarned = false; !signal.aborted; await this.#pause(CONFIRM_MS)) {
@@ -167,7 +174,10 @@ class Schedule {
         continue;
       }
       const opening = currentBackup(replica, { check: () => signal.throwIfAborted() });
-      const outcome = await Promise.race([opening, this.#aborted]);
+      // A promise that outlives the race would keep the result of each race in memory.
+      const done = new AbortController();
+      const aborted = once(signal, "abort", { signal: done.signal }).then(() => undefined);
+      const outcome = await Promise.race([opening, aborted]).finally(() => done.abort());
       if (outcome?.kind === "open") return outcome.backup;
     }
     return undefined;

@@ -26,7 +26,7 @@ export class ByteReader {
     this.#chunks = chunks;
   }
 
-  /** The next bytes, which stay unread. Fewer at the end. */
+  /** Returns the next `length` bytes without consuming them. Returns fewer bytes at the end of the input. */
   peek(length: number): Buffer {
     const parts = [this.#rest];
     for (let bytes = this.#rest.length; bytes < length; ) {
@@ -45,7 +45,7 @@ export class ByteReader {
     return bytes;
   }
 
-  /** Takes all bytes that remain, except the last `tail` ones. */
+  /** Consumes and yields all remaining bytes, except the last `tail` bytes. */
   *takeUntil(tail: number): Generator<Buffer, void> {
     for (;;) {
       const length = this.peek(CHUNK_BYTES + tail).length - tail;
@@ -54,7 +54,10 @@ export class ByteReader {
     }
   }
 
-  /** With its line end. Empty if the first `lengthMax` bytes have none. */
+  /**
+   * Consumes and returns the next line, including its line break. Returns no bytes if the next `lengthMax` bytes have no line
+   * break.
+   */
   takeLine(lengthMax: number): Buffer {
     return this.take(this.peek(lengthMax).indexOf("\n") + 1);
   }

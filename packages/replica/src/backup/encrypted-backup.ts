@@ -26,7 +26,10 @@ const HEAD_BYTES_MAX = 256;
 const FRAME_BYTES = 1024 * 1024;
 
 class Encryptor {
-  /** The first bytes of the file. */
+  /**
+   * The first bytes of the encrypted file: a line of JSON with the file format and the id of the encryption key, followed by the
+   * header of libsodium's encrypted stream.
+   */
   readonly start: Buffer;
   readonly #hash = createHash("sha256");
   readonly #state = Buffer.alloc(sodium().crypto_secretstream_xchacha20poly1305_STATEBYTES);
@@ -64,7 +67,10 @@ export function* encryptBackup(bytes: Iterable<Uint8Array>, key: EncryptionKey):
   yield encryptor.end();
 }
 
-/** The first chunk contains the whole first line. */
+/**
+ * Yields the chunks of a byte stream, but joins the first chunks until they contain the whole first line. That joined chunk is
+ * yielded as both `chunk` and `head`.
+ */
 async function* withWholeHead(bytes: AsyncIterable<Uint8Array>): AsyncGenerator<{ chunk: Uint8Array; head?: Buffer }> {
   let head: Buffer | undefined = Buffer.alloc(0);
   for await (const chunk of bytes) {
@@ -76,7 +82,7 @@ async function* withWholeHead(bytes: AsyncIterable<Uint8Array>): AsyncGenerator<
   }
 }
 
-/** Encrypts the download from a replica, unless the replica has done that. */
+/** Encrypts a backup that is downloaded from a replica, unless the replica has already encrypted it. */
 export async function* encryptDownload(
   bytes: AsyncIterable<Uint8Array>,
   key: EncryptionKey,
@@ -89,7 +95,10 @@ export async function* encryptDownload(
   if (encryptor !== undefined) yield encryptor.end();
 }
 
-/** Throws before the first byte of a plain backup. `name` is for that error. */
+/**
+ * Passes an encrypted backup through unchanged, and throws before the first byte of an unencrypted backup. `name` identifies the
+ * backup in that error.
+ */
 export async function* onlyEncrypted(bytes: AsyncIterable<Uint8Array>, name: string): AsyncGenerator<Uint8Array> {
   for await (const { chunk, head } of withWholeHead(bytes)) {
     if (head !== undefined && keyIdIn(head) === undefined) throw notEncrypted(name);
@@ -108,7 +117,7 @@ function keyIdIn(start: Buffer): string | undefined {
   return format === FORMAT ? String(key) : undefined;
 }
 
-/** The id of the key; undefined if the file is not an encrypted backup. */
+/** Returns the id of the key that encrypts a backup file, or undefined if the file is not an encrypted backup. */
 export function backupKeyId(path: string): string | undefined {
   const [start] = fileChunks(path);
   return start && keyIdIn(start.subarray(0, HEAD_BYTES_MAX));
@@ -121,13 +130,19 @@ export async function checkEncryptedBackup(path: string): Promise<void> {
 }
 
 export interface BackupTrust {
-  /** Set it only if the operator or a known hash vouches for the file. */
+  /**
+   * Whether an unencrypted backup is accepted although keys are given. Set it only if the operator or a known hash vouches for
+   * the file.
+   */
   readonly acceptsPlain?: boolean | undefined;
-  /** The known hash, in hex. Each reading checks it again, because another process can replace the file. */
+  /** The expected hash of the backup, in hex. Each read checks it again, because another process can replace the file. */
   readonly hash?: string | undefined;
 }
 
-/** The bytes of a backup without encryption. With keys, a plain file is refused: any writer of the folder can have made it. */
+/**
+ * Yields the decrypted bytes of a backup file. If keys are given, refuses an unencrypted file unless `acceptsPlain` is set,
+ * because anyone who can write to the folder could have made it.
+ */
 export function plainChunks(
   path: string,
   keys: EncryptionKeys | undefined,
@@ -170,7 +185,10 @@ function* decrypted(path: string, key: EncryptionKey): Generator<Buffer, void> {
   }
 }
 
-/** Throws before the last chunk if the backup has another hash. So the key never completes a copy of a foreign file. */
+/**
+ * Passes the chunks of a backup through, and throws before the last chunk if the backup's hash is not `expected`. So if an
+ * attacker has replaced the file, a caller that encrypts the chunks never produces a complete, valid backup from it.
+ */
 function* withHash(chunks: Generator<Buffer, void>, expected: string, path: string): Generator<Buffer, void> {
   const [reader, hash] = [new ByteReader(chunks), createHash("sha256")];
   try {
@@ -186,7 +204,10 @@ function* withHash(chunks: Generator<Buffer, void>, expected: string, path: stri
   }
 }
 
-/** Replaces a backup atomically by one that the first key encrypts. Returns false if it has that key already. */
+/**
+ * Re-encrypts a backup file with the current encryption key, which is the first one in `keys`, and replaces the file atomically.
+ * Returns false if the file already uses that key.
+ */
 export async function reencryptBackup(path: string, keys: EncryptionKeys, trust?: BackupTrust): Promise<boolean> {
   if (backupKeyId(path) === keys[0].id) return false;
   const bytes = encryptBackup(plainChunks(path, keys, trust), keys[0]);

@@ -1,4 +1,4 @@
-// What plain and encrypted backups share: a line of JSON, frames behind their length, and a SHA-256 hash of all that.
+// The framing that plain and encrypted backups share: a line of JSON, length-prefixed frames, and a SHA-256 hash of all that.
 import { createHash } from "node:crypto";
 import { setImmediate } from "node:timers/promises";
 import { SERVICES_BYTES_MAX } from "@quorate/core";
@@ -7,7 +7,10 @@ import type { ByteReader } from "./byte-reader.ts";
 
 export const LENGTH_BYTES = 4;
 export const HASH_BYTES = 32;
-/** Zeros may stand before the hash, for programs that expect whole sectors. */
+/**
+ * The maximum number of zero bytes that may precede the hash at the end of a backup. This padding lets a backup have a length
+ * that is a multiple of 512 bytes, for programs that expect whole disk sectors.
+ */
 export const PADDING_BYTES_MAX = 511;
 export const HEAD_BYTES_MAX: number = 4096 + SERVICES_BYTES_MAX;
 
@@ -25,7 +28,7 @@ export function takeFrame(reader: ByteReader, path: string, bytesMax: number = N
   return frame;
 }
 
-/** Empty if the line is no object of JSON. */
+/** Parses the first line of a backup as JSON. Returns an empty object if the line is not a JSON object. */
 export function parseHead(line: Buffer): Readonly<Record<string, unknown>> {
   try {
     return { ...JSON.parse(line.toString()) };
@@ -34,7 +37,10 @@ export function parseHead(line: Buffer): Readonly<Record<string, unknown>> {
   }
 }
 
-/** Checks the hash at the end against `start` and the rest of the reader. Returns it, and the number of bytes between them. */
+/**
+ * Verifies the SHA-256 hash at the end of a backup. The hash must cover `start`, the bytes that the caller has already read,
+ * followed by the remaining bytes of `reader`. Returns the hash, and the number of bytes between `start` and the hash.
+ */
 export async function checkHash(
   start: Buffer,
   reader: ByteReader,

@@ -1,11 +1,11 @@
-// The two clocks of a replica: one to wait by and one to stamp by.
+// The two clocks of a replica: a monotonic clock for timers, and a wall clock for timestamps.
 import { performance } from "node:perf_hooks";
 import type { Millis } from "@quorate/core";
 
 export interface Clock {
-  /** Never goes back: for waiting and measuring. */
+  /** Returns a time that never goes back, for timers and measurements. */
   monotonic(): Millis;
-  /** Unix time, may jump: for timestamps. */
+  /** Returns the Unix time, for timestamps. This clock may jump. */
   wall(): Millis;
 }
 

@@ -2,10 +2,13 @@
 import { open, rename, rm } from "node:fs/promises";
 import { dirname } from "node:path";
 
-/** A killed process can leave a file with this ending. */
+/** The suffix of the temporary file that `viaDraft` writes. A killed process can leave such a file behind. */
 export const DRAFT = ".draft";
 
-/** `write` must create the draft and sync it. Resolves when the file is durable under its name. */
+/**
+ * Replaces a file atomically, by renaming a temporary draft. `write` must create the draft and sync it. Resolves when the file is
+ * durable under its name.
+ */
 export async function viaDraft<Result>(path: string, write: (draft: string) => Promise<Result>): Promise<Result> {
   const draft = path + DRAFT;
   await rm(draft, { force: true });

@@ -5,7 +5,7 @@ import { CorruptState, deviceError, stateError, stateWriteError } from "./storag
 const errorWith = (message: string, fields: object): Error => Object.assign(new Error(message), fields);
 
 it.each([
-  ["EMFILE", "raise the limit of open files"],
+  ["EMFILE", "raise the open file limit"],
   ["ENOMEM", "free some memory"],
   ["EACCES", "check the owner and the permissions"],
   ["EIO", "check the device"],

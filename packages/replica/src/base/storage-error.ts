@@ -8,18 +8,24 @@ import { getSystemErrorName } from "node:util";
 import { StoreFailure } from "@quorate/machine";
 
 export type StorageErrorCode =
-  /** The directory belongs to another cluster, or was not created. */
+  /**
+   * The replica's configuration does not fit its data directory. For example, the directory belongs to another cluster, or was
+   * not created.
+   */
   | "configuration"
-  /** The format is of another version. */
+  /** The data has the format of a different version. */
   | "version"
   /** A durable record is missing or corrupt. */
   | "corruption"
   | "data-directory-in-use"
   | "disk-full"
-  /** The operating system has refused a call. After a write or a sync, the content of the device is unknown. */
+  /** A system call has failed. After a failed write or sync, the content of the device is unknown. */
   | "storage-failed";
 
-/** A `StoreFailure`, so that no command gets a reply that depends on it. */
+/**
+ * An error of the data directory or its device. It extends `StoreFailure`, which the state machine does not turn into an error
+ * reply to a command. Such a reply would depend on one replica's disk.
+ */
 export class StorageError extends StoreFailure {
   override readonly name: string = "StorageError";
   readonly code: StorageErrorCode;
@@ -30,7 +36,7 @@ export class StorageError extends StoreFailure {
   }
 }
 
-/** The state cannot be used. This says nothing about the log. */
+/** The error for a state store that is corrupt and cannot be used. The block log may still be intact. */
 export class CorruptState extends StorageError {
   constructor(message: string, cause?: unknown) {
     super("corruption", message, cause);
@@ -38,21 +44,25 @@ export class CorruptState extends StorageError {
 }
 
 const RESTART = "start the replica again";
-/** The step after the remedy, for a verb that runs no replica. */
+/**
+ * The phrase that ends the advice in an error message of a CLI command, as in "free some space, then repeat the command". A
+ * replica's messages end with "start the replica again" instead.
+ */
 export const REPEAT = "repeat the command";
-/** The replica has stopped, or did not start. */
+/** The advice for a full disk, if the replica has stopped or did not start. */
 export const FULL_TODO: string = `free some space, then ${RESTART}`;
 
 const REMEDIES: readonly (readonly [names: RegExp, remedy: string])[] = [
-  [/^(EMFILE|ENFILE)$/, "raise the limit of open files"],
+  [/^(EMFILE|ENFILE)$/, "raise the open file limit"],
   [/^(ENOMEM|EAGAIN)$/, "free some memory, or raise the limits of the process"],
   [/^(EACCES|EPERM)$/, "check the owner and the permissions"],
   [/^(ENOENT|ENOTDIR|EISDIR|EEXIST)$/, "check the path"],
 ];
 
 /**
- * Converts an error of the operating system to one with advice. Other errors stay as they are. `what` names the action and the path;
- * `next` is the step after the remedy.
+ * Converts an error of the operating system to a `StorageError` whose message advises the operator on a remedy. Other errors are
+ * returned unchanged. `what` names the failed action and its path, and begins the message. `next` says what the operator must do
+ * after the remedy, and ends it.
  */
 export function deviceError(what: string, cause: unknown, next: string = RESTART): unknown {
   const name = systemErrorName(cause);
@@ -65,12 +75,18 @@ export function deviceError(what: string, cause: unknown, next: string = RESTART
   return new StorageError("storage-failed", `${what}: ${error}; ${remedy}, then ${next}`, cause);
 }
 
-/** Whether a file cannot be read because of its path or its permissions. Unlike other errors, this needs another configuration. */
+/**
+ * Whether an error means that a file cannot be read because of its path or its permissions. Unlike other errors, this needs a
+ * change of the configuration.
+ */
 export function isErrorOfPath(cause: unknown): boolean {
   return /^(ENOENT|ENOTDIR|EISDIR|ELOOP|ENAMETOOLONG|EACCES|EPERM)$/.test(systemErrorName(cause) ?? "");
 }
 
-/** Runs calls of the file system, and converts their errors as `deviceError` does. */
+/**
+ * Calls `run`, which uses the file system, and returns its result. An error of the operating system is rethrown as a
+ * `StorageError` with advice for the operator. `what` and `next` are parts of its message; see `deviceError`.
+ */
 export function onDevice<Result>(what: string, run: () => Result, next?: string): Result {
   try {
     return run();
@@ -79,15 +95,19 @@ export function onDevice<Result>(what: string, run: () => Result, next?: string)
   }
 }
 
-/** Converts an error that reading the state has caused. The state is corrupt, unless the error has a reason outside its file. */
+/**
+ * Converts an error from reading the state to a `StorageError`. If the error comes from the device or the operating system, it is
+ * reported as such. Any other error is reported as corruption of the state.
+ */
 export function stateError(what: string, cause: unknown): StorageError {
   const error = deviceError(what, cause);
   return error instanceof StorageError ? error : new CorruptState(`${what}: ${String(cause)}`, cause);
 }
 
 /**
- * Converts an error that writing the state has caused. A write reads pages that no check reads, such as the list of free pages.
- * Most errors of LMDB then say only that the transaction has failed, and an error of the operating system can be the reason.
+ * Converts an error from writing the state to a `StorageError`. It counts as corruption only if LMDB explicitly reports a corrupt
+ * or missing page. A write can find such a page first, because it reads pages that no integrity check reads, such as the list of
+ * free pages. Most other errors of LMDB say only that the transaction has failed, and the cause may be in the operating system.
  */
 export function stateWriteError(path: string, cause: unknown): unknown {
   const what = `write the state in ${path}`;
@@ -103,7 +123,10 @@ export function stateWriteError(path: string, cause: unknown): unknown {
   );
 }
 
-/** Undefined if the error is not one of the operating system about files. */
+/**
+ * Returns the name of a file system error, such as `ENOSPC`. Returns undefined if the error is not an operating system error
+ * about files.
+ */
 function systemErrorName(cause: unknown): string | undefined {
   // The errors of sockets have the same names, and need other advice.
   if (!(cause instanceof Error) || "port" in cause || "hostname" in cause) return undefined;
@@ -111,8 +134,8 @@ function systemErrorName(cause: unknown): string | undefined {
   if (typeof code === "string") return /^E[A-Z0-9]+$/.test(code) ? code : undefined;
   // LMDB passes on the number of the operating system. Its own numbers are negative.
   if (typeof code === "number" && code > 0) return getSystemErrorName(-code);
-  // The first of these follows a failed write of the header. The last one follows a failed `fstat` at the opening. The others
-  // describe the file of locks.
+  // MDB_PANIC follows a failed write of the header. MDB_NOTFOUND follows a failed `fstat` when the file is opened. The other two
+  // concern the lock file.
   return /MDB_(PANIC|READERS_FULL|LOCK_FAILURE|NOTFOUND)/.exec(cause.message)?.[0];
 }
 

@@ -2,7 +2,10 @@ import { closeSync, fsyncSync, openSync, statSync } from "node:fs";
 import { dirname, resolve } from "node:path";
 import { deviceError } from "./storage-error.ts";
 
-/** Makes a file, or the names in a directory, durable. It blocks, so it is for rare changes. */
+/**
+ * Runs fsync on a file or a directory, which makes its content or its entries durable. It blocks, so use it only for rare
+ * changes.
+ */
 export function syncPath(path: string): void {
   const file = openSync(path, "r");
   try {
@@ -12,7 +15,10 @@ export function syncPath(path: string): void {
   }
 }
 
-/** The path is missing, this user cannot read it, or its file system has no syncs, as a read-only one. */
+/**
+ * The error codes that `syncWithParents` ignores: the path is missing, this user cannot read it, or its file system does not
+ * support fsync, for example because it is read-only.
+ */
 const CANNOT_SYNC: ReadonlySet<unknown> = new Set([
   "ENOENT",
   "ENOTDIR",
@@ -23,13 +29,16 @@ const CANNOT_SYNC: ReadonlySet<unknown> = new Set([
   "ENOTSUP",
 ]);
 
-/** Makes files and folders durable that another program may have written, together with all folders above them. */
+/**
+ * Syncs the given files and folders to disk, together with all their parent folders. Use it for files that another program may
+ * have written without syncing them.
+ */
 export function syncWithParents(paths: Iterable<string>, next?: string): void {
   const all = new Set<string>();
   for (const path of paths) for (let at = resolve(path); !all.has(at); at = dirname(at)) all.add(at);
   for (const path of all) {
     try {
-      // To open a pipe could block.
+      // Check the type first, because opening a pipe could block.
       const found = statSync(path);
       if (found.isFile() || found.isDirectory()) syncPath(path);
     } catch (cause) {

@@ -44,7 +44,10 @@ export function makeAuthority(name: string, days: number): Certified {
   ]);
 }
 
-/** Throws a `ConfigurationError` if the authority cannot issue it. */
+/**
+ * Issues a server or client certificate with a new private key. Throws a `ConfigurationError` if the authority cannot issue
+ * certificates.
+ */
 export function issueCertificate(authority: Certified, subject: Subject, days: number): Certified {
   const purpose = subject.kind === "server" ? x509.id_kp_serverAuth : x509.id_kp_clientAuth;
   const extensions = [
@@ -67,7 +70,7 @@ function issuerOf({ cert, key }: Certified): Issuer {
   try {
     [certificate, privateKey] = [new X509Certificate(cert), createPrivateKey(key)];
   } catch {
-    throw refusal("is no certificate with a private key in PEM");
+    throw refusal("is not a PEM certificate with a private key");
   }
   if (!certificate.ca || !certificate.checkPrivateKey(privateKey)) throw refusal("does not belong to its key");
   if (privateKey.asymmetricKeyType !== "ec") throw refusal("has no ECDSA key");
@@ -77,7 +80,7 @@ function issuerOf({ cert, key }: Certified): Issuer {
   return { name: subject, privateKey, keyId: id && AsnConvert.parse(id.extnValue, x509.SubjectKeyIdentifier).buffer };
 }
 
-/** Without an issuer, the certificate is self-signed. */
+/** Generates a key pair and a certificate for it. Without an issuer, the certificate is self-signed. */
 function certify(subject: x509.Name, days: number, issuer: Issuer | undefined, own: x509.Extension[]): Certified {
   const { privateKey } = generateKeyPairSync("ec", { namedCurve: "P-256" });
   const publicKey = createPublicKey(privateKey).export({ type: "spki", format: "der" });
@@ -105,7 +108,7 @@ function certify(subject: x509.Name, days: number, issuer: Issuer | undefined, o
   };
 }
 
-/** X.509 allows no fractions of a second. */
+/** Returns the date that is `days` from now, in whole seconds, because X.509 allows no fractions of a second. */
 const inDays = (days: number): Date => new Date(Math.floor((Date.now() + days * DAY_MS) / 1000) * 1000);
 
 function extension(extnID: string, value: object, critical = false): x509.Extension {

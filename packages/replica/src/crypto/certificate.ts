@@ -21,7 +21,7 @@ import { publicKeyOf } from "./keys.ts";
 const ED25519 = "1.3.101.112";
 const COMMON_NAME = "2.5.4.3";
 
-/** A self-signed certificate of an Ed25519 key, in PEM. */
+/** Creates a self-signed certificate for an Ed25519 key, in PEM format. */
 export function makeCertificate(privateKey: KeyObject): string {
   const algorithm = new AlgorithmIdentifier({ algorithm: ED25519 });
   const name = commonName("quorate");
@@ -46,7 +46,7 @@ export function commonName(utf8String: string): Name {
   return new Name([new RelativeDistinguishedName([new AttributeTypeAndValue({ type: COMMON_NAME, value })])]);
 }
 
-/** In PEM. */
+/** Signs the content of a certificate with `signatureOf`, and returns the certificate in PEM format. */
 export function signedCertificate(content: TBSCertificate, signatureOf: (bytes: Uint8Array) => Uint8Array): string {
   const certificate = new Certificate({
     tbsCertificate: content,
@@ -56,7 +56,7 @@ export function signedCertificate(content: TBSCertificate, signatureOf: (bytes: 
   return new X509Certificate(new Uint8Array(AsnConvert.serialize(certificate))).toString();
 }
 
-/** The raw Ed25519 key of a certificate; undefined if it has another kind of key. */
+/** Returns the raw Ed25519 public key of a certificate, or undefined if the certificate has another kind of key. */
 export function certificateKey(certificate: X509Certificate): Uint8Array | undefined {
   try {
     const { publicKey } = certificate;

@@ -10,15 +10,21 @@ const NONCE_AT = 2;
 const NONCE_BYTES = 24;
 const TEXT_AT = NONCE_AT + NONCE_BYTES;
 const TAG_BYTES = 16;
-/** Added to each message. */
+/** The number of bytes that encryption adds to each message: the key number, the nonce and the tag. */
 export const CIPHER_BYTES: number = TEXT_AT + TAG_BYTES;
 export const DATA_KEYS_MAX: number = 2 ** 16;
 
-/** A message is valid only for its use and its number. The index of a use is its code. */
+/**
+ * The kinds of data that are encrypted. The index of the kind in this list, and a number that identifies the data, are
+ * authenticated with each message. A message therefore decrypts only if the same kind and number are given.
+ */
 const USES = ["data keys", "record", "node"] as const;
 type Use = (typeof USES)[number];
 
-/** To ask for random bytes takes longer than to encrypt a short message. */
+/**
+ * A pool of random nonces, which is refilled in one call, because asking for random bytes takes longer than encrypting a short
+ * message.
+ */
 const nonces = Buffer.allocUnsafeSlow(256 * NONCE_BYTES);
 let noncesUsed = nonces.length;
 const place = Buffer.alloc(7);
@@ -34,14 +40,17 @@ export type Allocate = (length: number) => Buffer;
 const SCRATCH_BYTES = 1024 * 1024;
 let scratchBytes: Buffer | undefined;
 
-/** Memory that is valid until the next call. A new buffer for each message would make V8 collect the whole heap often. */
+/**
+ * Returns a temporary buffer that is valid only until the next call. It is reused because a new buffer for each message would
+ * make V8 collect the whole heap often.
+ */
 export function scratch(length: number): Buffer {
   if (length > SCRATCH_BYTES) return Buffer.allocUnsafe(length);
   return (scratchBytes ??= Buffer.allocUnsafeSlow(SCRATCH_BYTES)).subarray(0, length);
 }
 
 export class Cipher {
-  /** Oldest first. The last key encrypts. */
+  /** The data keys, oldest first. The last key encrypts new messages. */
   keys: readonly Uint8Array[];
 
   constructor(keys: readonly Uint8Array[]) {
@@ -62,14 +71,17 @@ export class Cipher {
     return message;
   }
 
-  /** Undefined if the message was changed or moved. */
+  /**
+   * Decrypts a message. `use` is the kind of the encrypted data, and `number` identifies the data within that kind. Returns
+   * undefined if the message was changed, or was encrypted with a different `use` or `number`.
+   */
   decrypt(use: Use, number: number, message: Buffer, allocate: Allocate = Buffer.allocUnsafe): Buffer | undefined {
     const length = message.length - CIPHER_BYTES;
     const key = length < 0 ? undefined : this.keys[message.readUInt16LE(0)];
     if (key === undefined) return undefined;
     const plain = allocate(length);
     const [nonce, text] = [message.subarray(NONCE_AT, TEXT_AT), message.subarray(TEXT_AT, message.length)];
-    // Outside of the `try`: a library that does not load is no corruption.
+    // Load the library outside of the `try`, because a failure to load it is not corruption.
     const library = sodium();
     try {
       library.crypto_aead_xchacha20poly1305_ietf_decrypt(plain, null, text, placeOf(use, number), nonce, key);

@@ -7,9 +7,9 @@ import { Cipher, DATA_KEYS_MAX } from "./cipher.ts";
 import { type EncryptionKey, type EncryptionKeys, findKey, KEY_BYTES } from "./encryption-key.ts";
 
 export interface StoredKeys {
-  /** The id of the operator's key. */
+  /** The id of the operator's key that encrypts the data keys. */
   readonly key: string;
-  /** Encrypted, in base64. */
+  /** The list of data keys, encrypted and in base64. */
   readonly dataKeys: string;
 }
 
@@ -25,7 +25,10 @@ export function readDataKeys(stored: StoredKeys, keys: EncryptionKeys | undefine
   );
 }
 
-/** Use the new data key only when `stored` is durable. */
+/**
+ * Appends a new random data key, which is a key that encrypts a replica's files, to the list `earlier`. Returns the new list, and
+ * as `stored` the list encrypted with the operator's `key`. Use the new data key only after `stored` is durable.
+ */
 export function addDataKey(
   earlier: readonly Uint8Array[],
   key: EncryptionKey,

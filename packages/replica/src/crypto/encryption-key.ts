@@ -7,7 +7,7 @@ const ID_BYTES = 8;
 const KEY_TEXT = /^(?:[0-9a-fA-F]{64}|[A-Za-z0-9+/]{43}=)$/;
 
 export class EncryptionKey {
-  /** Names the key in files and messages. It tells nothing about the key. */
+  /** The id that names the key in files and messages. It reveals nothing about the key. */
   readonly id: string;
   readonly #secret: Uint8Array;
 
@@ -16,16 +16,18 @@ export class EncryptionKey {
     this.id = this.derive("id").toString("hex", 0, ID_BYTES);
   }
 
-  /** Each purpose has a key of its own. */
+  /** Derives a key for one purpose from this encryption key, with HKDF. Each purpose gets a different key. */
   derive(purpose: "id" | "data keys" | "backup"): Buffer {
     return Buffer.from(hkdfSync("sha256", this.#secret, "", `quorate ${purpose} 1`, KEY_BYTES));
   }
 }
 
-/** The first key encrypts. The others only decrypt what they have encrypted earlier. */
+/**
+ * The operator's encryption keys. The first key encrypts new data. The other keys only decrypt data that they encrypted earlier.
+ */
 export type EncryptionKeys = readonly [EncryptionKey, ...EncryptionKey[]];
 
-/** A new key, as `parseEncryptionKeys` reads it. */
+/** Generates a new random encryption key, in the format that `parseEncryptionKeys` reads. */
 export const makeEncryptionKey = (): string => randomBytes(KEY_BYTES).toString("hex");
 
 /** Reads one key from each line, as hex or base64. `source` names the text in errors, which never quote it. */
@@ -35,14 +37,17 @@ export function parseEncryptionKeys(text: string, source = "the text"): Encrypti
     const line = untrimmed.trim();
     if (line === "" || line.startsWith("#")) return [];
     if (!KEY_TEXT.test(line))
-      throw new StorageError("configuration", `line ${at + 1} of ${source} is no encryption key; ${todo}`);
+      throw new StorageError("configuration", `line ${at + 1} of ${source} is not an encryption key; ${todo}`);
     return new EncryptionKey(Buffer.from(line, line.endsWith("=") ? "base64" : "hex"));
   });
   if (first === undefined) throw new StorageError("configuration", `${source} has no encryption key; ${todo}`);
   return [first, ...rest];
 }
 
-/** The key with which `path` is encrypted. Its absence is a problem of the configuration, and never corruption. */
+/**
+ * Returns the key with this id, with which `path` is encrypted. A missing key throws a configuration error, and never counts as
+ * corruption.
+ */
 export function findKey(keys: EncryptionKeys | undefined, id: string, path: string): EncryptionKey {
   const key = keys?.find((one) => one.id === id);
   if (key !== undefined) return key;

@@ -13,9 +13,9 @@ export type KeyErrorCode =
   | "key-missing"
   /** Other users of the machine can read the key file. */
   | "key-permissions"
-  /** Not an Ed25519 private key. */
+  /** The key is not in the expected Ed25519 format. */
   | "key-unreadable"
-  /** A key file is never overwritten: the old key may belong to a member. */
+  /** The key file already exists. It is never overwritten, because the old key may belong to a member. */
   | "key-exists";
 
 export class KeyError extends Error {
@@ -30,11 +30,11 @@ export class KeyError extends Error {
 
 export interface KeyPair {
   readonly privateKey: KeyObject;
-  /** 32 bytes. */
+  /** The raw Ed25519 public key, 32 bytes. */
   readonly publicKey: Uint8Array;
 }
 
-/** Much more than an Ed25519 key in PEM. Larger files are not read. */
+/** The maximum size of a key file, which is much more than an Ed25519 key in PEM needs. Larger files are not read. */
 const KEY_FILE_BYTES_MAX = 16 * 1024;
 
 export function makeKeyPair(): KeyPair {
@@ -42,13 +42,16 @@ export function makeKeyPair(): KeyPair {
   return { privateKey, publicKey: publicKeyOf(privateKey) };
 }
 
-/** The raw public key of a private or public key. */
+/** Returns the raw bytes of the public key, given a private or a public key. */
 export function publicKeyOf(key: KeyObject): Uint8Array {
   const publicKey = key.type === "private" ? createPublicKey(key) : key;
   return Uint8Array.from(Buffer.from(publicKey.export({ format: "jwk" }).x ?? "", "base64url"));
 }
 
-/** 32 bytes from which services derive further keys. They do not reveal the private key. */
+/**
+ * Derives a 32-byte secret from the private key, from which services derive further keys. The secret does not reveal the private
+ * key.
+ */
 export function secretOf(privateKey: KeyObject): Uint8Array {
   const seed = Buffer.from(privateKey.export({ format: "jwk" }).d!, "base64url");
   return new Uint8Array(hkdfSync("sha256", seed, "", "quorate secret 1", 32));
@@ -60,7 +63,7 @@ export function checkPublicKey(raw: Uint8Array): void {
   }
 }
 
-/** Creates a file that only its owner can read, and syncs it to disk. */
+/** Writes a private key to a new file that only its owner can read, and syncs the file to disk. */
 export async function writePrivateKey(path: string, privateKey: KeyObject): Promise<void> {
   const pem = privateKey.export({ format: "pem", type: "pkcs8" });
   await writeNewFile(path, pem, "secret").catch((error: Error) => {
@@ -114,7 +117,7 @@ function parsePrivateKey(path: string, pem: string): KeyObject {
   try {
     key = createPrivateKey(pem);
   } catch {
-    // The parser's error may quote the content of the file.
+    // Discard the parser's error, because it may quote the content of the file.
   }
   if (key?.asymmetricKeyType !== "ed25519") throw notAKey(path);
   return key;

@@ -9,9 +9,9 @@ import { checkPublicKey, publicKeyOf } from "./keys.ts";
 import { sodium } from "./sodium.ts";
 
 export interface NodeCryptoOptions {
-  /** Left out if nothing is signed: with crash faults only, and in tools that only verify. */
+  /** The replica's private key for signing. Omit it if nothing is signed: in crash mode, and in tools that only verify. */
   readonly privateKey?: KeyObject;
-  /** Raw public keys by author. May be empty if nothing is verified. */
+  /** The members' raw public keys, by author index. May be empty if nothing is verified. */
   readonly publicKeys: readonly Uint8Array[];
 }
 
@@ -19,7 +19,10 @@ const HASH_BYTES = 32;
 const SEED_BYTES = 32;
 const NONCE = new Uint8Array(8);
 
-/** Returns plain arrays: `slice` of a Buffer would share its memory. */
+/**
+ * Creates the `Crypto` port of a replica. Its functions return plain `Uint8Array`s instead of Buffers, because `slice` copies a
+ * `Uint8Array`, but returns a view of a Buffer.
+ */
 export function createNodeCrypto({ privateKey, publicKeys }: NodeCryptoOptions): Crypto {
   for (const key of publicKeys) if (key.length > 0) checkPublicKey(key);
   let secretKey: Uint8Array | undefined;
@@ -46,7 +49,10 @@ export function keyStream(key: Uint8Array, stream: Uint8Array): void {
   sodium().crypto_stream_chacha20(stream, NONCE, key);
 }
 
-/** The seed, then the public key. `Buffer.alloc` shares no memory with other buffers. */
+/**
+ * Converts a private key to the secret key of libsodium: the seed, then the public key. Uses `Buffer.alloc`, which shares no
+ * memory with other buffers.
+ */
 function secretKeyOf(privateKey: KeyObject): Uint8Array {
   const secretKey = Buffer.alloc(SEED_BYTES + PUBLIC_KEY_BYTES);
   secretKey.write(privateKey.export({ format: "jwk" }).d!, "base64url");

@@ -15,7 +15,7 @@ interface Sodium {
   crypto_secretstream_xchacha20poly1305_init_push(state: Bytes, header: Bytes, key: Bytes): void;
   crypto_secretstream_xchacha20poly1305_push(state: Bytes, out: Bytes, plain: Bytes, data: null, tag: number): number;
   crypto_secretstream_xchacha20poly1305_init_pull(state: Bytes, header: Bytes, key: Bytes): void;
-  /** Throws if the message is not authentic. */
+  /** Decrypts the next message of a stream into `out`. Throws if the message is not authentic. */
   crypto_secretstream_xchacha20poly1305_pull(state: Bytes, out: Bytes, tag: Bytes, message: Bytes, data: null): number;
   crypto_aead_xchacha20poly1305_ietf_encrypt(
     out: Bytes,
@@ -25,7 +25,7 @@ interface Sodium {
     nonce: Bytes,
     key: Bytes,
   ): number;
-  /** Throws if the message is not authentic. */
+  /** Decrypts a message into `out`. Throws if the message is not authentic. */
   crypto_aead_xchacha20poly1305_ietf_decrypt(
     out: Bytes,
     unused: null,

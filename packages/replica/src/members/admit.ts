@@ -13,7 +13,7 @@ import {
 import { z } from "zod";
 import type { JoinAnswer } from "./join.ts";
 
-/** What a joiner needs for its configuration. */
+/** The information that a joining replica needs for its configuration. */
 export interface Description {
   /** The content of `genesis.json`. */
   readonly genesis: string;
@@ -24,7 +24,7 @@ export interface Description {
 export interface AdmitOptions {
   readonly replica: RunningReplica;
   readonly cluster: Cluster;
-  /** That of the own state; undefined while the state is not open. */
+  /** Returns the membership in this replica's state, or undefined while the state is not open. */
   roster(): Roster | undefined;
   readonly description: Description | undefined;
 }
@@ -36,10 +36,13 @@ const request = z.union([
 
 const NOT_INVITED = "ERR the token is used, cancelled or expired; ask for a new one";
 const JOIN_WITHIN_MS = 4_000;
-/** Characters of the genesis in one answer. With the data of services, it can be much larger than an answer. */
+/**
+ * The number of characters of the genesis in one answer. With the data of services, the genesis can be much larger than an
+ * answer, so it is sent in pieces.
+ */
 const PIECE_LENGTH = 100_000;
 
-/** Resolves with undefined if the request is invalid. */
+/** Answers one inquiry of a replica that wants to join. Resolves with undefined if the request is invalid. */
 export async function admit(options: AdmitOptions, inquiry: unknown): Promise<unknown> {
   const { data } = request.safeParse(inquiry);
   if (data === undefined) return undefined;
@@ -50,7 +53,10 @@ export async function admit(options: AdmitOptions, inquiry: unknown): Promise<un
   return mayRead(options, tokenKey) ? describe(options, from) : { error: NOT_INVITED };
 }
 
-/** A refusal is final, but a ready replica can still lack the invitation. Resolves with whether it has all earlier writes now. */
+/**
+ * Runs a linearizable read, and resolves with whether this replica now has all earlier writes. Call it before refusing a replica
+ * that wants to join. That replica takes a refusal as final, and even a ready member may not have applied its invitation yet.
+ */
 async function catchUp({ replica }: AdmitOptions): Promise<boolean> {
   if (!replica.ready().ready) return false;
   const { kind } = await new Promise<Outcome>((resolve) => replica.read([Buffer.from("MEMBER.LIST")], resolve));
@@ -63,7 +69,11 @@ function unreadyAnswer({ replica }: AdmitOptions): JoinAnswer {
   return { error: `NOQUORUM ${replica.name} is not ready (${why}); ask another member` };
 }
 
-/** The genesis has the hashes of the first users' secrets. If stake selects the members, a joiner has no invitation. */
+/**
+ * Whether a replica that wants to join may read the genesis. If the genesis defines users, it contains the hashes of their
+ * secrets, so the replica must have an open invitation. The exception is a cluster whose members are selected by stake, because
+ * such a cluster has no invitations.
+ */
 function mayRead({ replica, roster }: AdmitOptions, tokenKey: string | undefined): boolean {
   if (replica.genesis.users === undefined || replica.areMembersSelected) return true;
   const open = roster()?.invitations.filter(({ expiresAt }) => expiresAt > replica.now()) ?? [];
@@ -82,7 +92,10 @@ function describe({ description, replica }: AdmitOptions, from: number): unknown
   return { piece, pieces: Math.ceil(genesis.length / PIECE_LENGTH), member: replica.name, addresses, level };
 }
 
-/** Only a request with an open invitation reaches the log, so that strangers cannot fill it. */
+/**
+ * Checks a replica's request to join the cluster, and submits the command `MEMBER.JOIN` for it. The command is submitted only if
+ * the replica has an invitation that is not used yet, so that strangers cannot fill the log.
+ */
 async function join(options: AdmitOptions, words: readonly string[], isCurrent = false): Promise<JoinAnswer> {
   const { cluster, replica } = options;
   const roster = options.roster();

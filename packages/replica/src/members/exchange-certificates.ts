@@ -1,5 +1,5 @@
-// Two replicas without a link exchange the certificates that end epochs. The one that is behind learns the present keys, or that it
-// was removed. Each certificate proves itself, so neither side trusts the other.
+// Two replicas without a link exchange the certificates that end epochs. The replica that is behind learns the current keys, or
+// that it was removed. Each certificate can be verified by itself, so neither side trusts the other.
 import type { Supervisor } from "@quorate/engine";
 import { listOf } from "@quorate/server";
 import { z } from "zod";
@@ -8,14 +8,20 @@ import type { Inquire } from "../transport/transport.ts";
 
 export type CertificateHolder = Pick<Supervisor, "certificatesFrom" | "epoch" | "takeCertificate">;
 
-/** `epoch` is the newest one of the sender, and `ends` are certificates that the receiver lacks. */
+/**
+ * The request or answer in an exchange of epoch certificates. `epoch` is the sender's newest epoch, and `certificates` are those
+ * that the receiver lacks, in base64.
+ */
 export interface CertificatesMessage {
   readonly kind: "certificates";
   readonly epoch: number;
   readonly certificates: readonly string[];
 }
 
-/** Each certificate costs the receiver a sync. */
+/**
+ * The maximum number of epoch certificates in one message. It is limited because the receiver must sync each certificate to its
+ * disk.
+ */
 const CERTIFICATES_MAX = 64;
 
 export const certificatesMessage: z.ZodType<CertificatesMessage> = z.object({
@@ -24,10 +30,13 @@ export const certificatesMessage: z.ZodType<CertificatesMessage> = z.object({
   certificates: listOf(z.string()).max(CERTIFICATES_MAX),
 });
 
-/** The rest follows in the next exchange. */
+/** The maximum number of requests in one exchange. The remaining certificates follow in the next exchange. */
 const REQUESTS_MAX = 8;
 
-/** Rejects if the other side does not answer. */
+/**
+ * Exchanges epoch certificates with another replica, so that the replica that is behind catches up. Rejects if the other side
+ * does not answer.
+ */
 export async function exchangeCertificates(own: CertificateHolder, inquire: Inquire): Promise<void> {
   let theirs = own.epoch.epoch;
   for (let count = 0; count < REQUESTS_MAX; count++) {
@@ -44,7 +53,10 @@ export function answerCertificates(own: CertificateHolder, request: Certificates
   return messageFor(own, request.epoch);
 }
 
-/** Stops at the first certificate that is refused, so that a message costs at most one useless check. */
+/**
+ * Adds the certificates of a message, and returns whether this replica's epoch has advanced. Stops at the first certificate that
+ * is refused, so that a message costs at most one useless check.
+ */
 function take(own: CertificateHolder, { certificates }: CertificatesMessage): boolean {
   const before = own.epoch;
   for (const end of certificates) if (!own.takeCertificate(Uint8Array.from(Buffer.from(end, "base64")))) break;

@@ -1,5 +1,5 @@
 // The epoch certificates that a new replica has before its first link. Old keys can sign another chain from the genesis, and the
-// replica would take the chain that reaches it first. So its token names the true one.
+// replica would take the chain that reaches it first. So the replica's join token names the true chain.
 import { setTimeout } from "node:timers/promises";
 import { decodeEpochCertificate, equalBytes, firstEpoch, type Genesis, isCertificateOf, toHex } from "@quorate/core";
 import { hashOfCertificates, type JoinToken } from "@quorate/server";
@@ -12,10 +12,16 @@ import { DEFAULT_TRANSPORT_TUNING } from "../transport/tuning.ts";
 import { certificatesMessage } from "./exchange-certificates.ts";
 import { ask, type JoinOptions } from "./join.ts";
 
-/** Stays below the member's limit for inquiries. */
+/**
+ * The pause between two requests for epoch certificates. It keeps a joining replica below the rate at which a member answers
+ * replicas that have no link to it.
+ */
 const PAUSE_MS = 2000 / DEFAULT_TRANSPORT_TUNING.inquiriesMax;
 
-/** Rejects with an `InquiryError`, also if the certificates are not those of the token. */
+/**
+ * Fetches the epoch certificates from a member, up to the epoch that the join token names, and verifies them. Rejects with an
+ * `InquiryError` if that fails, or if the certificates do not have the hash in the token.
+ */
 export async function fetchCertificates(
   options: JoinOptions,
   genesis: Genesis,
@@ -47,7 +53,10 @@ export async function fetchCertificates(
   return certificates;
 }
 
-/** Stores the certificates, unless the directory already has data: those data may belong to another replica. */
+/**
+ * Stores the epoch certificates in the data directory of a joining replica. Does nothing if the directory already has data,
+ * because those data may belong to another replica.
+ */
 export async function keepCertificates(
   directory: string,
   genesisHash: Uint8Array,

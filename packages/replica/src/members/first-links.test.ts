@@ -8,7 +8,10 @@ const epoch = firstEpoch({
   members: [..."abc"].map((name) => ({ name, stake: 1, publicKey: new Uint8Array() })),
 });
 
-/** Member a has a link to b, which gives this answer. */
+/**
+ * Creates the `FirstLinks` of member a, the object that decides which links a starting member must still wait for before it is
+ * ready. Member a has a link to member b, but none to member c. When a asks b which members it reaches, b replies with `answer`.
+ */
 async function started(answer: unknown) {
   const world = { now: 0, linked: [1], answer };
   let server: PeerServer | undefined;

@@ -7,13 +7,17 @@ import type { Peers } from "@quorate/server";
 import type { Clock } from "../base/clock.ts";
 
 const SERVICE = "links";
-/** A broken link must not keep a member from serving for good. */
+/**
+ * The longest time for which a starting member reports that it is not ready because it lacks links. A starting member waits for
+ * links to all members that the other members can reach. The wait is limited because a broken link must not keep the member from
+ * serving forever.
+ */
 const WAIT_MS = 60_000;
 const ASK_AGAIN_MS = 250;
 
 interface Asked {
   readonly at: Millis;
-  /** The members that the peer reaches. Undefined before its first answer. */
+  /** The members to which the peer has a link, as the peer has reported them. Undefined before its first report. */
   readonly linked: readonly unknown[] | undefined;
 }
 
@@ -34,7 +38,11 @@ export class FirstLinks {
     });
   }
 
-  /** The names of the members to wait for. Call it when the member is otherwise ready. Once there are none, there never are any. */
+  /**
+   * Returns the names of the members to which this member has no link yet, although one of its peers has. Call it when nothing
+   * else keeps this member from being ready. The result is empty after `WAIT_MS`, and always in Byzantine mode. Once it is empty,
+   * it stays empty.
+   */
   missing({ fault, members }: Epoch, self: MemberNumber | undefined): readonly string[] {
     if (this.#isOver) return [];
     const now = this.#clock.monotonic();

@@ -15,21 +15,30 @@ export interface JoinOptions {
 }
 
 export interface ClusterDescription {
-  /** The content of `genesis.json`. The caller must compare its hash. */
+  /** The content of `genesis.json`. The caller must check that it has the expected hash. */
   readonly genesis: string;
-  /** The addresses for peers of the present members, by name, as far as the asked member knows them. */
+  /** The peer addresses of the current members, by name, as far as the asked member knows them. */
   readonly addresses: ReadonlyMap<string, Address>;
-  /** The present feature level. */
+  /** The cluster's current feature level. */
   readonly level: number;
 }
 
-/** `reply` is the number of the learner. `error` begins with the error word of the command. */
+/**
+ * A member's answer to a join request. `reply` is the member number of the new learner. `error` begins with the command's error
+ * code.
+ */
 export type JoinAnswer = { readonly reply: string } | { readonly error: string };
 
 const WITHIN_MS = 10_000;
-/** Between two pieces of the genesis. A member answers only 20 inquiries a second from one address. */
+/**
+ * The pause between the requests for two pieces of the genesis, because a member answers only 20 such requests per second from
+ * one address.
+ */
 const PIECE_PAUSE_MS = 100;
-/** Enough for the largest data of services, with the indentation of the file. */
+/**
+ * The maximum number of pieces in which a genesis is downloaded. It is enough for a genesis with the largest allowed `services`
+ * data, including the indentation of the JSON file.
+ */
 const PIECES_MAX = 400;
 
 const description = z.object({
@@ -42,7 +51,10 @@ const description = z.object({
 const refusal = z.object({ error: z.string() });
 const joinAnswer = z.union([z.object({ reply: z.string() }), refusal]);
 
-/** `tokenKey` is the public key of the invitation, in hex. Rejects with an `InquiryError`. */
+/**
+ * Fetches the genesis, the members' addresses and the feature level from a member. `tokenKey` is the public key of the
+ * invitation, in hex. Rejects with an `InquiryError` if that fails.
+ */
 export async function describeCluster(options: JoinOptions, tokenKey: string): Promise<ClusterDescription> {
   const describe = async (from: number): Promise<z.infer<typeof description>> => {
     const answer = await ask(options, { kind: "describe", from, tokenKey }, description.or(refusal));

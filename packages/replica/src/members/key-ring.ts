@@ -6,11 +6,17 @@ import type { Identity, Logger } from "@quorate/server";
 import { publicKeyOf, secretOf } from "../crypto/keys.ts";
 import { createNodeCrypto, sha256, verifySignature } from "../crypto/node-crypto.ts";
 
-/** Where a replica finds the key that it is rotated to. Provide that key before the command that names it. */
+/**
+ * The source of the new private key for a key rotation. The key must be available here before the command that rotates the member
+ * to it is submitted.
+ */
 export interface NextKey {
-  /** Called whenever the members change, and at the start. Undefined if no rotation is prepared. */
+  /** Returns the new key, or undefined if no rotation is prepared. Called at the start, and whenever the members change. */
   read(): KeyObject | undefined;
-  /** A durable epoch names this key, so later starts need only this key. */
+  /**
+   * Makes this key the replica's only key for later starts. Called once an epoch whose certificate is on disk lists the key for
+   * this replica.
+   */
   adopt(key: KeyObject): void;
 }
 
@@ -40,7 +46,7 @@ export class KeyRing implements Keys {
     this.#keys = [this.#current];
   }
 
-  /** The key for links. */
+  /** The private key that the replica currently uses for its links. */
   get current(): KeyObject {
     return this.#current.privateKey;
   }
@@ -64,7 +70,10 @@ export class KeyRing implements Keys {
     return key && { directory, secret: key.secret, sign: (words) => toHex(key.sign(memberStatement(cluster, words))) };
   }
 
-  /** Call it with the own key of a durable epoch. An epoch from before a rotation changes nothing. */
+  /**
+   * Makes this key the one that the replica uses, if it is newer than the current one, which completes a key rotation. Call it
+   * with the key that an epoch on disk lists for this replica. An older key, from an epoch before a rotation, changes nothing.
+   */
   use(publicKey: Uint8Array): void {
     const key = this.#find(publicKey)!;
     if (this.#keys.indexOf(key) <= this.#keys.indexOf(this.#current)) return;

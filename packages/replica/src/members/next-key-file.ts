@@ -1,4 +1,4 @@
-// The next key of a rotation waits in a file beside the key file, and replaces that file when an epoch names it.
+// The next key of a rotation waits in a file next to the key file, and replaces that file when an epoch names it.
 import { existsSync, renameSync } from "node:fs";
 import { dirname } from "node:path";
 import { syncPath } from "../base/sync-path.ts";

@@ -1,11 +1,11 @@
-// Where a replica stands among the members, and what its links need to know of that.
+// A replica's place in the cluster (its epoch, role and peers), and the part of it that the transport needs.
 import { type CommitIndex, ConfigurationError, equalBytes, firstEpoch, type Genesis } from "@quorate/core";
 import type { Supervisor } from "@quorate/engine";
 import type { LinkPeer } from "../transport/transport.ts";
 
 export type Place = Pick<Supervisor, "epoch" | "peers" | "role" | "self">;
 
-/** What a replica knows before it has read its data. */
+/** Returns the epoch and role that a replica assumes from the genesis alone, before it has read its data. It has no peers yet. */
 export function firstPlace(genesis: Genesis, publicKey: Uint8Array): Place {
   const epoch = firstEpoch(genesis);
   const self = epoch.members.find((member) => equalBytes(member.publicKey, publicKey));
@@ -20,7 +20,11 @@ export function checkName(name: string, { self }: Place): void {
   ]);
 }
 
-/** A removed member is usually gone. It is dialed only while this replica may need its state. An observer dials its sources. */
+/**
+ * Returns the peers for the transport, each with whether this replica should dial it. A removed member has usually shut down. It
+ * is dialed only until this replica has applied all commits of the earlier epochs, because it may be needed as a source of these
+ * commits. An observer is not dialed, because it dials its sources itself.
+ */
 export function linkPeers({ epoch, peers }: Place, applied: CommitIndex): readonly LinkPeer[] {
   return peers.map((peer) => ({
     ...peer,

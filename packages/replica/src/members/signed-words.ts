@@ -10,14 +10,17 @@ export interface NewKey {
   readonly privateKey: KeyObject;
 }
 
-/** The arguments of `MEMBER.JOIN`. `token` is the private key of the invitation. */
+/** Builds the signed arguments of `MEMBER.JOIN`. `token` is the private key of the invitation. */
 export function joinWords(joiner: NewKey & { readonly address: string; readonly token: KeyObject }): readonly string[] {
   const { address, genesisHash, name, privateKey, token } = joiner;
   const words = [name, toHex(publicKeyOf(privateKey)), address];
   return [...words, ...[token, privateKey].map((key) => signed(genesisHash, key, ["join", ...words]))];
 }
 
-/** The arguments of `MEMBER.SET` that rotate the member to this key. */
+/**
+ * Builds the arguments of the `MEMBER.SET` command that replaces the key of the member `name` by a new one. They contain the
+ * public key of `privateKey`, and a signature made with `privateKey`.
+ */
 export function rotationWords({ genesisHash, name, privateKey }: NewKey): readonly string[] {
   const key = toHex(publicKeyOf(privateKey));
   return [name, "KEY", key, signed(genesisHash, privateKey, ["key", name, key])];

@@ -4,7 +4,7 @@ import type { RunningReplica } from "@quorate/server";
 import { expect, it } from "vitest";
 import { CandidateReports } from "./candidate-reports.ts";
 
-function memberWith({ areMembersSelected = true, guarded = 1 } = {}) {
+function memberWith({ areMembersSelected = true, signedCommands = 1 } = {}) {
   const clock = { now: 0 };
   const replica = {
     areMembersSelected,
@@ -12,10 +12,13 @@ function memberWith({ areMembersSelected = true, guarded = 1 } = {}) {
       ["eth.ready", { flags: ["overtakes"] }],
       ["eviction.touch", { flags: [] }],
     ]),
-    readStale: () => ({ kind: "reply", reply: integer(guarded) }),
+    readStale: () => ({ kind: "reply", reply: integer(signedCommands) }),
   };
   const reports = new CandidateReports(replica as unknown as RunningReplica, () => clock.now);
-  /** How many of 100 equal commands the member writes. */
+  /**
+   * Simulates that the observer `from` forwards the same command to a member 100 times. Returns how many of these commands the
+   * member's rate limit for candidates (`CandidateReports`) accepts.
+   */
   const written = (from: number, line = "ETH.READY 1", user = ""): number => {
     const command = { user, words: line.split(" ").map((word) => Buffer.from(word)) } as unknown as Command;
     return Array.from({ length: 100 }).filter(() => reports.refusal(from, command) === undefined).length;
@@ -33,7 +36,7 @@ it("a member writes two reports a second for each candidate, and no other comman
   expect(written(5)).toBe(8);
 });
 
-it("observers have no such limit without stake, or in a cluster that is not guarded", () => {
-  for (const options of [{ areMembersSelected: false }, { guarded: 0 }])
+it("observers have no such limit without stake, or outside signed-command mode", () => {
+  for (const options of [{ areMembersSelected: false }, { signedCommands: 0 }])
     expect(memberWith(options).written(5)).toBe(100);
 });

@@ -1,18 +1,25 @@
-// Limits what the candidates of a guarded cluster forward without a user. No operator has approved these observers, and the member
+// Limits what the candidates of a cluster in signed-command mode forward without a user. No operator has approved these observers, and the member
 // pays for their commands. Unlimited, they could keep the member's own answer to a roll call waiting until it loses its seat.
 import type { Command, MemberNumber, Millis } from "@quorate/core";
 import { byteString, payloadBytes } from "@quorate/machine";
-import { isGuarded, type RunningReplica } from "@quorate/server";
+import { hasSignedCommands, type RunningReplica } from "@quorate/server";
 
 const REPORT_BYTES_MAX = 1024;
-/** A selection needs three reports of a replica. */
+/**
+ * The number of reports that a candidate may forward to a member in one burst, before the rate limit applies. A report is a
+ * command that the candidate's replica sends by itself, without a user. A replica makes three reports during one selection of the
+ * members, so this number leaves a margin.
+ */
 const BURST = 8;
 const INTERVAL_MS: Millis = 500;
 
 export class CandidateReports {
   readonly #replica: RunningReplica;
   readonly #now: () => Millis;
-  /** By observer: the time from which it has its whole burst again. */
+  /**
+   * The rate limits for the reports that the replicas of candidates forward to this member. Each limit is a token bucket, which
+   * is stored as the time at which it is full again.
+   */
   readonly #fullAt = new Map<MemberNumber, Millis>();
 
   constructor(replica: RunningReplica, now: () => Millis) {
@@ -20,10 +27,10 @@ export class CandidateReports {
     this.#now = now;
   }
 
-  /** An error reply, if this member does not write the command. */
+  /** Returns an error reply if this member refuses to submit a command that a candidate has forwarded, and otherwise undefined. */
   refusal(from: MemberNumber, { user, words }: Command): string | undefined {
     const replica = this.#replica;
-    if (user !== "" || replica.areMembersSelected !== true || !isGuarded(replica)) return undefined;
+    if (user !== "" || replica.areMembersSelected !== true || !hasSignedCommands(replica)) return undefined;
     const isReport =
       payloadBytes(words) <= REPORT_BYTES_MAX &&
       replica.commands.get(byteString(words[0]!).toLowerCase())?.flags.includes("overtakes") === true;

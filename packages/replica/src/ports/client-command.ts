@@ -6,18 +6,27 @@ import type { InstanceOptions } from "./instance-options.ts";
 import type { CommandTicket } from "./machine.ts";
 
 export interface ClientCommandOptions extends Pick<InstanceOptions, "clock" | "observer"> {
-  /** Why the replica refuses commands now. */
+  /** Returns the outcome that says why the replica currently refuses commands. */
   readonly refusal: () => Outcome;
   readonly resubmissions: Resubmissions;
 }
 
-/** A command of a client until it is answered. */
+/** The outcome of a signed command that this replica has given up, but that a Byzantine member could still submit as a copy. */
+export const SEEN_BY_OTHERS: Outcome = {
+  kind: "indeterminate",
+  why: "this replica has not applied the signed command, but other members have seen it",
+};
+
+/** Tracks one command of a client from its submission until it is answered. */
 export class ClientCommand implements CommandTicket {
   readonly #options: ClientCommandOptions;
   readonly #submission: Submission;
   readonly #answer: (outcome: Outcome) => void;
   readonly #since: Millis;
-  /** A Byzantine member can write this command into its own block, because the command has a signature and that member has seen it. */
+  /**
+   * Whether a Byzantine member could copy this command into its own block, because the command is signed by its client and other
+   * members have seen it.
+   */
   #canBeCopied = false;
 
   constructor(options: ClientCommandOptions, submission: Submission, answer: (outcome: Outcome) => void) {
@@ -52,13 +61,12 @@ export class ClientCommand implements CommandTicket {
       this.finish({ kind: "indeterminate", why: "this replica stopped or fell behind before the command was final" });
   }
 
-  /** A refusal promises that the command is never applied. This replica cannot promise that for a copy. */
+  /**
+   * Turns a refusal into an indeterminate outcome if a Byzantine member could copy the signed command into its own block. A
+   * refusal promises that the command will never be applied, and this replica cannot promise that for such a copy.
+   */
   #certain(outcome: Outcome): Outcome {
-    if (outcome.kind !== "refused" || !this.#canBeCopied) return outcome;
-    return {
-      kind: "indeterminate",
-      why: "this replica has not applied the signed command, but other members have seen it",
-    };
+    return outcome.kind === "refused" && this.#canBeCopied ? SEEN_BY_OTHERS : outcome;
   }
 
   finish(outcome: Outcome): void {

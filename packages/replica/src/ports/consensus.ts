@@ -92,12 +92,12 @@ export interface ConsensusOptions
   > {
   readonly machine: Machine;
   readonly store: LmdbStore;
-  /** Undefined with durability `memory`. */
+  /** The block log on the disk; undefined with durability `memory`. */
   readonly blockLog: SegmentLog | undefined;
   readonly transport: Transport;
   readonly certificates: CertificateFile;
   readonly engine: SupervisorOptions;
-  /** Bytes that the state of another member may take from the disk. */
+  /** Returns the number of bytes of disk space that a snapshot from another member may use. */
   readonly room: () => number;
   readonly marker: string;
   readonly keepLevel: (level: Level) => void;
@@ -113,16 +113,29 @@ const REFUSALS: Readonly<Record<Availability, RefusalReason>> = {
   stopped: "stopping",
 };
 
-/** Members send keep-alives more often, unless a long command blocks them. */
+/**
+ * The silence after which a connected member counts as busy. Members send keep-alives more often, unless a long command blocks
+ * them.
+ */
 const BUSY_AFTER_MS = 1000;
-/** For this time after a change of the members, a replica counts as ready while commands can wait for the new epoch. */
+/**
+ * The time after a change of the members for which a replica still reports itself as ready, although the new epoch may not have
+ * started yet. This applies only if the replica can queue its clients' commands until that epoch starts.
+ */
 const CHANGE_MS = 1000;
-/** After a longer pause, the commands that are on their way may have expired. */
+/**
+ * If work such as a large command blocks the replica for longer than this, the commands that the replica has already submitted
+ * may have expired, and may have to be submitted again. The replica then holds new commands back until the earlier ones have
+ * their replies, so that a new command cannot overtake an earlier one.
+ */
 const EXPIRING_PAUSE_MS = 5000;
-/** Rounds that displays show. */
+/** The number of recent rounds of the DAG that displays show. */
 const GRAPH_ROUNDS = 60;
 
-/** Orders the commands of clients, and answers their reads. Every `answer` is called once. */
+/**
+ * The replica's interface to the engine. It orders the commands of clients, and answers their reads. Each `answer` callback that
+ * is passed to one of its methods is called exactly once.
+ */
 export class Consensus {
   readonly #options: ConsensusOptions;
   readonly #supervisor: Supervisor<CommandTicket>;
@@ -134,15 +147,21 @@ export class Consensus {
   readonly #pauses: Pauses;
   readonly #stallWatch: StallWatch;
   readonly #pending: ClientCommandOptions;
-  /** A Byzantine member can cause some trace events without end. */
+  /** The rate-limited logger for trace events, because a Byzantine member can cause some of these events endlessly. */
   readonly #traceLogger: Logger;
   /** When each peer last sent a frame, or became a peer, by the monotonic clock. */
   #heardAt = new Map<MemberNumber, Millis>();
   readonly #linked = new Set<MemberNumber>();
-  /** That of the newest epoch, and when this replica learned of the epoch if it was serving. */
+  /**
+   * The committee of the newest epoch. The next field, `#changedAt`, is the time at which this replica learned of that epoch.
+   * That time is recorded only if the replica had a link to a peer at that moment.
+   */
   #committee: Committee;
   #changedAt: Millis = Number.NEGATIVE_INFINITY;
-  /** The state lacks the last commit of the epoch before. */
+  /**
+   * Whether this replica has not yet applied the last commit of the previous epoch. Until it has, it also connects to removed
+   * members, because it may need a snapshot from them.
+   */
   #isLate = false;
   #begun: () => void = () => undefined;
   #checking: NodeJS.Timeout | undefined;
@@ -201,7 +220,7 @@ export class Consensus {
     this.#stallWatch = new StallWatch({ supervisor: this.#supervisor, machine, now: clock.monotonic, isExcused });
   }
 
-  /** Resolves when the log is read, or when this stops. */
+  /** Starts the engine and opens the links. Resolves when the block log has been read, or when this object is stopped. */
   async start(start: SupervisorStart): Promise<void> {
     const begun = new Promise<void>((resolve) => {
       this.#begun = resolve;
@@ -301,7 +320,11 @@ export class Consensus {
     };
   }
 
-  /** All members run the same long command, and slower ones are silent for longer. Their links stay up for `PAUSE_MS_MAX`. */
+  /**
+   * Whether other members are probably still running a long command. That is assumed if this replica has run such a command
+   * within the last `PAUSE_MS_MAX`, and a linked member is silent. All members run the same command, so a slower member stays
+   * silent after this one has finished. The link to such a silent member stays up for at most `PAUSE_MS_MAX`.
+   */
   get #areOthersBusy(): boolean {
     if (this.pausedMs(PAUSE_MS_MAX) === 0) return false;
     const { silentMs, status } = this.#standing;
@@ -326,12 +349,15 @@ export class Consensus {
     return this.#supervisor.time;
   }
 
-  /** How far that time is ahead of the members' wall clocks after a jump; otherwise 0. */
+  /** How far `time` is ahead of the members' wall clocks, because log time has jumped ahead earlier. Normally 0. */
   get aheadMs(): Millis {
     return this.#supervisor.aheadMs;
   }
 
-  /** The engine does not use the present state, for example because the log does not reach back to it. */
+  /**
+   * Whether the engine refuses to use the current state, for example because the state is too old for the block log to continue
+   * from it.
+   */
   get isStateRefused(): boolean {
     return this.#supervisor.isStateSuspect && !this.#supervisor.isTooWeak;
   }
@@ -349,7 +375,11 @@ export class Consensus {
     return this.#pauses.within(withinMs);
   }
 
-  /** Call it before long work, or inside it. The pause lasts until the end of that work, or of the current commit. */
+  /**
+   * Records that long work is about to block this replica, and announces that to the peers. The time of such a pause does not
+   * count towards the timeouts of clients. Call it before the work, or from inside it. The pause lasts until the work ends, or
+   * until the current commit is applied.
+   */
   beginPause(): void {
     const { clock, machine, transport } = this.#options;
     transport.announcePause?.();
@@ -416,7 +446,7 @@ export class Consensus {
     }
   }
 
-  /** The state after the last commit that this replica has begun to apply. */
+  /** Takes a snapshot of the state after the last commit that this replica has begun to apply. */
   snapshot(): MachineSnapshot | undefined {
     let snapshot: MachineSnapshot | undefined;
     this.#guard(() => {
@@ -437,12 +467,14 @@ export class Consensus {
     return new Promise((resolve) => this.#supervisor.prove(entry, fromEpoch, resolve));
   }
 
-  /** The last rounds of the block graph. */
+  /** Returns the last rounds of the block graph, for display. */
   graph(): readonly GraphRound[] {
     return this.#supervisor.graph(this.#supervisor.status().round - GRAPH_ROUNDS);
   }
 
-  /** The copy of a state that this replica makes, or that the peer has reported. */
+  /**
+   * Returns the progress of the snapshot that this replica is copying, or the progress that `peer` has reported for its own copy.
+   */
   transfer(peer?: MemberNumber): TransferStatus | undefined {
     return peer === undefined ? this.#supervisor.transfer : this.#supervisor.transferOf(peer);
   }
@@ -467,19 +499,22 @@ export class Consensus {
     return stallOf(this.#standing, this.#options.machine, this.#supervisor.epoch);
   }
 
-  /** The state of this commit is durable. */
+  /** Reports to the engine that the state after this commit is durable. */
   flushed(index: CommitIndex): void {
     this.#guard(() => this.#supervisor.stateDurable(index));
   }
 
-  /** Stops, and reports the failure of something that consensus relies on. */
+  /** Stops consensus, and reports the failure of a component that it relies on. */
   fail(cause: unknown): void {
     if (this.#isStopped) return;
     this.#end();
     this.#options.onFailure(cause instanceof Error ? cause : new Error(String(cause)));
   }
 
-  /** Fails what waits, and closes the links. Does nothing more when it returns. May be called twice. */
+  /**
+   * Stops consensus, fails the waiting commands and reads, and closes the links. No further work runs after this method returns.
+   * May be called twice.
+   */
   stop(): Promise<void> {
     this.#end();
     this.#closing ??= this.#options.transport.close();
@@ -507,7 +542,10 @@ export class Consensus {
     );
   }
 
-  /** Runs every second. */
+  /**
+   * Checks whether commits have stalled, and whether this replica's state has permanently diverged from that of the others. Runs
+   * every second.
+   */
   #check(): void {
     if (this.#reads.waitedMs >= STALL_CHECK_MS) this.#stallWatch.expectCommit();
     this.#guard(() => this.#stallWatch.run());

@@ -2,12 +2,15 @@
 import { CorruptState } from "../base/storage-error.ts";
 
 export interface Distrust {
-  /** With `state`, the replica keeps its log and its votes. With `all`, it counts as a lost disk. */
+  /**
+   * The data that the replica discards after it has found corruption. With `state`, it discards only its state, and keeps its
+   * block log, which holds its votes. With `all`, it discards both, and starts as after a lost disk.
+   */
   readonly part: "state" | "all";
   readonly why: string;
 }
 
-/** Ends a start whose data must not be used. The replica starts again without them. */
+/** The error that aborts a start whose data must not be used. The replica then starts again without these data. */
 export class UnusableData extends Error {
   readonly distrust: Distrust;
 

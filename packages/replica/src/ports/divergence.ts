@@ -11,14 +11,14 @@ export function describeDivergence({ differences }: Divergence, { members }: Pic
   return `the log or the state differs from that of ${names} at commit ${commit}`;
 }
 
-/** More than half of the stake has another log or state. */
+/** The error for a replica whose log or state differs from that of more than half of the stake. */
 export class DivergenceError extends Error {
   override readonly name: string = "DivergenceError";
   readonly code: "corruption" = "corruption";
 
   constructor(divergence: Divergence, committee: Pick<Committee, "members">) {
     super(
-      `${describeDivergence(divergence, committee)}. If the other members still serve, start this replica with --rebuild. ` +
+      `${describeDivergence(divergence, committee)}. If the other members are still ready, start this replica with --rebuild. ` +
         `If no majority agrees, ${CONTINUE_FROM_ONE}`,
     );
   }

@@ -4,7 +4,9 @@ import type { RunningReplica } from "@quorate/server";
 import { expect, it } from "vitest";
 import { execute, outcomeOf } from "./forwarding.ts";
 
-/** What a member does with a `SET` that an observer forwards for this user. */
+/**
+ * Lets a member process a `SET` that an observer forwards for this user, and returns a list of the member's actions and answers.
+ */
 function forward(user: string, refusal?: string): readonly unknown[] {
   const events: unknown[] = [];
   const replica = {

@@ -12,7 +12,10 @@ import {
   type Words,
 } from "@quorate/server";
 
-/** The block is that of another replica. Its commit proves that a quorum has it. */
+/**
+ * A placeholder that stands for the block that contains a command which this observer has forwarded. Another replica has made
+ * that block. The observer need not know the real block, because the commit of the command already proves that a quorum has it.
+ */
 const FOREIGN_BLOCK = { round: 0, author: -1 };
 const UNKNOWN: Outcome = {
   kind: "indeterminate",
@@ -26,7 +29,10 @@ const failed = (text: string): Outcome => ({
   block: undefined,
 });
 
-/** Runs the command of an observer like that of an own client. `limit` may return an error reply for it. */
+/**
+ * Executes a command that an observer has forwarded, like a command of a local client. `limit` may refuse the command by
+ * returning an error reply.
+ */
 export function execute(
   replica: RunningReplica,
   bytes: Uint8Array,
@@ -45,7 +51,10 @@ export function execute(
   else writer.submit(command as Submission, (outcome) => answer(forwardedOf(outcome)));
 }
 
-/** A part does not show its command. */
+/**
+ * Whether a forwarded command may add data, and so must be refused if the disk is nearly full. One part of a large command that
+ * was split up is always assumed to add data, because the part does not show which command it belongs to.
+ */
 function addsData(replica: RunningReplica, located: Words): boolean {
   const words = databaseOf(located[0] && byteString(located[0])) === 0 ? located : located.slice(1);
   const command = replica.connections.names.find(words[0]);

@@ -20,15 +20,18 @@ export interface InstanceOptions extends StateOptions {
   readonly keys: KeyRing;
   readonly directory: string;
   readonly durability: Durability;
-  /** If the log is corrupt, recover from the other members instead of throwing. */
+  /** Whether a replica whose block log is corrupt recovers from the other members. If false, a corrupt log causes an error. */
   readonly rebuild: boolean;
-  /** The data in the directory that must not be used, if any. */
+  /**
+   * The data that the replica must discard at this start because it has found corruption: only its state, or all its data.
+   * Undefined if it may use all data in the directory.
+   */
   readonly distrust: Distrust | undefined;
   readonly snapshotBytesPerSecond: number | undefined;
   readonly byzantineMin: number | undefined;
-  /** Called when no other process can use the directory any more, and before anything is read. */
+  /** Called after the directory is locked against other processes, and before its data is read. */
   readonly onLocked: () => Promise<void>;
-  /** Called when the directory is open, and before the state is. */
+  /** Called after the data directory is opened, and before the state is opened. */
   readonly onDirectory: () => Promise<void> | undefined;
   readonly onStep: (step: StartStep) => void;
   readonly createTransport: (boot: number) => Transport;
@@ -38,9 +41,9 @@ export interface InstanceOptions extends StateOptions {
   /** Called with the payload of each accepted block that has commands. */
   readonly onBlock: (payload: Uint8Array) => void;
   readonly onCommit: (index: CommitIndex) => void;
-  /** Called at the start, and whenever the place may have changed. */
+  /** Called at the start, and whenever this replica's epoch, role or peers may have changed. */
   readonly onPlace: (place: Place) => void;
-  /** Answers the inquiries of joiners. */
+  /** Answers the requests of replicas that want to join the cluster. */
   readonly admit: (inquiry: unknown) => Promise<unknown>;
   readonly execute: SupervisorPorts["execute"];
   readonly files: Files | undefined;

@@ -1,9 +1,9 @@
-// One run of a replica on the data of its directory. If the data are corrupt, the replica ends the instance and opens the
-// next one, which recovers from the other members.
+// One run of a replica on the data of its directory. If the data are corrupt, the replica closes the instance and opens the next
+// one, which recovers from the other members.
 //
-// Nothing is sent before the data are checked. If the state is corrupt, the instance starts with its log and an empty state. It then
-// applies the log again, or fetches a snapshot if the log does not reach back so far. If the log is corrupt, or the state has
-// diverged, the instance starts as after a lost disk: such a log cannot be trusted.
+// Nothing is sent before the data are checked. If the state is corrupt, the instance starts with its log and an empty state. It
+// then applies the log again, or fetches a snapshot if the log does not reach back that far. If the log is corrupt, or the state
+// has diverged, the instance starts as after a lost disk: such a log cannot be trusted.
 
 import { CorruptState, deviceError, StorageError } from "../base/storage-error.ts";
 import { type DataDirectory, openDataDirectory, statePaths } from "../disk/log/data-directory.ts";
@@ -20,9 +20,9 @@ import { prepareConsensus } from "./prepare.ts";
 export interface Instance extends OpenedState {
   readonly data: DataDirectory;
   readonly consensus: Consensus;
-  /** Ends in order. May be called twice. */
+  /** Shuts the instance down cleanly. May be called twice. */
   end(): Promise<void>;
-  /** Ends at once, as a killed process does. The files must be killed first. */
+  /** Stops this run of the replica immediately, as if its process were killed. Call `KillableFiles.kill` first. */
   abandon(): Promise<void>;
 }
 
@@ -38,7 +38,7 @@ export async function openInstance(options: InstanceOptions): Promise<Instance> 
   } catch (error) {
     const next = error instanceof UnusableData ? error.distrust : error instanceof CorruptState && distrustAfter(error);
     if (next === false) throw error;
-    // New data that are corrupt at once show a broken disk.
+    // New data that are immediately corrupt again indicate a broken disk.
     if (distrust?.part === "all" || distrust?.part === next.part)
       throw new StorageError("corruption", `${next.why}; check the device`, error);
     return await openInstance({ ...options, distrust: next });
@@ -104,7 +104,10 @@ async function open(options: InstanceOptions): Promise<Instance> {
   }
 }
 
-/** Closes each part even if another one fails. Such a part is left as after a crash, which every start can handle. */
+/**
+ * Closes each component of an instance, even if closing another one fails. A component that fails to close is left as after a
+ * crash, which every start can handle.
+ */
 async function closeParts(
   consensus: Consensus | undefined,
   trial: StateTrial,

@@ -3,12 +3,18 @@ import { performance } from "node:perf_hooks";
 import type { BlockLog, LogRecord } from "@quorate/engine";
 import type { SegmentLog } from "../disk/log/block-log.ts";
 
-/** Records of other members wait in memory for the next own block. More bytes are written without one. */
+/**
+ * The maximum size of the block log's records that wait in memory. Blocks of other members are normally written to disk only
+ * together with this member's next block. Above this size, they are written without waiting for it.
+ */
 const UNWRITTEN_BYTES_MAX = 1024 * 1024;
 
 export interface DiskBlockLogOptions {
   readonly blockLog: SegmentLog;
-  /** Runs a callback, and handles its error. */
+  /**
+   * Calls `run`, which is a callback of the engine, unless the engine has stopped. If `run` throws, the error is reported as a
+   * failure of the replica instead of being passed to the caller.
+   */
   readonly guard: (run: () => void) => void;
   /** Called if the device fails. */
   readonly failed: (cause: unknown) => void;
@@ -46,7 +52,7 @@ export class DiskBlockLog implements BlockLog {
     }
   }
 
-  /** Writes the records that wait for the next own block. */
+  /** Writes and syncs now the records that would otherwise wait in memory until this member makes its next block. */
   keepAll(): void {
     if (this.#unwrittenBytes > 0) this.#syncLater(() => undefined);
   }
@@ -72,7 +78,7 @@ export class DiskBlockLog implements BlockLog {
   }
 }
 
-/** For durability `memory`. */
+/** A block log that keeps its records in memory only, for durability `memory`. */
 export class MemoryBlockLog implements BlockLog {
   #records: LogRecord[] = [];
   #last = 0;

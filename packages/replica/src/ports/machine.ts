@@ -16,26 +16,41 @@ export interface MachineOptions {
   readonly store: LmdbStore;
   /** Records a feature level durably. */
   readonly keepLevel: (level: Level) => void;
-  /** Bytes that the state of another member may still take from the disk: the log and the present state need the rest. */
+  /**
+   * Returns the disk space, in bytes, that a snapshot from another member may still use. The block log and the current state need
+   * the rest.
+   */
   readonly room: () => number;
   readonly logger: Logger;
   readonly clock: Clock;
   readonly observer: Pick<ReplicaObserver, "committed" | "costRaised" | "counterExceeded">;
-  /** A file with the commit or the unit of work that is applied, while the log is read. It outlives a process that ends meanwhile. */
+  /**
+   * The path of a marker file that names the commit or the unit of work that is being applied while the block log is replayed at
+   * startup. If the process dies during the replay, the file remains, and tells the next start which work was running.
+   */
   readonly marker: string;
   /** Called after each commit, and after a restore. */
   readonly applied: (index: CommitIndex) => void;
-  /** Makes the state durable at once. */
+  /** Makes the state durable immediately. */
   readonly flush: () => void;
 }
 
-/** Above this size of the changes that are not in the file, later commits wait. */
+/** The size of the unflushed changes of the state above which later commits wait. */
 const WAITING_BYTES_MAX = 24 * 1024 * 1024;
-/** A start applies all commits since the last flush at once, under its marker. Only a replay after a lost state has more. */
+/**
+ * The size of the state's unflushed changes above which later commits wait for a flush, while the replica starts. It is higher
+ * than the usual limit, `WAITING_BYTES_MAX`, so that the replica applies all commits since its last flush before startup ends. If
+ * one of these commits crashes the replica, the next start can then tell which one it was, because only during startup does the
+ * replica record the commit that it is applying. Only a replica that has lost its state, and rebuilds it from commits, reaches
+ * this limit.
+ */
 const STARTING_BYTES_MAX = 4 * WAITING_BYTES_MAX;
 
 export interface ReplicaHooks extends MachineHooks<Reply> {
-  /** The log has been read. */
+  /**
+   * Called when the block log has been replayed at startup. Removes the marker file (`MachineOptions.marker`), which would tell
+   * the next start that the process died during the replay.
+   */
   started(): void;
   close(): void;
 }
@@ -62,7 +77,7 @@ export function machineHooks(options: MachineOptions): ReplicaHooks {
     const { kind, name: work } = machine.lastWork;
     if (underpriced.has(kind)) return;
     underpriced.add(kind);
-    logger.info({ work, kind, declared, counted }, "a unit of work pays for more steps than its module has declared");
+    logger.info({ work, kind, declared, counted }, "a unit of work uses more steps than its module has declared");
   };
   let isStarting = true;
   let fileBytes = Number.POSITIVE_INFINITY;
@@ -81,7 +96,7 @@ export function machineHooks(options: MachineOptions): ReplicaHooks {
     isFull: () => store.overlayBytes > (isStarting ? STARTING_BYTES_MAX : WAITING_BYTES_MAX),
     begin(index) {
       if (isStarting) marker.write(String(index));
-      // A write for each unit is slow, so only the commit that has ended the last start gets them.
+      // Writing the marker for each unit of work is slow, so do that only in the commit during which the last start died.
       machine.observer.begun = isStarting && index === suspect ? markWork : undefined;
     },
     // The log has the blocks of the commit, and the store syncs the log before it flushes.
@@ -126,7 +141,7 @@ export function machineHooks(options: MachineOptions): ReplicaHooks {
       return fileBytes > before && store.reusableBytes > room();
     },
     checkRoom(bytes) {
-      if (room() < bytes) throw new StorageError("disk-full", "no room for the state of another member");
+      if (room() < bytes) throw new StorageError("disk-full", "no disk space for the state of another member");
     },
     restored(index) {
       noteLevel();
@@ -141,19 +156,22 @@ export function machineHooks(options: MachineOptions): ReplicaHooks {
   };
 }
 
-/** Returns the commit of the marker. */
+/**
+ * Logs the commit or the unit of work during which the previous process died while it replayed its block log. `marker` is the
+ * text that this process left in its marker file. Returns the index of that commit.
+ */
 function reportLastStart(marker: string, logger: Logger): CommitIndex {
   const [work = "", kind] = marker.split(" ");
   const commit = Number.parseInt(work, 10);
   if (kind === undefined)
     logger.error(
       { commit },
-      "the last start ended while it applied this commit; if that repeats, the next start names the unit of work",
+      "the previous run stopped while it applied this commit; if that repeats, the next start names the unit of work",
     );
   else
     logger.error(
       { commit, work, kind },
-      "the last start ended while it ran this unit of work; if that repeats, skip the work",
+      "the previous run stopped while it ran this unit of work; if that repeats, skip the work",
     );
   return commit;
 }

@@ -2,12 +2,18 @@
 import type { Millis } from "@quorate/core";
 import { PAUSE_MS_MAX } from "@quorate/server";
 
-/** No command waits so long. */
+/**
+ * How long a pause, in which long work blocked the replica, is remembered. Older pauses do not matter for timeouts, because no
+ * command waits this long.
+ */
 const KEPT_MS = 2 * PAUSE_MS_MAX;
 
 export class Pauses {
   readonly #now: () => Millis;
-  /** Oldest first. The last one ends at `Infinity` while it lasts. */
+  /**
+   * The recent pauses, in which long work blocked the replica, oldest first. A pause that is still in progress ends at
+   * `Infinity`.
+   */
   readonly #pauses: { readonly from: Millis; to: Millis }[] = [];
 
   constructor(now: () => Millis) {
@@ -29,7 +35,7 @@ export class Pauses {
     if (this.isPaused) this.#pauses.at(-1)!.to = this.#now();
   }
 
-  /** The paused part of the last `ms`. */
+  /** Returns for how much of the last `ms` milliseconds the replica was blocked by long work. */
   within(ms: Millis): Millis {
     const now = this.#now();
     let paused = 0;

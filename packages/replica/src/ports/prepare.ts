@@ -19,7 +19,10 @@ import { UnusableData } from "./distrust.ts";
 import { DivergenceError, describeDivergence } from "./divergence.ts";
 import type { InstanceOptions } from "./instance-options.ts";
 
-/** Throws `UnusableData` if a state has no log, or if a diverged replica is to be rebuilt. */
+/**
+ * Reads the block log, and builds the options and the start arguments for `Consensus`. Throws `UnusableData` if the replica must
+ * discard its data: if it has a state but an empty block log, or if its state has diverged and `rebuild` is set.
+ */
 export async function prepareConsensus(
   options: InstanceOptions,
   data: DataDirectory,
@@ -28,7 +31,7 @@ export async function prepareConsensus(
   const { cluster, directory, files = nodeFiles, genesis } = options;
   const certificates = data.certificates.found;
   const epoch = certificates.length === 0 ? cluster.first : decodeEpochCertificate(certificates.at(-1)!)!.next;
-  if (data.id === "" && certificates.length === 0 && machine.membership.epoch === 0) checkFounder(options);
+  if (data.id === "" && certificates.length === 0 && machine.membership.epoch === 0) checkInitialMember(options);
   const stored = (await data.blockLog?.records()) ?? [];
   const records = stored.map(({ bytes, round, sequence }): LogRecord => ({ position: sequence, round, bytes }));
   const divergence = divergenceIn(records);
@@ -72,11 +75,14 @@ export function rulesOf({ limits: { checkpointCommits, gcDepth, payloadBytesMax,
   return { ...DEFAULT_RULES, checkpointCommits, gcDepth, payloadBytesMax, weakDepth };
 }
 
-/** Without this check, a member of a new cluster with a wrong key would wait as a learner for ever. */
-function checkFounder({ directory, genesis, keys, name }: InstanceOptions): void {
+/**
+ * Throws unless this replica has the key of a member of the genesis. Without this check, a member of a new cluster with a wrong
+ * key would wait as a learner forever.
+ */
+function checkInitialMember({ directory, genesis, keys, name }: InstanceOptions): void {
   if (genesis.members.some(({ publicKey }) => keys.owns(publicKey))) return;
   throw new ConfigurationError(
-    `${directory} is the data directory of a member of the genesis, but the key of ${name} is of none`,
+    `${directory} is the data directory of a member of the genesis, but the key of ${name} is not in the genesis`,
     ["use the key.pem that quorate init wrote for this member", "start a new member with an empty data directory"],
   );
 }

@@ -4,7 +4,10 @@
 import type { Machine } from "@quorate/machine";
 import type { Words } from "@quorate/server";
 
-/** With the size of a report, it limits the writes that reads cause on each replica. */
+/**
+ * The delay before a replica reports to the cluster which keys its clients have read, so that eviction keeps them. Each report is
+ * a write. The delay and the size limit of a report bound the writes that reads cause.
+ */
 const PAUSE_MS = 250;
 
 type Source = Pick<Machine, "hasUnreportedReads" | "takeReadReport">;
@@ -21,7 +24,10 @@ export class ReadReports {
     this.#submit = submit;
   }
 
-  /** Call it after each query. */
+  /**
+   * If clients have read keys that have not been reported to the cluster yet, schedules a report, so that eviction keeps these
+   * keys. Call it after each query.
+   */
   check(): void {
     if (this.#state !== "idle" || !this.#machine.hasUnreportedReads) return;
     this.#state = "reporting";

@@ -1,8 +1,8 @@
 // Linearizable reads of clients, until they are answered from the state.
 //
-// The engine releases reads in the order of their arrival. One connection can send a thousand slow reads at once, so after a slow read,
-// the later reads of its connection wait behind those of all others. The reads of a connection keep their order: it could not
-// send a reply before the earlier ones, so the replies would fill the heap.
+// The engine releases reads in the order of their arrival. One connection can send a thousand slow reads in one batch, so after a
+// slow read, the later reads of its connection wait behind those of all other connections. The reads of a connection keep their
+// order: the connection could not send a reply before the earlier ones, so the replies would fill the heap.
 
 import type { Millis } from "@quorate/core";
 import type { Read, Supervisor } from "@quorate/engine";
@@ -13,7 +13,10 @@ import type { ReplicaObserver } from "../telemetry/observer.ts";
 import type { CommandTicket } from "./machine.ts";
 import type { ReadReports } from "./read-reports.ts";
 
-/** After a read of this duration, its origin waits for its next turn. */
+/**
+ * The duration from which a read counts as slow. After a slow read, the later reads of the same connection wait behind those of
+ * all other connections.
+ */
 const SLOW_READ_MS = 2;
 const TURN_MS = 10;
 
@@ -22,25 +25,31 @@ export interface ReadsOptions {
   readonly runtime: Supervisor<CommandTicket>;
   readonly clock: Clock;
   readonly observer: Pick<ReplicaObserver, "read">;
-  /** Why the replica refuses reads now. */
+  /** Returns the outcome that says why the replica currently refuses reads. */
   readonly refusal: () => Outcome;
   readonly reports: ReadReports;
-  /** Called if the state cannot be read. Calls `stop`. */
+  /** Called if the state cannot be read. The callback must call `Reads.stop`. */
   readonly failed: (cause: unknown) => void;
 }
 
 export class Reads {
   readonly #options: ReadsOptions;
-  /** Reads that found a deadline which the cluster's time has passed, and log time has not. */
+  /**
+   * The reads that wait for a new commit. Each has met something, such as an expiring key, whose deadline lies between the time
+   * of the last commit and the current time. Such a read is repeated after a commit has advanced log time past that deadline.
+   */
   #overdue: Read[] = [];
-  /** The origins that wait for their next turn, each with the reads that the engine has released meanwhile. */
+  /**
+   * The connections whose reads are postponed so that other connections get a turn. Each has the list of its reads that have
+   * passed their read barrier in the meantime.
+   */
   readonly #waiting = new Map<ReadOrigin, ClientRead[]>();
-  /** Reads without an answer. */
+  /** The number of reads that have no answer yet. */
   size = 0;
-  /** The time that the last query has run. */
+  /** The duration of the last query. */
   lastMs = 0;
   #isStopped = false;
-  /** The last answer, or the arrival of a read while no other one waited. */
+  /** The time of the last progress: the last answer, or the arrival of a read while no other read was waiting. */
   #movedAt: Millis = 0;
 
   constructor(options: ReadsOptions) {
@@ -54,12 +63,18 @@ export class Reads {
     runtime.read(new ClientRead(this, words, user, answer, now, origin));
   }
 
-  /** For how long reads have waited without any answer. */
+  /**
+   * The time for which the queue of reads has been stuck, that is, has had waiting reads without answering any. It is 0 if no
+   * read waits.
+   */
   get waitedMs(): Millis {
     return this.size === 0 ? 0 : this.#options.clock.monotonic() - this.#movedAt;
   }
 
-  /** Answers from the state as it is. Keys expire by the time of the last applied commit; the log may be ahead of it. */
+  /**
+   * Answers a read from the local state as it is, without a read barrier. Whether a key has expired is judged by the time of the
+   * last applied commit, even if the log already has later commits.
+   */
   stale(words: Words, user: string): Outcome {
     const outcome = this.#query(words, user, 0);
     if (typeof outcome === "number") throw new Error(`a stale read waits for the deadline ${outcome}`);
@@ -96,7 +111,10 @@ export class Reads {
     if (origin !== undefined && !this.#waiting.has(origin)) this.#options.runtime.read(this.#nextTurn(origin, []));
   }
 
-  /** Later reads of the origin wait for the result. It begins like a new read, so the state is then between two commits again. */
+  /**
+   * Postpones the later reads of this connection, and returns a `Read` that runs them when it is the connection's turn again. The
+   * engine handles that object like a new read, so it runs only when no commit is partly applied.
+   */
   #nextTurn(origin: ReadOrigin, reads: ClientRead[]): Read {
     const { clock } = this.#options;
     this.#waiting.set(origin, reads);
@@ -123,7 +141,7 @@ export class Reads {
     answer(outcome);
   }
 
-  /** Log time went on. */
+  /** Retries the reads that were waiting for log time to advance. Call it after each commit. */
   applied(): void {
     if (this.#overdue.length === 0) return;
     const overdue = this.#overdue;
@@ -140,7 +158,11 @@ export class Reads {
     for (const read of overdue) read.fail();
   }
 
-  /** The reply, or the deadline that log time must pass first. */
+  /**
+   * Runs a query on the state, and returns the reply. If a deadline, such as the expiry of a key, is due by `time` but no commit
+   * has processed it yet, returns the time of that deadline instead. The query must then be repeated after a commit has reached
+   * that time.
+   */
   #query(words: Words, user: string, time: Millis): Outcome | Millis {
     const { clock, machine, reports, runtime } = this.#options;
     const start = clock.monotonic();
@@ -159,7 +181,11 @@ class ClientRead implements Read {
   readonly answer: (outcome: Outcome) => void;
   readonly since: Millis;
   readonly origin: ReadOrigin | undefined;
-  /** Time of the first attempt. Later attempts do not wait for later deadlines. */
+  /**
+   * The cluster's time at the first attempt of this read, which determines the keys that count as expired. The read may have to
+   * wait for a commit that removes such keys. Its retry then uses the same time, because further keys could otherwise expire in
+   * the meantime, and make it wait again.
+   */
   wall: Millis = Number.POSITIVE_INFINITY;
 
   constructor(

@@ -1,11 +1,15 @@
-// A file with the commit or the unit of work that a start applies. It outlives a process that ends meanwhile.
+// A file with the commit or the unit of work that a start is applying. The file remains if the process dies meanwhile.
 //
-// The file stays open, and each text overwrites the one before. To create the file again takes longer than a small commit.
+// The file stays open, and each text overwrites the previous one, because creating the file again takes longer than a small
+// commit.
 import { closeSync, constants, existsSync, openSync, readFileSync, rmSync, writeSync } from "node:fs";
 import { onDevice } from "../base/storage-error.ts";
 
 export class StartMarker {
-  /** The text that the last start has left. */
+  /**
+   * The commit or the unit of work that the previous process was applying again at its start when it died. Each process notes
+   * this in a marker file. Undefined if there is no such file.
+   */
   readonly found: string | undefined;
   readonly #path: string;
   #file: number | undefined;
@@ -24,7 +28,10 @@ export class StartMarker {
     });
   }
 
-  /** The text stays. */
+  /**
+   * Closes the marker file, which names the commit or unit of work that is being replayed. The file is not removed, so the next
+   * process still finds its text.
+   */
   close(): void {
     if (this.#file !== undefined) closeSync(this.#file);
     this.#file = undefined;

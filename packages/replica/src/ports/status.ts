@@ -16,23 +16,30 @@ export interface ConsensusStatus
 export interface Standing {
   readonly committee: Committee;
   readonly role: Role;
-  /** With more rounds to fetch, a replica does not count as ready. */
+  /** The maximum number of rounds that a replica may lag behind and still count as ready. */
   readonly roundsBehindMax: number;
   readonly status: RuntimeStatus;
   /** Time since the last frame of each member. */
   readonly silentMs: readonly Millis[];
-  /** The epoch has just begun, so some members may not run it yet. */
+  /** Whether the epoch has just begun, so that some members may not run it yet. */
   readonly isChanging: boolean;
   readonly isStopped: boolean;
-  /** The epoch tolerates less Byzantine stake than the configured minimum. */
+  /** Whether the epoch tolerates less Byzantine stake than the configured minimum. */
   readonly isTooWeak: boolean;
-  /** For how long commands have waited without any commit. */
+  /** How long commands have been waiting at this replica without any commit being applied. */
   readonly stalledMs: Millis;
 }
 
 export interface Stall {
   readonly forMs: Millis;
-  /** The own disk for the `log` or the `state`, the `end` of the epoch, the `sources` of an observer, or the blocks of `members`. */
+  /**
+   * What the stalled replica is waiting for:
+   * - `log`: its disk, to sync the block log
+   * - `state`: its disk, to flush the state
+   * - `end`: the certificate that ends the epoch
+   * - `sources`: the replicas that supply this observer with commits
+   * - `members`: the blocks of other members
+   */
   readonly waitsFor: "log" | "state" | "end" | "sources" | "members";
 }
 
@@ -107,7 +114,7 @@ export function stallOf(
 function readinessToAccept(standing: Standing): Readiness {
   const { committee, isChanging, isStopped, isTooWeak, role, roundsBehindMax, status } = standing;
   const { availability, members, roundsBehind } = status;
-  if (availability === "stopped") return { ready: false, why: isStopped ? "it has stopped" : "it reads its log" };
+  if (availability === "stopped") return { ready: false, why: isStopped ? "it has stopped" : "it is reading its log" };
   if (availability === "removed") return { ready: false, why: "it was removed from the cluster" };
   if (isTooWeak) return { ready: false, why: TOO_WEAK };
   if (role === "learner") return { ready: false, why: "it is not a member yet" };
@@ -116,9 +123,9 @@ function readinessToAccept(standing: Standing): Readiness {
     return { ready, why: ready ? "" : "no source confirms that this observer is up to date" };
   }
   if (roundsBehind > roundsBehindMax)
-    return { ready: false, why: `it fetches blocks, and is ${roundsBehind} rounds behind` };
+    return { ready: false, why: `it is fetching blocks, and is ${roundsBehind} rounds behind` };
   if (availability === "recovering")
-    return { ready: false, why: "it fetches the data that it lost or missed from the other members" };
+    return { ready: false, why: "it is fetching the data that it lost or missed from the other members" };
   if (status.divergence !== undefined) return { ready: false, why: describeDivergence(status.divergence, committee) };
   if (isChanging && availability !== "no-quorum") return { ready: true, why: "" };
   // While the quorum is lost for a moment, commands are accepted and wait.
@@ -137,7 +144,7 @@ function readinessToAccept(standing: Standing): Readiness {
   return { ready: false, why };
 }
 
-/** The oldest round with an undecided slot, and the members whose blocks are missing there. */
+/** Returns the oldest round with an undecided slot, and the members whose blocks are missing in that round. */
 export function waitingOf({ committee, status: { undecidedRound, members } }: Standing): ExplainReport["waiting"] {
   const because = committee.members.flatMap(({ name }, member) => {
     const { ownsSlots, round } = members[member]!;

@@ -1,23 +1,26 @@
-// Findings about changes of the members: what a learner, a late member or a removed one waits for.
+// Diagnostics about changes of the members: what a learner, a late member or a removed one waits for.
 
-import type { Finding } from "@quorate/client/api";
+import type { Diagnostic } from "@quorate/client/api";
 import { stakeWords } from "@quorate/core";
 import { RECOVERED, RECOVERED_TODO } from "../transport/facts.ts";
 import type { ExplainInput } from "./explain-input.ts";
 import { downMembers } from "./explain-members.ts";
 import { printTransfer } from "./print-transfer.ts";
 
-type Wait = Pick<Finding, "kind" | "rule" | "todo" | "what">;
+type Wait = Pick<Diagnostic, "kind" | "rule" | "todo" | "what">;
 
-/** Undefined if the replica takes part in the newest epoch that it knows. */
-export function findOutsideEpoch(input: ExplainInput): Finding | undefined {
+/**
+ * Returns the diagnostic for a replica that does not take part in the newest epoch that it knows, such as a learner or a removed
+ * member. Returns undefined if the replica takes part.
+ */
+export function findOutsideEpoch(input: ExplainInput): Diagnostic | undefined {
   const found = waitOf(input);
   const forMs = input.since?.notReadyMs;
   const members = [input.status.replica.name];
   return found && { severity: "critical", members, ...(forMs === undefined ? {} : { forMs }), ...found };
 }
 
-function waitOf(input: ExplainInput): (Wait & Partial<Pick<Finding, "severity">>) | undefined {
+function waitOf(input: ExplainInput): (Wait & Partial<Pick<Diagnostic, "severity">>) | undefined {
   const { epochStart = 0, status } = input;
   const { appliedIndex, epoch, quorum, replica, role } = status;
   const { atLeast, print } = stakeWords(status.members);
@@ -57,7 +60,7 @@ function waitOfLearner(input: ExplainInput): Wait {
     return {
       kind: "unknown-key",
       what: `no epoch that ${replica.name} knows names its key, and no member has accepted it as a joining member${describeMissing(input)}`,
-      todo: `if ${replica.name} is a member, give it the key of that member; if it is new, check that its invitation was not cancelled, and that peers.addresses names a present member`,
+      todo: `if ${replica.name} is a member, give it the key of that member; if it is new, check that its invitation was not cancelled, and that peers.addresses names a current member`,
     };
   const progress =
     mode === "restoring"
@@ -78,8 +81,12 @@ function describeMissing({ linkProblems = {}, status }: ExplainInput): string {
   return down.length === 0 ? "" : `; it has no link to ${down.join(", ")}`;
 }
 
-/** A Byzantine member can claim a recovery. In a cluster that works, that claim must not make an operator stop the honest members. */
-export function findSuccessor({ linkProblems = {}, status }: ExplainInput): Finding | undefined {
+/**
+ * Returns a diagnostic if another member says that it has left this cluster and continued as a new one, after `quorate recover`.
+ * A Byzantine member can claim that falsely. So if this cluster still works in Byzantine mode, the diagnostic is only a warning,
+ * and does not advise to stop the honest members.
+ */
+export function findSuccessor({ linkProblems = {}, status }: ExplainInput): Diagnostic | undefined {
   const name = Object.keys(linkProblems).find((member) => linkProblems[member]!.endsWith(RECOVERED));
   if (name === undefined) return undefined;
   if (status.cluster.fault.byzantine > 0 && (status.ready || status.quorum.reached))
@@ -88,7 +95,7 @@ export function findSuccessor({ linkProblems = {}, status }: ExplainInput): Find
       severity: "warning",
       members: [name],
       what: `${name} says that it has continued as a new cluster, but this cluster works`,
-      rule: "a Byzantine member can say so",
+      rule: "a Byzantine member can claim this falsely",
       todo: `if an operator has run quorate recover on ${name}, two clusters serve: stop one of them; otherwise run quorate member replace ${name}`,
     };
   return {
@@ -101,7 +108,7 @@ export function findSuccessor({ linkProblems = {}, status }: ExplainInput): Find
   };
 }
 
-export function findInLearners({ linkProblems = {}, status }: ExplainInput): readonly Finding[] {
+export function findInLearners({ linkProblems = {}, status }: ExplainInput): readonly Diagnostic[] {
   return status.learners.map(({ name, up }) => ({
     kind: up ? "learner-catches-up" : "learner-down",
     severity: "note",
@@ -113,7 +120,7 @@ export function findInLearners({ linkProblems = {}, status }: ExplainInput): rea
   }));
 }
 
-export function findInSpares({ status }: ExplainInput): readonly Finding[] {
+export function findInSpares({ status }: ExplainInput): readonly Diagnostic[] {
   return status.spares
     .filter(({ up }) => !up)
     .map(({ name }) => ({

@@ -1,11 +1,11 @@
-// The finding about files that the present encryption key does not protect.
-import type { Finding } from "@quorate/client/api";
+// The diagnostic about files that the current encryption key does not protect.
+import type { Diagnostic } from "@quorate/client/api";
 import type { ExplainInput } from "./explain-input.ts";
 
-export function findInEncryption({ status }: ExplainInput): readonly Finding[] {
+export function findInEncryption({ status }: ExplainInput): readonly Diagnostic[] {
   const { remaining = [] } = status.storage.encryption ?? {};
   if (remaining.length === 0) return [];
-  // Folders from before a recovery go by themselves.
+  // The replica removes the folders from before a recovery by itself.
   const isRecovery = remaining.every((name) => /^(?:log|state)-\d+$/.test(name));
   return [
     {

@@ -1,14 +1,17 @@
-// The facts from which `explain` derives its findings.
+// The facts from which `explain` derives its diagnostics.
 import type { ExplainReport, StatusReport } from "@quorate/client/api";
 import type { SnapshotProblem } from "@quorate/engine";
 import type { Stall } from "../ports/status.ts";
 
-/** `explain` reports a stall from this time on, before the replica stops being ready. */
+/**
+ * The time without a commit from which `quorate explain` reports a stall. It is shorter than the time after which a stalled
+ * replica stops being ready.
+ */
 export const UNDECIDED_MS = 5_000;
 
 export interface ExplainInput {
   readonly status: StatusReport;
-  /** The oldest undecided rounds, and the core's description of their slots. */
+  /** The oldest undecided rounds, each with the reasons why its slots are undecided. */
   readonly waiting?: ExplainReport["waiting"];
   readonly stall?: Stall | undefined;
   readonly snapshotProblem?: SnapshotProblem | undefined;
@@ -16,17 +19,20 @@ export interface ExplainInput {
   readonly notReadyBecause?: string;
   /** Names of the members that recover from a lost disk. */
   readonly recovering?: readonly string[];
-  /** The last commit of the epoch before. */
+  /** The last commit of the previous epoch. */
   readonly epochStart?: number;
-  /** The user `default` needs no password, and there are other users. */
-  readonly isOpenBesideUsers?: boolean;
-  /** The number of units of work that have failed, and wait for an administrator. */
+  /** Whether the user `default` needs no password although there are other users. */
+  readonly isOpenDespiteUsers?: boolean;
+  /** The number of units of background work that have failed, and do not run again until an administrator retries them. */
   readonly suspendedWork?: number;
   /** The number of feeds that have stopped, in all databases. */
   readonly stoppedFeeds?: number;
-  /** The replica still opens its log and its state. */
+  /** Whether the replica is still opening its log and its state. */
   readonly isOpening?: boolean;
-  /** How long each condition has lasted, if known. */
+  /**
+   * How long the replica has been in its current mode, not ready, without a quorum, and short of disk space. A duration is
+   * missing if it is not known or does not apply.
+   */
   readonly since?: {
     readonly modeMs?: number;
     readonly notReadyMs?: number;
@@ -35,9 +41,9 @@ export interface ExplainInput {
   };
   /** The reason why the replica has halted or suspects its state. */
   readonly dump?: string;
-  /** How far log time is ahead of the members' clocks after a jump. */
+  /** How far log time is ahead of the members' wall clocks, because it has jumped ahead earlier. Normally 0. */
   readonly logTimeAheadMs?: number;
   readonly eventLoopLagMs?: { readonly p99: number; readonly max: number };
-  /** Why there is no link, by member. */
+  /** The reason why there is no link to a member, by member name. */
   readonly linkProblems?: Readonly<Record<string, string>>;
 }

@@ -1,8 +1,8 @@
-// The finding about an upgrade that has begun, and has not ended with a higher feature level.
-import type { Finding } from "@quorate/client/api";
+// The diagnostic about an upgrade that has begun, and has not ended with a higher feature level.
+import type { Diagnostic } from "@quorate/client/api";
 import type { ExplainInput } from "./explain-input.ts";
 
-export function findInLevel({ status }: ExplainInput): readonly Finding[] {
+export function findInLevel({ status }: ExplainInput): readonly Diagnostic[] {
   const { current, members, possible } = status.level;
   const highest = Math.max(...members.map(({ level }) => level));
   if (highest <= current) return [];

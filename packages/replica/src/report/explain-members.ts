@@ -1,5 +1,5 @@
-// Findings about the other members: those that are missing, behind, slow or Byzantine, or whose clocks differ.
-import type { Finding, MemberReport, StatusReport } from "@quorate/client/api";
+// Diagnostics about the other members: those that are missing, behind, slow or Byzantine, or whose clocks differ.
+import type { Diagnostic, MemberReport, StatusReport } from "@quorate/client/api";
 import { type StakeWords, stakeWords } from "@quorate/core";
 import { type ExplainInput, UNDECIDED_MS } from "./explain-input.ts";
 import { printDuration } from "./print-duration.ts";
@@ -7,10 +7,10 @@ import { printDuration } from "./print-duration.ts";
 const BEHIND_ROUNDS = 64;
 const CLOCK_NOTE_MS = 500;
 const SLOW_RTT_MS = 50;
-/** A round trip is slow if it takes this many times the median. */
+/** A member's link counts as slow if its round-trip time is at least this many times the median of the other members. */
 const SLOW_RTT_FACTOR = 4;
 
-export function findInMembers(input: ExplainInput): readonly Finding[] {
+export function findInMembers(input: ExplainInput): readonly Diagnostic[] {
   return [
     ...explainQuorum(input),
     ...explainByzantine(input),
@@ -20,12 +20,12 @@ export function findInMembers(input: ExplainInput): readonly Finding[] {
   ];
 }
 
-/** Members without a link to this replica. */
+/** Returns the members that have no link to this replica. */
 export function downMembers(members: readonly MemberReport[]): readonly MemberReport[] {
   return members.filter(({ self, up }) => !self && !up);
 }
 
-function explainQuorum({ stall, status, since, linkProblems = {} }: ExplainInput): readonly Finding[] {
+function explainQuorum({ stall, status, since, linkProblems = {} }: ExplainInput): readonly Diagnostic[] {
   const { members, quorum, replica } = status;
   const down = downMembers(members);
   const names = down.map(({ name }) => name);
@@ -65,11 +65,11 @@ function explainQuorum({ stall, status, since, linkProblems = {} }: ExplainInput
   ];
 }
 
-function explainByzantine({ status }: ExplainInput): readonly Finding[] {
+function explainByzantine({ status }: ExplainInput): readonly Diagnostic[] {
   const { atMost, print } = stakeWords(status.members);
   const rule = `${print(atMost(status.cluster.fault.byzantine))} may be Byzantine`;
   return status.members.flatMap(({ equivocations, isIgnored, name }) => {
-    const offence = (kind: Finding["kind"], what: string): Finding => ({
+    const offence = (kind: Diagnostic["kind"], what: string): Diagnostic => ({
       kind,
       severity: "warning",
       members: [name],
@@ -77,7 +77,7 @@ function explainByzantine({ status }: ExplainInput): readonly Finding[] {
       rule,
       todo: `look for a second process with the key of ${name}; if there is none, take ${name} out of service and find out who controls it`,
     });
-    const ignored = `sent a false signature, so ${status.replica.name} reads nothing of it until it restarts`;
+    const ignored = `sent an invalid signature, so ${status.replica.name} ignores its messages until it restarts`;
     return [
       ...(equivocations > 0 ? [offence("equivocation", "proposed different blocks for the same round")] : []),
       ...(isIgnored ? [offence("false-signature", ignored)] : []),
@@ -85,13 +85,13 @@ function explainByzantine({ status }: ExplainInput): readonly Finding[] {
   });
 }
 
-function explainPace({ status }: ExplainInput): readonly Finding[] {
+function explainPace({ status }: ExplainInput): readonly Diagnostic[] {
   const others = status.members.filter(({ self }) => !self);
-  const findings: Finding[] = [];
+  const diagnostics: Diagnostic[] = [];
   for (const { name, round } of others.filter(({ up }) => up)) {
     const rounds = status.round - round;
     if (rounds < BEHIND_ROUNDS) continue;
-    findings.push({
+    diagnostics.push({
       kind: "member-behind",
       severity: "warning",
       members: [name],
@@ -104,7 +104,7 @@ function explainPace({ status }: ExplainInput): readonly Finding[] {
   const median = rtts[rtts.length >> 1] ?? 0;
   for (const { name, rttMs, up } of others) {
     if (!up || rttMs === null || rttMs < SLOW_RTT_MS || rttMs < median * SLOW_RTT_FACTOR) continue;
-    findings.push({
+    diagnostics.push({
       kind: "slow-link",
       severity: "note",
       members: [name],
@@ -113,11 +113,14 @@ function explainPace({ status }: ExplainInput): readonly Finding[] {
       todo: `nothing, if ${name} is far away; otherwise check its load and its network`,
     });
   }
-  return findings;
+  return diagnostics;
 }
 
-/** Members that are down are reported as such. */
-function explainSlots({ status }: ExplainInput): readonly Finding[] {
+/**
+ * Returns a diagnostic for each connected member that has lost its slots because its blocks were late. Members that are down have
+ * their own diagnostic.
+ */
+function explainSlots({ status }: ExplainInput): readonly Diagnostic[] {
   return status.members
     .filter(({ ownsSlots, self, up }) => !ownsSlots && (self || up))
     .map(({ name }) => ({
@@ -130,7 +133,7 @@ function explainSlots({ status }: ExplainInput): readonly Finding[] {
     }));
 }
 
-function explainClocks({ status }: ExplainInput): readonly Finding[] {
+function explainClocks({ status }: ExplainInput): readonly Diagnostic[] {
   return status.members.flatMap(({ clockOffsetMs, name }) => {
     if (clockOffsetMs === null || Math.abs(clockOffsetMs) < CLOCK_NOTE_MS) return [];
     const direction = clockOffsetMs > 0 ? "ahead of" : "behind";
@@ -163,7 +166,7 @@ function describeDown(
   return join(descriptions);
 }
 
-/** Names the fewest members whose return restores the quorum: those with the largest stakes. */
+/** Returns the advice to start the fewest members whose return restores the quorum: those with the largest stakes. */
 function startEnough(down: readonly MemberReport[], missingStake: number): string {
   const largest = down.toSorted((left, right) => right.stake - left.stake);
   let count = 0;
@@ -183,7 +186,7 @@ function quorumRule({ cluster }: StatusReport, { atLeast, atMost }: StakeWords):
     : `a quorum is n − f − c = ${total} − ${byzantine} − ${crash} = ${quorum}`;
 }
 
-/** `a, b and c` */
+/** Joins words as in `a, b and c`. */
 function join(words: readonly string[]): string {
   return words.length < 2 ? words.join("") : `${words.slice(0, -1).join(", ")} and ${words.at(-1)}`;
 }

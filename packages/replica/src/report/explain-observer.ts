@@ -1,10 +1,10 @@
-// Findings of an observer. It has no quorum and no rounds: it is healthy while a source keeps it up to date.
-import type { Finding } from "@quorate/client/api";
+// Diagnostics of an observer. It has no quorum and no rounds: it is ready while a source keeps it up to date.
+import type { Diagnostic } from "@quorate/client/api";
 import { CURRENT_MS, STALL_MS } from "@quorate/engine";
 import type { ExplainInput } from "./explain-input.ts";
 import { printDuration } from "./print-duration.ts";
 
-export function findInObserver({ linkProblems = {}, stall, status }: ExplainInput): readonly Finding[] {
+export function findInObserver({ linkProblems = {}, stall, status }: ExplainInput): readonly Diagnostic[] {
   const { ageMs, feeders, members, replica } = status;
   // A stalled observer is not ready, although it is up to date.
   const ready = status.ready || ((stall?.forMs ?? 0) >= STALL_MS && (ageMs ?? 0) < CURRENT_MS);

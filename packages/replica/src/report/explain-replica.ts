@@ -1,6 +1,6 @@
-// Findings about the replica itself: its mode, its disk, and the load of its process.
+// Diagnostics about the replica itself: its mode, its disk, and the load of its process.
 
-import type { Finding, StatusReport } from "@quorate/client/api";
+import type { Diagnostic, StatusReport } from "@quorate/client/api";
 import { stakeWords, thresholds } from "@quorate/core";
 import { catchUpMs } from "@quorate/engine";
 import { CONTINUE_FROM_ONE } from "../ports/divergence.ts";
@@ -16,7 +16,7 @@ const DUMP_CHARS_MAX = 400;
 const NEW_CLUSTER_TODO = "in a new cluster, start every member with the data directory that quorate init created";
 const RECOVERY_RULE = "a member that lost its log must not make a block before it knows its earlier blocks";
 
-export function findInReplica(input: ExplainInput): readonly Finding[] {
+export function findInReplica(input: ExplainInput): readonly Diagnostic[] {
   const lostLogs = explainLostLogs(input);
   return [
     ...(lostLogs.length > 0 && input.status.mode === "recovering" ? [] : explainMode(input)),
@@ -29,8 +29,11 @@ export function findInReplica(input: ExplainInput): readonly Finding[] {
   ];
 }
 
-/** A recovery needs replies of members that have their logs. If too few such members exist, no recovery can end. */
-function explainLostLogs({ status, recovering = [] }: ExplainInput): readonly Finding[] {
+/**
+ * Returns a diagnostic if so many members have lost their block logs that none of them can recover. A recovery needs replies from
+ * enough members that still have their logs.
+ */
+function explainLostLogs({ status, recovering = [] }: ExplainInput): readonly Diagnostic[] {
   const { needed } = recoveryStake(status, recovering);
   const intact = status.members.reduce((sum, { name, stake }) => sum + (recovering.includes(name) ? 0 : stake), 0);
   if (recovering.length === 0 || intact >= needed || status.ready) return [];
@@ -47,7 +50,7 @@ function explainLostLogs({ status, recovering = [] }: ExplainInput): readonly Fi
   ];
 }
 
-function explainMode(input: ExplainInput): readonly Finding[] {
+function explainMode(input: ExplainInput): readonly Diagnostic[] {
   const { status, since, dump, notReadyBecause, recovering = [] } = input;
   const { mode, replica, members } = status;
   const forMs = since?.modeMs;
@@ -108,7 +111,7 @@ function explainMode(input: ExplainInput): readonly Finding[] {
       ];
     }
     case "restoring":
-      // The advice to wait would be wrong. Another finding has the problem.
+      // The advice to wait would be wrong. Another diagnostic has the problem.
       if (input.snapshotProblem !== undefined) return [];
       return [
         {
@@ -125,7 +128,7 @@ function explainMode(input: ExplainInput): readonly Finding[] {
   }
 }
 
-export function explainSpace({ status, since }: ExplainInput): readonly Finding[] {
+export function explainSpace({ status, since }: ExplainInput): readonly Diagnostic[] {
   const { pressure } = status.storage;
   if (pressure === "none") return [];
   const forMs = since?.pressureMs;
@@ -151,7 +154,7 @@ export function explainSpace({ status, since }: ExplainInput): readonly Finding[
       ];
 }
 
-function explainApplying({ status }: ExplainInput): readonly Finding[] {
+function explainApplying({ status }: ExplainInput): readonly Diagnostic[] {
   const behind = status.commitIndex - status.appliedIndex;
   if (behind < BEHIND_COMMITS) return [];
   return [
@@ -166,7 +169,7 @@ function explainApplying({ status }: ExplainInput): readonly Finding[] {
   ];
 }
 
-function explainLogTime({ logTimeAheadMs = 0 }: ExplainInput): readonly Finding[] {
+function explainLogTime({ logTimeAheadMs = 0 }: ExplainInput): readonly Diagnostic[] {
   if (logTimeAheadMs === 0) return [];
   return [
     {
@@ -180,7 +183,7 @@ function explainLogTime({ logTimeAheadMs = 0 }: ExplainInput): readonly Finding[
   ];
 }
 
-function explainLag({ status, eventLoopLagMs }: ExplainInput): readonly Finding[] {
+function explainLag({ status, eventLoopLagMs }: ExplainInput): readonly Diagnostic[] {
   if (eventLoopLagMs === undefined || eventLoopLagMs.p99 < LAG_P99_MS) return [];
   const { p99, max } = eventLoopLagMs;
   return [
@@ -195,7 +198,7 @@ function explainLag({ status, eventLoopLagMs }: ExplainInput): readonly Finding[
   ];
 }
 
-function explainDurability({ status }: ExplainInput): readonly Finding[] {
+function explainDurability({ status }: ExplainInput): readonly Diagnostic[] {
   const { durability, name } = status.replica;
   if (durability === "fsync") return [];
   const risk =

@@ -1,5 +1,5 @@
-// The finding of a replica that needs a snapshot, and has found none that it can take.
-import type { Finding } from "@quorate/client/api";
+// The diagnostic of a replica that needs a snapshot, and has found none that it can take.
+import type { Diagnostic } from "@quorate/client/api";
 import type { SnapshotProblem } from "@quorate/engine";
 import type { ExplainInput } from "./explain-input.ts";
 import { downMembers } from "./explain-members.ts";
@@ -11,7 +11,7 @@ const REASONS: Readonly<Record<SnapshotProblem["why"], string>> = {
   different: "the members offer different states",
 };
 
-export function findInSnapshot({ snapshotProblem, status }: ExplainInput): readonly Finding[] {
+export function findInSnapshot({ snapshotProblem, status }: ExplainInput): readonly Diagnostic[] {
   if (snapshotProblem === undefined) return [];
   const { name } = status.replica;
   const down = downMembers(status.members).map((member) => member.name);

@@ -1,22 +1,25 @@
-// The finding of a replica whose commands wait although it has a quorum, or as an observer a source. It names what they wait for.
-import type { Finding } from "@quorate/client/api";
+// The diagnostic of a replica whose commands wait although it has a quorum, or as an observer a source. It names what they wait for.
+import type { Diagnostic } from "@quorate/client/api";
 import { type ExplainInput, UNDECIDED_MS } from "./explain-input.ts";
 import { downMembers } from "./explain-members.ts";
 import { printDuration } from "./print-duration.ts";
 
 const ASK_OTHERS = "run explain on the other members, because only they see links that fail in one direction";
 
-interface Cause extends Pick<Finding, "members" | "todo"> {
+interface Cause extends Pick<Diagnostic, "members" | "todo"> {
   readonly cause: string;
 }
 
-/** Without a quorum, or in another mode, other findings have the cause. */
+/**
+ * Whether to report a stall: commands have waited too long although the replica is connected and in normal mode. Without a
+ * quorum, or in another mode, other diagnostics name the cause.
+ */
 function isStalled({ stall, status }: ExplainInput): boolean {
   const isConnected = status.role === "observer" || status.quorum.reached;
   return stall !== undefined && stall.forMs >= UNDECIDED_MS && isConnected && status.mode === "normal";
 }
 
-export function findInStall(input: ExplainInput): readonly Finding[] {
+export function findInStall(input: ExplainInput): readonly Diagnostic[] {
   if (!isStalled(input)) return [];
   const { forMs } = input.stall!;
   const { cause, ...rest } = causeOf(input);
@@ -68,7 +71,10 @@ function missingVotes({ status, waiting }: ExplainInput): Cause {
   };
 }
 
-/** The core describes all slots of a round. This selects the undecided ones. */
+/**
+ * Whether the text that describes a slot says that the slot is undecided. Callers use it to pick the undecided slots from the
+ * descriptions of a round.
+ */
 export function isUndecided(slot: string): boolean {
   return / is undecided: /.test(slot);
 }

@@ -1,5 +1,5 @@
-// Properties of `explainReport` for random statuses, and the findings of typical situations.
-import type { Finding, MemberReport, StatusReport } from "@quorate/client/api";
+// Properties of `explainReport` for random statuses, and the diagnostics of typical situations.
+import type { Diagnostic, MemberReport, StatusReport } from "@quorate/client/api";
 import { scaled } from "@quorate/test-kit";
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
@@ -56,14 +56,14 @@ const anyInput: fc.Arbitrary<ExplainInput> = fc
   });
 
 describe("explainReport for any status", () => {
-  it("has a critical finding if the replica is not ready", () => {
+  it("has a critical diagnostic if the replica is not ready", () => {
     fc.assert(
       fc.property(anyInput, (input) => {
-        const { healthy, findings, summary } = explainReport(input);
+        const { healthy, diagnostics, summary } = explainReport(input);
         if (input.status.ready) return;
         expect(healthy).toBe(false);
-        expect(findings[0]?.severity).toBe("critical");
-        expect(summary).toMatch(/^Cannot serve: /);
+        expect(diagnostics[0]?.severity).toBe("critical");
+        expect(summary).toMatch(/^Not ready: /);
       }),
       { numRuns: scaled({ small: 60, all: 200, long: 500 }) },
     );
@@ -72,10 +72,10 @@ describe("explainReport for any status", () => {
   it("names every member without a link, and how long it has been silent", () => {
     fc.assert(
       fc.property(anyInput, (input) => {
-        const { findings } = explainReport(input);
+        const { diagnostics } = explainReport(input);
         for (const { name, self, up } of input.status.members) {
           if (self || up) continue;
-          const about = findings.filter(({ members }) => members?.includes(name));
+          const about = diagnostics.filter(({ members }) => members?.includes(name));
           expect(about.some(({ what }) => new RegExp(`\\b${name}\\b`).test(what))).toBe(true);
           expect(about.some(({ forMs }) => forMs !== undefined)).toBe(true);
         }
@@ -84,17 +84,17 @@ describe("explainReport for any status", () => {
     );
   });
 
-  it("sorts findings by severity, and writes complete sentences", () => {
+  it("sorts diagnostics by severity, and writes complete sentences", () => {
     fc.assert(
       fc.property(anyInput, (input) => {
-        const { findings, summary, healthy } = explainReport(input);
-        const order: readonly Finding["severity"][] = ["critical", "warning", "note"];
-        const ranks = findings.map(({ severity }) => order.indexOf(severity));
+        const { diagnostics, summary, healthy } = explainReport(input);
+        const order: readonly Diagnostic["severity"][] = ["critical", "warning", "note"];
+        const ranks = diagnostics.map(({ severity }) => order.indexOf(severity));
         expect(ranks).toEqual(ranks.toSorted((left, right) => left - right));
         if (new Set(input.status.members.map(({ stake }) => stake)).size === 1)
-          expect(JSON.stringify(findings)).not.toMatch(/stake/i);
+          expect(JSON.stringify(diagnostics)).not.toMatch(/stake/i);
         expect(healthy).toBe(!ranks.some((rank) => rank < 2));
-        for (const { what, todo } of findings) {
+        for (const { what, todo } of diagnostics) {
           expect(todo.length).toBeGreaterThan(3);
           for (const text of [what, todo, summary]) expect(text).not.toMatch(/undefined|NaN|\[object|\s$|; $|^\s/);
         }
@@ -105,14 +105,14 @@ describe("explainReport for any status", () => {
 });
 
 describe("explainReport", () => {
-  const first = (input: ExplainInput) => explainReport(input).findings[0];
+  const first = (input: ExplainInput) => explainReport(input).diagnostics[0];
 
-  it("has no findings for a healthy cluster", () => {
+  it("has no diagnostics for a healthy cluster", () => {
     const input = { status: status() };
     expect(explainReport(input)).toEqual({
       healthy: true,
-      summary: "Healthy: 5 of 5 members are up, commit 40 is applied.",
-      findings: [],
+      summary: "Ready: 5 of 5 members are up, commit 40 is applied.",
+      diagnostics: [],
       waiting: [],
     });
   });
@@ -149,9 +149,9 @@ describe("explainReport", () => {
 
   it("warns about a missing member, and says how many more may fail", () => {
     const one = explainReport({ status: status({ members: [{}, {}, {}, {}, down(9_000)] }) });
-    expect(one.summary).toMatch(/^Works with 1 warning: 4 of 5 members/);
-    expect(one.findings[0]).toMatchObject({ severity: "warning", members: ["e"], forMs: 9_000 });
-    expect(one.findings[0]!.what).toMatch(/1 member more may fail$/);
+    expect(one.summary).toMatch(/^Ready, with 1 warning: 4 of 5 members/);
+    expect(one.diagnostics[0]).toMatchObject({ severity: "warning", members: ["e"], forMs: 9_000 });
+    expect(one.diagnostics[0]!.what).toMatch(/1 member more may fail$/);
     const two = first({ status: status({ members: [{}, {}, {}, down(1), down(9_000)] }) });
     expect(two?.what).toMatch(/no further member may fail$/);
   });
@@ -176,13 +176,13 @@ describe("explainReport", () => {
   });
 
   it("names the members whose blocks a stalled replica lacks, and does not say that the cluster commits", () => {
-    const { findings } = explainReport({
+    const { diagnostics } = explainReport({
       status: status({ ready: false, members: [{}, {}, { round: 3 }, down(9_000), down(9_000)] }),
       stall: { forMs: 31_000, waitsFor: "members" },
     });
-    expect(findings[0]).toMatchObject({ kind: "undecided", members: ["c", "d", "e"] });
-    expect(findings[0]!.what).toContain("c is connected, but has sent no block since round 3; d is down; e is down");
-    expect(JSON.stringify(findings)).not.toContain("still commits");
+    expect(diagnostics[0]).toMatchObject({ kind: "undecided", members: ["c", "d", "e"] });
+    expect(diagnostics[0]!.what).toContain("c is connected, but has sent no block since round 3; d is down; e is down");
+    expect(JSON.stringify(diagnostics)).not.toContain("still commits");
   });
 
   it.each([
@@ -194,13 +194,15 @@ describe("explainReport", () => {
   });
 
   it("says why a replica finds no snapshot, and does not advise to wait", () => {
-    const { findings } = explainReport({
+    const { diagnostics } = explainReport({
       status: status({ ready: false, mode: "restoring", members: [{}, {}, down(9_000)] }),
       snapshotProblem: { why: "unfit", indexMin: 700 },
     });
-    expect(findings[0]).toMatchObject({ kind: "restoring", members: ["a", "c"] });
-    expect(findings[0]!.what).toContain("needs a snapshot with commit 700 or a later one, but it refuses each offer");
-    expect(JSON.stringify(findings)).not.toContain("wait until");
+    expect(diagnostics[0]).toMatchObject({ kind: "restoring", members: ["a", "c"] });
+    expect(diagnostics[0]!.what).toContain(
+      "needs a snapshot with commit 700 or a later one, but it refuses each offer",
+    );
+    expect(JSON.stringify(diagnostics)).not.toContain("wait until");
   });
 
   it("says which replies a replica that lost its disk needs, and which members to start", () => {
@@ -216,9 +218,9 @@ describe("explainReport", () => {
     const severityOf = (byzantine: number, changes: Parameters<typeof status>[0]) => {
       const plain = status(changes);
       const cluster = { ...plain.cluster, fault: { byzantine, crash: 0 } };
-      const { findings } = explainReport({ status: { ...plain, cluster }, linkProblems });
-      const { severity, todo } = findings.find(({ what }) => what.includes("new cluster"))!;
-      return [severity, todo.includes("stop this replica"), findings.length > 1];
+      const { diagnostics } = explainReport({ status: { ...plain, cluster }, linkProblems });
+      const { severity, todo } = diagnostics.find(({ what }) => what.includes("new cluster"))!;
+      return [severity, todo.includes("stop this replica"), diagnostics.length > 1];
     };
     const [one, all] = [
       [{}, down(9_000)],
@@ -245,17 +247,17 @@ describe("explainReport", () => {
 
   it("warns about members that equivocate or send false signatures", () => {
     const members = [{}, { equivocations: 1 }, { isIgnored: true }];
-    const { findings } = explainReport({ status: status({ members }) });
-    expect(findings.map(({ severity, what }) => [severity, what])).toEqual([
+    const { diagnostics } = explainReport({ status: status({ members }) });
+    expect(diagnostics.map(({ severity, what }) => [severity, what])).toEqual([
       ["warning", "b proposed different blocks for the same round"],
-      ["warning", "c sent a false signature, so a reads nothing of it until it restarts"],
+      ["warning", "c sent an invalid signature, so a ignores its messages until it restarts"],
     ]);
   });
 
   it("warns about a wrong clock, and notes members without slots", () => {
     const members = [{}, { clockOffsetMs: -700 }, { ownsSlots: false }, { ownsSlots: false, ...down(1_000) }];
-    const { findings } = explainReport({ status: status({ members }) });
-    expect(findings.map(({ severity, what }) => [severity, what])).toEqual([
+    const { diagnostics } = explainReport({ status: status({ members }) });
+    expect(diagnostics.map(({ severity, what }) => [severity, what])).toEqual([
       ["warning", expect.stringMatching(/^d has been silent/)],
       ["warning", "the clock of b is 700 ms behind the clock of a"],
       ["note", "the blocks of c were late, so commits do not wait for them"],
@@ -263,9 +265,9 @@ describe("explainReport", () => {
   });
 
   it("names a jump of log time, and says how long it lasts", () => {
-    const { findings, healthy } = explainReport({ status: status({}), logTimeAheadMs: 86_400_000 });
+    const { diagnostics, healthy } = explainReport({ status: status({}), logTimeAheadMs: 86_400_000 });
     expect(healthy).toBe(false);
-    expect(findings).toMatchObject([
+    expect(diagnostics).toMatchObject([
       {
         severity: "warning",
         what: expect.stringMatching(/^log time is 24 h ahead of the clocks: it jumped/),
@@ -278,6 +280,6 @@ describe("explainReport", () => {
     const weak = explainReport({
       status: status({ replica: { name: "a", number: 0, uptimeSeconds: 1, incarnation: 1, durability: "os" } }),
     });
-    expect(weak).toMatchObject({ healthy: true, findings: [{ severity: "note" }] });
+    expect(weak).toMatchObject({ healthy: true, diagnostics: [{ severity: "note" }] });
   });
 });

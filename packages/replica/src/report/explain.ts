@@ -1,8 +1,8 @@
 // `explain`: finds out what is slow or stuck, from the status of one replica.
 //
-// Guarantees: a replica that is not ready has a finding with the reason, every member without a link is named, the most severe
-// finding comes first, and each finding says what to do.
-import type { ExplainReport, Finding, StatusReport } from "@quorate/client/api";
+// Guarantees: a replica that is not ready has a diagnostic with the reason, every member without a link is named, the most severe
+// diagnostic comes first, and each diagnostic says what to do.
+import type { Diagnostic, ExplainReport, StatusReport } from "@quorate/client/api";
 import { findInLearners, findInSpares, findOutsideEpoch, findSuccessor } from "./explain-change.ts";
 import { findInEncryption } from "./explain-encryption.ts";
 import type { ExplainInput } from "./explain-input.ts";
@@ -13,28 +13,28 @@ import { explainSpace, findInReplica } from "./explain-replica.ts";
 import { findInSnapshot } from "./explain-snapshot.ts";
 import { findInStall } from "./explain-stall.ts";
 
-const ORDER: Readonly<Record<Finding["severity"], number>> = { critical: 0, warning: 1, note: 2 };
+const ORDER: Readonly<Record<Diagnostic["severity"], number>> = { critical: 0, warning: 1, note: 2 };
 
 export function explainReport(input: ExplainInput): ExplainReport {
   // The mode and the links mean nothing before the data are read.
   const found = input.isOpening === true ? [] : [...find(input), ...findInEncryption(input)];
   const { status } = input;
-  const shouldServe = status.role !== "spare";
-  if (shouldServe && !status.ready && !found.some(({ severity }) => severity === "critical"))
+  const shouldBeReady = status.role !== "spare";
+  if (shouldBeReady && !status.ready && !found.some(({ severity }) => severity === "critical"))
     found.push(explainUnready(input));
-  const findings = found.toSorted((left, right) => ORDER[left.severity] - ORDER[right.severity]);
-  const healthy = findings.every(({ severity }) => severity === "note");
-  return { healthy, summary: summarize(status, findings), findings, waiting: input.waiting ?? [] };
+  const diagnostics = found.toSorted((left, right) => ORDER[left.severity] - ORDER[right.severity]);
+  const healthy = diagnostics.every(({ severity }) => severity === "note");
+  return { healthy, summary: summarize(status, diagnostics), diagnostics, waiting: input.waiting ?? [] };
 }
 
-function find(input: ExplainInput): Finding[] {
+function find(input: ExplainInput): Diagnostic[] {
   const successor = findSuccessor(input);
-  // The other findings would advise to start the old members, and so a second history.
+  // The other diagnostics would advise to start the old members, and so a second history.
   if (successor?.severity === "critical") return [successor, ...explainSpace(input)];
   return [...(successor === undefined ? [] : [successor]), ...findInSnapshot(input), ...findInOwnCluster(input)];
 }
 
-function findInOwnCluster(input: ExplainInput): Finding[] {
+function findInOwnCluster(input: ExplainInput): Diagnostic[] {
   if (input.status.role === "observer")
     return [...findInStall(input), ...findInObserver(input), ...explainSpace(input)];
   const outside = findOutsideEpoch(input);
@@ -43,8 +43,13 @@ function findInOwnCluster(input: ExplainInput): Finding[] {
   return [...inCluster, findInUsers, findInWork, findInFeeds].flatMap((findIn) => findIn(input));
 }
 
-/** A note without names: a tenant can stop its own feed, and must not make the cluster unhealthy for other users. */
-function findInWork({ suspendedWork = 0 }: ExplainInput): readonly Finding[] {
+/**
+ * Returns a warning if units of work have failed and are suspended.
+ *
+ * Stopped feeds are not part of this warning. `findInFeeds` reports them with the lower severity `note`, and without their names.
+ * The reason is that a tenant can stop its own feed, which must not make the cluster look unhealthy to other users.
+ */
+function findInWork({ suspendedWork = 0 }: ExplainInput): readonly Diagnostic[] {
   if (suspendedWork === 0) return [];
   return [
     {
@@ -58,7 +63,7 @@ function findInWork({ suspendedWork = 0 }: ExplainInput): readonly Finding[] {
   ];
 }
 
-function findInFeeds({ stoppedFeeds = 0 }: ExplainInput): readonly Finding[] {
+function findInFeeds({ stoppedFeeds = 0 }: ExplainInput): readonly Diagnostic[] {
   if (stoppedFeeds === 0) return [];
   return [
     {
@@ -72,8 +77,8 @@ function findInFeeds({ stoppedFeeds = 0 }: ExplainInput): readonly Finding[] {
   ];
 }
 
-function findInUsers({ isOpenBesideUsers }: ExplainInput): readonly Finding[] {
-  if (isOpenBesideUsers !== true) return [];
+function findInUsers({ isOpenDespiteUsers }: ExplainInput): readonly Diagnostic[] {
+  if (isOpenDespiteUsers !== true) return [];
   return [
     {
       kind: "default-user-open",
@@ -85,7 +90,7 @@ function findInUsers({ isOpenBesideUsers }: ExplainInput): readonly Finding[] {
   ];
 }
 
-function explainUnready({ status, notReadyBecause, since }: ExplainInput): Finding {
+function explainUnready({ status, notReadyBecause, since }: ExplainInput): Diagnostic {
   const forMs = since?.notReadyMs;
   const reason = notReadyBecause === undefined || notReadyBecause === "" ? "" : `: ${notReadyBecause}`;
   return {
@@ -98,14 +103,16 @@ function explainUnready({ status, notReadyBecause, since }: ExplainInput): Findi
   };
 }
 
-function summarize(status: StatusReport, findings: readonly Finding[]): string {
+function summarize(status: StatusReport, diagnostics: readonly Diagnostic[]): string {
   const up = status.members.filter(({ self, up }) => self || up).length;
   const links =
     status.role === "observer" ? "this observer is up to date" : `${up} of ${status.members.length} members are up`;
   const members = `${links}, commit ${status.appliedIndex} is applied`;
-  const first = findings[0];
-  if (first?.severity === "critical") return `${status.ready ? "At risk" : "Cannot serve"}: ${first.what}.`;
-  const warnings = findings.filter(({ severity }) => severity === "warning").length;
-  if (warnings > 0) return `Works with ${warnings} ${warnings === 1 ? "warning" : "warnings"}: ${members}.`;
-  return `Healthy: ${members}.`;
+  const first = diagnostics[0];
+  if (first?.severity === "critical") return `${status.ready ? "Ready, but at risk" : "Not ready"}: ${first.what}.`;
+  const warnings = diagnostics.filter(({ severity }) => severity === "warning").length;
+  // Only a spare can be not ready without a critical diagnostic.
+  const condition = status.ready ? "Ready" : "Standing by";
+  if (warnings > 0) return `${condition}, with ${warnings} ${warnings === 1 ? "warning" : "warnings"}: ${members}.`;
+  return `${condition}: ${members}.`;
 }

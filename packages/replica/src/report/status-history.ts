@@ -11,7 +11,10 @@ export interface Observation {
   readonly pressure: SpacePressure;
 }
 
-/** How long each has been as it is now; left out where there is nothing to tell. */
+/**
+ * How long the replica has been in its current mode, not ready, without a quorum, and short of disk space. A field is omitted if
+ * its condition does not apply.
+ */
 export interface Durations {
   readonly modeMs?: number;
   readonly notReadyMs?: number;
@@ -28,7 +31,10 @@ export class StatusHistory {
   readonly #since: Record<keyof Observation, number>;
   #last: Observation;
 
-  /** `onTick` is called every second. */
+  /**
+   * Starts to sample the replica's status by calling `observe` every second. After each sample, `onTick` is called with how long
+   * the replica has been in its current mode, not ready, without a quorum, and short of disk space.
+   */
   constructor(observe: () => Observation, clock: Clock, onTick: (durations: Durations) => void) {
     this.#observe = observe;
     this.#clock = clock;

@@ -9,7 +9,7 @@ import type { ConsensusStatus } from "../ports/status.ts";
 import { readVersion } from "./version.ts";
 
 export interface StatusOptions {
-  /** Undefined while the next instance is opened. */
+  /** The replica's open data directory, state machine and consensus; undefined while they are being opened or reopened. */
   readonly instance: Instance | undefined;
   readonly place: Place;
   readonly genesis: Genesis;
@@ -112,7 +112,11 @@ export function statusReport(options: StatusOptions): StatusReport {
   };
 }
 
-/** The certificate tells a former member that it is a spare, before its state does. */
+/**
+ * Whether the replica with this number is a spare. If the state lists the replica among the learners and spares, that entry
+ * decides. Otherwise the epoch certificate decides, because a former member that has become a spare gets that certificate before
+ * its state shows the change.
+ */
 function isSpare({ instance, place }: StatusOptions, replica: number | undefined): boolean {
   const learner = instance?.machine.membership.learners.find(({ number }) => number === replica);
   return learner === undefined ? place.epoch.spares.includes(replica ?? -1) : learner.spareAfterMs > 0;
@@ -135,7 +139,10 @@ function levelReport({ genesis, instance, place: { epoch } }: StatusOptions): St
   };
 }
 
-/** Of this replica, or of a peer. Empty if it copies no state. */
+/**
+ * Returns the `transfer` field of a status report: the progress of the snapshot that this replica, or a peer, is copying. The
+ * result is empty if no snapshot is being copied.
+ */
 function transferReport({ instance, place }: StatusOptions, peer?: number): { readonly transfer?: TransferReport } {
   const status = instance?.consensus.transfer(peer);
   if (status === undefined) return {};

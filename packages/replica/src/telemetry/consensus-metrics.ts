@@ -11,7 +11,7 @@ const OUTCOMES: Readonly<Record<Outcome["kind"], string>> = {
 };
 
 export function consensusMetrics({ counter, counterOf, gauge, histogram }: Instruments): ReplicaObserver {
-  /** What changes often is counted here, and read at every scrape. */
+  /** Creates a plain counter for frequent events. Its metric reads the count at every scrape. */
   const total = (name: string, help: string): { count: number } => {
     const counted = { count: 0 };
     counterOf(name, help, (set) => set(counted.count));
@@ -55,7 +55,7 @@ export function consensusMetrics({ counter, counterOf, gauge, histogram }: Instr
   );
   const raised = counter(
     "raised_costs_total",
-    "Commands and background work that have paid for more steps than their module has declared.",
+    "Commands and background work that have used more steps than their module has declared.",
   );
   const postponed = counter(
     "postponed_commands_total",
@@ -65,7 +65,7 @@ export function consensusMetrics({ counter, counterOf, gauge, histogram }: Instr
   let stalledMs = 0;
   gauge(
     "stalled_seconds",
-    "Time for which commands have waited without any commit. From 30 on, the replica is not ready.",
+    "Time for which commands have waited without any commit. At 30 s or more, the replica is not ready.",
     (set) => set(stalledMs / 1000),
   );
   return {

@@ -14,7 +14,7 @@ export class Durations {
     this.count += 1;
   }
 
-  /** Null if nothing was counted. */
+  /** Returns the duration at this percentile, in milliseconds, or null if nothing was counted. */
   percentile(percent: number): number | null {
     if (this.count === 0) return null;
     let left = Math.ceil((this.count * percent) / 100);

@@ -9,12 +9,19 @@ export interface EventLoopLag {
 }
 
 const RESOLUTION_MS = 50;
-/** Shorter periods contain too few samples. Callers within the same period also get similar values. */
+/**
+ * The shortest period over which delays of the event loop are collected before the measurement starts again. A shorter period
+ * would contain too few samples. Because a call within the period does not restart the measurement, several callers get similar
+ * values.
+ */
 const PERIOD_MS = 5_000;
 
 let sampler: { readonly histogram: IntervalHistogram; since: number; last: EventLoopLag } | undefined;
 
-/** The delays of the last 5 to 10 seconds. After a longer pause, the delays since the last call. */
+/**
+ * Returns the delays of the event loop in the last 5 to 10 seconds. If the last call was longer ago, returns the delays since
+ * that call.
+ */
 export function eventLoopLag(): EventLoopLag {
   const now = performance.now();
   if (sampler === undefined) {

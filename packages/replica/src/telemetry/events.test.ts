@@ -5,7 +5,10 @@ import { Events } from "./events.ts";
 
 const DOWN = { up: false };
 
-/** The events after the start, as texts. */
+/**
+ * Feeds the status reports in order to a new `Events`, which derives events from the differences between reports. Returns these
+ * events as text, without the initial event for the start of the replica.
+ */
 function eventsOf(...statuses: readonly StatusReport[]): readonly string[] {
   const events = new Events(0);
   for (const [at, status] of statuses.entries()) events.observe(status, at + 1);

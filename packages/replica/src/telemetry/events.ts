@@ -1,24 +1,33 @@
-// What has happened to the cluster since this replica started: the differences between its statuses.
+// Records the events in the cluster since this replica started, by comparing its successive statuses.
 import type { ClusterEvent, StatusReport } from "@quorate/client/api";
 
 const EVENTS_MAX = 200;
-/** Links need a moment after a start. So long, a member or a quorum that was never there does not count as lost. */
+/**
+ * The time after a start during which a member or a quorum that was never reachable does not count as lost, because links need a
+ * moment to come up.
+ */
 const STARTING_SECONDS = 30;
-/** No member has this number. */
+/** The key under which `#reachable`, a map by member number, stores whether a quorum is reachable. No member has this number. */
 const QUORUM = -1;
 
 export class Events {
   readonly #events: ClusterEvent[] = [];
-  /** Whether the quorum and each member were reachable, by the number of the member. */
+  /**
+   * Whether each member was reachable at the last observation of the status, by member number. The entry with the key `QUORUM`
+   * says whether a quorum was reachable.
+   */
   #reachable = new Map<number, boolean>();
-  /** Undefined until the replica was ready: until then, it learns of old changes. */
+  /**
+   * The newest epoch, feature level and member names that this replica has seen. Undefined until the replica was first ready.
+   * Before that it is still catching up, and the changes that it sees are old and must not be reported as events.
+   */
   #known: { readonly epoch: number; readonly level: number; readonly names: readonly string[] } | undefined;
 
   constructor(startedAt: number) {
     this.#events.push({ time: startedAt, kind: "started" });
   }
 
-  /** Oldest first. Times are Unix milliseconds. */
+  /** Returns the events after this Unix time in milliseconds, oldest first. */
   after(time: number): readonly ClusterEvent[] {
     return this.#events.filter((event) => event.time > time);
   }

@@ -11,9 +11,9 @@ const SAMPLES_MAX = 1_800;
 
 export interface FiguresSources {
   status(): StatusReport;
-  /** Undefined while there is no state. */
+  /** Returns the statistics of the state machine, or undefined while there is no state. */
   stats(): Stats | undefined;
-  /** Undefined without a data directory, or if its disk fails. */
+  /** Returns the free space on the disk of the data directory. Returns undefined without a data directory, or if its disk fails. */
   freeBytes(): number | undefined;
 }
 
@@ -62,7 +62,7 @@ export class Figures {
     this.#backupTime = Math.max(this.#backupTime, time);
   }
 
-  /** The samples and events after a time in Unix milliseconds. */
+  /** Returns the sampled metrics and the cluster events that are newer than `after`, a Unix time in milliseconds. */
   report(after: number): FiguresReport | undefined {
     if (this.#sources === undefined) return undefined;
     const { appliedIndex, mode, ready, replica, version } = this.#sources.status();

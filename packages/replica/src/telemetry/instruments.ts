@@ -5,12 +5,12 @@ import { Gauge, type Metric, Counter as PrometheusCounter, Registry } from "prom
 const LABEL_VALUES_MAX = 64;
 const OTHER = "other";
 
-/** Only counts when a value is observed: the text is made at every scrape. */
+/** A Prometheus histogram that only increments counters when a value is observed. Its text is built at every scrape. */
 class Histogram {
   readonly #name: string;
   readonly #help: string;
   readonly #limits: readonly number[];
-  /** By bucket; the last one has no limit. */
+  /** The number of observed values in each bucket. The last bucket has no upper limit. */
   readonly #counts: Float64Array;
   #sum = 0;
 
@@ -32,7 +32,7 @@ class Histogram {
     this.#sum += value;
   }
 
-  /** The form in which a registry reads its metrics. */
+  /** Returns the histogram in the form in which a Prometheus registry reads its metrics. */
   async get(): Promise<object> {
     const name = this.#name;
     let count = 0;
@@ -46,7 +46,7 @@ class Histogram {
   }
 }
 
-/** From a tenth of a millisecond to ten seconds. */
+/** The bucket limits of latency histograms, in seconds: from a tenth of a millisecond to ten seconds. */
 export const LATENCY_BUCKETS: readonly number[] = [
   0.0001, 0.00025, 0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10,
 ];
@@ -97,7 +97,10 @@ export function createInstruments(forConsole: ForConsole = { figures: () => unde
   };
 }
 
-/** Replaces all but the first `valuesMax` distinct values of each label by `other`. */
+/**
+ * Wraps a Prometheus counter to limit its cardinality: for each label, all but the first `valuesMax` distinct values are replaced
+ * by `other`.
+ */
 function bounded(counter: PrometheusCounter, names: readonly string[], valuesMax: number): Counter {
   const known = names.map((name) => ({ name, values: new Set<string>() }));
   return {

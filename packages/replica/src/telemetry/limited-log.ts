@@ -1,7 +1,7 @@
 // Limits log lines, so that clients that cause the same message again and again do not fill the disk.
 import type { Logger } from "@quorate/server";
 
-/** Lines with the same text in one window. */
+/** The maximum number of log lines with the same text in one time window. */
 const LINES_MAX = 20;
 const WINDOW_MS = 10_000;
 
@@ -10,7 +10,10 @@ interface Window {
   lines: number;
 }
 
-/** `text` must be constant in the code: only `facts` may contain what clients send. */
+/**
+ * Wraps a logger so that it limits the rate of lines with the same message text. The text must therefore be a constant in the
+ * code. Data that clients send may appear only in the fields of a line.
+ */
 export function limitLines(logger: Logger, now: () => number = () => performance.now()): Logger {
   const windows = new Map<string, Window>();
   const limited =

@@ -12,14 +12,17 @@ export interface RootLogger extends Logger {
 
 export interface LoggerOptions {
   readonly level: LogLevel;
-  /** Added to every line. */
+  /** The member's name, which is added to every line. */
   readonly member?: string;
-  /** By default, lines are written to standard error synchronously, so that the last ones before a crash are not lost. */
+  /**
+   * The function that writes each line. By default, lines are written to standard error synchronously, so that the last lines
+   * before a crash are not lost.
+   */
   readonly write?: (line: string) => void;
 }
 
 const TEXT_CHARS_MAX = 4_096;
-/** The dump of a replica that halts. */
+/** The maximum number of characters in the log field `dump`, in which a replica describes its internal state when it halts. */
 const DUMP_CHARS_MAX = 65_536;
 const BYTES_MAX = 64;
 const ITEMS_MAX = 32;
@@ -46,7 +49,7 @@ export function createLogger({ level, member, write }: LoggerOptions): RootLogge
   };
 }
 
-/** The facts with limited size and without secrets. */
+/** Returns a copy of the fields of a log line, with limited size and without secrets. */
 export function presentable(facts: object): object {
   return present(facts, "", DEPTH_MAX) as object;
 }

@@ -50,7 +50,7 @@ function metrics() {
       tenants: [{ name: "shop", keys: 1, bytes: 66 }],
       suspended: 0,
       isUpgrading: false,
-      isOpenBesideUsers: false,
+      isOpenDespiteUsers: false,
       audit: {
         admin: { first: 1, last: 2 },
         keys: { first: 4, last: 9 },
@@ -64,7 +64,10 @@ function metrics() {
   return made;
 }
 
-/** Records each event once. */
+/**
+ * Reports one event of each kind, such as a sync or a commit, to a new set of metrics. Returns the metrics in the text format of
+ * Prometheus.
+ */
 async function scrapeWithEvents(): Promise<string> {
   const made = metrics();
   made.observer.iterated({ tookMs: 1 });
@@ -202,7 +205,7 @@ describe("createMetrics", () => {
   });
 });
 
-it("a member and its successor of the same name have one series, that of the present member", async () => {
+it("a member and its successor of the same name have one series, that of the current member", async () => {
   const made = createMetrics();
   const [first, second] = facts().peers;
   const peers = [

@@ -17,14 +17,14 @@ import {
   freeBytesIn,
 } from "./replica-metrics.ts";
 
-/** Read at each scrape. */
+/** The sources of the metrics that are read at each scrape. */
 export interface MetricsSources {
   status(): StatusReport;
-  /** Undefined while there is no state. */
+  /** Returns the statistics of the state machine, or undefined while there is no state. */
   stats(): Stats | undefined;
-  /** Undefined while no transport is open. */
+  /** Returns the counters of the transport, or undefined while no transport is open. */
   transport(): TransportFacts | undefined;
-  /** What the servers use now, by their names. */
+  /** The TLS certificates that the servers currently use, by server name. */
   readonly certificates?: ReadonlyMap<string, ServerTls>;
   /** The data directory, if there is one. */
   readonly directory?: string;
@@ -35,7 +35,7 @@ export interface Metrics {
   readonly instruments: Instruments;
   /** Adds the metrics that are read at each scrape. Called once, when the replica is open. */
   watch(sources: MetricsSources): void;
-  /** Ends the sampling of figures. */
+  /** Stops sampling the figures for the console. */
   stop(): void;
 }
 
@@ -87,7 +87,10 @@ function observedBy(metrics: ReplicaObserver, figures: Figures["observer"]): Rep
   };
 }
 
-/** A scrape reads all metrics synchronously. This gives all of them the same value. */
+/**
+ * Caches the result of `read` for one scrape, so that all metrics see the same value. This works because a scrape reads all
+ * metrics synchronously.
+ */
 function oncePerScrape<Value>(read: () => Value): () => Value {
   let value: { readonly of: Value } | undefined;
   return () => {

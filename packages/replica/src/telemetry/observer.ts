@@ -5,21 +5,29 @@ export interface ReplicaObserver {
   iterated(facts: { readonly tookMs: number }): void;
   synced(facts: { readonly tookMs: number }): void;
   committed(facts: { readonly blocks: number; readonly commands: number; readonly tookMs: number }): void;
-  /** A command of an own client was answered. */
+  /** Called when a command of a local client has been answered. */
   answered(kind: Outcome["kind"], tookMs: number): void;
-  /** A linearizable read of an own client was answered. */
+  /** Called when a linearizable read of a local client has been answered. */
   read(kind: Outcome["kind"], tookMs: number): void;
-  /** A command or query has become long. */
+  /**
+   * Called when a command or query has used so many steps that it counts as a long command, which blocks the replica noticeably.
+   */
   ranLong(): void;
-  /** A unit of work or a query has exceeded the limit of a counter. */
+  /**
+   * Called when a unit of work has exceeded a limit of the counters in counted code: that for work (`ticks`), or that for
+   * allocated memory (`bytes`).
+   */
   counterExceeded(counter: "ticks" | "bytes"): void;
-  /** A unit of work has paid for more steps than it has declared. */
+  /**
+   * Called when the automatic counters show that a unit of work has done more work than its module has charged for, so that the
+   * unit pays the higher, counted number of steps.
+   */
   costRaised(): void;
-  /** A command of an own client was postponed. */
+  /** Called when a command of a local client was postponed, because it or an earlier command did not fit into the commit budget. */
   postponed(): void;
   /** Called every second with the time for which commands have waited without any commit. */
   stalled(forMs: number): void;
-  /** The state cannot be used, so the replica builds a new one. */
+  /** Called when the replica discards a state that cannot be used, and builds a new one. */
   discardedState(): void;
 }
 

@@ -7,7 +7,10 @@ import { type Instruments, type ServerTls, type SetValue, validUntil } from "@qu
 import { type PeerFacts, peersByName, type TransportFacts } from "../transport/facts.ts";
 import { eventLoopLag } from "./event-loop-lag.ts";
 
-/** Replicas in the same process report the same values. */
+/**
+ * Registers the metrics of the process: event loop delay, memory and CPU time. Replicas in the same process report the same
+ * values.
+ */
 export function addProcessMetrics({ gauge, counterOf }: Instruments): void {
   // The first call starts the measurement.
   eventLoopLag();
@@ -30,7 +33,7 @@ export function addProcessMetrics({ gauge, counterOf }: Instruments): void {
   });
 }
 
-/** `stats` returns undefined while there is no state. */
+/** Registers the metrics of the replicated state. `stats` returns undefined while there is no state. */
 export function addStateMetrics({ counterOf, gauge }: Instruments, stats: () => Stats | undefined): void {
   const of = (read: (stats: Stats) => number) => (set: SetValue) => {
     const current = stats();
@@ -47,7 +50,7 @@ export function addStateMetrics({ counterOf, gauge }: Instruments, stats: () => 
   total("key_misses_total", "Keys that reads of this replica have not found.", ({ keyCounts }) => keyCounts.misses);
   count(
     "upgrade_open",
-    "1 while an upgrade is open. Only their declared steps then limit commands.",
+    "1 while an upgrade is open. Commands are then limited only by their declared steps.",
     ({ isUpgrading }) => Number(isUpgrading),
   );
   count("leases", "Locks, semaphores and elections that are held or waited for.", ({ leases }) => leases);
@@ -65,19 +68,19 @@ export function addStateMetrics({ counterOf, gauge }: Instruments, stats: () => 
     "Feeds that have stopped and missed a change.",
     ({ captures = [] }) => captures.filter(({ isStopped }) => isStopped).length,
   );
-  count("feed_entries", "Entries that the present feeds have recorded since their creation.", ({ captures = [] }) =>
+  count("feed_entries", "Entries that the existing feeds have recorded since their creation.", ({ captures = [] }) =>
     captures.reduce((sum, { changeRecords }) => sum + changeRecords, 0),
   );
   count("panels", "Panels of voters.", ({ polls }) => polls.panels);
   count("votes_open", "Open votes.", ({ polls }) => polls.open);
   count(
-    "guarded",
-    "1 if every replica checks that a member may speak for the user of a command.",
+    "signed_command_mode",
+    "1 if the cluster is in signed-command mode: every replica checks that a member may act for the user of a command.",
     ({ refusedCommands }) => Number(refusedCommands !== undefined),
   );
   counterOf(
     "unauthorized_commands_total",
-    "Commands that a member has written for a user that it may not speak for.",
+    "Commands that a member has written for a user that it may not act for.",
     (set) => {
       for (const [member, commands] of stats()?.refusedCommands ?? []) set(commands, { member });
     },
@@ -85,7 +88,7 @@ export function addStateMetrics({ counterOf, gauge }: Instruments, stats: () => 
   );
   gauge(
     "rate_limit_wait_seconds",
-    "In Byzantine mode: how long the commands of a member wait for its rate limit of steps or bytes.",
+    "In Byzantine mode: how long the commands of a member wait for its step or byte rate limit.",
     (set) => {
       for (const [member, ms] of stats()?.rateLimitWaitMs ?? []) set(ms / 1000, { member });
     },
@@ -129,7 +132,7 @@ export function addStateMetrics({ counterOf, gauge }: Instruments, stats: () => 
 export function addCertificateMetrics({ gauge }: Instruments, certificates: ReadonlyMap<string, ServerTls>): void {
   gauge(
     "certificate_expiry_time_seconds",
-    "End of the certificate that a server shows, in seconds since 1970.",
+    "Expiry time of a server's certificate, in seconds since 1970.",
     (set) => {
       for (const [server, tls] of certificates) set(Date.parse(validUntil(tls)) / 1000, { server });
     },
@@ -145,7 +148,7 @@ export function addDiskMetrics({ gauge }: Instruments, directory: string): void 
   });
 }
 
-/** Undefined if the disk fails. */
+/** Returns the free space on a directory's file system, or undefined if the disk fails. */
 export function freeBytesIn(directory: string): number | undefined {
   try {
     const { bavail, bsize } = statfsSync(directory);
@@ -155,14 +158,20 @@ export function freeBytesIn(directory: string): number | undefined {
   }
 }
 
-/** A failing disk must not hide the other metrics. The replica logs the failure. */
+/**
+ * Reads a disk metric and ignores its errors, because a failing disk must not hide the other metrics. The replica logs the
+ * failure elsewhere.
+ */
 function ignoreErrors(read: () => void): void {
   try {
     read();
   } catch {}
 }
 
-/** The number in the folder's name changes when the state is rebuilt. */
+/**
+ * Returns the total size of the state's files. It sums all `state-` folders, because the number in the folder's name changes when
+ * the state is rebuilt.
+ */
 function storeBytes(directory: string): number {
   let bytes = 0;
   for (const name of readdirSync(directory)) {
@@ -189,7 +198,9 @@ export function addStatusMetrics({ counterOf, gauge }: Instruments, status: () =
     },
     ["version", "cluster", "member", "durability"],
   );
-  gauge("server_ready", "1 if the replica can serve linearizable operations.", (set) => set(Number(status().ready)));
+  gauge("server_ready", "1 if the replica is ready for linearizable reads and writes.", (set) =>
+    set(Number(status().ready)),
+  );
   gauge(
     "mode",
     "1 for the current mode of the replica.",
@@ -206,7 +217,7 @@ export function addStatusMetrics({ counterOf, gauge }: Instruments, status: () =
 
   gauge(
     "members",
-    "Members with and without a working link to this replica, which counts as up.",
+    "Members that are up or down, as this replica sees them. This replica counts as up.",
     (set) => {
       const { members } = status();
       const up = members.filter((member) => member.self || member.up).length;
@@ -252,7 +263,7 @@ export function addStatusMetrics({ counterOf, gauge }: Instruments, status: () =
     "the estimated time until its end",
     ({ remainingMs }) => remainingMs && remainingMs / 1000,
   );
-  gauge("learners", "Replicas that catch up to become members.", (set) => set(status().learners.length));
+  gauge("learners", "Replicas that are catching up to become members.", (set) => set(status().learners.length));
   gauge("spares_up", "Spares that have a link.", (set) => set(status().spares.filter(({ up }) => up).length));
   gauge("observers", "Observers that have a link to this replica, and follow it.", (set) =>
     set(status().observers.length),
@@ -270,7 +281,7 @@ export function addStatusMetrics({ counterOf, gauge }: Instruments, status: () =
   );
 
   gauge("round", "Highest accepted round.", (set) => set(status().round));
-  gauge("own_round", "Round of the newest own block.", (set) => set(status().ownRound));
+  gauge("own_round", "Round of this replica's newest block.", (set) => set(status().ownRound));
   gauge("undecided_round", "Oldest round with an undecided slot.", (set) => set(status().undecidedRound));
   gauge("decided_slot", "Index of the last decided commit.", (set) => set(status().commitIndex));
   gauge("applied_slot", "Index of the last applied commit.", (set) => set(status().appliedIndex));
@@ -313,7 +324,7 @@ export function addStatusMetrics({ counterOf, gauge }: Instruments, status: () =
   };
   const peerGauge = (name: string, help: string, read: (peer: MemberReport) => number | null) =>
     gauge(name, help, ofPeers(read), ["peer"]);
-  peerGauge("peer_up", "1 if there is a working link to the member.", ({ up }) => Number(up));
+  peerGauge("peer_up", "1 if the member is up: this replica has a working link to it.", ({ up }) => Number(up));
   peerGauge("peer_silent_seconds", "Time since the last message of the member.", ({ silentMs }) => silentMs / 1000);
   peerGauge("peer_rtt_seconds", "Round-trip time to the member, if measured.", ({ rttMs }) =>
     rttMs === null ? null : rttMs / 1000,
@@ -327,10 +338,10 @@ export function addStatusMetrics({ counterOf, gauge }: Instruments, status: () =
   peerGauge("peer_owns_slots", "0 if commits do not wait for the member, because it was late.", ({ ownsSlots }) =>
     Number(ownsSlots),
   );
-  peerGauge("peer_diverged", "1 if the member has another log or state than this replica.", ({ hasOtherState }) =>
+  peerGauge("peer_diverged", "1 if the member's log or state differs from this replica's.", ({ hasOtherState }) =>
     Number(hasOtherState),
   );
-  peerGauge("peer_ignored", "1 if the member sent a false signature.", ({ isIgnored }) => Number(isIgnored));
+  peerGauge("peer_ignored", "1 if the member sent an invalid signature.", ({ isIgnored }) => Number(isIgnored));
   counterOf(
     "peer_equivocations_total",
     "Blocks of the member that contradict one that this replica had signed.",
@@ -339,7 +350,7 @@ export function addStatusMetrics({ counterOf, gauge }: Instruments, status: () =
   );
 }
 
-/** `facts` returns undefined while no transport is open. */
+/** Registers the metrics of the links to other replicas. `facts` returns undefined while no transport is open. */
 export function addTransportMetrics({ gauge, counterOf }: Instruments, facts: () => TransportFacts | undefined): void {
   const forPeers = (read: (peer: PeerFacts, set: SetValue) => void) => (set: SetValue) => {
     for (const [name, peer] of peersByName(facts()))

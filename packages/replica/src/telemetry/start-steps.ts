@@ -1,12 +1,15 @@
 // Measures the steps of a start, for the log.
 import type { Millis } from "@quorate/core";
 
-/** In their order. docs/reference/replica.md, "A slow start", describes them. */
+/** The phases of a replica's startup, in their order. docs/reference/replica.md, "A slow start", describes them. */
 export type StartStep = "program" | "servers" | "log" | "state" | "verify" | "records" | "replay" | "catchUp";
 
 export interface StepDurations {
   readonly ms: Partial<Record<StartStep, Millis>>;
-  /** Of all threads. If it is far below `ms`, the step has waited for a disk, the network or a core. */
+  /**
+   * The CPU time of all threads for each phase of the startup. If it is far below `ms`, the phase has waited for a disk, the
+   * network or a CPU core.
+   */
   readonly cpuMs: Partial<Record<StartStep, Millis>>;
 }
 
@@ -20,7 +23,10 @@ function sinceProcessStart(): Elapsed {
   return { ms: performance.now(), cpuMs: (system + user) / 1000 };
 }
 
-/** The first step begins with the process, and each other one at the end of the step before. */
+/**
+ * Measures the duration of each phase of a replica's startup. The first phase begins with the process, and each later one at the
+ * end of the previous one.
+ */
 export class StartSteps {
   readonly #elapsed: () => Elapsed;
   #last: Elapsed = { ms: 0, cpuMs: 0 };
@@ -30,7 +36,10 @@ export class StartSteps {
     this.#elapsed = elapsed;
   }
 
-  /** A start that rebuilds its state repeats some steps. Their durations add up. */
+  /**
+   * Records the end of a phase of the startup. A replica that rebuilds its state repeats some phases, whose durations then add
+   * up.
+   */
   readonly end = (step: StartStep): void => {
     const now = this.#elapsed();
     for (const unit of ["ms", "cpuMs"] as const)
@@ -38,7 +47,7 @@ export class StartSteps {
     this.#last = now;
   };
 
-  /** The steps that have ended since the last call. */
+  /** Returns the durations of the startup phases that have ended since the last call. */
   take(): StepDurations {
     const durations = this.#durations;
     this.#durations = { ms: {}, cpuMs: {} };

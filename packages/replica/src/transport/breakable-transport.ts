@@ -7,27 +7,33 @@ import type { Roster, Transport, TransportEvents } from "./transport.ts";
 export interface LinkFaults {
   readonly isCut: boolean;
   readonly isSlow: boolean;
-  /** Proposes another block besides each own one. */
+  /** Whether the replica equivocates, by sending a second, different block after each of its proposals. */
   readonly isEquivocating: boolean;
 }
 
 export const NO_LINK_FAULTS: LinkFaults = { isCut: false, isSlow: false, isEquivocating: false };
 
-/** The time stamp of a block begins here. */
+/** The byte offset of the timestamp in an encoded block. */
 const TIME_OFFSET = 16;
 const TWIN_MS = 20;
-/** Added to each frame that arrives. */
+/** The delay that a slow link adds to each incoming frame. */
 const SLOW_MS = 200;
 
 export class BreakableTransport implements Transport {
   readonly #create: () => Transport;
-  /** Undefined while disconnected: the others must notice it, so the real links are closed. */
+  /**
+   * The underlying transport. It is undefined while the links are cut, because the real links must be closed for the other
+   * replicas to notice the cut.
+   */
   #transport: Transport | undefined;
   #events: TransportEvents | undefined;
   readonly #up = new Set<MemberNumber>();
   #roster: Roster | undefined;
   #faults: LinkFaults;
-  /** The steps of opening and closing, one after the other. */
+  /**
+   * The promise of the latest call of `set`, which may open or close the underlying transport. The next call waits for it, so
+   * that opening and closing never overlap.
+   */
   #changing: Promise<void> = Promise.resolve();
   #isClosed = false;
 
@@ -52,7 +58,10 @@ export class BreakableTransport implements Transport {
     if (this.#faults.isEquivocating && isProposal(bytes)) setTimeout(() => this.#sendTwin(to, bytes), TWIN_MS);
   }
 
-  /** Sends the block with another time stamp, after the receiver has signed the first one. */
+  /**
+   * Simulates an equivocation: sends a copy of a proposal with a different timestamp, after the receiver has had time to sign the
+   * original.
+   */
   #sendTwin(to: MemberNumber, block: Uint8Array): void {
     if (!this.#up.has(to)) return;
     const twin = Uint8Array.from(block);

@@ -9,10 +9,10 @@ import { keyOfPeer, type TlsIdentity } from "./tls-identity.ts";
 import { Wire } from "./wire.ts";
 
 export interface DialFailure {
-  /** Set if this side refused the peer. */
+  /** The reason for the refusal, if this side refused the peer. */
   readonly refusal: Refusal | undefined;
   readonly detail: string;
-  /** One of the two sides did not expect the key of the other. */
+  /** Whether the dial failed because one of the two sides did not expect the other's key. */
   readonly isStranger: boolean;
 }
 
@@ -24,11 +24,11 @@ export interface DialOptions {
   /** The key of the peer, in hex. */
   readonly key: string;
   readonly drainMs: number;
-  /** The name of the peer with this key, if there is one. */
+  /** Returns the name of the peer with this key, if there is one. */
   nameOf(key: string): string | undefined;
-  /** Called when the hello is sent. */
+  /** Called when this side has sent its hello, the first message after the TLS handshake. */
   greeted(): void;
-  /** `wire` is paused. */
+  /** Called when the handshake has succeeded. The connection `wire` delivers no frames until its new owner resumes it. */
   connected(wire: Wire): void;
   failed(failure: DialFailure): void;
 }
@@ -38,7 +38,10 @@ const MEANINGS: Partial<Record<Refusal, string>> = {
   "wrong-version": "; install the same version of Quorate as there",
 };
 
-/** Returns a function that cancels the connection. */
+/**
+ * Opens one outgoing connection to a peer, and reports the result to `connected` or `failed`. Returns a function that cancels the
+ * attempt.
+ */
 export function dial(options: DialOptions): () => void {
   const { address, hello, cluster, identity } = options;
   const raw: Socket = connect({ host: address.host, port: address.port, noDelay: true });

@@ -3,9 +3,15 @@ import type { TransportTuning } from "./tuning.ts";
 
 export interface DialerOptions {
   readonly tuning: TransportTuning;
-  /** Whether the peer has the lower number, and so dials first. */
+  /**
+   * Returns whether this replica delays its own attempt to connect, so that the peer can dial first. It does so if the peer has
+   * the lower member number.
+   */
   isSecond(): boolean;
-  /** Begins an attempt. Its end is reported to `ended`. */
+  /**
+   * Begins an attempt to connect to the peer. The code that implements this function must call `Dialer.ended` when the attempt
+   * fails, or when the resulting link ends.
+   */
   dial(): void;
 }
 
@@ -14,14 +20,17 @@ export class Dialer {
   #failures = 0;
   #upAt: number | undefined;
   #skippedAt = Number.NEGATIVE_INFINITY;
-  /** Set during a pause. */
+  /** The timer for the next attempt; set only during a pause between attempts. */
   #timer: NodeJS.Timeout | undefined;
 
   constructor(options: DialerOptions) {
     this.#options = options;
   }
 
-  /** Begins without the pauses of earlier failures. */
+  /**
+   * Starts to connect to the peer, and resets the backoff from earlier failures. If the peer is expected to dial first, this
+   * replica waits a moment before it dials, unless `isUrgent` is true.
+   */
   start({ isUrgent }: { readonly isUrgent: boolean }): void {
     const { isSecond, tuning } = this.#options;
     this.#failures = 0;
@@ -34,7 +43,10 @@ export class Dialer {
     this.#upAt = performance.now();
   }
 
-  /** Called when a link in either direction ended, or could not be made. */
+  /**
+   * Schedules the next attempt, with exponential backoff. Call it when a link in either direction has closed, or could not be
+   * made.
+   */
   ended(): void {
     const { isSecond, tuning } = this.#options;
     const { redialMsMax, redialMsMin, secondDialMs } = tuning;
@@ -46,7 +58,10 @@ export class Dialer {
     this.#dialAfter(upMs !== undefined && isSecond() ? Math.max(pauseMs, secondDialMs) : pauseMs);
   }
 
-  /** Dials now if it pauses. At most once in `redialMsMax`, because another member can cause this call. */
+  /**
+   * Dials the peer immediately if the dialer is waiting between two attempts. Another member can trigger this method at will. So
+   * to limit the rate of dials, it skips the wait at most once in `redialMsMax` milliseconds.
+   */
   skipPause(): void {
     const now = performance.now();
     if (this.#timer === undefined || now - this.#skippedAt < this.#options.tuning.redialMsMax) return;
@@ -54,7 +69,7 @@ export class Dialer {
     this.#dial();
   }
 
-  /** Dials no more until `start` or `ended`. */
+  /** Cancels the next scheduled attempt to connect to the peer. Attempts resume when `start` or `ended` is called. */
   stop(): void {
     clearTimeout(this.#timer);
     this.#timer = undefined;

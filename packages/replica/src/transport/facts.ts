@@ -4,34 +4,40 @@
 import type { MemberNumber } from "@quorate/core";
 import type { Channel, Peer } from "@quorate/engine";
 
-// The index is the number on the wire: append new ones.
+// The index of a refusal is its number on the wire, so add new refusals at the end.
 export const REFUSALS = [
   /** The TLS handshake failed. */
   "tls",
   "no-certificate",
-  /** The key of the certificate is of no peer. */
+  /** The key in the certificate does not belong to any peer. */
   "unknown-key",
-  /** Another key answers at the address of a peer. */
+  /** The replica that answered at a peer's address has a different key than that peer. */
   "wrong-key",
-  /** The hello is invalid. */
+  /** The hello, which is the first frame of a connection, is invalid. */
   "malformed",
   "wrong-version",
   "wrong-cluster",
   /** The cluster id is the same, but the genesis differs. */
   "wrong-genesis",
-  /** Both sides dialed at the same time, and the other attempt goes on. */
+  /** Both replicas dialed each other at the same time. This connection was closed, and the one in the other direction continues. */
   "crossed",
-  /** Too many inquiries arrived in this second. */
+  /**
+   * The replica refuses an inquiry (a single request that needs no link), because too many inquiries, or too many bytes of them,
+   * have arrived in the current second.
+   */
   "busy",
-  /** A newer attempt of the peer exists. */
+  /** The connection is out of date, because the peer has already made a newer attempt to connect. */
   "stale",
   /** The handshake took too long. */
   "timeout",
-  /** Replaced by a newer connection, because too many handshakes were pending. */
+  /** The connection was dropped for a newer one, because too many handshakes were pending. */
   "crowded",
   /** The peer closed the connection during the handshake. */
   "abandoned",
-  /** The peer has another join secret, or this replica has none. */
+  /**
+   * The two replicas do not share a join secret, with which a replica proves that it may join the cluster: the peer has a
+   * different one, or this replica has none.
+   */
   "wrong-secret",
   /** This replica does not belong to a cluster yet. */
   "still-joining",
@@ -39,26 +45,29 @@ export const REFUSALS = [
 
 export type Refusal = (typeof REFUSALS)[number];
 
-/** A peer with the expected key belongs to another cluster. Only `quorate recover` takes a key there. */
+/**
+ * The text that explains why there is no link to a peer that has the expected key, but belongs to another cluster. Such a peer
+ * must have continued as a new cluster, because only `quorate recover` moves a key to another cluster.
+ */
 export const RECOVERED = "it has continued as a new cluster";
 export const RECOVERED_TODO =
   "if an operator has run quorate recover there, stop this replica, because the new cluster refuses it; to use its machine again, run quorate member add there, and quorate join with a new folder here";
 
 export type LinkEnd =
-  /** Closed by the peer. */
+  /** The peer closed the link. */
   | "closed"
   /** A connection failed, or could not be made. */
   | "failed"
   /** The peer announced a frame above the limit. */
   | "oversize"
   | "silent"
-  /** Too many bytes waited for the peer. */
+  /** Too many bytes were queued for sending to the peer. */
   | "slow"
   /** The peer opened a newer link. */
   | "replaced"
   /** The key of one side has changed. */
   | "rekeyed"
-  /** The second connection did not arrive. */
+  /** A link needs two connections, and the second one did not arrive in time. */
   | "timeout";
 
 export interface PeerFacts {
@@ -66,17 +75,17 @@ export interface PeerFacts {
   readonly name: string;
   readonly role: Peer["role"];
   readonly up: boolean;
-  /** Links that came up; all after the first are reconnects. */
+  /** The number of links to the peer that have come up. All after the first are reconnects. */
   readonly links: number;
-  /** Links that were up and ended, by reason. */
+  /** The number of links that were up and then closed, by reason. */
   readonly ended: Readonly<Record<LinkEnd, number>>;
-  /** Attempts that did not result in a link. */
+  /** The number of dial attempts that did not result in a link. */
   readonly failedDials: number;
   readonly framesIn: number;
   readonly framesOut: number;
   readonly bytesIn: number;
   readonly bytesOut: number;
-  /** Bytes that wait to be sent. */
+  /** The number of bytes that wait to be sent to the peer, by channel. */
   readonly queuedBytes: Readonly<Record<Channel, number>>;
   /** Reason why there is no link; undefined while there is one. */
   readonly problem: string | undefined;
@@ -85,7 +94,7 @@ export interface PeerFacts {
 export interface TransportFacts {
   readonly peers: readonly PeerFacts[];
   readonly refused: Readonly<Record<Refusal, number>>;
-  /** Incoming connections with a pending handshake. */
+  /** The number of incoming connections with a pending handshake. */
   readonly handshakes: number;
 }
 
@@ -110,7 +119,10 @@ export function newRefusalCounters(): Record<Refusal, number> {
   return Object.fromEntries(REFUSALS.map((refusal) => [refusal, 0])) as Record<Refusal, number>;
 }
 
-/** A replica may have the name of the member that it replaces. The name then stands for the one that is a member now. Hundreds of observers are left out. */
+/**
+ * Returns the link state and counters of each peer, by the peer's name. A replica may have the same name as the member that it
+ * replaces; the map then holds the one that is a member now. Observers are left out, because there can be hundreds.
+ */
 export function peersByName(facts: TransportFacts | undefined): ReadonlyMap<string, PeerFacts> {
   const peers = new Map<string, PeerFacts>();
   for (const peer of facts?.peers ?? [])

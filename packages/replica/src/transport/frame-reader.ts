@@ -4,11 +4,11 @@ import { allocateBytes } from "@quorate/core";
 
 export const LENGTH_BYTES = 4;
 
-/** The reader overwrites all bytes of a frame, so a long one need not be filled with zeros. */
+/** Allocates the buffer for a frame. The reader overwrites all its bytes, so a long frame is not filled with zeros first. */
 const allocateFrame = (length: number): Uint8Array =>
   length < 16 * 1024 ? allocateBytes(length) : new Uint8Array(Buffer.allocUnsafeSlow(length).buffer, 0, length);
 
-/** A frame that is longer than allowed. */
+/** The result of `FrameReader.next` for a frame that is longer than allowed. */
 export class Oversize {
   readonly length: number;
 
@@ -18,15 +18,15 @@ export class Oversize {
 }
 
 export class FrameReader {
-  /** May change between frames. */
+  /** The maximum size of a frame. It may change between frames. */
   frameBytesMax: number;
-  /** Input; unread from `#at` on. */
+  /** The current input. The bytes from `#at` on are unread. */
   #chunk: Uint8Array = new Uint8Array(0);
   #at = 0;
-  /** The length so far, and how many of its bytes were read. */
+  /** The value of the length prefix as far as it has been read. `#lengthBytes` is the number of its bytes that were read. */
   #length = 0;
   #lengthBytes = 0;
-  /** The incomplete frame. */
+  /** The frame that is being received. `#filled` is the number of its bytes that have arrived. */
   #frame: Uint8Array | undefined;
   #filled = 0;
 
@@ -47,14 +47,17 @@ export class FrameReader {
     this.#at = 0;
   }
 
-  /** Afterwards the caller may change the bytes that it has fed. */
+  /** Copies the unread input, so that the caller may reuse the buffer that it has passed to `feed`. */
   copyUnread(): void {
     if (this.#at === this.#chunk.length) return;
     this.#chunk = new Uint8Array(this.#chunk.subarray(this.#at));
     this.#at = 0;
   }
 
-  /** The next complete frame; undefined if more input is needed. Do not call it after an `Oversize`. */
+  /**
+   * Returns the next complete frame, or undefined if more input is needed. Do not call it again after it has returned an
+   * `Oversize`.
+   */
   next(): Uint8Array | Oversize | undefined {
     if (this.#frame === undefined) {
       while (this.#lengthBytes < LENGTH_BYTES) {

@@ -8,15 +8,22 @@ import type { Channel } from "@quorate/engine";
 import { REFUSALS, type Refusal } from "./facts.ts";
 
 const VERSION = 1;
-/** The byte after the version: 0 for a hello, one of these values for an inquiry, and otherwise a refusal. */
+/**
+ * The kind byte of an inquiry, which is a single request that needs no link. In the first frame of a connection, the kind byte
+ * follows the version. It is 0 for a hello (the start of a link), `INQUIRY` or `SECRET_INQUIRY` for an inquiry, and any other
+ * value for a refusal.
+ */
 const INQUIRY = 255;
-/** An inquiry between two replicas with the join secret. */
+/**
+ * The byte that marks the first frame of a connection as an inquiry (a single request without a link) between two replicas that
+ * have the join secret.
+ */
 const SECRET_INQUIRY = 254;
 const MAGIC = Uint8Array.from("quorate peer", (letter) => letter.charCodeAt(0));
 const CLUSTER_ID_BYTES = 16;
 const HASH_BYTES = 32;
 
-/** Limit for frames before the peer is known. Larger than any hello. */
+/** The maximum size of a frame before the peer is identified. Any hello, the frame that opens a connection, fits. */
 export const HELLO_BYTES_MAX = 512;
 
 export interface ClusterInfo {
@@ -26,12 +33,18 @@ export interface ClusterInfo {
 
 export interface Hello {
   readonly channel: Channel;
-  /** Start and attempt of the dialing side. The answer repeats both. */
+  /**
+   * A random id that the dialing replica chooses each time its process starts. Together with `attempt`, it identifies one attempt
+   * to make a link. The answering replica repeats both in its own hello.
+   */
   readonly boot: number;
   readonly attempt: number;
 }
 
-/** An inquiry with a `proof` is one between two replicas with the join secret. */
+/**
+ * The decoded first frame of a connection: a hello that opens a link, a refusal, or the start of an inquiry (a single request
+ * without a link). If the inquiry is between two replicas with the join secret, `proof` shows that the sender knows the secret.
+ */
 export type Answer = Hello | { readonly refused: Refusal } | { readonly isInquiry: true; readonly proof?: Uint8Array };
 
 export function encodeHello(hello: Hello, cluster: ClusterInfo): Uint8Array {
@@ -56,12 +69,17 @@ export function encodeRefusal(refusal: Refusal): Uint8Array {
   return writer.finish();
 }
 
-/** Announces an inquiry, whose request is the next frame. The answering side sends the same before its answer. */
+/**
+ * Encodes the first frame of an inquiry, which is a single request without a link. The request follows in the next frame. The
+ * answering side sends the same first frame before its answer.
+ */
 export function encodeInquiryHello(genesisHash: Uint8Array): Uint8Array {
   return encodeInquiry(INQUIRY, genesisHash);
 }
 
-/** The same with a proof of the join secret. */
+/**
+ * Encodes the first frame of an inquiry (a single request without a link), with the proof that the sender knows the join secret.
+ */
 export function encodeSecretHello(proof: Uint8Array): Uint8Array {
   return encodeInquiry(SECRET_INQUIRY, proof);
 }
@@ -76,7 +94,12 @@ function encodeInquiry(kind: number, hash: Uint8Array): Uint8Array {
   return writer.finish();
 }
 
-/** Returns a valid hello of this cluster, the refusal of the peer, or the reason to refuse it. */
+/**
+ * Decodes the first frame of a connection. The result is one of three things:
+ * - the decoded frame, if it validly opens a link or an inquiry (a single request) for this cluster
+ * - `{ refused }`, if the peer has refused the connection
+ * - the reason why this replica must refuse the peer
+ */
 export function decodeAnswer(bytes: Uint8Array, cluster: ClusterInfo): Answer | Refusal {
   const reader = new Reader(bytes);
   const magic = reader.take(MAGIC.length);

@@ -11,31 +11,45 @@ import type { JoinSecret } from "./join-secret.ts";
 import type { TlsIdentity } from "./tls-identity.ts";
 import { Wire } from "./wire.ts";
 
-/** Limit for a request, and for an answer. */
+/**
+ * The maximum size of the request, and of the answer, in an inquiry. An inquiry is a single request to a replica without a link.
+ */
 export const INQUIRY_BYTES_MAX: number = 256 * 1024;
-/** Against the rate, a request counts once more for each so many bytes, because parsing them takes time. */
+/**
+ * For the rate limit, a request counts as one additional inquiry for each this many bytes of its size, because parsing a large
+ * request takes time.
+ */
 export const INQUIRY_UNIT_BYTES: number = 16 * 1024;
-/** Limit for the answer of a replica that has proved the join secret. The largest genesis fits. */
+/**
+ * The maximum size of an answer from a replica that has proved that it knows the cluster's join secret. Such an answer can
+ * contain a genesis, and the largest genesis fits.
+ */
 const SECRET_ANSWER_BYTES_MAX = 64 * 1024 * 1024;
 
 export class InquiryError extends Error {
   override readonly name: string = "InquiryError";
   readonly code: "inquiry-failed" = "inquiry-failed";
-  /** The reason of the other side, if it has refused the connection. */
+  /** The reason that the other side gave, if it refused the connection. */
   refusal: Refusal | undefined;
 }
 
 export interface InquiryOptions {
   readonly address: Address;
   readonly genesisHash: Uint8Array;
-  /** With it, `genesisHash` is not used. */
+  /**
+   * The cluster's join secret. If it is set, each side of the connection must prove that it knows this secret, and `genesisHash`
+   * is not used.
+   */
   readonly secret?: JoinSecret;
   readonly identity: TlsIdentity;
   readonly withinMs: number;
   readonly signal?: AbortSignal | undefined;
 }
 
-/** Rejects with an `InquiryError`. */
+/**
+ * Sends one request to a replica's port for peers, and resolves with the answer. Rejects with an `InquiryError` if there is no
+ * valid answer.
+ */
 export function inquire(options: InquiryOptions, request: unknown): Promise<unknown> {
   const { address, genesisHash, identity, secret, signal, withinMs } = options;
   return new Promise((resolve, reject) => {
@@ -89,7 +103,7 @@ export function encodeJson(value: unknown): Uint8Array {
   return Buffer.from(JSON.stringify(value ?? null));
 }
 
-/** Undefined if the bytes are not JSON. */
+/** Parses bytes as JSON. Returns undefined if they are not valid JSON. */
 export function decodeJson(bytes: Uint8Array): unknown {
   try {
     return JSON.parse(new TextDecoder().decode(bytes));
@@ -98,14 +112,14 @@ export function decodeJson(bytes: Uint8Array): unknown {
   }
 }
 
-/** Counts the inquiries of the present second. */
+/** Limits how many inquiries (single requests that arrive without a link) a replica accepts in each second. */
 export class InquiryRate {
   readonly #max: number;
   readonly #counts = new Map<string, number>();
   #total = 0;
   #since = Number.NEGATIVE_INFINITY;
 
-  /** `max` is the limit of one address. */
+  /** Creates the rate limit. `max` is the number of inquiries that one address may send per second. */
   constructor(max: number) {
     this.#max = max;
   }

@@ -24,7 +24,7 @@ export class JoinSecret {
   }
 }
 
-/** Answers the inquiries of replicas that have proved the secret. */
+/** The join secret, and the function that answers the requests of replicas that have proved that they know it. */
 export interface SecretServer {
   readonly secret: JoinSecret;
   readonly answer: (request: unknown) => Promise<unknown>;

@@ -1,6 +1,5 @@
-// A link between two members has two connections: one for blocks, and one for bulk data, so that votes do not wait
-// behind bulk data. The link is up while both stand; if one fails, both end. Catch-up data is written only while no
-// blocks wait.
+// A link between two members has two connections: one for blocks, and one for bulk data, so that votes do not wait behind bulk
+// data. The link is up while both are open; if one fails, both close. Catch-up data is written only while no blocks wait.
 
 import { FRAME_BYTES_MAX } from "@quorate/core";
 import type { Channel } from "@quorate/engine";
@@ -12,14 +11,14 @@ import type { Wire } from "./wire.ts";
 export interface LinkOwner {
   up(link: Link): void;
   frame(link: Link, bytes: Uint8Array, channel: Channel): void;
-  /** Called once, even if the link was never up; never during `send`. */
+  /** Called once when the link has closed, even if it was never up. It is never called during `send`. */
   ended(link: Link, end: LinkEnd, detail: string): void;
 }
 
 export interface LinkOptions {
-  /** This side dialed. */
+  /** Whether this side dialed the link. */
   readonly isOutgoing: boolean;
-  /** Start and attempt of the dialing side. */
+  /** A random id that the dialing replica chooses each time its process starts. Together with `attempt`, it identifies the link. */
   readonly boot: number;
   readonly attempt: number;
   readonly queueBytesMax: number;
@@ -27,13 +26,16 @@ export interface LinkOptions {
   readonly owner: LinkOwner;
 }
 
-/** After the peer has closed one connection, the other one may deliver its last frames for this time. */
+/**
+ * How long a link stays open after the peer has closed one of its two connections, so that the other connection can deliver its
+ * last frames.
+ */
 const CLOSING_MS = 100;
 
 export class Link {
   readonly isOutgoing: boolean;
   readonly createdAt: number = performance.now();
-  /** This side dialed, and has sent a hello. */
+  /** Whether this side dialed the link, and has sent its first frame (the hello) to the peer. */
   hasGreeted = false;
   readonly boot: number;
   readonly attempt: number;
@@ -66,7 +68,10 @@ export class Link {
     return this.#wires[channel]?.backlogBytes ?? 0;
   }
 
-  /** Adds a paused connection after its handshake. With the second one, the link is up. */
+  /**
+   * Adds one of the link's two connections. The connection must have finished its handshake, and must be paused. When the second
+   * one is added, the link is up and both resume.
+   */
   add(channel: Channel, wire: Wire): void {
     this.#wires[channel] = wire;
     wire.frameBytesMax = FRAME_BYTES_MAX;
@@ -109,7 +114,10 @@ export class Link {
     for (const wire of Object.values(this.#wires)) wire.announcePause();
   }
 
-  /** Sends keep-alives, and ends the link if the peer is silent and has announced no pause. */
+  /**
+   * Does the periodic work of a link. It sends keep-alives, and closes the link if the peer has been silent for too long without
+   * announcing a pause. A link needs two connections, so the method also closes it if the second one has not arrived in time.
+   */
   tick(
     now: number,
     times: { readonly keepAliveMs: number; readonly silenceMs: number; readonly handshakeMs: number },
@@ -133,19 +141,22 @@ export class Link {
     this.#wires["bulk"]?.flush();
   }
 
-  /** Excludes a pause of this process from the silence of the peer. */
+  /** Reports that this process was stopped or busy for `ms` milliseconds. That time does not count as silence of the peer. */
   addPause(ms: number): void {
     for (const wire of Object.values(this.#wires)) wire.receivedAt += ms;
   }
 
-  /** Ends the link now, and calls `ended` later, because the caller may be in the middle of an iteration. */
+  /**
+   * Closes the link now, but calls the owner's `ended` callback only in a later turn of the event loop. The caller may be in the
+   * middle of an iteration that the callback must not interrupt.
+   */
   endLater(end: LinkEnd, detail: string): void {
     if (this.#ended) return;
     this.#close();
     setImmediate(() => this.#options.owner.ended(this, end, detail));
   }
 
-  /** Sends the queued frames and closes. Does not call `ended`. */
+  /** Sends the queued frames and closes the link. Does not call the owner's `ended` callback. */
   async finish(withinMs: number): Promise<void> {
     if (this.#ended) return;
     this.#ended = true;
@@ -166,7 +177,7 @@ export class Link {
     owner.frame(this, bytes, channel);
   }
 
-  /** Do not call it during `send`. */
+  /** Closes the link, and calls the owner's `ended` callback immediately. Do not call this method during `send`. */
   end(end: LinkEnd, detail: string): void {
     if (this.#ended) return;
     this.#close();

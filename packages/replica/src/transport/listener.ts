@@ -29,7 +29,7 @@ export class TransportError extends Error {
 }
 
 export interface ListenerOptions extends Pick<PeerHost, "cluster" | "identity" | "refusals" | "tuning"> {
-  /** `key` is in hex. */
+  /** Returns the peer with this public key, in hex, if there is one. */
   peerOf(key: string): TlsPeer | undefined;
   answer(inquiry: unknown): Promise<unknown>;
   readonly secretServer: SecretServer | undefined;
@@ -41,7 +41,7 @@ export class Listener {
   readonly #rate: InquiryRate;
   /** Connections with a pending handshake, oldest first. */
   readonly #pending = new Set<PendingConnection>();
-  /** The last port; 0 before `open`. */
+  /** The port on which the listener listens, or last listened; 0 before `open`. */
   port = 0;
 
   constructor(options: ListenerOptions) {
@@ -85,7 +85,10 @@ export class Listener {
     connection.onGone = () => this.#pending.delete(connection);
   }
 
-  /** Closes the oldest connection from the address with the most, so that a flood does not exclude members. */
+  /**
+   * Makes room for a new connection: finds the remote address with the most pending handshakes, and closes its oldest pending
+   * connection. This way, a flood of connections from one address does not lock out members.
+   */
   #makeRoom(): void {
     const byAddress = new Map<string, PendingConnection[]>();
     for (const connection of this.#pending) {
@@ -102,7 +105,7 @@ export class Listener {
 /** A connection that is not part of a link yet, or was refused. */
 class PendingConnection {
   readonly host: string;
-  /** Called when the handshake ended. */
+  /** Called when this incoming connection stops being pending, because it has become part of a link to a peer, or has closed. */
   onGone: () => void = () => {};
   readonly #raw: Socket;
   readonly #options: ListenerOptions;
@@ -142,7 +145,7 @@ class PendingConnection {
 
   drop(): void {
     this.#finishHandshake();
-    // Node.js crashes if the raw socket is destroyed while the TLS socket closes in order.
+    // Node.js crashes if the raw socket is destroyed while the TLS socket closes gracefully.
     if (this.#wire === undefined) this.#raw.destroy();
     this.#wire?.reset();
     this.#socket.destroy();
@@ -165,14 +168,14 @@ class PendingConnection {
     if (this.#isDone) return;
     const hello = decodeAnswer(bytes, this.#options.cluster);
     const peer = this.#options.peerOf(key);
-    // `wrong-cluster` would tell a founder that this one has left for a new cluster.
+    // `wrong-cluster` would tell an initial member that this replica has left for a new cluster.
     if (hello === "wrong-cluster" && this.#options.cluster.clusterId === "")
       this.#refuse("still-joining", "this replica has no genesis yet");
     else if (typeof hello === "string") this.#refusePeer(peer, hello);
     else if ("isInquiry" in hello) this.#awaitInquiry(wire, hello.proof);
-    // The dialing side does not know the own key.
+    // The dialing side does not know this replica's key.
     else if ("refused" in hello) this.#refuse("abandoned", `the peer refused the connection: ${hello.refused}`);
-    else if (peer === undefined) this.#refuse("unknown-key", "the key of the certificate is of no member");
+    else if (peer === undefined) this.#refuse("unknown-key", "the key of the certificate belongs to no member");
     else this.#link(wire, hello, peer);
   }
 
@@ -227,7 +230,7 @@ class PendingConnection {
   }
 
   #refusePeer(peer: TlsPeer | undefined, refusal: Refusal): void {
-    this.#refuse(refusal, peer?.peer.name ?? "the key of the certificate is of no member");
+    this.#refuse(refusal, peer?.peer.name ?? "the key of the certificate belongs to no member");
     peer?.refused(refusal);
   }
 

@@ -9,27 +9,30 @@ import { publicKeyOf } from "../crypto/keys.ts";
 import { decodeJson, encodeJson } from "./inquiry.ts";
 import type { LinkPeer, Roster, Transport, TransportEvents } from "./transport.ts";
 
-/** A whole number from 0. */
+/** A number, from 0, that stands for the host of a replica in the in-memory network (the hub). */
 type Place = number;
 
 export interface MemoryHubOptions {
-  /** Time from a cut until both ends report the link as down. */
+  /** The time from a call of `cut` until both ends report the link as down. */
   readonly noticeMs?: number;
   /** Limit for the bytes that wait for one peer on one channel. Above it, the link is reset. */
   readonly queueBytesMax?: number;
 }
 
 export interface MemoryHub {
-  /** Creates a transport at a place. The previous one there must be closed. */
+  /**
+   * Creates the transport of the replica at `place`, which stands for a host. The previous transport at that place must be
+   * closed.
+   */
   transport(place: Place): Transport;
   /**
-   * Stops frames in one direction. The other direction works until both ends notice. Frames in flight are lost, or
-   * arrive if the cut is healed before that.
+   * Simulates a network failure that stops the frames from one replica to another. The other direction works until both ends
+   * report the link as down, after `noticeMs`. Frames in flight are lost, unless `heal` is called before that.
    */
   cut(way: { readonly from: Place; readonly to: Place }): void;
-  /** Allows frames again, and restores a lost link. */
+  /** Undoes a `cut`: allows frames in this direction again, and restores the link if it was lost. */
   heal(way: { readonly from: Place; readonly to: Place }): void;
-  /** Cuts all links of a place, in both directions. */
+  /** Cuts all links of the replica at `place`, in both directions. */
   isolate(place: Place): void;
   rejoin(place: Place): void;
 }
@@ -50,10 +53,13 @@ interface Frame {
 
 interface PairLink {
   readonly ends: readonly [MemoryTransport, MemoryTransport];
-  /** The keys of both ends when the link was made. */
+  /**
+   * The public keys that the two ends had when the link was made, concatenated. They are kept to detect that one end has changed
+   * its key since.
+   */
   readonly keys: string;
   alive: boolean;
-  /** Bytes in flight, by receiver and channel. */
+  /** The number of bytes in flight, by receiver and channel. */
   readonly queuedBytes: Map<string, number>;
 }
 
@@ -65,7 +71,10 @@ class Hub implements MemoryHub {
   readonly #links = new Map<string, PairLink>();
   readonly #cuts = new Set<string>();
   #frames: Frame[] = [];
-  /** Frames that a cut stopped. They are delivered if it is healed before the link ends. */
+  /**
+   * The frames that are held back because `cut` has blocked their direction. They are delivered if `heal` is called before the
+   * link closes.
+   */
   #stopped: Frame[] = [];
   #delivery: NodeJS.Immediate | undefined;
 
@@ -91,7 +100,7 @@ class Hub implements MemoryHub {
   heal({ from, to }: { readonly from: Place; readonly to: Place }): void {
     this.#cuts.delete(`${from}>${to}`);
     const isHealed = (frame: Frame): boolean => frame.from === from && frame.to === to;
-    // Older than all waiting frames.
+    // The stopped frames go first, because they are older than all waiting frames.
     this.#frames.unshift(...this.#stopped.filter(isHealed));
     this.#stopped = this.#stopped.filter((frame) => !isHealed(frame));
     this.#deliverSoon();
@@ -120,7 +129,10 @@ class Hub implements MemoryHub {
     for (const other of this.#others(transport.place)) this.#link(transport.place, other);
   }
 
-  /** Ends the links that the new roster does not allow, after their frames in flight. */
+  /**
+   * Applies a change of a transport's key or list of peers. Closes the links that are no longer allowed, after their frames in
+   * flight are delivered, and tries to make missing links.
+   */
   changed(transport: MemoryTransport): void {
     if (this.#transports[transport.place] !== transport) return;
     for (const other of this.#others(transport.place)) {
@@ -174,7 +186,9 @@ class Hub implements MemoryHub {
     link.ends.find(({ place }) => place === to)?.frame(link, bytes, channel);
   }
 
-  /** Links two places if both are open, nothing is cut, and each knows the key of the other. */
+  /**
+   * Links the replicas at two places if both transports are open, neither direction is cut, and each knows the key of the other.
+   */
   #link(one: Place, other: Place): void {
     setImmediate(() => {
       const key = pairKey(one, other);
@@ -226,7 +240,7 @@ class Hub implements MemoryHub {
 
 class MemoryTransport implements Transport {
   readonly place: Place;
-  /** The own public key, in hex. */
+  /** This transport's public key, in hex. */
   key = "";
   readonly #hub: Hub;
   readonly #links = new Map<MemberNumber, PairLink>();
@@ -272,12 +286,16 @@ class MemoryTransport implements Transport {
     this.#hub.leave(this);
   }
 
-  /** The entry of the roster that has the key of the other transport. */
+  /** Returns the peer of this transport that has the public key of `other`, or undefined if there is none. */
   peerOf(other: MemoryTransport): LinkPeer | undefined {
     return this.#roster!.peers.find(({ publicKey }) => toHex(publicKey) === other.key);
   }
 
-  /** A replica without links also asks replicas that are not its peers, as it asks all configured addresses. */
+  /**
+   * Whether this transport tries to connect to `other`. If `other` is in its list of peers, the field `isDialed` of that entry
+   * decides. Otherwise it tries only while it has no link at all. That imitates the TLS transport, which dials all configured
+   * addresses while it has no link.
+   */
   dials(other: MemoryTransport): boolean {
     const named = this.#roster!.peers.filter(({ name }) => name === other.#roster!.name);
     return named.length === 0 ? this.#links.size === 0 : named.some(({ isDialed }) => isDialed);

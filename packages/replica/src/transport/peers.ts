@@ -8,15 +8,28 @@ import { PEER_BYTES_MAX, type PeerServer, type Peers } from "@quorate/server";
 import { decodeJson } from "./inquiry.ts";
 import type { Roster, Transport } from "./transport.ts";
 
-/** The first byte of a frame. JSON follows: for a request, the name of the service and the body. The engine uses lower numbers. */
+/**
+ * The frame kinds (first bytes) of a request between servers, and of its answer. JSON follows: for a request, the name of the
+ * service and the body. The engine uses lower numbers.
+ */
 export const PEER_REQUEST = 64;
 export const PEER_ANSWER = 65;
 
-/** A member is slow while its answer is missing for longer than this. */
+/**
+ * The time after which a member that has not answered a request counts as slow. The pending requests to that member then resolve
+ * with undefined, except those with `waitsIfSlow`.
+ */
 const SLOW_MS = 1000;
-/** The next request of a member waits so many times as long as its last one took. */
+/**
+ * The pause before this replica serves the next request from the same member's servers, as a multiple of the time that serving
+ * the last one took.
+ */
 const PAUSE_FACTOR = 9;
-/** A request also seems long if the process was stopped meanwhile. */
+/**
+ * The longest pause that this replica makes between serving two requests of the same member. The pause is proportional to the
+ * time that serving the last request took. It is capped because that time also looks long if this process was suspended
+ * meanwhile.
+ */
 const PAUSE_MS_MAX = SLOW_MS / 2;
 
 interface Request {
@@ -26,9 +39,12 @@ interface Request {
 }
 
 export class LinkedPeers implements Peers {
-  /** All links. A peer that already counts this replica as a member must get an answer, even if it is empty. */
+  /**
+   * All peers with a link, including non-members. Non-members are included because a peer that regards this replica as a member
+   * may send it a request, and must get an answer, even if that answer is empty.
+   */
   readonly #peers = new Map<MemberNumber, Peer>();
-  /** The other members if this replica is one, and those of them that have a link. */
+  /** The other members, if this replica is a member itself. `#linked` holds those of them that have a link. */
   #members: ReadonlySet<MemberNumber> = new Set();
   readonly #linked = new Set<MemberNumber>();
   readonly #servers = new Map<unknown, PeerServer>();
@@ -57,7 +73,11 @@ export class LinkedPeers implements Peers {
     );
   }
 
-  /** Returns the transport for the engine, which gets all other frames. */
+  /**
+   * Wraps a transport so that its links carry both the engine's frames and the requests that servers of different replicas send
+   * to each other. This object handles those requests and their answers. The returned transport is for the engine, and delivers
+   * all other frames.
+   */
   share(transport: Transport): Transport {
     return {
       send: (to, channel, frame) => transport.send(to, channel, frame),
@@ -127,15 +147,21 @@ export class LinkedPeers implements Peers {
 
 type Send = (kind: number, body: unknown) => void;
 
-/** The requests of one link, in both directions. */
+/**
+ * The state of the requests between the servers of this replica and those of one peer. It queues the requests to that peer, and
+ * paces the answers to the peer's requests.
+ */
 class Peer {
   readonly #send: Send;
   readonly #answer: (request: unknown) => unknown;
-  /** The first one was sent. */
+  /** The unanswered requests to the member, in order. Only the first one has been sent. */
   #requests: Request[] = [];
   #isSlow = false;
   #timer: NodeJS.Timeout | undefined;
-  /** Set while a request of the member waits for its answer. */
+  /**
+   * A function that cancels the sending of this replica's answer to the peer. It is set while a request from the peer waits for
+   * its turn to be answered.
+   */
   #cancelAnswer: (() => void) | undefined;
   #pausedUntil = 0;
 

@@ -5,7 +5,7 @@
 import type { Logger } from "@quorate/server";
 import { newRefusalCounters, type Refusal } from "./facts.ts";
 
-/** Given up by the peer, not refused here. */
+/** The reasons for a failed handshake that mean that the peer gave up the connection, not that this side refused it. */
 const ABANDONED: ReadonlySet<Refusal> = new Set(["abandoned", "stale", "crossed"]);
 
 export class RefusalLog {
@@ -21,7 +21,7 @@ export class RefusalLog {
     facts: { readonly address: string; readonly detail: string; readonly peer?: string },
   ): void {
     this.counts[refusal] += 1;
-    if (ABANDONED.has(refusal)) this.#logger.debug({ refusal, ...facts }, "peer gave up a connection");
+    if (ABANDONED.has(refusal)) this.#logger.debug({ refusal, ...facts }, "peer abandoned a connection");
     else this.#logger.warn({ refusal, ...facts }, "connection refused");
   }
 }

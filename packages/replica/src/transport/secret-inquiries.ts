@@ -8,7 +8,10 @@ import { RefusalLog } from "./refusal-log.ts";
 import { TlsIdentity } from "./tls-identity.ts";
 import { DEFAULT_TRANSPORT_TUNING as TUNING } from "./tuning.ts";
 
-/** Equals no hash, so all links and all other inquiries are refused. */
+/**
+ * The placeholder for the genesis hash of a replica that has no genesis. It equals no real hash, so the replica refuses all
+ * links, and all requests that are not authenticated with the join secret.
+ */
 const NO_GENESIS = new Uint8Array();
 
 export interface SecretInquiryOptions {
@@ -18,13 +21,19 @@ export interface SecretInquiryOptions {
   readonly signal: AbortSignal;
 }
 
-/** Rejects with an `InquiryError`. */
+/**
+ * Sends an inquiry that is authenticated with the join secret, and resolves with the answer. Rejects with an `InquiryError` if
+ * that fails.
+ */
 export function inquireWithSecret({ privateKey, ...options }: SecretInquiryOptions, request: object): Promise<unknown> {
   const identity = new TlsIdentity(privateKey);
   return inquire({ ...options, identity, genesisHash: NO_GENESIS, withinMs: TUNING.handshakeMs }, request);
 }
 
-/** Listens on the port for peers. Resolves with a function that frees the port. */
+/**
+ * Listens on the port for peers, and answers only requests that are authenticated with the join secret. Resolves with a function
+ * that frees the port.
+ */
 export async function listenWithSecret(
   { host, port }: Address,
   privateKey: KeyObject,

@@ -8,7 +8,7 @@ import { certificateKey, makeCertificate } from "../crypto/certificate.ts";
 import { publicKeyOf } from "../crypto/keys.ts";
 
 export class TlsIdentity {
-  /** The own public key, in hex. */
+  /** This replica's public key, in hex. */
   readonly key: string;
   readonly #context: SecureContext;
 
@@ -24,7 +24,7 @@ export class TlsIdentity {
     });
   }
 
-  /** Emits `secure` after the handshake. */
+  /** Starts TLS as the server on an incoming socket. The returned socket emits `secure` after the handshake. */
   accept(raw: Socket): TLSSocket {
     return new TLSSocket(raw, {
       isServer: true,
@@ -35,7 +35,7 @@ export class TlsIdentity {
     });
   }
 
-  /** Emits `secureConnect` after the handshake. */
+  /** Starts TLS as the client on an outgoing socket. The returned socket emits `secureConnect` after the handshake. */
   connect(raw: Socket): TLSSocket {
     return connect({
       socket: raw,
@@ -46,7 +46,10 @@ export class TlsIdentity {
   }
 }
 
-/** The key that the peer has proved to have, in hex. Empty if it is not an Ed25519 key; undefined without a certificate. */
+/**
+ * Returns the public key that the peer has proved to own, in hex. The result is empty if the key is not an Ed25519 key, and
+ * undefined without a certificate.
+ */
 export function keyOfPeer(socket: TLSSocket): string | undefined {
   const certificate = socket.getPeerX509Certificate();
   if (certificate === undefined || socket.isSessionReused()) return undefined;

@@ -14,7 +14,7 @@ import type { LinkPeer, TransportEvents } from "./transport.ts";
 import type { TransportTuning } from "./tuning.ts";
 import type { Wire } from "./wire.ts";
 
-/** What the peers of one transport share. */
+/** The settings and callbacks that all peers of one TLS transport share. */
 export interface PeerHost extends Pick<TransportEvents, "up" | "down" | "frame"> {
   readonly cluster: ClusterInfo;
   readonly boot: number;
@@ -22,12 +22,12 @@ export interface PeerHost extends Pick<TransportEvents, "up" | "down" | "frame">
   readonly logger: Logger;
   readonly refusals: RefusalLog;
   identity(): TlsIdentity;
-  /** Increases with each call. */
+  /** Returns the number for a new dial attempt. It increases with each call. */
   nextAttempt(): number;
   isSecond(peer: LinkPeer): boolean;
   configuredAddress(name: string): Address | undefined;
   nameOf(key: string): string | undefined;
-  /** A link that was up has failed. */
+  /** Called when a link that was up has failed. */
   lost(): void;
   stranger(address: Address): void;
 }
@@ -36,11 +36,14 @@ const CHANNELS: readonly Channel[] = ["blocks", "bulk"];
 
 export class TlsPeer {
   peer: LinkPeer;
-  /** In hex. */
+  /** The peer's public key, in hex. */
   key: string;
-  /** The link that was reported as up, until it is reported as down. */
+  /**
+   * The link to this peer that the transport has last announced as up to the code that uses the transport. Undefined once the
+   * transport has announced that this link is down.
+   */
   reported: Link | undefined;
-  /** The newest link, up or not. */
+  /** The newest link to the peer, whether or not it is up. */
   newest: Link | undefined;
   readonly #host: PeerHost;
   readonly #counters = newPeerCounters();
@@ -58,7 +61,7 @@ export class TlsPeer {
     });
   }
 
-  /** Takes changes other than those of keys. */
+  /** Updates the peer's entry, such as its address or role. For a changed key, use `rekey` instead. */
   update(peer: LinkPeer): void {
     const isNews = peer.isDialed !== this.peer.isDialed || peer.address !== this.peer.address;
     this.peer = peer;
@@ -69,7 +72,7 @@ export class TlsPeer {
     if (this.newest === undefined) this.#dialer.start(options);
   }
 
-  /** Ends the link, because one of the two keys has changed. Call `start` afterwards. */
+  /** Closes the link, because the key of one side has changed. Call `start` afterwards. */
   rekey(peer: LinkPeer): Promise<void> {
     this.peer = peer;
     this.key = toHex(peer.publicKey);
@@ -93,7 +96,7 @@ export class TlsPeer {
     this.#dialer.skipPause();
   }
 
-  /** Returns the reason to refuse a connection of the peer, if there is one. */
+  /** Returns the reason to refuse an incoming connection of the peer, or undefined if the connection is acceptable. */
   check({ attempt, boot, channel }: Hello): Refusal | undefined {
     const { newest } = this;
     if (newest === undefined || newest.isEnded) return undefined;
@@ -103,8 +106,9 @@ export class TlsPeer {
   }
 
   /**
-   * Keys decide, because a joiner does not know its number. An attempt that has not reached the peer does not count: the network
-   * may allow connections in one direction only.
+   * Whether this side's outgoing attempt is kept if both sides dial at the same time. The side with the lower public key wins.
+   * Member numbers cannot decide this, because a joining replica does not know its number. An attempt that has not reached the
+   * peer does not win, because the network may allow connections in one direction only.
    */
   #winsCrossing(own: Link): boolean {
     const isRecent = performance.now() - own.createdAt < this.#host.tuning.handshakeMs;

@@ -19,11 +19,11 @@ import { DEFAULT_TRANSPORT_TUNING, type TransportTuning } from "./tuning.ts";
 
 export interface TlsTransportOptions {
   readonly cluster: ClusterInfo;
-  /** Differs at every start. */
+  /** A number that identifies this start of the replica. It must differ at every start. */
   readonly boot: number;
-  /** With port 0, the system chooses one; see `port`. */
+  /** The address on which to listen for peers. With port 0, the system chooses a port; see `port`. */
   readonly listen: Address;
-  /** The configured addresses, by name. Read before each attempt, so that they may change. */
+  /** Returns the configured addresses of the peers, by name. It is called before each attempt, so the addresses may change. */
   addresses(): ReadonlyMap<string, Address>;
   readonly secretServer?: SecretServer | undefined;
   readonly logger?: Logger;
@@ -31,7 +31,7 @@ export interface TlsTransportOptions {
 }
 
 export interface TlsTransport extends Transport {
-  /** Valid after `open`, also when closed. */
+  /** The port on which the transport listens. It is valid after `open`, even once the transport is closed. */
   readonly port: number;
   facts(): TransportFacts;
 }
@@ -40,7 +40,7 @@ export function createTlsTransport(options: TlsTransportOptions): TlsTransport {
   return new Links(options);
 }
 
-/** Keep-alives in `silenceMs`. */
+/** The number of keep-alives that are sent within `silenceMs`, the time after which a silent link is closed. */
 const KEEP_ALIVES = 5;
 
 class Links implements TlsTransport {
@@ -48,11 +48,14 @@ class Links implements TlsTransport {
   readonly #host: PeerHost;
   readonly #listener: Listener;
   readonly #peers = new Map<MemberNumber, TlsPeer>();
-  /** Links with frames that were sent in this iteration. */
+  /** The links with frames that were queued in this iteration of the event loop, and are not flushed yet. */
   readonly #unflushed = new Set<Link>();
-  /** Links that send their last frames. */
+  /** The promises of the closing links that still send their last frames. */
   readonly #draining = new Set<Promise<void>>();
-  /** When each address was last reported as a stranger. */
+  /**
+   * For each address, the time at which it was last reported as a stranger. A stranger is a replica that has an unexpected key,
+   * or that does not know this replica's key.
+   */
   readonly #strangers = new Map<string, number>();
   readonly #inquiries = new AbortController();
   #roster: Roster | undefined;
@@ -129,7 +132,7 @@ class Links implements TlsTransport {
     if (link === undefined) return;
     link.send(channel, bytes);
     this.#unflushed.add(link);
-    // After all frames of this iteration of the event loop.
+    // Flush after all frames of this iteration of the event loop are queued.
     this.#flushing ??= setImmediate(() => this.flush());
   }
 
@@ -215,7 +218,10 @@ class Links implements TlsTransport {
     );
   }
 
-  /** All peers that a replica knows may be gone. Then only the configuration can name a present member. */
+  /**
+   * If no peer has a link, contacts the addresses in the configuration that belong to no known peer. All peers that this replica
+   * knows may have left the cluster, and then only the configuration can name a current member.
+   */
   #askOtherAddresses(): void {
     const peers = [...this.#peers.values()];
     if (peers.length === 0 || peers.some(({ reported }) => reported !== undefined)) return;

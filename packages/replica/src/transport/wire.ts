@@ -14,42 +14,53 @@ export type WireEnd = Extract<LinkEnd, "closed" | "failed" | "oversize">;
 
 export interface WireOwner {
   frame(bytes: Uint8Array): void;
-  /** Called once, unless the owner ended the connection. */
+  /** Called once when the connection has closed, unless the owner closed it. */
   ended(end: WireEnd, detail: string): void;
-  /** The socket has taken everything. */
+  /** Called when the socket has taken all queued data. */
   drained(): void;
 }
 
-/** Size limit of a write, unless a single frame is larger. Encryption blocks the event loop. */
+/** The maximum size of one write, unless a single frame is larger. It is limited because encryption blocks the event loop. */
 const WRITE_BYTES = 256 * 1024;
+/**
+ * The number of queued frames at which the oldest ones are copied into one buffer. This saves memory, because a small frame in a
+ * buffer of its own uses far more memory than its size.
+ */
+const SEPARATE_FRAMES_MAX = 1024;
 const REUSED_BYTES_MIN = 16 * 1024;
-/** A full block with its header fits. */
+/** The size of the buffer that is reused for writes to the peer's socket. It is large enough for a full block with its header. */
 const REUSED_BYTES = WRITE_BYTES + 16 * 1024;
 
-/** An empty frame, which the receiver drops. */
+/** The keep-alive: an empty frame, which the receiver drops. */
 const KEEP_ALIVE = Buffer.alloc(LENGTH_BYTES);
-/** A frame with this one byte: the sender is inside a long command, until its next frame. No message has this kind. */
+/**
+ * The only byte of the frame that announces a pause. The frame tells the peer that the sender runs a long command, and may be
+ * silent until its next frame. No other message starts with this byte.
+ */
 const PAUSE_KIND = 0xff;
 const PAUSE = Buffer.from([0, 0, 0, 1, PAUSE_KIND]);
 
 export class Wire {
   owner: WireOwner;
-  /** Time of the last received and sent data, monotonic. */
+  /** The monotonic time at which data was last received. `sentAt` is the time at which data was last sent. */
   receivedAt: number = performance.now();
   sentAt: number = performance.now();
-  /** When the peer announced a pause, if that was its last frame. */
+  /** The time at which the peer announced a pause, if that was its last frame; otherwise undefined. */
   peerPausedAt: number | undefined;
   readonly #raw: Socket;
   readonly #socket: TLSSocket;
   readonly #reader: FrameReader;
+  /** The oldest queued frames, already joined into buffers with their lengths. They are written before those of `#queue`. */
+  #joined: Buffer[] = [];
   #queue: Uint8Array[] = [];
+  /** The number of bytes that the frames in `#joined` and `#queue`, which wait to be sent, will take on the connection. */
   #queuedBytes = 0;
   #writingBytes = 0;
   #reused: Buffer | undefined;
   #paused = false;
   #ended = false;
 
-  /** `socket` is TLS over `raw`, after the handshake. `raw` is needed for resets. */
+  /** Wraps a TLS socket whose handshake is complete. `raw` is the TCP socket below it, which is needed for resets. */
   constructor(raw: Socket, socket: TLSSocket, frameBytesMax: number, owner: WireOwner) {
     this.#raw = raw;
     this.#socket = socket;
@@ -74,7 +85,7 @@ export class Wire {
     return isLoopback(this.#raw.remoteAddress?.replace(/^::ffff:/, "") ?? "");
   }
 
-  /** Bytes that the socket has not taken yet. */
+  /** The number of bytes that are queued or being written, and that the socket has not taken yet. */
   get backlogBytes(): number {
     return this.#queuedBytes + this.#writingBytes;
   }
@@ -83,31 +94,35 @@ export class Wire {
     this.#reader.frameBytesMax = max;
   }
 
-  /** `bytes` must not change afterwards. */
+  /** Queues a frame until the next `flush`. `bytes` must not change afterwards. */
   send(bytes: Uint8Array): void {
     if (this.#ended) return;
     this.#queue.push(bytes);
     this.#queuedBytes += LENGTH_BYTES + bytes.length;
+    if (this.#queue.length >= SEPARATE_FRAMES_MAX) this.#joined.push(this.#join(Buffer.allocUnsafeSlow));
   }
 
-  /** Writes queued frames, unless a write is pending. */
+  /** Writes queued frames to the socket. Does nothing while an earlier write to the socket has not finished. */
   flush(): void {
-    if (this.#writingBytes > 0 || this.#queue.length === 0 || this.#ended) return;
+    if (this.#writingBytes > 0 || this.#queuedBytes === 0 || this.#ended) return;
     this.#write(this.#take());
   }
 
-  /** Sends a keep-alive if nothing was sent since that time. */
+  /** Sends a keep-alive if nothing was sent after the time `since`. */
   keepAlive(since: number): void {
     if (this.#ended || this.backlogBytes > 0 || this.sentAt > since) return;
     this.#write(KEEP_ALIVE);
   }
 
-  /** The event loop does not run during the pause, so only a write that starts now arrives in time. */
+  /**
+   * Tells the peer that this process is about to pause, unless a write is pending. The event loop does not run during the pause,
+   * so only a write that starts now arrives in time.
+   */
   announcePause(): void {
     if (!this.#ended && this.#writingBytes === 0) this.#write(PAUSE);
   }
 
-  /** Incoming data waits in the socket until `resume`. */
+  /** Stops delivering frames. Incoming data waits in the socket until `resume`. */
   pause(): void {
     this.#paused = true;
     this.#socket.pause();
@@ -120,11 +135,15 @@ export class Wire {
     if (!this.#paused && !this.#ended) this.#socket.resume();
   }
 
-  /** Sends the queued frames and closes, within the time limit. Does not call `ended`. */
+  /**
+   * Sends the queued frames and closes the connection, after `withinMs` at the latest. Does not call the owner's `ended`
+   * callback.
+   */
   finish(withinMs: number): Promise<void> {
     if (this.#ended) return Promise.resolve();
     this.#ended = true;
-    if (this.#queue.length > 0) this.#socket.write(this.#take(Number.POSITIVE_INFINITY));
+    while (this.#queue.length > 0) this.#joined.push(this.#join(Buffer.allocUnsafe));
+    while (this.#queuedBytes > 0) this.#socket.write(this.#take());
     this.#socket.end();
     // Incoming data must be read, or the end of the connection is not seen.
     this.#socket.resume();
@@ -140,6 +159,7 @@ export class Wire {
   /** Closes with a TCP reset, which does not wait for queued data. */
   reset(): void {
     this.#ended = true;
+    this.#joined = [];
     this.#queue = [];
     this.#queuedBytes = 0;
     this.#destroy();
@@ -160,13 +180,20 @@ export class Wire {
     }
   }
 
-  /** Joins queued frames: one large write is cheaper than several small ones. */
-  #take(bytesMax: number = WRITE_BYTES): Buffer {
+  /** Removes the oldest queued frames, and returns them as the buffer of the next write. */
+  #take(): Buffer {
+    const buffer = this.#joined.shift() ?? this.#join((size) => this.#allocate(size));
+    this.#queuedBytes -= buffer.length;
+    return buffer;
+  }
+
+  /** Moves the oldest frames of `#queue` into one buffer, because one large write is cheaper than several small ones. */
+  #join(allocate: (size: number) => Buffer): Buffer {
     let count = 0;
     let size = 0;
     do size += LENGTH_BYTES + this.#queue[count++]!.length;
-    while (count < this.#queue.length && size + LENGTH_BYTES + this.#queue[count]!.length <= bytesMax);
-    const buffer = this.#allocate(size);
+    while (count < this.#queue.length && size + LENGTH_BYTES + this.#queue[count]!.length <= WRITE_BYTES);
+    const buffer = allocate(size);
     let at = 0;
     for (const frame of count === this.#queue.length ? this.#queue : this.#queue.slice(0, count)) {
       at = buffer.writeUInt32BE(frame.length, at);
@@ -174,11 +201,13 @@ export class Wire {
       at += frame.length;
     }
     this.#queue = count === this.#queue.length ? [] : this.#queue.slice(count);
-    this.#queuedBytes -= size;
     return buffer;
   }
 
-  /** Large buffers are used again: to allocate many of them makes V8 collect the whole heap often. */
+  /**
+   * Returns a buffer for one write. A large buffer is reused, because allocating many of them makes V8 collect the whole heap
+   * often.
+   */
   #allocate(size: number): Buffer {
     if (size < REUSED_BYTES_MIN || size > REUSED_BYTES || this.#writingBytes > 0) return Buffer.allocUnsafe(size);
     this.#reused ??= Buffer.allocUnsafeSlow(REUSED_BYTES);
@@ -192,7 +221,7 @@ export class Wire {
       this.#writingBytes = 0;
       // Errors are reported by the events of the socket.
       if (error != null || this.#ended) return;
-      if (this.#queue.length > 0) this.flush();
+      if (this.#queuedBytes > 0) this.flush();
       else this.owner.drained();
     });
   }
@@ -204,8 +233,8 @@ export class Wire {
   }
 
   #destroy(): void {
-    // First the raw socket: destroying the TLS socket would close it in order. But a reset fails while an orderly close is
-    // pending. Node.js then never closes the socket, and cannot exit.
+    // Reset the raw socket first, because destroying the TLS socket would close it gracefully. But a reset fails while a graceful
+    // close is pending. Node.js then never closes the socket, and cannot exit.
     if (!this.#raw.destroyed && !this.#socket.writableEnded) this.#raw.resetAndDestroy();
     this.#socket.destroy();
   }

@@ -10,7 +10,7 @@ import { verifySignature } from "../../src/crypto/node-crypto.ts";
 
 interface ClientKey {
   readonly privateKey: KeyObject;
-  /** 32 bytes, for SESSION.OPEN KEY. */
+  /** The 32-byte Ed25519 public key, as `SESSION.OPEN KEY` takes it. */
   readonly publicKey: Uint8Array;
 }
 

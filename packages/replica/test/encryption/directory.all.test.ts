@@ -23,7 +23,10 @@ async function append({ blockLog }: DataDirectory, count: number): Promise<void>
   }
 }
 
-/** A closed directory with 30 records. The first segments are spares again. */
+/**
+ * Returns a simulated disk with a closed data directory, to whose block log 30 records were appended. The oldest records have
+ * been discarded, and their segment files are kept for reuse.
+ */
 async function filled(keys?: EncryptionKeys): Promise<MemoryFiles> {
   const files = new MemoryFiles();
   await createDataDirectory({ directory: "/data", clusterId, genesisHash, files });
@@ -35,7 +38,7 @@ async function filled(keys?: EncryptionKeys): Promise<MemoryFiles> {
   return files;
 }
 
-/** The disks that a kill or a power loss leaves at each step of the work. */
+/** Runs `work`, and returns copies of the disk as a kill or a power loss would leave it at each write or sync. */
 async function crashesOf(files: MemoryFiles, work: () => Promise<void>): Promise<readonly MemoryFiles[]> {
   const left: MemoryFiles[] = [];
   files.onStep = () => {
@@ -87,7 +90,7 @@ describe("a data directory", () => {
     }
   });
 
-  it("refuses a rotation without its present key", async () => {
+  it("refuses a rotation without its current key", async () => {
     const data = await open(await filled(keysOf("a")), keysOf("a"));
     await expect(data.rotateKey(keysOf("b"))).rejects.toThrow("add a line with that key");
     expect(data.keyId).toBe(keysOf("a")[0].id);

@@ -33,7 +33,10 @@ async function commit(store: LmdbStore, ...commits: readonly (readonly Write[])[
   await store.flush();
 }
 
-/** Changes the values of LMDB in a closed state. */
+/**
+ * Opens the LMDB database of an encrypted store that is not in use, and passes its raw entries to `use`. Each entry is one
+ * encrypted node of the store's tree. Any changes that `use` makes to the map are written back.
+ */
 async function withNodes<Result>(path: string, use: (nodes: Map<string, Buffer>) => Result): Promise<Result> {
   const root = open({ path, ...ENVIRONMENT });
   const content = root.openDB<Buffer, Buffer>({ name: "a", encoding: "binary", keyEncoding: "binary" });

@@ -10,7 +10,7 @@ import { RECORD_ENCODING } from "../../src/disk/state/stored-record.ts";
 import { TreeReader } from "../../src/disk/state/tree-reader.ts";
 
 const FLUSHES = 500;
-/** Long keys make a high tree of few records. */
+/** Returns the 500-byte key for a number. Long keys make the tree deep even with few records. */
 const keyOf = (number: number): ByteString => String(number).padStart(3, "0").padEnd(500, "-");
 
 it("a reader drops the nodes that flushes have replaced, and keeps the others", () => {

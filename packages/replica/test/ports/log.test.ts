@@ -17,7 +17,7 @@ async function openDisk(directory: string) {
 
 const synced = (log: BlockLog): Promise<void> => new Promise((resolve) => log.sync(resolve));
 
-/** Reads everything from a position on, a few records at a time. */
+/** Reads all records of the log from a position on, a few records at a time. */
 async function readAll(log: BlockLog, from: number): Promise<LogRecord[]> {
   const found: LogRecord[] = [];
   for (let position = from; ; position = found.at(-1)!.position + 1) {

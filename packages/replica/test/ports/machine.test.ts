@@ -6,7 +6,11 @@ import { describe, expect, it, onTestFinished } from "vitest";
 import { SYSTEM_CLOCK } from "../../src/base/clock.ts";
 import { type MachineOptions, machineHooks } from "../../src/ports/machine.ts";
 
-/** A start that is not closed before the next one has ended as after a fatal fault. */
+/**
+ * Creates the callbacks that a starting replica attaches to its state machine. During the start, they note in the file `marker`
+ * which commit is being applied. If a test calls this function again without closing the previous callbacks, the new ones find
+ * that file, as after a crash of the process.
+ */
 function start(marker: string) {
   const errors: object[] = [];
   const observer: MachineOptions["machine"]["observer"] = {};

@@ -36,7 +36,11 @@ it("the later reads of a connection wait for one that has found a deadline", () 
 });
 
 describe("a connection with many slow reads", () => {
-  /** A read of a key that begins with `slow` takes a second. The engine releases one read at a time, in order. */
+  /**
+   * Sets up a replica's `Reads` on a fake engine, and queues five reads: four of one connection, and one of another. A read of a
+   * key that begins with `slow` takes a second of simulated time. The reads wait until the test calls the returned `release`,
+   * which lets them run one at a time, in order.
+   */
   function start() {
     const [queue, ran, answers]: [Read[], string[], string[]] = [[], [], []];
     let now = 0;

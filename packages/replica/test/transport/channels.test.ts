@@ -7,7 +7,7 @@ import { framed, greet, rawTls } from "./raw-peer.ts";
 import { rosterOf } from "./rosters.ts";
 import { TEST_TUNING, TlsCluster } from "./tls-cluster.ts";
 
-/** Member 1 runs. The test acts as member 0, which only sends keep-alives. */
+/** Starts the transport of member 1 and connects to it. The test acts as member 0, which only sends keep-alives. */
 async function setUp(silenceMs: number) {
   const cluster = new TlsCluster(2, { ...TEST_TUNING, silenceMs });
   const clusterInfo = { clusterId: cluster.genesis.clusterId, genesisHash: cluster.genesisHash };
@@ -34,7 +34,10 @@ async function setUp(silenceMs: number) {
   }, 100);
   while (!isUp) await turn();
   const queued = () => transport.facts().peers[0]!.queuedBytes;
-  /** Sends more blocks than the sockets can buffer. */
+  /**
+   * Sends large frames on the channel for blocks until the socket's buffers are full, and frames pile up in the transport's send
+   * queue.
+   */
   const fill = async (): Promise<void> => {
     const frame = new Uint8Array(64 * 1024).fill(1);
     for (let still = 0; still < 20; ) {

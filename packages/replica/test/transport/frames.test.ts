@@ -6,7 +6,7 @@ import { FrameReader, Oversize } from "../../src/transport/frame-reader.ts";
 import { decodeAnswer, encodeHello, encodeRefusal, HELLO_BYTES_MAX, type Hello } from "../../src/transport/hello.ts";
 import { framed } from "./raw-peer.ts";
 
-/** All frames of a split stream, copied. */
+/** Feeds the pieces of a byte stream to the reader, and returns copies of all frames that it yields. */
 function readAll(reader: FrameReader, pieces: readonly Uint8Array[]): (Uint8Array | Oversize)[] {
   const found: (Uint8Array | Oversize)[] = [];
   for (const piece of pieces) {

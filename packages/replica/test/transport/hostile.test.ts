@@ -19,13 +19,17 @@ import type { TlsTransport } from "../../src/transport/tls-transport.ts";
 import { closed, firstFrame, framed, greet, rawTcp, rawTls } from "./raw-peer.ts";
 import { TEST_TUNING, TlsCluster } from "./tls-cluster.ts";
 
-/** Only the lower number dials, so that no attempts cross, and the tests cause all refusals. */
+/**
+ * The transport settings of these tests. Of two members, only the one with the lower number opens the connection. So two members
+ * never connect to each other at the same moment, which would cause a refused connection of its own, and every refusal is caused
+ * by a test.
+ */
 const TUNING = { ...TEST_TUNING, silenceMs: 1_500, handshakeMs: 1_000, secondDialMs: 3_600_000 };
 
 const randomBytes = (length: number): Buffer =>
   createHash("shake256", { outputLength: length }).update(String(SEED)).digest();
 
-/** Events of one transport. */
+/** Records the events and the frames that one transport delivers. */
 class EventLog {
   readonly events: string[] = [];
   readonly frames: string[] = [];
@@ -52,7 +56,7 @@ const resources = (): string[] => [
   ...Array(vi.getTimerCount()).fill("timer"),
 ];
 
-/** Members 1 and 2 run. The tests act as member 0, which connects to both. */
+/** The cluster under attack, in which members 1 and 2 run. The tests act as member 0, which connects to both. */
 let cluster: TlsCluster;
 let victim: TlsTransport;
 let other: TlsTransport;
@@ -101,10 +105,16 @@ async function close(): Promise<void> {
   );
 }
 
-/** Given up by the peer. */
+/**
+ * The reasons for a refused connection which only mean that the other side has given that connection up. The transport logs them
+ * at debug level, not as warnings.
+ */
 const GIVEN_UP = ["abandoned", "stale"];
 
-/** Checks that exactly these refusals were counted and logged. */
+/**
+ * Checks that the transport under attack has counted and logged exactly the expected number of refused connections for each
+ * reason.
+ */
 async function refused(expected: Partial<Record<Refusal, number>>): Promise<void> {
   const counts = (): object =>
     Object.fromEntries(Object.entries(victim.facts().refused).filter(([, count]) => count > 0));
@@ -127,7 +137,10 @@ const hello = (changes: Partial<Hello> = {}): Hello => ({
   ...changes,
 });
 
-/** Connects as member 0 on both channels. */
+/**
+ * Connects to the transport under attack in the name of member 0. A link consists of two connections, one for blocks and one for
+ * bulk data, and this opens both.
+ */
 async function linkAsZero(attempt: number, boot = 77) {
   const wires = await Promise.all(
     (["blocks", "bulk"] as const).map(async (channel: Channel) => {
@@ -459,7 +472,7 @@ describe("the TLS transport", () => {
 });
 
 describe("a server at the address of a member", () => {
-  /** Starts member 1, which connects to member 2 at this address. */
+  /** Starts member 0, and makes it dial member 2 at this local port. */
   async function dialTo(port: number): Promise<{ transport: TlsTransport; events: string[] }> {
     const events = new EventLog();
     const transport = cluster.transport(0);

@@ -6,7 +6,10 @@ import { TlsIdentity } from "../../src/transport/tls-identity.ts";
 import type { TransportTuning } from "../../src/transport/tuning.ts";
 import { TlsCluster } from "./tls-cluster.ts";
 
-/** The replica returns each request, and never answers "wait". */
+/**
+ * Starts a transport that answers each inquiry, that is, a single request from a client without a link, by echoing it. It never
+ * answers the request "wait".
+ */
 async function setUp(tuning: Partial<TransportTuning>) {
   const cluster = new TlsCluster(1, tuning);
   const transport = cluster.transport(0);

@@ -1,6 +1,6 @@
 import type { Transport } from "../../src/transport/transport.ts";
 
-/** The transport with other methods in place of its own. */
+/** Returns a wrapper of `transport` in which `methods` replace the transport's own methods. */
 export function overridden(transport: Transport, methods: Partial<Transport>): Transport {
   return {
     setPeers: (roster) => transport.setPeers(roster),

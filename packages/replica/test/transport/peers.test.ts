@@ -5,7 +5,11 @@ import { LinkedPeers, PEER_ANSWER, PEER_REQUEST } from "../../src/transport/peer
 import type { Transport, TransportEvents } from "../../src/transport/transport.ts";
 import { rosterOf } from "./rosters.ts";
 
-/** The test acts as member 1. The server returns each request as its answer. */
+/**
+ * Sets up member 0's `LinkedPeers`, the object through which a replica sends requests to its peers and serves theirs. It runs on
+ * a fake transport with a link to member 1, which the test plays. Member 0 serves requests of the kind "echo" by returning each
+ * request as its answer.
+ */
 async function link() {
   vi.useFakeTimers();
   onTestFinished(() => void vi.useRealTimers());

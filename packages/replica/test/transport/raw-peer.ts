@@ -7,7 +7,7 @@ import type { KeyPair } from "../../src/crypto/keys.ts";
 import type { Refusal } from "../../src/transport/facts.ts";
 import { type Answer, type ClusterInfo, decodeAnswer, encodeHello, type Hello } from "../../src/transport/hello.ts";
 
-/** A TCP connection that ignores errors. */
+/** Opens a TCP connection to a local port. Errors of the socket are ignored. */
 export async function rawTcp(port: number): Promise<Socket> {
   const socket = connectTcp({ port, host: "127.0.0.1" });
   socket.on("error", () => {});
@@ -34,7 +34,7 @@ export function framed(bytes: Uint8Array): Buffer {
   return frame;
 }
 
-/** The first frame; undefined if the connection ends before. */
+/** Resolves with the first frame that the socket receives, or with undefined if the connection closes first. */
 export async function firstFrame(socket: TLSSocket): Promise<Uint8Array | undefined> {
   let bytes = Buffer.alloc(0);
   return await new Promise((resolve) => {
@@ -48,7 +48,10 @@ export async function firstFrame(socket: TLSSocket): Promise<Uint8Array | undefi
   });
 }
 
-/** Sends a hello; returns the answer, or undefined if there is none. */
+/**
+ * Sends the hello frame, with which a peer opens a link, over the socket. Returns the decoded answer, or undefined if the
+ * connection closes without one.
+ */
 export async function greet(
   socket: TLSSocket,
   hello: Hello,

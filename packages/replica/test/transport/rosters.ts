@@ -11,7 +11,10 @@ export function rosterOf(keys: readonly KeyPair[], self: number): Roster {
   return { name: `r${self + 1}`, number: self, role: "member", privateKey: keys[self]!.privateKey, peers };
 }
 
-/** Each transport of the hub has the other members as its peers. */
+/**
+ * Creates an in-memory network for transports (a hub), with a key pair for each member. Each transport that the hub creates
+ * already has the other members as its peers.
+ */
 export function hubOf(members: number, options: MemoryHubOptions): MemoryHub & { readonly keys: readonly KeyPair[] } {
   const keys = Array.from({ length: members }, makeKeyPair);
   const hub = createMemoryHub(options);

@@ -42,7 +42,10 @@ export class TlsCluster {
     this.#ports = this.keys.map(() => undefined);
   }
 
-  /** Creates the next transport of a member. */
+  /**
+   * Creates a TLS transport for the member `self`. Each call uses a new boot number, the value that identifies one start of a
+   * replica, so the peers see the transport as a restarted replica.
+   */
   transport(self: MemberNumber, logger?: Logger, port = 0): TlsTransport {
     const transport = createTlsTransport({
       cluster: { clusterId: this.genesis.clusterId, genesisHash: this.genesisHash },
@@ -67,7 +70,10 @@ export class TlsCluster {
     return port === undefined ? undefined : { host: "127.0.0.1", port };
   }
 
-  /** Puts relays between all members. Call it before they are opened. */
+  /**
+   * Puts a TCP proxy between each pair of members, with which a test can drop their traffic. Call this before the transports are
+   * opened.
+   */
   async relay(): Promise<void> {
     for (const from of this.keys.keys()) {
       for (const to of this.keys.keys()) {
@@ -111,7 +117,10 @@ export class TlsCluster {
 
 type Direction = "there" | "back";
 
-/** Forwards bytes to the current port of a peer. */
+/**
+ * A TCP proxy that forwards connections to the port on which a peer currently listens. A test can make it drop the traffic of
+ * either direction.
+ */
 class Relay {
   readonly #portOf: () => number | undefined;
   readonly #server: Server;

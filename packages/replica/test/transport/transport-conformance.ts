@@ -21,13 +21,16 @@ export interface TransportSubject {
 
 export interface TransportCluster {
   readonly keys: readonly KeyPair[];
-  /** Creates the next transport of a member. The one before is closed. */
+  /** Creates a new transport for a member, as after a restart. The member's previous transport must be closed. */
   transport(member: MemberNumber): Transport;
-  /** Limit of the queue of one peer and channel. */
+  /** The size limit of the send queue for one peer and channel. */
   readonly queueBytesMax: number;
-  /** Number of pauses after which a link without keep-alives is closed. */
+  /**
+   * The number of calls of `pause` that together last longer than the transport's timeout for a silent link. A link that is still
+   * up after them must have sent keep-alives.
+   */
   readonly silentPauses: number;
-  /** Loses all traffic in one direction, without an event. Omit it if the transport cannot simulate this. */
+  /** Silently drops all traffic from one member to another. Omit this method if the transport cannot simulate that. */
   cut?(from: MemberNumber, to: MemberNumber): void;
   heal?(from: MemberNumber, to: MemberNumber): void;
   close(): Promise<void>;
@@ -51,10 +54,10 @@ export function transportConformance(subject: TransportSubject): readonly NamedC
 const CHANNELS: readonly Channel[] = ["blocks", "bulk"];
 const PAUSES_MAX = 3_000;
 
-/** The members of one check. */
+/** The cluster members that take part in one conformance check. */
 class Members {
   readonly cluster: TransportCluster;
-  /** The current instance of each member. */
+  /** The most recently opened `TransportMember` of each member. A check simulates a restart by opening a new one. */
   readonly current: TransportMember[] = [];
   readonly #subject: TransportSubject;
   readonly #count: number;
@@ -66,7 +69,10 @@ class Members {
     this.#count = count;
   }
 
-  /** Opens a new instance of a member. */
+  /**
+   * Creates and opens a new transport for the member `index`, as at a start or a restart, and returns the `TransportMember` that
+   * wraps it.
+   */
   async open(index: MemberNumber): Promise<TransportMember> {
     const member = new TransportMember(index, this.#all.length, this.cluster.transport(index));
     this.current[index] = member;

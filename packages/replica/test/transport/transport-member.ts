@@ -6,15 +6,17 @@ import type { MemberNumber } from "@quorate/core";
 import type { Channel } from "@quorate/engine";
 import type { Inquire, Transport, TransportEvents } from "../../src/transport/transport.ts";
 
-/** Each frame begins with its sender, link, channel and number. */
+/** The size of the header of a test frame, which holds the sender, the link, the channel and the frame's number. */
 const HEADER_BYTES = 12;
 
 interface Link {
-  /** Unique among all links of all instances of this member. */
+  /**
+   * The id of this link. No other link of this member has the same id, even after the member has restarted with a new transport.
+   */
   readonly id: number;
   readonly sent: Record<Channel, number>;
   readonly received: Record<Channel, number>;
-  /** The id that the other side uses; undefined before its first frame. */
+  /** The id that the peer uses for this link. Undefined until the peer's first frame arrives. */
   remoteId: number | undefined;
 }
 
@@ -26,16 +28,19 @@ export class TransportMember implements TransportEvents {
   readonly events: string[] = [];
   readonly violations: string[] = [];
   onFrame: (bytes: Uint8Array) => void = () => {};
-  /** Receives frames unchecked, for checks that send their own. */
+  /** An optional handler that receives frames without validation, for checks that send frames in their own format. */
   onRawFrame: ((bytes: Uint8Array) => void) | undefined;
-  /** The answers to its inquiries. */
+  /** The answers that this member has received to the single requests (inquiries) that it has sent through its transport. */
   readonly answers: unknown[] = [];
   readonly #instance: number;
   #links = 0;
   #closed = false;
   #calling = false;
 
-  /** `instance` differs between two instances of the same member. */
+  /**
+   * Creates a test member on a transport. If a test simulates a restart by creating the same member again, it must pass a
+   * different `instance`.
+   */
   constructor(member: MemberNumber, instance: number, transport: Transport) {
     this.member = member;
     this.#instance = instance;
@@ -75,12 +80,12 @@ export class TransportMember implements TransportEvents {
     for (const peer of this.links.keys()) this.send(peer, channel, length);
   }
 
-  /** Frames sent over the current link. */
+  /** Returns the number of frames sent to a peer on this channel of the current link. */
   sent(to: MemberNumber, channel: Channel): number {
     return this.links.get(to)?.sent[channel] ?? 0;
   }
 
-  /** Frames received over the current link. */
+  /** Returns the number of frames received from a peer on this channel of the current link. */
   received(from: MemberNumber, channel: Channel): number {
     return this.links.get(from)?.received[channel] ?? 0;
   }
@@ -153,7 +158,10 @@ export class TransportMember implements TransportEvents {
   }
 }
 
-/** The byte at an index after the header; it depends on the header. */
+/**
+ * Returns the byte that a test frame must have at `index`, after its header. The byte is computed from the header, so that the
+ * receiver can verify the content of the frame.
+ */
 function fillerAt(bytes: Uint8Array, index: number): number {
   return (bytes[11]! + bytes[0]! * 7 + index * 13 + (index >> 8)) & 255;
 }

@@ -28,7 +28,6 @@ import {
   UnpaidSteps,
 } from "@quorate/machine";
 import type { ReplicaApi, Words } from "../replica-api.ts";
-import { signInRefusal } from "./guarded.ts";
 import { JobQueues } from "./job-queues.ts";
 import type { Need } from "./need.ts";
 import { Revocations } from "./revocations.ts";
@@ -44,97 +43,120 @@ import {
   tokenHash,
 } from "./secrets.ts";
 import { type SignIn, UserSignIn } from "./sign-in.ts";
+import { signInRefusal } from "./signed-command-mode.ts";
 import type { TenantConnections } from "./tenant-connections.ts";
 import { hashesToCheck, UserDirectory } from "./user-directory.ts";
 
-/** A replica, with the count of each tenant's connections. */
+/** The replica whose clients are authenticated and authorized, together with the counters of each tenant's connections to it. */
 export interface AccessHost extends ReplicaApi {
   readonly connections: { readonly ofTenants: TenantConnections };
 }
 
 export interface Access {
-  /** There are no users, and every client may do everything. This may change with any commit. */
+  /** Whether access is open: there are no users, and every client may do everything. This may change with any commit. */
   readonly open: boolean;
   /**
-   * The user of clients that have not signed in: "" while access is `open`, and `default` while that user needs no password.
-   * Undefined: clients must sign in.
+   * The user as which clients act while they have not signed in. It is "" while the cluster has no users (see `open`), and
+   * `default` while that user needs no password. Undefined if clients must sign in.
    */
   readonly anonymous: string | undefined;
-  /** For the commands of clients that have not signed in. */
+  /**
+   * The sign-in stamp that the server attaches to the commands of clients that have not signed in. It says which revision of the
+   * user database the server has read. The state machine uses it to check that such clients still have access, because the
+   * server's replica may be behind.
+   */
   readonly anonymousStamp: SignInStamp | undefined;
-  /** Undefined if the user does not exist. */
+  /** Returns the permissions of a user, or undefined if the user does not exist. */
   permissionsOf(user: string): Permissions | undefined;
   /**
-   * Counts a connection for the user's tenant, and returns the function that ends it. Throws a `CommandError` if the tenant has
-   * too many.
+   * Counts a connection against the limit of the user's tenant, and returns a function to call when the connection closes. Throws
+   * a `CommandError` if the tenant has too many connections.
    */
   connect(user: string): () => void;
   /**
-   * Returns the user's name, or undefined if the secret is wrong. `secret` is a password or a token. Without `user`, or with
-   * `default`, it is any token or the password of the user `default`. Rejects with a `CommandError` if it cannot be checked now.
+   * Authenticates a client, and returns its user's name, or undefined if the secret is wrong. `secret` is a password or a token.
+   * Without `user`, or with `default`, the secret may be any user's token or the password of the user `default`. Rejects with a
+   * `CommandError` if the secret cannot be checked now.
    */
   signIn(user: string | undefined, secret: string): Promise<string | undefined>;
-  /** Waits until the replica has all acknowledged changes of users. Resolves with false if it cannot get them soon. */
+  /**
+   * Waits until this replica has applied all changes of users that the cluster has acknowledged. Resolves with false if that does
+   * not succeed within a second.
+   */
   catchUp(): Promise<boolean>;
   /**
-   * For a client that has just proven to be this user. `isConfirmed`: `catchUp` has succeeded before that proof, or the proof needs
-   * no secret of the user.
+   * Creates the `SignIn` object for a client that has just authenticated as this user. Set `isConfirmed` if the client cannot
+   * have authenticated with a secret that was already revoked. That is so if the replica's state was brought up to date
+   * beforehand by a successful `catchUp`, or if the authentication needed no secret of the user.
    */
   signedIn(user: string, isConfirmed: boolean): SignIn;
   /**
-   * Why the user may not run the command, as an error reply (`NOPERM …`); undefined if the user may. The user of a client that
-   * has not signed in is "". Without `words`, keys and channels are not checked, and only users who may run everything may
-   * run commands that run others, such as TXN.
+   * Returns an error reply (`NOPERM …`) if the user may not run the command, and otherwise undefined. The user of a client that
+   * has not signed in is "".
+   *
+   * `words` are the command's name and arguments. If they are omitted, keys and channels are not checked. A command that runs
+   * other commands, such as TXN, is then allowed only for users who may run everything.
    */
   refusal(user: string, command: TableEntry, words?: Words): string | undefined;
   /**
-   * Why the user lacks this access, as an error reply; undefined if the user has it. The user's rules must permit `command`, if the
-   * entry is one. For other entries, an administrator is a user whose rules permit USER.SET.
+   * Returns an error reply if the user lacks the level of access that `need` names, and otherwise undefined. If `command` is
+   * given, the user's rules must permit that command. Without a command, as for an HTTP route, a user counts as an administrator
+   * if the user's rules permit USER.SET.
    */
   refusalFor(need: Need, user: string, command?: TableEntry, words?: Words): string | undefined;
   /**
-   * Calls the listener after each commit in which the user is removed or disabled, or loses a permission or a secret, or its sign-ins end. The user ""
-   * has the permissions of `anonymous`. The call precedes the delivery of the commit's messages and changes.
-   * Returns a function that removes the listener.
+   * Calls the listener after each commit in which the user is removed or disabled, loses a permission or a secret, or is signed
+   * out. The user "" stands for clients that have not signed in. The listener runs before clients get that commit's published
+   * messages and key changes. Returns a function that removes the listener.
    */
   onRevoked(user: string, listener: () => void): () => void;
   /**
-   * Replaces plain secrets by hashes. Every command must pass through this method before it is logged or submitted. Throws, or
-   * rejects with, a `CommandError` if the command might contain a secret that cannot be found. `command` saves a look-up.
+   * Returns the words of a command with its plain passwords and tokens replaced by hashes. Every command must pass through this
+   * method before it is logged or submitted. Throws, or rejects with, a `CommandError` if the command might contain a secret that
+   * this method cannot locate. Passing `command` saves the look-up by name.
    */
   seal(words: Words, command?: TableEntry): Words | Promise<Words>;
-  /** Whether a valid client certificate with this name signs in now. */
+  /** Whether a client with a valid certificate for this user may sign in now. */
   acceptsCertificate(user: string): boolean;
 }
 
 export interface AccessOptions {
-  /** Clients must sign in even if there are no users. */
+  /** Whether clients must sign in even if there are no users. */
   readonly required?: boolean;
-  /** Key for the hashes of secrets in memory. Random by default. */
+  /** The HMAC key for the hashes with which the replica caches successful password checks in memory. Random by default. */
   readonly key?: Uint8Array;
   readonly passwordCost?: PasswordCost;
 }
 
 /**
- * User names share this many queues. Existing and unknown names share the same queues: otherwise a full queue would show whether a name
- * exists.
+ * The number of queues for password checks. A hash of the user name selects the queue. Existing and unknown names share the same
+ * queues, because otherwise a full queue would show whether a name exists.
  */
 const SIGN_IN_QUEUES = 64;
 const HASHING_QUEUE = "hashing";
 const WAITING_MAX = 32;
-/** Without a quorum, clients still sign in for stale reads. */
+/**
+ * The maximum time that a sign-in waits for the replica to apply the latest changes of users. Without a quorum, that wait cannot
+ * succeed. The limit lets clients sign in anyway, and read the local state.
+ */
 const CATCH_UP_MS = 1000;
 const REVISION_QUERY: Words = [bytesOf("USER.REVISION")];
 const REMEMBERED_MAX = 1024;
 const COMMAND_NAME_BYTES_MAX = 256;
-/** A longer command is checked by the machine only, which counts the work. */
+/**
+ * The maximum number of words in a command whose arguments the server checks against the user's permissions. The arguments of a
+ * longer command are checked only by the machine, which counts the work.
+ */
 const CHECKED_WORDS_MAX = 1024;
-/** Longer than any key or channel. Of a value, the check needs nothing. */
+/**
+ * The number of bytes of each word that the permission check reads. That is longer than any key or channel, and the check does
+ * not need the content of values.
+ */
 const CHECKED_BYTES_MAX = 2049;
 const WITH_SECRETS: ReadonlySet<string> = new Set(["acl", "auth", "config", "hello", "user.rules", "user.set"]);
 const LOADING = "LOADING this replica does not know its users yet; try again in a moment";
 const DEFAULT_BARRED = "NOPERM in Byzantine mode, the user default never administers; sign in as an administrator";
-const NEEDS_KEY = "NOPERM in a guarded cluster, only key users administer the cluster; sign in with a key";
+const NEEDS_KEY = "NOPERM in signed-command mode, only key users administer the cluster; sign in with a key";
 const NOAUTH = "NOAUTH Authentication required.";
 
 export function createAccess(replica: AccessHost, options: AccessOptions = {}): Access {
@@ -147,10 +169,16 @@ class ReplicatedAccess implements Access {
   readonly #passwordCost: PasswordCost;
   readonly #users: UserDirectory;
   readonly #revocations: Revocations;
-  /** Hashing uses the thread pool, which the disk needs as well. */
+  /**
+   * The queues that limit how many passwords are hashed at the same time. Hashing uses the thread pool of Node.js, which disk
+   * operations need as well.
+   */
   readonly #queues = new JobQueues({ runningMax: availableParallelism() > 3 ? 2 : 1, waitingMax: WAITING_MAX });
   readonly #key: Uint8Array;
-  /** Keyed hashes of user names with correct passwords, least recently used first. Valid for `#rememberedRevision`. */
+  /**
+   * A cache of successful password checks, least recently used first. Each item is a keyed hash of a user name and its correct
+   * password. The cache is cleared when any user changes; `#rememberedRevision` detects that.
+   */
   readonly #remembered = new Set<string>();
   #rememberedRevision: number | undefined;
   #anonymousStamp: SignInStamp = { usersRevision: 0, isConfirmed: false };
@@ -185,7 +213,11 @@ class ReplicatedAccess implements Access {
     return this.#anonymousStamp;
   }
 
-  /** In a guarded cluster, `default` is bound to members like any password user. Each command asks, so the answer is kept. */
+  /**
+   * Whether the user `default` may sign in at this replica. In signed-command mode, a user that signs in with a password may do
+   * so only at the members to which it is bound, and that applies to `default` too. The result is cached, because each command
+   * needs it.
+   */
   get #isDefaultBound(): boolean {
     const [{ epoch }, { revision }] = [this.#replica, this.#users];
     if (epoch.fault.byzantine === 0) return true;
@@ -253,7 +285,11 @@ class ReplicatedAccess implements Access {
     return name;
   }
 
-  /** Returns the matching hash. Equal checks share one job: all WebSockets of a user sign in again at the same moment. */
+  /**
+   * Checks a password against the user's hashes, and resolves with the matching hash, or with undefined. `id` identifies the
+   * check, and concurrent calls with the same `id` share one computation. Such calls are common, because all WebSockets of a user
+   * sign in again at the same moment.
+   */
   #check(name: string, secret: string, id: string): Promise<string | undefined> {
     let check = this.#checks.get(id);
     if (check === undefined) {
@@ -365,7 +401,7 @@ class ReplicatedAccess implements Access {
     return result;
   }
 
-  /** Forgets all marks when users have changed. */
+  /** Returns the cache of successful password checks. If any user has changed since the cache was filled, it is cleared first. */
   #validMarks(): Set<string> {
     const { revision } = this.#users;
     if (this.#rememberedRevision !== revision) this.#remembered.clear();
@@ -387,7 +423,11 @@ async function findMatch(hashes: readonly string[], password: string): Promise<s
   return undefined;
 }
 
-/** Only the server checks its own commands, and those that wait before they run. So it reads all their words. */
+/**
+ * Returns the words of a command that the server's permission check reads. A command with very many words is cut to its first
+ * two, because the state machine checks the rest. Blocking commands and the server's own commands keep all their words, because
+ * only the server checks them.
+ */
 function checkedWords(command: TableEntry, words: Words): readonly string[] {
   const isCut =
     words.length > CHECKED_WORDS_MAX && !command.flags.includes("connection") && command.blocks === undefined;

@@ -4,17 +4,20 @@
 export class JobQueues {
   readonly #runningMax: number;
   readonly #waitingMax: number;
-  /** Only queues with waiting jobs, in the order of their turns. */
+  /** The queues that have waiting jobs, by name, in round-robin order: the next job comes from the first queue. */
   readonly #queues = new Map<string, (() => void)[]>();
   #running = 0;
 
-  /** `waitingMax` is the length of each queue. */
+  /** Creates the queues. At most `runningMax` jobs run at the same time, and at most `waitingMax` jobs wait in each queue. */
   constructor({ runningMax, waitingMax }: { readonly runningMax: number; readonly waitingMax: number }) {
     this.#runningMax = runningMax;
     this.#waitingMax = waitingMax;
   }
 
-  /** Returns undefined, and does not run the job, if the queue is full. */
+  /**
+   * Adds a job to a queue, and returns the promise of its result. If the queue is full, returns undefined and does not run the
+   * job.
+   */
   run<T>(queue: string, job: () => Promise<T>): Promise<T> | undefined {
     const waiting = this.#queues.get(queue) ?? [];
     if (waiting.length >= this.#waitingMax) return undefined;

@@ -1,12 +1,14 @@
 /**
- * The access that a route, an etcd method or a command of a server needs. Each entry of their tables states it, and
- * `Access.refusalFor` decides.
+ * The level of access that a client needs for an operation: an HTTP route, an etcd method, or a command of a server. Each
+ * operation declares its level, and `Access.refusalFor` checks it.
  *
  * - `none`: the client need not sign in.
- * - `sign-in`: every user may run the entry. Its reply contains no data of users.
- * - `rules`: the rules of the user decide, for the entry or for each command that the entry runs.
- * - `replica-admin`: the user administers this replica. In a guarded cluster, a password user can do that.
- * - `cluster-admin`: the user administers the cluster. In a guarded cluster, only a key user does. An entry needs this if it shows
- *   replicated data without a command of the user, or acts on other replicas.
+ * - `sign-in`: every user may run the operation. Its reply contains no data of users.
+ * - `rules`: the user's permission rules must allow the operation, or each command that the operation runs.
+ * - `replica-admin`: the user must be an administrator of this replica. In signed-command mode, a user with a password can be
+ *   one.
+ * - `cluster-admin`: the user must be an administrator of the cluster. In signed-command mode, only a user with a signing key can
+ *   be one. An operation needs this level if it shows replicated data without running a command as the user, or if it acts on
+ *   other replicas.
  */
 export type Need = "none" | "sign-in" | "rules" | "replica-admin" | "cluster-admin";

@@ -12,7 +12,7 @@ import type { ReplicaApi } from "../replica-api.ts";
 import type { KnownUser, UserDirectory } from "./user-directory.ts";
 
 interface Observed {
-  /** The user at the last check. */
+  /** The user's secrets and permissions as of the last check for changes. Undefined if the user did not exist. */
   user: KnownUser | undefined;
   readonly listeners: Set<() => void>;
 }
@@ -22,7 +22,10 @@ export class Revocations {
   readonly #observed = new ByteMap<Observed>();
   #revision: number | undefined;
 
-  /** Create it before the servers, so that it learns of each commit first. */
+  /**
+   * Starts to watch the commits for changes of users. Create this object before the servers, so that its commit listener runs
+   * before theirs.
+   */
   constructor(replica: ReplicaApi, users: UserDirectory) {
     this.#users = users;
     replica.onCommit(() => this.#check());
@@ -65,7 +68,10 @@ const EVERYTHING: User = { ...OPEN_USER, name: DEFAULT_USER, stepsMax: 0, tenant
 const isWithin = (part: readonly string[], whole: readonly string[]): boolean =>
   part.every((each) => whole.includes(each));
 
-/** If it is in doubt whether the new rules cover the old ones, the user has lost a permission. */
+/**
+ * Whether a change of a user removes a secret or a permission, or disables the user. The comparison of rules is conservative:
+ * unless the new rules clearly allow everything that the old ones did, the result is true.
+ */
 function hasLost(before: User | undefined, after: User | undefined): boolean {
   if (after?.enabled !== true) return true;
   if (before === undefined) return false;

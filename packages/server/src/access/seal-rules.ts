@@ -5,16 +5,19 @@
 import { accessErrors, type ByteString, CommandError, kernelErrors, SHA256 } from "@quorate/machine";
 import { checkSecret, isPasswordHash, textOfSecret } from "./secrets.ts";
 
-/** Each one takes as long as a sign-in. */
+/** The maximum number of plain passwords in one USER.RULES command, because hashing each of them takes as long as a sign-in. */
 const PASSWORDS_MAX = 16;
 
 export interface PasswordHasher {
   hash(password: string): Promise<string>;
-  /** The hash that matches. */
+  /** Returns the hash among `hashes` that matches the password, or undefined if none does. */
   find(hashes: readonly string[], password: string): Promise<string | undefined>;
 }
 
-/** `known` are the hashes of the user in the state of this replica. */
+/**
+ * Replaces the plain passwords in the words of a USER.RULES command by their hashes, so that no password enters the log. `known`
+ * lists the password hashes that the user already has in this replica's state.
+ */
 export async function sealRules(
   words: readonly ByteString[],
   known: readonly string[],

@@ -6,9 +6,9 @@
 import { createHash, randomBytes, scrypt, timingSafeEqual } from "node:crypto";
 import { type ByteString, bytesOf, CommandError, SHA256, type UserChange, userChanges } from "@quorate/machine";
 
-/** Longer secrets are refused, because hashing them costs time. */
+/** The maximum size of a password or token. Longer secrets are refused, because hashing them costs time. */
 export const SECRET_BYTES_MAX = 1024;
-/** Tokens are hashed without salt, so they must be too long to guess. */
+/** The minimum length of a token. Tokens are hashed without salt, so they must be too long to guess. */
 const TOKEN_CHARACTERS_MIN = 32;
 
 export interface PasswordCost {
@@ -17,7 +17,7 @@ export interface PasswordCost {
   readonly p: number;
 }
 
-/** 32 MiB, and about 0.2 s on one core. */
+/** The default scrypt parameters. One hash takes 32 MiB, and about 0.2 s on one core. */
 export const DEFAULT_PASSWORD_COST: PasswordCost = { ln: 15, r: 8, p: 3 };
 
 interface PasswordHash extends PasswordCost {
@@ -27,7 +27,10 @@ interface PasswordHash extends PasswordCost {
 
 const SALT_BYTES = 16;
 const HASH_BYTES = 32;
-/** Limits for hashes that clients send. */
+/**
+ * The limit on the memory that scrypt may need for a password hash that a client sends. `PARALLEL_MAX` limits scrypt's
+ * parallelism for such a hash.
+ */
 const MEMORY_BYTES_MAX = 64 * 1024 * 1024;
 const PARALLEL_MAX = 8;
 
@@ -46,7 +49,10 @@ export async function hashSecrets(
   return hashed;
 }
 
-/** Whether the words of USER.SET or USER.RULES contain a password or a token. Throws a `CommandError` if they are invalid. */
+/**
+ * Whether the words of a USER.SET or USER.RULES command contain an unhashed password or token. Throws a `CommandError` if the
+ * words are invalid.
+ */
 export function hasPlainSecret([command = "", name = "", ...args]: readonly ByteString[]): boolean {
   if (command.toUpperCase() === "USER.RULES") return args.some((rule) => /(^\(?| )[<>]/.test(rule));
   return userChanges([command, name, ...args]).some(({ kind }) => kind === "password" || kind === "token");
@@ -56,7 +62,10 @@ export function tokenHash(token: string): string {
   return createHash("sha256").update(token, "utf8").digest("hex");
 }
 
-/** The errors must not contain the secret. */
+/**
+ * Validates one option of a command that changes a user. Throws a `CommandError` if the option's password, token or hash is
+ * invalid. The error must not contain the secret.
+ */
 export function checkSecret(change: UserChange): void {
   if (change.kind === "password" && change.value === "") throw new CommandError("ERR the password is empty");
   if ((change.kind === "password" || change.kind === "token") && change.value.length > SECRET_BYTES_MAX)
@@ -69,7 +78,10 @@ export function checkSecret(change: UserChange): void {
     throw new CommandError("ERR invalid password hash; send scrypt$ln$r$p$salt$hash, or the PASSWORD itself");
 }
 
-/** Clients send secrets as text. JSON would change other bytes. */
+/**
+ * Decodes a password or token as UTF-8. Throws a `CommandError` if it is not valid UTF-8, because clients send secrets as text,
+ * and such bytes would not arrive unchanged through JSON.
+ */
 export function textOfSecret(bytes: ByteString): string {
   try {
     return new TextDecoder("utf-8", { fatal: true }).decode(bytesOf(bytes));
@@ -78,14 +90,14 @@ export function textOfSecret(bytes: ByteString): string {
   }
 }
 
-/** Uses a random salt. Runs on the thread pool. */
+/** Hashes a password with scrypt and a random salt. Runs on the thread pool. */
 export async function hashPassword(password: string, cost: PasswordCost = DEFAULT_PASSWORD_COST): Promise<string> {
   const salt = randomBytes(SALT_BYTES);
   const hash = await derive(password, { ...cost, salt, hash: Buffer.alloc(HASH_BYTES) });
   return print({ ...cost, salt, hash });
 }
 
-/** False for an invalid hash. Runs on the thread pool. */
+/** Checks a password against a hash in its text form. Resolves with false if the hash is invalid. Runs on the thread pool. */
 export async function passwordMatches(password: string, printed: string): Promise<boolean> {
   // `ACL SETUSER name #hash` gives the unsalted hash of Redis.
   if (/^sha256\$[0-9a-f]{64}$/.test(printed))
@@ -98,13 +110,16 @@ export function isPasswordHash(printed: string): boolean {
   return parse(printed) !== undefined;
 }
 
-/** The cost in the hash, as `ln$r$p`; undefined for an invalid hash. */
+/** Returns the scrypt cost parameters of a password hash, as the text `ln$r$p`. Returns undefined for an invalid hash. */
 export function costOf(printed: string): string | undefined {
   const parts = parse(printed);
   return parts && [parts.ln, parts.r, parts.p].join("$");
 }
 
-/** A hash that no password matches. Checking it takes as long as checking a real hash of this cost. */
+/**
+ * Returns a dummy hash that no password matches. Checking a password against it takes as long as checking against a real hash
+ * with the scrypt parameters `cost`.
+ */
 export function decoyOf(cost: string): string {
   return ["scrypt", cost, DECOY_TAIL].join("$");
 }

@@ -1,17 +1,21 @@
-// The sign-in of one client. It counts for the user of that moment, not for the name.
+// The sign-in of one client. It is valid for the user that existed at that moment, not for a later user of the same name.
 //
-// The replica may be behind when it checks a secret. So a sign-in is either confirmed, because a read barrier preceded the check, or
-// ends with each secret that the user loses. Commands carry its stamp, so that the machine refuses them before the replica knows.
+// The replica may be behind when it checks a secret. So a sign-in is either confirmed, because a read barrier preceded the check,
+// or it ends as soon as the user loses any secret. Commands carry the stamp of the sign-in, so that the machine can refuse them
+// before the replica knows that the sign-in has ended.
 import type { SignInStamp } from "@quorate/core";
 import type { KnownUser, UserDirectory } from "./user-directory.ts";
 
 export interface SignIn {
-  /** Undefined: the client has not signed in. */
+  /** The name of the user, or undefined if the client has not signed in. */
   readonly user: string | undefined;
-  /** The database of the user's tenant; 0 if it has none. */
+  /** The number of the database of the user's tenant; 0 if the user belongs to no tenant. */
   readonly tenant: number;
   readonly hasKey: boolean;
-  /** False for good once the user is a new one of the same name, or has lost a key, or its binding to this replica. */
+  /**
+   * Whether the client is still signed in. It becomes false permanently once the user is replaced by a new user of the same name,
+   * loses a signing key, or is no longer bound to this replica.
+   */
   readonly isValid: boolean;
   readonly stamp: SignInStamp | undefined;
 }
@@ -23,7 +27,10 @@ export class UserSignIn implements SignIn {
   readonly tenant: number;
   readonly stamp: SignInStamp | undefined;
   readonly #users: UserDirectory;
-  /** At the last check. */
+  /**
+   * The user's secrets and permissions at the last check of this sign-in. The getter `isValid` compares them with the current
+   * ones.
+   */
   #known: KnownUser | undefined;
   #hasEnded = false;
 
@@ -39,7 +46,10 @@ export class UserSignIn implements SignIn {
     return this.#known !== undefined && this.#known.keys.length > 0;
   }
 
-  /** A missing user has no permissions, so it needs no check here. */
+  /**
+   * Whether the client is still signed in. It stays true if the user is deleted. That is safe, because a user that does not exist
+   * has no permissions.
+   */
   get isValid(): boolean {
     const before = this.#known;
     const known = this.#users.find(this.user);

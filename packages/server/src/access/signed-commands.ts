@@ -1,4 +1,4 @@
-// Submits the commands of key users. In a guarded cluster, the author of a block pays for each command in it.
+// Submits the commands of key users. In signed-command mode, the author of a block pays for each command in it.
 //
 // A Byzantine member can repeat a key user's sign-in here, and knows all signed commands of the log. An observer can forward
 // commands without a sign-in. Neither may use up the rate limit of this member, or make it look like a forger. So a command needs a
@@ -6,18 +6,29 @@
 import { toHex, unsignedCommand, userCommandStatement } from "@quorate/core";
 import { byteString, guardErrors, payloadBytes } from "@quorate/machine";
 import type { Outcome, ReplicaApi, Submission } from "../replica-api.ts";
-import { isGuarded, isSignedBy, keysOfUser } from "./guarded.ts";
+import { hasSignedCommands, isSignedBy, keysOfUser } from "./signed-command-mode.ts";
 
-/** Of one signature. All expired commands together have as many in a second. */
+/**
+ * The maximum number of times that this replica submits the same signed command. The same number also limits the signed commands
+ * that the replica submits per second although their expiry time has already passed, for all users together.
+ */
 const SUBMISSIONS_MAX = 8;
-/** An expired command counts once for so many bytes. */
+/**
+ * For the limit on how many expired signed commands are submitted per second, a command counts once for each this many bytes of
+ * its size.
+ */
 const EXPIRED_BYTES = 16 * 1024;
 const REMEMBERED_MAX = 100_000;
 const REPEATED = "INDETERMINATE the signed command was repeated too often, or has expired; read its result";
 
 export class SignedCommands {
   readonly #replica: ReplicaApi;
-  /** The submissions of each signature, and of expired commands by the second. `#older` is forgotten when `#newer` is full. */
+  /**
+   * How often this replica has submitted signed commands, for enforcing the limit `SUBMISSIONS_MAX`. A signed command that has
+   * not expired has its own count, whose key is the first 16 bytes of its signature. All expired commands that are submitted in
+   * the same second share one count, whose key is that second. To bound the memory, this map replaces `#older` when it is full,
+   * and the counts that were in `#older` are forgotten.
+   */
   #newer = new Map<string | number, number>();
   #older = new Map<string | number, number>();
 
@@ -29,7 +40,7 @@ export class SignedCommands {
     const replica = this.#replica;
     const refuse = (text: string): void =>
       answer({ kind: "reply", reply: { kind: "error", text }, index: 0, block: undefined });
-    if (replica.epoch.fault.byzantine === 0 || !isGuarded(replica)) replica.submit(submission, answer);
+    if (replica.epoch.fault.byzantine === 0 || !hasSignedCommands(replica)) replica.submit(submission, answer);
     else if (!this.#isSigned(submission)) refuse(guardErrors.guardSignature.reply().text);
     else if (!this.#submitCounted(submission, answer)) refuse(REPEATED);
   }
@@ -41,7 +52,11 @@ export class SignedCommands {
     return isSignedBy(keysOfUser(this.#replica, user), statement, clientSignature);
   }
 
-  /** Returns false at the limit. */
+  /**
+   * Submits a signed command, unless that would exceed a limit, and returns whether it did. There are two limits. This replica
+   * submits the same signed command at most `SUBMISSIONS_MAX` times. It also submits at most that many expired signed commands
+   * per second, of all users together.
+   */
   #submitCounted(submission: Submission, answer: (outcome: Outcome) => void): boolean {
     const now = this.#replica.now();
     const isExpired = submission.notAfter < now;
@@ -50,7 +65,7 @@ export class SignedCommands {
     if (this.#countOf(id) + count > SUBMISSIONS_MAX) return false;
     this.#add(id, count);
     this.#replica.submit(submission, (outcome) => {
-      // A client repeats its command while the replica is overloaded, or has no quorum.
+      // A refused command does not count, because a client repeats its command while the replica is overloaded or has no quorum.
       if (outcome.kind === "refused") this.#add(id, -count);
       answer(outcome);
     });

@@ -2,10 +2,13 @@
 import { CommandError } from "@quorate/machine";
 
 export class TenantConnections {
-  /** By the database of the tenant. */
+  /** The number of open connections, by the database of the tenant. */
   readonly #counts = new Map<number, number>();
 
-  /** Returns the function that ends the connection. Throws a `CommandError` at the quota; 0: there is none. */
+  /**
+   * Counts a new connection of a tenant. Returns the function to call when the connection closes. Throws a `CommandError` if the
+   * tenant has reached its quota; a quota of 0 means no limit.
+   */
   add(database: number, quota: number): () => void {
     const count = this.#counts.get(database) ?? 0;
     if (quota !== 0 && count >= quota)

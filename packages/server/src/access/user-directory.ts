@@ -10,7 +10,7 @@ const NAME_CHARACTERS_MAX = 64;
 export interface KnownUser extends User {
   readonly permissions: Permissions;
   readonly tenantName: string | undefined;
-  /** Differs between users of the same name. */
+  /** An id that distinguishes this user from earlier and later users of the same name. */
   readonly id: number | undefined;
   readonly keys: readonly string[];
   readonly isBoundHere: boolean;
@@ -28,7 +28,10 @@ export class UserDirectory {
     this.#replica = replica;
   }
 
-  /** The number of changes of users: 0 if there were never any users, undefined while the users are not known. */
+  /**
+   * The number of times that any user was created, changed or removed. It is 0 if there were never any users, and undefined while
+   * this replica does not know its users.
+   */
   get revision(): number | undefined {
     const { appliedIndex } = this.#replica;
     // At commit 0, the state may be the empty one that has replaced a corrupt one.
@@ -41,7 +44,10 @@ export class UserDirectory {
     return this.#revision;
   }
 
-  /** Disabled users are found, too. */
+  /**
+   * Returns the user with this name, even if the user is disabled. Returns undefined if there is no such user, or if the replica
+   * cannot tell from its state yet which users exist.
+   */
   find(name: string): KnownUser | undefined {
     if (this.revision === undefined || name.length > NAME_CHARACTERS_MAX) return undefined;
     if (!this.#users.has(name)) {
@@ -51,7 +57,7 @@ export class UserDirectory {
     return this.#users.get(name);
   }
 
-  /** For each cost, the largest number of password hashes that any user has. */
+  /** For each set of scrypt parameters, the largest number of password hashes with those parameters that any one user has. */
   get hashCounts(): ReadonlyMap<string, number> {
     const { revision } = this;
     if (this.#hashCounts === undefined || this.#hashCounts.revision !== revision) {
@@ -63,7 +69,10 @@ export class UserDirectory {
     return this.#hashCounts.counts;
   }
 
-  /** Whether the sign-ins of `before` end: the user is a new one, or has lost a key, or its binding to this replica. */
+  /**
+   * Whether a change of a user from `before` to `after` signs out the user's clients. It does if the user was deleted and created
+   * again, has lost a signing key, or, in Byzantine mode, is no longer bound to this replica.
+   */
   endsSignIns(before: KnownUser, after: KnownUser): boolean {
     if (before.id !== after.id || before.keys.some((key) => !after.keys.includes(key))) return true;
     return before.isBoundHere && !after.isBoundHere && this.#replica.epoch.fault.byzantine > 0;
@@ -79,7 +88,10 @@ export class UserDirectory {
     return reply?.kind === "bulk" ? this.find(reply.value) : undefined;
   }
 
-  /** The quota of a tenant's connections. It is not cached, because it changes without a change of users. */
+  /**
+   * Returns a tenant's connection quota. The quota is not cached: the cache is cleared only when a user changes, and the quota
+   * can change without that.
+   */
   connectionsMax(tenant: string): number {
     return integerIn(fieldsIn(this.#query("TENANT.GET", tenant))?.get("connections-max"));
   }
@@ -124,8 +136,9 @@ function validHashes(user: User | undefined): readonly string[] {
 }
 
 /**
- * The hashes to check for a password of this user. Decoys make the work the same for every name, whether or not the user exists
- * and however many passwords the user has.
+ * Returns the hashes against which a password of this user is checked: the user's own hashes, padded with dummy hashes. The
+ * padding makes the check take the same time for every name, whether or not the user exists and however many passwords the user
+ * has.
  */
 export function hashesToCheck(user: User | undefined, hashCounts: ReadonlyMap<string, number>): readonly string[] {
   const own = validHashes(user);

@@ -1,8 +1,9 @@
-// One client connection of any server: its user, its settings and its limits. It checks each command when its turn has come,
-// offers it to the handlers of the services (`extension.ts`), and otherwise sends it. `pipeline.ts` guarantees the order.
+// One client connection of any server: its user, its settings and its limits. It checks each command when the command starts, and
+// offers it to the handlers of the services (`extension.ts`). If no handler takes the command, the connection sends it to the
+// replica. `pipeline.ts` guarantees the order.
 //
 // Guarantees:
-// - A command runs with the user and the database that all earlier commands have left.
+// - A command runs with the user and the database that result from all earlier commands.
 // - No handler gets a command of the machine from a client that must still sign in.
 // - A command that the user may not run does not reach the log, unless `refusals.ts` needs its signature there.
 // - No plain secret reaches the log.
@@ -34,14 +35,20 @@ export interface ConnectionOptions {
   readonly replica: RunningReplica;
   readonly access: Access;
   readonly limits?: ConnectionLimits | undefined;
-  /** After this time, an unanswered command is answered with an error. */
+  /** The time-out of a command. After it, an unanswered command is answered with an error. */
   readonly deadlineMs?: number | undefined;
   readonly audit?: Audit;
-  /** Called when `isFull` is false again after an overload. */
+  /**
+   * Called when the connection has stopped pausing for an overloaded replica, so that the server can resume reading from the
+   * client.
+   */
   readonly onRested?: () => void;
   /** Called for an unexpected exception. The request has failed, and the replica continues. */
   readonly onDefect?: (error: unknown) => void;
-  /** Called if the order of commands was lost. Close the connection after the answers that are already sent. */
+  /**
+   * Called if the connection can no longer guarantee that its commands are applied in order, for example because a write was lost
+   * after later writes were submitted. The server must close the connection after the answers that it has already got.
+   */
   onBroken(reason: string): void;
 }
 
@@ -50,18 +57,18 @@ const NO_WORDS: Words = [];
 const ignore = (): void => {};
 
 export class Connection {
-  /** The database that the client has selected. It does not count for the users of a tenant. */
+  /** The database that the client has selected. It is ignored for the users of a tenant. */
   selected = 0;
-  /** Answer reads from the local state, which may be out of date. */
+  /** Whether reads are answered from the local state, which may be out of date. */
   stale = false;
-  /** Set it if the client has proven its user in another way than by `signIn`. */
+  /** The client's current sign-in. A server sets it directly if the client has authenticated in another way than by `signIn`. */
   signedIn: SignIn = NO_SIGN_IN;
   readonly #replica: RunningReplica;
   readonly #access: Access;
   readonly #limits: ConnectionLimits;
   readonly #audit: Audit | undefined;
   readonly #pipeline: Pipeline;
-  /** The tenant for which the connection counts, and the function that ends that. */
+  /** The tenant whose connection quota this connection counts against, and the function that releases the count. */
   #counted: { readonly tenant: number; end(): void } | undefined;
 
   constructor(options: ConnectionOptions) {
@@ -84,12 +91,15 @@ export class Connection {
     return this.signedIn.user;
   }
 
-  /** For a user that needs no secret, such as that of a certificate. */
+  /** Signs in a user that needs no secret, such as the user of a client certificate. Undefined signs out. */
   set user(name: string | undefined) {
     this.signedIn = name === undefined ? NO_SIGN_IN : this.#access.signedIn(name, true);
   }
 
-  /** Of the commands of `actor`. */
+  /**
+   * The stamp that this connection's commands carry. It records which version of the users the client was authenticated against,
+   * so that the state machine can check that the sign-in is still valid.
+   */
   get stamp(): SignInStamp | undefined {
     return this.signedIn === NO_SIGN_IN ? this.#access.anonymousStamp : this.signedIn.stamp;
   }
@@ -98,17 +108,17 @@ export class Connection {
     return this.signedIn.hasKey;
   }
 
-  /** The user of the commands: the signed-in one, or that of clients that need not sign in. Empty if there is none. */
+  /** The user that the commands run as: the signed-in user, or else the anonymous user. Empty if there is neither. */
   get actor(): string {
     return this.user ?? this.#access.anonymous ?? "";
   }
 
-  /** The database of the actor's tenant; 0 if it has none. */
+  /** The number of the database of the tenant to which the connection's user belongs; 0 if the user belongs to no tenant. */
   get tenant(): number {
     return this.user === undefined ? this.#tenantOf(this.#access.anonymous) : this.signedIn.tenant;
   }
 
-  /** The database of the commands. */
+  /** The database in which the commands run: the tenant's database, or else the selected one. */
   get database(): number {
     return this.tenant || this.selected;
   }
@@ -117,7 +127,10 @@ export class Connection {
     return name === undefined ? 0 : (this.#access.permissionsOf(name)?.user.tenant ?? 0);
   }
 
-  /** Counts the connection for the tenant of this user. Throws a `CommandError` at its quota. */
+  /**
+   * Counts the connection against the connection quota of the tenant to which the user `name` belongs. Throws a `CommandError` if
+   * the quota is reached.
+   */
   #countFor(name: string): void {
     const tenant = this.#tenantOf(name);
     if (tenant === (this.#counted?.tenant ?? 0) || this.isClosed) return;
@@ -126,7 +139,10 @@ export class Connection {
     this.#counted = { tenant, end };
   }
 
-  /** The handlers of the services, for a server that shows or controls the state of its own one. */
+  /**
+   * The objects with which services intercept this connection's commands, one for each such service. A server uses this list to
+   * find its own handler, and to show or control that handler's state.
+   */
   get handlers(): readonly ConnectionHandler[] {
     return this.#pipeline.handlers;
   }
@@ -135,12 +151,15 @@ export class Connection {
     return this.#pipeline.isClosed;
   }
 
-  /** The commit that the last answer reflects; 0 if there was none. */
+  /**
+   * The index of the commit whose state the connection's latest reply reflects. Replies that name no commit leave it unchanged,
+   * and it is 0 until a reply names one.
+   */
   get lastIndex(): CommitIndex {
     return this.#pipeline.lastIndex;
   }
 
-  /** Unanswered commands, and their bytes. */
+  /** The number of unanswered commands. `pendingBytes` is their size. */
   get pendingCount(): number {
     return this.#pipeline.queue.count;
   }
@@ -149,7 +168,10 @@ export class Connection {
     return this.#pipeline.queue.bytes;
   }
 
-  /** Memory of the unanswered commands and of the handlers. */
+  /**
+   * The memory that this connection holds, in bytes: its unanswered commands, and the data that services keep for it between
+   * commands.
+   */
   get heldBytes(): number {
     let bytes = this.pendingBytes;
     for (const handler of this.handlers) bytes += handler.heldBytes;
@@ -162,8 +184,10 @@ export class Connection {
   }
 
   /**
-   * The error for clients that have not signed in (`NOAUTH …`) or whose tenant has too many connections (`QUOTA …`), or for all
-   * clients while the users are not known (`LOADING …`).
+   * The error with which this client's commands must be refused now, or undefined if there is none:
+   * - `NOAUTH …` if the client has not signed in
+   * - `QUOTA …` if the client's tenant has too many connections
+   * - `LOADING …` while the replica does not know its users
    */
   get signInRefusal(): string | undefined {
     if (this.isAllowedIn)
@@ -175,19 +199,28 @@ export class Connection {
     return (anyCommand && this.#access.refusal("", anyCommand)) ?? NO_AUTH;
   }
 
-  /** Whether the server should stop reading from this client. */
+  /**
+   * Whether the server should stop reading from this client, because too many commands are unanswered or the replica is
+   * overloaded.
+   */
   get isFull(): boolean {
     if (this.#pipeline.isResting) return true;
     return this.pendingCount >= this.#limits.pendingMax || this.pendingBytes >= this.#limits.pendingBytesMax;
   }
 
-  /** Whether the server should read again. Half of the limits, so that reading does not stop and start with every command. */
+  /**
+   * Whether the server should resume reading from this client. For that, the number and the size of the client's unanswered
+   * commands must be at most half of their limits, so that reading does not stop and start with every command.
+   */
   get hasRoom(): boolean {
     if (this.#pipeline.isResting) return false;
     return this.pendingCount * 2 <= this.#limits.pendingMax && this.pendingBytes * 2 <= this.#limits.pendingBytesMax;
   }
 
-  /** Runs a command of the machine. Its words must not change any more. `command` saves a look-up. */
+  /**
+   * Queues a command of the state machine. The caller must not change `words` afterwards. Passing `command` saves the look-up by
+   * name.
+   */
   run(words: Words, answer: Answer, options: RunOptions = NO_OPTIONS, command?: TableEntry): void {
     const entry = new Entry(words, answer, options);
     entry.command = command ?? this.#replica.connections.names.find(words[0]);
@@ -195,14 +228,18 @@ export class Connection {
   }
 
   /**
-   * Answers a command that the server runs itself. Later commands wait until a promise that `make` returns is settled. `words`
-   * count as memory of the connection until then.
+   * Queues a command that the server runs itself, without the state machine. `make` runs the command and returns the reply. If it
+   * returns a promise, later commands wait until the promise is settled. Until then, `words` count towards the connection's
+   * memory.
    */
   local(make: Make, answer: Answer, options: LocalOptions = {}, words: Words = NO_WORDS): void {
     this.#pipeline.add(new Entry(words, answer, NO_OPTIONS, make, options));
   }
 
-  /** Returns false if the secret is wrong. Rejects with a `CommandError` if it cannot be checked now, or at a quota. */
+  /**
+   * Signs the client in with a password or token. Resolves with false if the secret is wrong. Rejects with a `CommandError` if
+   * the secret cannot be checked now, or if the tenant has reached its connection quota.
+   */
   async signIn(user: string | undefined, secret: string): Promise<boolean> {
     const isConfirmed = await this.#access.catchUp();
     const name = await this.#access.signIn(user, secret);
@@ -214,7 +251,10 @@ export class Connection {
     return name !== undefined;
   }
 
-  /** Signs out, and discards all settings and the state of the handlers. Commands that were submitted continue. */
+  /**
+   * Signs out, and discards all settings and the state that services keep for this connection. Commands that were already
+   * submitted continue.
+   */
   reset(): void {
     this.user = undefined;
     this.#countFor("");
@@ -228,13 +268,16 @@ export class Connection {
     return this.#pipeline.lastWriteIndex;
   }
 
-  /** Resolves with the number of other members that have the last write, when it is reached or after the time-out (0: none). */
+  /**
+   * Waits until `members` other members have this connection's last write, or until the time-out (0 means none). Resolves with
+   * the number of other members that have the write.
+   */
   wait(members: number, timeoutMs: number): Promise<number> {
     const { closing: signal, lastWrite: block, lastWriteIndex: index } = this.#pipeline;
     return waitForWitnesses({ replica: this.#replica, block, index, members, timeoutMs, signal });
   }
 
-  /** Answers all commands that have no answer yet, with an error. May be called twice. */
+  /** Closes the connection, and answers all unanswered commands with an error. May be called twice. */
   close(): void {
     this.#counted?.end();
     this.#pipeline.close();
@@ -260,7 +303,7 @@ export class Connection {
     else this.#check(entry, command);
   }
 
-  /** Checks the permission, and replaces secrets by hashes. */
+  /** Checks that the user may run the command, replaces its secrets by hashes, and then passes the command on for execution. */
   #check(entry: Entry, command: TableEntry): void {
     const refused = this.#access.refusal(entry.user, command, entry.words);
     if (refused !== undefined && this.#replica.connections.refusals.take(entry, this.database, refused) === "refuse") {
@@ -298,7 +341,10 @@ export class Connection {
   }
 }
 
-/** A hash in place of the secret would invalidate the signature. */
+/**
+ * Throws a `CommandError` if a signed command contains a plain secret, because replacing the secret by its hash would invalidate
+ * the signature.
+ */
 function checkSignable({ name }: TableEntry, words: Words): void {
   if ((name === "USER.SET" || name === "USER.RULES") && hasPlainSecret(words.map(byteString)))
     throw new CommandError("ERR a signed command cannot contain a secret; send HASH or TOKENHASH, or use quorate call");

@@ -4,83 +4,115 @@ import { heldBytes, type Reply, type TableEntry } from "@quorate/machine";
 import type { Submission, Words } from "../replica-api.ts";
 
 /**
+ * How a command has ended:
  * - `done`: the command was applied, or read.
  * - `refused`: the reply is an error, and the command was not applied.
  * - `indeterminate`: the reply is an error, and it is unknown whether the command was or will be applied.
  */
 export type Ending = "done" | "refused" | "indeterminate";
 
-/** Called once. `index` is the commit that the reply reflects; 0 if there is none. */
+/**
+ * The callback that receives the reply to a command. It is called once. `index` is the commit that the reply reflects; 0 if there
+ * is none.
+ */
 export type Answer = (reply: Reply, ending: Ending, index: CommitIndex) => void;
 
-/** Converts the reply of the machine. */
+/** A function that converts the state machine's reply before the client gets it. */
 export type Finish = (reply: Reply) => Reply;
 
 export interface RunOptions {
-  /** The number of the command in a session. It is applied at most once, and always goes through the log. */
+  /**
+   * The session and sequence number of the command. A command with a session is applied at most once, and always goes through the
+   * log.
+   */
   readonly session?: NonNullable<Submission["session"]>;
   readonly clientSignature?: Uint8Array;
-  /** Log time after which the command must not be applied. Default: shortly after its time-out. */
+  /**
+   * The log time after which the command must not be applied. Default: shortly after the time at which the connection stops
+   * waiting for the command's reply.
+   */
   readonly notAfter?: Millis;
-  /** Read the local state, which may be out of date. Default: the setting of the connection. */
+  /** Whether to read the local state, which may be out of date. Default: the setting of the connection. */
   readonly stale?: boolean;
-  /** Also applies if the command is part of a transaction. */
+  /** Converts the state machine's reply before the client gets it, even if the command is part of a transaction. */
   readonly finish?: Finish;
   /** Called when all earlier commands have started, and before this one does. */
   readonly onStart?: () => void;
 }
 
-/** Runs a command of the server. */
+/** A function that runs a command which the server answers itself, and returns the reply. */
 export type Make = () => Reply | Promise<Reply>;
 
 export interface LocalOptions {
-  /** `answered`: run it after all earlier commands were answered, and before later ones start. */
+  /**
+   * When the server runs a command that it answers itself. With `now`, the default, it does not wait for the connection's earlier
+   * commands. With `answered`, it runs the command after all earlier commands were answered, and before later ones start.
+   */
   readonly when?: "now" | "answered";
-  /** What to do while a handler collects a transaction; default `queue`. A queued command runs after the transaction was applied. */
+  /**
+   * What happens if the command arrives while the connection has an open transaction (after MULTI). With `run`, it runs as it
+   * would outside of a transaction. With `refuse`, it gets an error. With `queue`, the default, it is queued, and runs after the
+   * transaction was applied.
+   */
   readonly inTransaction?: "run" | "queue" | "refuse";
 }
 
-/** A command without an answer. A handler may change its fields before it sends the command. */
+/**
+ * A client's command that has not been answered yet. A service that intercepts the command may change these fields before it
+ * sends the command to the replica.
+ */
 export interface PendingCommand {
   readonly options: RunOptions;
   words: Words;
-  /** The machine runs the command with the permissions of this user; empty: with all. */
+  /** The user with whose permissions the machine runs the command. An empty name has all permissions. */
   user: string;
-  /** The command runs only if that user's sign-in still holds. */
+  /**
+   * The stamp that says against which version of the user database the server has authenticated the client. The state machine
+   * runs the command only if that sign-in is still valid.
+   */
   stamp: SignInStamp | undefined;
-  /** The commit that the answer reflects; 0 if there is none. */
+  /** The index of the last commit in the state from which the command was answered; 0 if there is none. */
   index: CommitIndex;
-  /** Gets the reply of the machine instead of the client, and must call `answer`, `suspend` or `complete`. */
+  /**
+   * If set, this callback gets the state machine's reply, and the reply is not sent to the client. The callback must then call
+   * `answer`, `suspend` or `complete` of the `HandlerPipeline`.
+   */
   onReply: ((reply: Reply) => void) | undefined;
-  /** Called when the answer is decided. That includes a time-out and the end of the connection. */
+  /** Called when the answer to this command is known, even if the command has timed out or its connection has closed. */
   onEnd: (() => void) | undefined;
 }
 
 export class Entry implements PendingCommand {
   next: Entry | undefined;
   words: Words;
-  /** Undefined for unknown commands and for commands of the server. */
+  /** The command's entry in the command table. Undefined for unknown commands and for commands that the server runs itself. */
   command: TableEntry | undefined;
   user = "";
   stamp: SignInStamp | undefined;
   readonly answer: Answer;
   readonly options: RunOptions;
-  /** Set for commands of the server. */
+  /** The function that produces the reply. Set only for commands that the server runs itself. */
   readonly make: Make | undefined;
   readonly local: LocalOptions | undefined;
   readonly bytes: number;
-  /** How the command was submitted: to the log, as a read without the log, or not yet. */
+  /**
+   * How the command was passed to the replica: `log` through the log, `barrier` as a linearizable read without the log, and
+   * `none` if neither has happened.
+   */
   way: "none" | "log" | "barrier" = "none";
   /** Whether the command may change the state. */
   writes = false;
-  /** Monotonic time at which the command is answered with an error. */
+  /** The monotonic time at which the command times out, and is answered with an error. */
   dueAt: Millis = Infinity;
   reply: Reply | undefined;
   ending: Ending = "done";
   index: CommitIndex = 0;
   /**
-   * Whether the order of commands was kept. `suspect`: the command was refused for a reason that may have passed for later ones.
-   * `judging`: the connection waits for one turn to see whether later ones were refused as well.
+   * Whether a failure of this write may have let later writes of the connection overtake it.
+   * - `kept`: no write has overtaken it.
+   * - `suspect`: the write was refused for a temporary reason, so later writes may have been accepted.
+   * - `judging`: the connection waits for one turn of the event loop to see whether the later writes were refused as well.
+   * - `broken`: later writes may be applied without this one. If there are such writes, the connection closes.
    */
   order: "kept" | "suspect" | "judging" | "broken" = "kept";
   onReply: ((reply: Reply) => void) | undefined;

@@ -27,7 +27,7 @@ describe("a refusal", () => {
 
   it("because of what is fetched is true of a lost disk and of a long absence", () => {
     // The core has one reason for both.
-    expect(refusalText("recovering", { commandBytesMax: 100 })).toContain("what it lost or missed");
+    expect(refusalText("recovering", { commandBytesMax: 100 })).toContain("lost or missed data");
   });
 });
 

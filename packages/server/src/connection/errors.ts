@@ -7,21 +7,21 @@ import type { RunOptions } from "./entry.ts";
 
 export type CommandLimit = Pick<MachineConfig, "commandBytesMax">;
 
-/** The command was not applied. */
+/** Returns the error text for a command that the replica has refused, and so has not applied. */
 export function refusalText(reason: RefusalReason, config: CommandLimit): string {
   switch (reason) {
     case "no-quorum":
-      return "NOQUORUM this replica cannot reach a quorum; the command was not applied; ask another replica, or again later";
+      return "NOQUORUM this replica cannot reach a quorum; the command was not applied; ask another replica, or try again later";
     case "recovering":
-      return "NOQUORUM this replica fetches from the others what it lost or missed; the command was not applied; ask another replica";
+      return "NOQUORUM this replica is fetching lost or missed data from the other members; the command was not applied; ask another replica";
     case "diverged":
-      return "NOQUORUM this replica's state is in doubt; the command was not applied; ask another replica";
+      return "NOQUORUM this replica's state may have diverged; the command was not applied; ask another replica";
     case "stopping":
       return "NOQUORUM this replica is stopping; the command was not applied; ask another replica";
     case "removed":
       return "NOQUORUM this replica was removed from the cluster; the command was not applied; ask another replica";
     case "overloaded":
-      return "OVERLOADED this replica has as much to do as it may queue; the command was not applied; send it again later";
+      return "OVERLOADED this replica's command queue is full; the command was not applied; send it again later";
     case "too-large":
       return `ERR the command is larger than the maximum of ${config.commandBytesMax} bytes or ${WORDS_MAX} words; it was not applied; split it`;
     case "bad-command":
@@ -31,12 +31,15 @@ export function refusalText(reason: RefusalReason, config: CommandLimit): string
   }
 }
 
-/** Reasons that do not depend on the command. It may succeed a moment later. */
+/**
+ * Whether the replica has refused a command because of its own current condition, such as a missing quorum. Such a reason does
+ * not depend on the command, so the command may succeed a moment later.
+ */
 export function isPassing(reason: RefusalReason): boolean {
   return ["no-quorum", "recovering", "diverged", "stopping", "removed"].includes(reason);
 }
 
-/** The command may have been applied, or may still be. */
+/** Returns the error text for a command that may have been applied, or may still be applied. */
 export function indeterminateText(why: string, { session }: Pick<RunOptions, "session">): string {
   const todo =
     session === undefined
@@ -47,19 +50,19 @@ export function indeterminateText(why: string, { session }: Pick<RunOptions, "se
 
 export const notInTime = (deadlineMs: number): string => `no answer within ${deadlineMs} ms`;
 
-/** For a read without an answer. */
+/** Returns the error text for a read that got no answer. */
 export const readFailed = (why: string): string =>
   `NOQUORUM ${why}; nothing was changed; ask again, or ask another replica`;
 
-/** For a command that was not submitted before its time was over or its connection ended. */
+/** Returns the error text for a command that timed out, or whose connection closed, before it was submitted. */
 export const neverSent = (why: string): string => `NOQUORUM ${why}; the command was not applied`;
 
 export const NO_AUTH = "NOAUTH Authentication required.";
 
 export const OUT_OF_SPACE =
-  "OOM the disk of this replica is nearly full: commands that add are refused; delete something, or make room";
+  "OOM the disk of this replica is nearly full: commands that add data are refused; delete keys, or free disk space";
 
-/** The error for a command that adds data while the disk is nearly full. */
+/** Returns an error text if the command may add data while the disk is nearly full, and otherwise undefined. */
 export function spaceRefusal(replica: RunningReplica, command: TableEntry, words: Words): string | undefined {
   if (replica.pressure === "none") return undefined;
   const [{ commands }, args] = [replica, words.slice(1).map(byteString)];

@@ -5,23 +5,34 @@ import type { Access } from "../access/access.ts";
 import type { Words } from "../replica-api.ts";
 import type { LocalOptions, Make, PendingCommand } from "./entry.ts";
 
-/** Makes the handler of one connection. */
+/** A function that creates, for one client connection, the object with which a service intercepts that connection's commands. */
 export type HandlerFactory = (context: HandlerContext) => ConnectionHandler;
 
-/** The connection calls `take` and `takeLocal` in the order of the commands. After true, the handler must answer or send. */
+/**
+ * The part of a service that intercepts the commands of one connection. The connection offers each command, in order, to `take`,
+ * or to `takeLocal` if the server runs the command itself. If the method returns true, the handler must answer the command or
+ * send it to the replica.
+ */
 export interface ConnectionHandler {
   /** Memory that the handler keeps between commands. */
   readonly heldBytes: number;
-  /** Whether writes that earlier commands may have caused are unanswered. A linearizable read then follows them through the log. */
+  /**
+   * Whether this handler has itself submitted a write that may still be unanswered. An example is a blocked pop, which the
+   * handler submits again after a client has pushed to the list. While this is true, the connection's linearizable reads go
+   * through the log, so that they are ordered after that write.
+   */
   readonly hasOpenWrites: boolean;
-  /** The connection has checked the arity and the permission, unless the command has the flag `connection`. */
+  /**
+   * Offers a command to the handler, which returns true if it takes over the command. The number of arguments and the user's
+   * permission are already checked, unless the command has the flag `connection`; the handler must check such a command itself.
+   */
   take(pending: PendingCommand, command: TableEntry): boolean;
   takeLocal(pending: PendingCommand, make: Make, options: LocalOptions): boolean;
-  /** A command was refused before it was submitted. */
+  /** Called when a command was refused before it was submitted. */
   refused(): void;
-  /** A command was submitted to the log. */
+  /** Called when a command was submitted to the log. */
   submitted(command: TableEntry, words: Words): void;
-  /** The connection returns to its first state. */
+  /** Called when the connection is reset to its initial state. */
   reset(): void;
 }
 
@@ -31,25 +42,37 @@ export interface HandlerContext {
   readonly pipeline: HandlerPipeline;
 }
 
-/** What a handler may do with a command that it took. The guarantees of `pipeline.ts` hold for all of it. */
+/**
+ * The operations that a service may perform on a client's command that it has intercepted. They all keep the guarantees that
+ * `pipeline.ts` lists, such as answering commands in order.
+ */
 export interface HandlerPipeline {
   /** Whether any connection of the replica has an unanswered write. */
   readonly isReplicaWriting: boolean;
   answer(pending: PendingCommand, reply: Reply): void;
-  /** Answers with an error, and tells all handlers. */
+  /** Answers the command with an error, and tells all handlers of the connection that a command was refused. */
   refuse(pending: PendingCommand, text: string): void;
-  /** Submits the words to the log, or reads without the log. */
+  /** Sends the command to the replica: through the log or, for most reads, without the log. */
   send(pending: PendingCommand, command: TableEntry): void;
-  /** No later command starts before this one has its answer. */
+  /** Keeps later commands from starting until this command has its answer. */
   holdLater(pending: PendingCommand): void;
-  /** Calls `start` when all earlier commands are answered. No later command starts before. */
+  /** Calls `start` when all earlier commands are answered. Later commands do not start until then. */
   afterEarlier(pending: PendingCommand, start: () => void): void;
-  /** The command has had no effect so far, and waits without a time-out. */
+  /** Takes a command out of processing, and lets it wait without a time-out. The command must have had no effect so far. */
   suspend(pending: PendingCommand): void;
-  /** Sends a suspended command with a new time-out. `isStale`: the command is a read, and the local state is new enough. */
+  /**
+   * Sends a command to the replica after `suspend` has made it wait, and starts a new time-out. Set `isStale` if the command is a
+   * read and the local state is new enough to answer it.
+   */
   resume(pending: PendingCommand, command: TableEntry, isStale: boolean): void;
-  /** The command was applied. Runs the steps in order without a time-out, awaits their promises, and then answers. */
+  /**
+   * Finishes a command that was applied, but needs more work in the server. Calls the functions in `steps` in order, without a
+   * time-out, and awaits any promise that they return. Then answers with `reply`.
+   */
   complete(pending: PendingCommand, steps: readonly (() => unknown)[], reply: Reply): void;
-  /** The error text for an exception of a server's command. Reports the exception if it is a defect. */
+  /**
+   * Returns the error text for an exception from a command that the server runs itself. Reports the exception as a defect unless
+   * it is a `CommandError`.
+   */
   failureText(error: unknown): string;
 }

@@ -9,7 +9,7 @@ export class NameTable<T> {
   readonly #byHash = new Map<number, Named<T>[]>();
   #longest = 0;
 
-  /** Names are ASCII. */
+  /** Builds the table. The names must be ASCII. */
   constructor(entries: Iterable<readonly [name: string, value: T]>) {
     for (const [text, value] of entries) {
       const name = Uint8Array.from(text.toLowerCase(), (character) => character.charCodeAt(0));
@@ -29,7 +29,7 @@ export class NameTable<T> {
   }
 }
 
-/** Equal for words that differ only in case. */
+/** Returns a hash that is equal for words that differ only in case. */
 function hashOf(word: Uint8Array): number {
   let hash = word.length;
   for (let at = 0; at < word.length; at++) hash = (Math.imul(hash, 31) + (word[at]! | 0x20)) | 0;

@@ -6,9 +6,9 @@
 // - A read that follows an unanswered write goes through the log, behind that write. The same holds while a handler has open
 //   writes, such as a blocking command that a write of this connection has woken.
 // - A write that follows an unanswered read is submitted after the read was answered.
-// - No read overtakes an earlier command on a faster way. Its reply would wait in memory, where no limit counts it.
+// - No read overtakes an earlier command by a faster path. Otherwise its reply would wait in memory, where no limit counts it.
 // - A command without a reply in time gets an error that says whether it may have been applied. Large commands extend that time.
-// - If it is unknown whether a command was applied, and later ones were already submitted, the connection ends after the error.
+// - If it is unknown whether a command was applied, and later ones were already submitted, the connection closes after the error.
 
 import { performance } from "node:perf_hooks";
 import type { BlockRef, CommitIndex } from "@quorate/core";
@@ -22,7 +22,7 @@ import {
   type Reply,
   type TableEntry,
 } from "@quorate/machine";
-import { speaksFor } from "../access/guarded.ts";
+import { speaksFor } from "../access/signed-command-mode.ts";
 import { type Outcome, PAUSE_MS_MAX, type Words } from "../replica-api.ts";
 import type { RunningReplica } from "../running-replica.ts";
 import type { Ending, Entry, Make } from "./entry.ts";
@@ -31,23 +31,35 @@ import type { ConnectionHandler, HandlerPipeline } from "./extension.ts";
 import { EntryQueue } from "./queue.ts";
 import type { SharedByConnections } from "./shared.ts";
 
-/** An overloaded replica reads no more commands of the connection for so long, and longer while it stays overloaded. */
+/**
+ * The first pause in reading a connection's commands when the replica is overloaded. The pause doubles while the overload lasts,
+ * up to `REST_MS_MAX`.
+ */
 const REST_MS_MIN = 20;
 const REST_MS_MAX = 1000;
 
-/** A command may be applied so much later than its client waits, because clocks differ and blocks take time. */
+/**
+ * How long after its client's time-out a command may still be applied. The margin is needed because the members' clocks differ,
+ * and committing a command takes time.
+ */
 const GRACE_MS = 5000;
-/** A command in parts has so much more time for each block that it fills. */
+/**
+ * The time by which the time-out of a large command is extended for each block that it fills. A command that is too large for one
+ * block goes into the log in parts.
+ */
 const BLOCK_MS = 1000;
 
-/** Whether the next command may start. In all states but `open`, `entry` is the last started command, and later ones wait. */
+/**
+ * The state of a connection's pipeline, which determines whether the next command may start. It may only in the state `open`. In
+ * the other states, `entry` is the last started command, and later commands wait.
+ */
 type State =
   | { readonly kind: "open" }
-  /** Until the earlier reads have their replies. */
+  /** The write `entry` waits until the connection's earlier reads have their replies. */
   | { readonly kind: "behind-reads"; readonly entry: Entry; proceed(): void }
-  /** Until all earlier commands are answered. */
+  /** The command `entry` waits until all earlier commands of the connection are answered. */
   | { readonly kind: "behind-all"; readonly entry: Entry; proceed(): void }
-  /** Until `entry` has its reply. */
+  /** Later commands of the connection wait until the command `entry` has its reply. */
   | { readonly kind: "holding"; readonly entry: Entry };
 
 const OPEN: State = { kind: "open" };
@@ -55,9 +67,12 @@ const OPEN: State = { kind: "open" };
 export interface PipelineOptions {
   readonly replica: RunningReplica;
   readonly deadlineMs: number;
-  /** Read for each command. */
+  /** The current settings of the connection. The pipeline reads them again for each command. */
   readonly settings: { readonly database: number; readonly stale: boolean; readonly hasKeyUser: boolean };
-  /** Called for each command when its turn has come. */
+  /**
+   * Starts to execute one command of the connection. The pipeline calls it for each command in the order of arrival, as soon as
+   * the command no longer has to wait for earlier ones.
+   */
   start(entry: Entry): void;
   onRested(): void;
   onDefect(error: unknown): void;
@@ -69,19 +84,25 @@ const failed = (text: string): Reply => ({ kind: "error", text });
 export class Pipeline implements HandlerPipeline {
   readonly queue: EntryQueue = new EntryQueue();
   handlers: readonly ConnectionHandler[] = [];
-  /** The commit that the last answer reflects; 0 if there was none. */
+  /** The index of the last commit in the state from which this connection's latest answer was computed; 0 if there is none. */
   lastIndex: CommitIndex = 0;
   lastWrite: BlockRef | "none" | "unknown" = "none";
-  /** The commit that has ordered that block. */
+  /** The commit that contains this connection's last write; 0 if there was none. */
   lastWriteIndex: CommitIndex = 0;
   isClosed = false;
   readonly #options: PipelineOptions;
   readonly #replica: RunningReplica;
   readonly #shared: SharedByConnections;
-  /** Made at its first use: it takes longer than a command, and some servers make a connection for each command. */
+  /**
+   * The controller of the signal that is aborted when the connection closes. It is created on first use, because creating it
+   * takes longer than running a command, and some servers make a connection for each command.
+   */
   #closing: AbortController | undefined;
   #state = OPEN;
-  /** Tasks of this connection in the shared `WorkQueue`. No command starts while there is one. */
+  /**
+   * The number of this connection's unfinished tasks, such as stale reads, in the `WorkQueue` that all connections share. No
+   * command starts while it is above 0.
+   */
   #tasks = 0;
   #openReads = 0;
   #openWrites = 0;
@@ -97,12 +118,15 @@ export class Pipeline implements HandlerPipeline {
     this.#shared = options.replica.connections;
   }
 
-  /** Whether the replica has no time for further commands. `onRested` is called when it has. */
+  /**
+   * Whether the server should pause reading from this connection, because the replica is too busy for further commands.
+   * `onRested` is called when the pause ends.
+   */
   get isResting(): boolean {
     return this.#resting !== undefined || this.#tasks > 0;
   }
 
-  /** Aborted when the connection ends. */
+  /** A signal that is aborted when the connection closes. */
   get closing(): AbortSignal {
     if (this.isClosed) return AbortSignal.abort();
     this.#closing ??= new AbortController();
@@ -194,7 +218,10 @@ export class Pipeline implements HandlerPipeline {
     this.#schedule(entry, [...steps, () => this.#settle(entry, reply)]);
   }
 
-  /** Answers with the reply of a command of the server. */
+  /**
+   * Runs a command that the server answers without the state machine: calls the function `make` when it is the command's turn,
+   * and sends its result to the client as the reply.
+   */
   make(entry: Entry, make: Make): void {
     const settle = (reply: Reply): void => this.#settle(entry, reply);
     const step = (): void => {
@@ -209,11 +236,14 @@ export class Pipeline implements HandlerPipeline {
     this.#schedule(entry, [step]);
   }
 
-  /** Later commands wait until the promise is settled. If it rejects, the command is refused. */
+  /**
+   * Makes the command `entry` wait for a promise, and then passes the promise's result to `use`. Later commands of the connection
+   * do not start until then. If the promise rejects, the command is refused.
+   */
   await<T>(entry: Entry, promise: Promise<T>, use: (value: T) => void): void {
     this.holdLater(entry);
     const end = (proceed: () => void): void => {
-      // The command may have been answered because its time was over or the connection ended.
+      // The command may already have been answered, because it timed out or the connection closed.
       if (entry.reply !== undefined) return;
       this.#state = OPEN;
       proceed();
@@ -228,10 +258,13 @@ export class Pipeline implements HandlerPipeline {
   failureText(error: unknown): string {
     if (error instanceof CommandError) return error.reply;
     this.#options.onDefect(error);
-    return "ERR an internal error; the command was not applied";
+    return "ERR internal error; the command was not applied";
   }
 
-  /** Starts and answers commands as far as possible. */
+  /**
+   * Starts the connection's queued commands and delivers the answers that are ready, until neither is possible any more. A call
+   * during another call does nothing.
+   */
   #turn(): void {
     if (this.#isTurning) return;
     this.#isTurning = true;
@@ -262,7 +295,12 @@ export class Pipeline implements HandlerPipeline {
     return false;
   }
 
-  /** A signed read must not enter the log when the server repeats it, and a guarded cluster refuses other reads there. */
+  /**
+   * Whether a read may be sent through the log. It may not in two cases:
+   * - The client has signed the read. The server may repeat a read, and a signed command must not enter the log again.
+   * - The cluster is in signed-command mode, and the user is not bound to this member. The state machine would refuse the
+   *   unsigned read.
+   */
   #mayLog({ options, user }: Entry): boolean {
     return options.clientSignature === undefined && speaksFor(this.#replica, user);
   }
@@ -273,7 +311,10 @@ export class Pipeline implements HandlerPipeline {
     ]);
   }
 
-  /** The earlier commands have deadlines of their own, so that of the read begins afterwards. */
+  /**
+   * Holds a read back until all earlier commands of the connection are answered, and then sends it to the replica. The read's
+   * time-out starts only then. The wait before that is still bounded, because the earlier commands have their own time-outs.
+   */
   #readBehindAll(entry: Entry, command: TableEntry): void {
     const before = this.#state;
     this.suspend(entry);
@@ -329,8 +370,9 @@ export class Pipeline implements HandlerPipeline {
   }
 
   /**
-   * Runs the steps of a command now, or in later turns if the replica is busy with such work. Later commands wait for them.
-   * If a step returns a promise, the next step waits for it.
+   * Calls the functions in `steps` in order: now, or in later turns of the event loop if the `WorkQueue` of all connections is
+   * busy. If a function returns a promise, the next one waits for it. The connection's later commands wait until all the
+   * functions are done.
    */
   #schedule(entry: Entry, steps: readonly (() => unknown)[]): void {
     let at = 0;
@@ -354,7 +396,10 @@ export class Pipeline implements HandlerPipeline {
     isLate = true;
   }
 
-  /** The barrier may have brought the commit that ends the sign-in. */
+  /**
+   * Handles the outcome of a linearizable read. Checks again that the client is still signed in, because the replica may have
+   * applied a commit that ends the sign-in while the read waited.
+   */
   #receiveRead(entry: Entry, outcome: Outcome): void {
     const { stamp, user } = entry;
     const isOutdated = outcome.kind === "reply" && stamp !== undefined && !this.#replica.holdsSignIn(user, stamp);
@@ -389,7 +434,10 @@ export class Pipeline implements HandlerPipeline {
     this.#turn();
   }
 
-  /** To read and refuse commands as fast as they come would take the time that the accepted ones need. */
+  /**
+   * Pauses reading from the connection during an overload. Reading and refusing commands as fast as they arrive would take the
+   * time that the accepted commands need.
+   */
   #rest(): void {
     if (this.#resting !== undefined) return;
     this.#resting = setTimeout(() => {
@@ -409,7 +457,7 @@ export class Pipeline implements HandlerPipeline {
     }
   }
 
-  /** Decides the answer. `#deliver` sends it when all earlier ones are sent. */
+  /** Sets the answer of a command. `#deliver` sends it after all earlier answers. */
   #settle(entry: Entry, reply: Reply, ending: Ending = reply.kind === "error" ? "refused" : "done"): void {
     entry.reply = reply;
     entry.ending = ending;
@@ -450,7 +498,11 @@ export class Pipeline implements HandlerPipeline {
     return true;
   }
 
-  /** Decides whether the order of commands was kept. Returns false if that needs another turn. */
+  /**
+   * Finds out, after the write `entry` has failed, whether later writes of the same connection may still be applied, which would
+   * break the order of the client's commands. Stores the result in `entry.order`. Returns false if the result is not known until
+   * the next turn of the event loop.
+   */
   #checkOrder(entry: Entry): boolean {
     if (entry.order === "judging") return false;
     if (!this.#laterGoThrough(entry)) entry.order = "kept";
@@ -466,7 +518,10 @@ export class Pipeline implements HandlerPipeline {
     return true;
   }
 
-  /** Whether later writes were submitted and not refused. */
+  /**
+   * Whether a write that the connection has sent after the given command may still take effect, because it was submitted to the
+   * log and has not been refused.
+   */
   #laterGoThrough({ next }: Entry): boolean {
     if (next === undefined) return false;
     for (const later of this.queue.started(next)) {

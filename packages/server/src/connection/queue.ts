@@ -2,12 +2,12 @@
 import type { Entry } from "./entry.ts";
 
 export class EntryQueue {
-  /** Number and memory of the commands. */
+  /** The number of queued commands. `bytes` is the memory that they use. */
   count = 0;
   bytes = 0;
   #head: Entry | undefined;
   #tail: Entry | undefined;
-  /** The first command that has not been started. */
+  /** The oldest command in the queue that has not been started yet, if there is one. */
   #parked: Entry | undefined;
 
   get head(): Entry | undefined {
@@ -30,7 +30,7 @@ export class EntryQueue {
     return entry;
   }
 
-  /** Removes the first command, which must have been started. */
+  /** Removes the first command from the queue. `startNext` must already have returned that command. */
   shift(): void {
     const entry = this.#head!;
     this.#head = entry.next;
@@ -39,7 +39,7 @@ export class EntryQueue {
     this.bytes -= entry.bytes;
   }
 
-  /** The started commands, from this one on. */
+  /** Yields the connection's queued commands whose execution has started, in order, beginning with `from`. */
   *started(from: Entry | undefined = this.#head): Iterable<Entry> {
     for (let entry = from; entry !== undefined && entry !== this.#parked; entry = entry.next) yield entry;
   }

@@ -1,9 +1,10 @@
-// Tells the audit log of the commands that a server refuses for lack of a permission. The state machine never sees those.
+// Reports to the audit log the commands that a server refuses for lack of a permission. The state machine never sees those
+// commands.
 //
 // A report has the name of the command and at most one further word, so no secret enters the log. A report is sent once, and is
 // lost without a quorum.
 //
-// In a guarded cluster, a member reports only for its own users. The signed command of a key user goes to the log instead, where
+// In signed-command mode, a member reports only for its own users. The signed command of a key user goes to the log instead, where
 // the machine refuses and records it.
 import {
   type Attempt,
@@ -18,11 +19,14 @@ import {
   REPORT_REFUSAL,
   utf8,
 } from "@quorate/machine";
-import { speaksFor } from "../access/guarded.ts";
+import { speaksFor } from "../access/signed-command-mode.ts";
 import type { ReplicaApi } from "../replica-api.ts";
 import type { Entry } from "./entry.ts";
 
-/** Longer than any key. */
+/**
+ * The length to which each word of a refused command is cut before the command is compared with the audit rules. It is longer
+ * than any key.
+ */
 const WORD_BYTES_MAX = 2048;
 const WORDS_MAX = 1024;
 const REPORT_MS = 10_000;
@@ -30,14 +34,21 @@ const REPORT_MS = 10_000;
 export class Refusals {
   readonly #replica: ReplicaApi;
   #window = 0;
-  /** Reports in this window, by user. */
+  /** For each user, the number of refused commands that were reported to the audit log in the current time window. */
   readonly #counts = new Map<string, number>();
 
   constructor(replica: ReplicaApi) {
     this.#replica = replica;
   }
 
-  /** For a command of the machine. Only administration and writes to keys with a rule are reported. */
+  /**
+   * Handles a command that the server has found to lack a permission, and returns what the caller must do with it. If it is an
+   * administrative command, or a write to a key with an audit rule, the refusal is reported to the audit log.
+   *
+   * Normally the result is `refuse`. It is `submit` if the command is signed and this member may not act in the user's name, and
+   * so cannot report the refusal itself. The caller must then submit the command, so that the state machine refuses it and
+   * records that refusal.
+   */
   take({ options, user, words }: Entry, database: number, refusal: string): "refuse" | "submit" {
     if (!this.#isDue(user, refusal)) return "refuse";
     const short = words.slice(0, WORDS_MAX).map((word) => byteString(word.subarray(0, WORD_BYTES_MAX)));
@@ -68,7 +79,11 @@ export class Refusals {
     this.#counts.set(user, (this.#counts.get(user) ?? 0) + 1);
   }
 
-  /** Clients that have not signed in cause no write. */
+  /**
+   * Whether a refused command may be reported to the audit log. The error must be `NOPERM`, and the user must have fewer than
+   * `REFUSALS_MAX` reports in the current time window. Clients that have not signed in are not reported, so that they cannot
+   * cause writes to the log.
+   */
   #isDue(user: string, refusal: string): boolean {
     if (user === "" || !refusal.startsWith("NOPERM")) return false;
     const window = Math.floor(this.#replica.now() / REFUSAL_WINDOW_MS);

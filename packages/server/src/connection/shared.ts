@@ -9,19 +9,22 @@ import { Refusals } from "./refusals.ts";
 import { WorkQueue } from "./work-queue.ts";
 
 export class SharedByConnections {
-  /** For commands that the engine does not run: those of servers, and stale reads. */
+  /** The queue for commands that the engine does not run: commands that servers answer themselves, and stale reads. */
   readonly work: WorkQueue = new WorkQueue();
   readonly ofTenants: TenantConnections = new TenantConnections();
   readonly handlerFactories: readonly HandlerFactory[];
   readonly refusals: Refusals;
   readonly signedCommands: SignedCommands;
-  /** Writes without an answer. */
+  /** The number of unanswered writes, over all connections. */
   openWrites = 0;
   readonly #replica: AccessHost;
   #trustedAccess: Access | undefined;
   #named: { readonly commands: CommandTable; readonly names: NameTable<TableEntry> } | undefined;
 
-  /** The replica must already have its `commands` and `changes`. */
+  /**
+   * Creates the objects that all connections of a replica share. The replica's properties `commands` and `changes` must already
+   * be set.
+   */
   constructor(replica: AccessHost, handlerFactories: readonly HandlerFactory[]) {
     this.#replica = replica;
     this.refusals = new Refusals(replica);
@@ -35,7 +38,10 @@ export class SharedByConnections {
     return this.#named.names;
   }
 
-  /** For code that holds the replica. It needs no sign-in. Passwords are still replaced by hashes before they reach the log. */
+  /**
+   * The access control for callers in the same process, such as `call`. It needs no sign-in and refuses nothing, but still
+   * replaces passwords by hashes before they reach the log.
+   */
   get trustedAccess(): Access {
     this.#trustedAccess ??= trusting(createAccess(this.#replica));
     return this.#trustedAccess;

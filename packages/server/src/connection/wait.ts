@@ -1,25 +1,32 @@
-// Counts the other members that have a block. It checks what they report by themselves, after each commit and at
-// intervals.
+// Waits until enough other members have a block. It sends no requests: it checks what the members report anyway, after each
+// commit and at intervals.
 import type { BlockRef, CommitIndex } from "@quorate/core";
 import type { RunningReplica } from "../running-replica.ts";
 
 const LOOK_EVERY_MS = 20;
-/** The longest time that a timer can take. */
+/** The longest delay that `setTimeout` accepts. */
 const TIMER_MS_MAX = 2 ** 31 - 1;
 
 export interface WaitOptions {
   readonly replica: RunningReplica;
-  /** The last write. `none`: nothing was written, so all connected members count. `unknown`: no member counts. */
+  /**
+   * The block that contains the connection's last write, which WAIT expects other members to have. With `none`, the connection
+   * has written nothing, so all connected members count as having the write. With `unknown`, the outcome of the write is not
+   * known, so no member counts.
+   */
   readonly block: BlockRef | "none" | "unknown";
-  /** The commit that has ordered that block. */
+  /** The commit that contains the block with the connection's last write. */
   readonly index: CommitIndex;
   readonly members: number;
-  /** 0: no time-out. */
+  /** The longest time to wait; 0 means no time-out. */
   readonly timeoutMs: number;
   readonly signal: AbortSignal;
 }
 
-/** Resolves with the number of members when it is large enough, after the time-out, or when the signal is aborted. */
+/**
+ * Waits until `members` other members have `block`, the block that contains the connection's last write. The wait also ends if
+ * the time-out passes or the signal is aborted. Resolves with the number of other members that have the block.
+ */
 export function waitForWitnesses({ replica, block, index, members, timeoutMs, signal }: WaitOptions): Promise<number> {
   const count = (): number => {
     if (block === "unknown") return 0;

@@ -1,18 +1,24 @@
-// Runs work of a server for a limited time in each turn of the event loop, so that clients cannot keep a replica from consensus.
-// Normally a task runs at once, and ends before `add` returns.
+// Runs work of a server for a limited time in each turn of the event loop, so that clients cannot starve the replica's consensus.
+// Normally a task runs immediately, and ends before `add` returns.
 import { performance } from "node:perf_hooks";
 
-/** For tasks that must run in order. Their sources do not wait for them, so the queue needs limits. */
+/**
+ * The options of a queue whose tasks must run in order. The code that adds such tasks does not wait for them, so only these
+ * limits keep the queue from growing without bound.
+ */
 export interface OrderedOptions {
-  /** Size of the waiting work. */
+  /** The maximum memory of the waiting tasks. */
   readonly bytesMax: number;
-  /** The time that it may take in one turn, if the rest of the last turn has taken `othersMs`. */
+  /** Returns how long the tasks may run in one turn of the event loop, given that other work took `othersMs` in the last turn. */
   turnMs(othersMs: number): number;
-  /** How long work may wait without interruption. */
+  /**
+   * The longest time for which the queue may have waiting tasks without becoming empty. After that time, it drops all waiting
+   * tasks and calls `overflowed`.
+   */
   readonly behindMsMax: number;
-  /** A limit was exceeded, and all waiting work was dropped. */
+  /** Called after the queue has dropped all waiting tasks, because it has exceeded `bytesMax` or `behindMsMax`. */
   overflowed(): void;
-  /** No work waits any more. */
+  /** Called when the queue has become empty. */
   drained(): void;
 }
 
@@ -22,12 +28,12 @@ interface Task {
 }
 
 export const TURN_MS_MAX = 50;
-/** Memory of a task besides its data, roughly. */
+/** The approximate memory of a task, not counting its data. */
 const TASK_BYTES = 256;
 
 export class WorkQueue {
   readonly #ordered: OrderedOptions | undefined;
-  /** Oldest first. */
+  /** The waiting tasks, oldest first. */
   readonly #tasks = new Set<Task>();
   #bytes = 0;
   #usedMs = 0;
@@ -36,7 +42,7 @@ export class WorkQueue {
   #turnStart = 0;
   #nextTurn: NodeJS.Immediate | undefined;
 
-  /** Without `ordered`, long tasks take turns. */
+  /** Creates a queue. With `ordered`, tasks finish in the order in which they were added. Without it, long tasks take turns. */
   constructor(ordered?: OrderedOptions) {
     this.#ordered = ordered;
   }
@@ -49,7 +55,10 @@ export class WorkQueue {
     return this.#ordered?.turnMs(this.#othersMs) ?? TURN_MS_MAX;
   }
 
-  /** Each step must be short. `bytes` is the memory that the steps hold. */
+  /**
+   * Adds a task, and starts it immediately if no other task waits. The task is an iterator: each call of `steps.next()` must do
+   * only a short piece of its work. `bytes` is the memory that the task holds.
+   */
   add(steps: Iterator<undefined, void>, bytes = 0): void {
     this.#nextTurn ??= setImmediate(this.#continue);
     if (!this.isBehind) {
@@ -88,7 +97,10 @@ export class WorkQueue {
     else if (performance.now() - this.#behindSince > (this.#ordered?.behindMsMax ?? Infinity)) this.#overflow();
   };
 
-  /** Returns whether the steps ended within the time of this turn. */
+  /**
+   * Advances a task's iterator until the task is done or the time for this turn of the event loop is used up. Returns whether the
+   * task is done.
+   */
   #run(steps: Iterator<undefined, void>): boolean {
     const start = performance.now() - this.#usedMs;
     let isDone = false;

@@ -30,7 +30,10 @@ async function start(options: AccessOptions = {}): Promise<Fixture> {
 
 const bytes = (text: string): Words => text.split(" ").map((word) => Buffer.from(word));
 
-/** Replaces the secrets and submits the command, as a server does. */
+/**
+ * Runs a command as a server does, and resolves with its outcome. It first passes the command through `access.seal`, which
+ * replaces secrets such as passwords by their hashes, and then submits it to the replica.
+ */
 async function run({ replica, access }: Fixture, text: string): Promise<Outcome> {
   const words = await access.seal(bytes(text));
   return new Promise((answer) => {

@@ -56,16 +56,22 @@ export const BEHAVIOURS = [
 ] as const;
 export type Behaviour = (typeof BEHAVIOURS)[number];
 
-/** What all Byzantine members of a cluster share. */
+/**
+ * The state that all Byzantine members of a simulated cluster share: the kinds of misbehaviour that they use, their random number
+ * generator, and counters of what they have done.
+ */
 export class Coalition {
   readonly rng: Rng;
   readonly members: readonly AuthorIndex[];
   readonly behaviours: ReadonlySet<Behaviour>;
-  /** Second blocks that got a certificate; then the first one of the round cannot get one. */
+  /**
+   * The number of equivocations in which the Byzantine member's second block of the round got a certificate. Its first block of
+   * that round then cannot get one.
+   */
   twins = 0;
-  /** Frames that were changed, withheld, delayed or added, by behaviour. */
+  /** The number of frames that the Byzantine member has changed, withheld, delayed or added, for each kind of misbehaviour. */
   readonly acts: Map<Behaviour, number> = new Map();
-  /** Share of the rounds in which a member begins to act. */
+  /** The probability, per round, that a Byzantine member begins a phase of misbehaviour. */
   readonly rate: number;
 
   constructor(rng: Rng, members: readonly AuthorIndex[], behaviours: Iterable<Behaviour>) {
@@ -87,7 +93,10 @@ export interface Delayed {
   readonly delay: number;
 }
 
-/** A second block that the member proposes in a round, with the signatures of other members. */
+/**
+ * The second, conflicting block that an equivocating member proposes in a round, with the signatures that it has collected for
+ * that block.
+ */
 interface Twin {
   readonly block: Block;
   readonly digest: Uint8Array;
@@ -97,13 +106,16 @@ interface Twin {
 interface AdversaryOptions {
   readonly coalition: Coalition;
   readonly committee: Committee;
-  /** Signs for this member only. */
+  /** The cryptography of this member. It can sign only with this member's key. */
   readonly crypto: Crypto;
   readonly self: AuthorIndex;
   readonly send: (to: AuthorIndex, frame: Uint8Array) => void;
 }
 
-/** Frames of one burst. */
+/**
+ * The number of old certificates, or of expensive requests, that the Byzantine member sends to another member at once when it
+ * floods that member.
+ */
 const BURST = 12;
 
 export class Adversary {
@@ -113,17 +125,23 @@ export class Adversary {
   readonly #self: AuthorIndex;
   readonly #send: AdversaryOptions["send"];
   #twin: Twin | undefined;
-  /** The newest own proposal, and the one before. */
+  /** This member's newest proposal. `#previous` is the proposal before it. */
   #newest: Block | undefined;
   #previous: Block | undefined;
-  /** By round: blocks that later own ones name in place of the real ones. */
+  /**
+   * Forged versions of this Byzantine member's own blocks, by round. Its next block references the forged version instead of the
+   * real one.
+   */
   readonly #forged = new Map<Round, Uint8Array>();
-  /** The members that receive the second block before the first one. */
+  /** For each member, whether it receives the second block of this member's current equivocation before the original block. */
   #isVictim: readonly boolean[] = [];
   readonly #seen: Uint8Array[] = [];
-  /** The digests of the newest proposals of other members. */
+  /**
+   * The digests of the other members' proposals that this Byzantine member has signed most recently, newest first. Each signature
+   * covers a list of digests, and the member uses these old ones to make the lists of its later signatures needlessly long.
+   */
   #signed: readonly Uint8Array[] = [];
-  /** Round of the newest own block, and the last round in which this member acts. */
+  /** The round of this member's newest block. `#until` is the last round of its current phase of misbehaviour. */
   #round: Round = 0;
   #until: Round = 0;
   #oldCertificates: readonly (readonly Uint8Array[])[] = [];
@@ -136,7 +154,10 @@ export class Adversary {
     this.#send = send;
   }
 
-  /** Sends frames that answer nothing. `records` is the log of the runtime. */
+  /**
+   * Sends unsolicited frames to a random member: old blocks again, expensive requests, or a false report that the blocks for a
+   * catch-up have been deleted. `records` is the block log of this Byzantine member, from which it takes the old blocks.
+   */
   attack(records: readonly { readonly bytes: Uint8Array }[]): void {
     const { rng } = this.#coalition;
     const members = this.#committee.members.length;
@@ -154,19 +175,19 @@ export class Adversary {
       this.#send(to, encodeMessage({ kind: SYNC_DONE, outcome: GONE, position: 0 }));
   }
 
-  /** Takes a frame that the runtime sends. Returns what is sent instead. */
+  /** Intercepts a frame that the runtime sends, and returns the frames that are sent instead, each with its delay. */
   outgoing(to: AuthorIndex, frame: Uint8Array): readonly Delayed[] {
     const { rng } = this.#coalition;
     const delay = this.#coalition.does("delay", 0.3) ? rng.pick([1, 10, 100]) * rng.next() : 0;
     if (this.#coalition.does("silent")) return [];
-    // Not with every frame: the answers of another Byzantine member would multiply without end.
+    // Flood only with proposals. With every frame, the answers of another Byzantine member would multiply without end.
     if (isProposal(frame) && this.#coalition.does("flood", 0.5)) this.#flood(to);
     if (isProposal(frame)) this.#begin(new Block(frame, this.#committee.members.length));
     const isActing = this.#round <= this.#until;
     const isForking = isActing && (this.#coalition.does("equivocate", 0.9) || this.#coalition.does("forge", 0.5));
     if (isProposal(frame) && isForking) return this.#fork(to, frame);
     if (isStripped(frame) && this.#coalition.does("forge")) return [{ frame: this.#forge(frame), delay }];
-    // A false certificate ends the influence of its member.
+    // This is rare, because the receiver ignores a member after an invalid certificate.
     if (frame[0] === BLOCK_KIND && !isProposal(frame) && !isStripped(frame) && this.#coalition.does("forge", 0.02))
       return [
         { frame: borrowedCertificate(this.#crypto, frame, this.#committee.members.length, rng.chance(0.5)), delay },
@@ -180,7 +201,10 @@ export class Adversary {
     return [{ frame: frame[0] === BLOCK_KIND ? frame : this.#misreport(frame), delay }];
   }
 
-  /** Acts for some rounds at a time. A member that always does would lose its slots, and with them its influence. */
+  /**
+   * Records a new proposal of this member, and may begin a phase of misbehaviour that lasts a few rounds. The phases are short
+   * because a member that always misbehaved would lose its slots, and could then no longer influence the order of commits.
+   */
   #begin(proposal: Block): void {
     const { rate, rng } = this.#coalition;
     const { round } = proposal;
@@ -191,7 +215,10 @@ export class Adversary {
     if (round > this.#until && rng.chance(rate)) this.#until = round + rng.integer(4);
   }
 
-  /** Looks at a frame, and returns whether the runtime gets it. */
+  /**
+   * Lets the Byzantine member's attacks react to a frame that the member has received, for example by collecting a signature.
+   * Returns whether the frame is also passed to the member's runtime, which is always the case.
+   */
   incoming(from: AuthorIndex, frame: Uint8Array): boolean {
     if (this.#coalition.behaviours.has("silent")) return true;
     if (this.#seen.length < 50) this.#seen.push(frame);
@@ -215,7 +242,10 @@ export class Adversary {
     this.#signed = [digest, ...this.#signed.slice(0, BURST)];
   }
 
-  /** Proposes and signs the next block of an honest author before that author does. */
+  /**
+   * Forges the next proposal of the honest author of `proposal`, before that author has made it. Sends the forged proposal to all
+   * other members, together with this Byzantine member's signature for it.
+   */
   #impersonate(proposal: Block): void {
     const { members } = this.#committee;
     const forged = impersonation(this.#crypto, proposal, this.#committee);
@@ -238,7 +268,10 @@ export class Adversary {
     for (const member of this.#committee.members.keys()) if (member !== this.#self) this.#send(member, message);
   }
 
-  /** Shows some members another block of the round first. */
+  /**
+   * Equivocates. Returns the frames to send to `to` in place of the proposal in `frame`. Some members get a conflicting block of
+   * the same round first, and the others get the original first. Usually the other block follows.
+   */
   #fork(to: AuthorIndex, frame: Uint8Array): readonly Delayed[] {
     const { rng } = this.#coalition;
     const members = this.#committee.members.length;
@@ -257,7 +290,14 @@ export class Adversary {
     return shown;
   }
 
-  /** Another stamp; fewer parents; another previous block; or the author leaves out its previous block, openly or not. */
+  /**
+   * Changes a copy of this member's proposal into a conflicting block of the same round, by altering its time stamp. At random,
+   * it also makes one of these changes:
+   *
+   * - It removes parents.
+   * - It references a forged version of the member's previous block.
+   * - It drops the reference to that previous block, with or without setting the flag `recovered`, which announces such a gap.
+   */
   #changeBlock(bytes: Uint8Array): Uint8Array {
     const { rng } = this.#coalition;
     bytes[16]! ^= 1;
@@ -282,20 +322,27 @@ export class Adversary {
     return bytes;
   }
 
-  /** What is sent in place of a block that needs no signatures of its own. */
+  /**
+   * Returns a forged block to send in place of `frame`, or sometimes `frame` unchanged. `frame` is a block that is sent without
+   * its own certificate, because the receiver can verify it through the certificate of its author's next block.
+   */
   #forge(frame: Uint8Array): Uint8Array {
     const forged = frame[2] === this.#self ? this.#forged.get(readWord(frame, 8)) : undefined;
     return forged ?? (this.#coalition.rng.chance(0.1) ? otherBlock(frame) : frame);
   }
 
-  /** Collects signatures for the twin. With enough of them, all members get it. */
+  /**
+   * Collects a member's signature for the second of two conflicting blocks that this Byzantine member has proposed for one round.
+   * Once a quorum has signed, it sends that block with its certificate to most members. Before that, it occasionally sends the
+   * block with a forged certificate.
+   */
   #countForTwin(from: AuthorIndex, { digests, signature }: BlockSignature): void {
     const twin = this.#twin;
     if (twin === undefined || !isFor({ digests, signature }, twin.digest)) return;
     twin.signatures.set(from, { digests, signature });
     const stake = [...twin.signatures.keys()].reduce((sum, member) => sum + this.#committee.stakes[member]!, 0);
     if (stake < this.#committee.thresholds.quorum) {
-      // A false certificate ends the influence of its member at the receiver.
+      // A forged certificate is rare, because the receiver ignores the member afterwards.
       if (!this.#coalition.does("forge", 0.01)) return;
       const named = this.#coalition.rng.pick([0, this.#committee.members.length]);
       this.#send(from, forgedCertificate(twin.block, twin.signatures, named));
@@ -307,7 +354,10 @@ export class Adversary {
       if (member !== this.#self && this.#coalition.rng.chance(0.7)) this.#send(member, certified);
   }
 
-  /** Makes reports false. */
+  /**
+   * Returns the frame to send in place of `frame`. If the frame reports this member's progress, the result sometimes has false
+   * rounds, times or outcomes. Other frames keep their content.
+   */
   #misreport(frame: Uint8Array): Uint8Array {
     const { rng } = this.#coalition;
     const message = decodeMessage(frame, this.#committee.members.length);
@@ -333,7 +383,7 @@ export class Adversary {
     return encodeMessage(changed);
   }
 
-  /** Old frames, frames of others, and bytes that mean nothing. */
+  /** Sends junk to a member: a frame that this member received earlier, whole, truncated or with a flipped bit. */
   #flood(to: AuthorIndex): void {
     const { rng } = this.#coalition;
     const old = this.#seen.length === 0 ? undefined : rng.pick(this.#seen);
@@ -348,7 +398,10 @@ export class Adversary {
   }
 }
 
-/** Whether a frame is a block that the signatures of the next one prove. */
+/**
+ * Whether a frame is a block that is sent without its own certificate, because the certificate of its author's next block proves
+ * it.
+ */
 function isStripped(frame: Uint8Array): boolean {
   return frame[0] === BLOCK_KIND && (frame[1]! & 4) !== 0 && frame.at(-1) === 255;
 }

@@ -31,7 +31,10 @@ export function signDigests(crypto: Crypto, digests: Uint8Array): BlockSignature
   return { digests, signature: crypto.sign(crypto.hash(digests)) };
 }
 
-/** A valid signature for a list in which the digest stands among repeated, old and meaningless ones. It may be too long. */
+/**
+ * Returns a valid signature for a list of block digests, in which `digest` is mixed with repeated, old and meaningless digests.
+ * The list is sometimes longer than the protocol allows.
+ */
 export function paddedSignature(
   crypto: Crypto,
   digest: Uint8Array,
@@ -45,8 +48,9 @@ export function paddedSignature(
 }
 
 /**
- * Another block with the certificate of this one. The signatures are valid, but do not cover it. With `isRenamed`, their lists
- * name it in the place of the true block.
+ * Returns a forged block that carries the certificate of the true block in `frame`. The signatures are genuine, but do not cover
+ * the forged block. Each signature comes with the list of the block digests that it covers. With `isRenamed`, the forged block's
+ * digest replaces the true one in these lists.
  */
 export function borrowedCertificate(
   crypto: Crypto,
@@ -65,7 +69,10 @@ export function borrowedCertificate(
   return forged;
 }
 
-/** A proposal for the next round in the name of this proposal's author. It keeps every rule that a signer can check. */
+/**
+ * Returns a forged proposal for the next round, in the name of the author of `proposal`. It obeys every rule that a member can
+ * check before it signs a proposal.
+ */
 export function impersonation(crypto: Crypto, proposal: Block, { epoch, members }: Committee): Uint8Array {
   const { author, content, round, time } = proposal;
   const [strongParents, sameRoundVotes] = [makeMask(members.length), makeMask(members.length)];
@@ -85,8 +92,9 @@ export function impersonation(crypto: Crypto, proposal: Block, { epoch, members 
 }
 
 /**
- * The block with a certificate that does not prove it: the true signatures so far, which are too few, or these together with the own
- * signature in the name of each other member.
+ * Returns the block with an invalid certificate. The certificate contains the genuine `signatures`, which are too few for a
+ * quorum. For each of the first `namedMembers` members that has not signed, it adds a copy of the Byzantine member's own
+ * signature under that member's name.
  */
 export function forgedCertificate(
   { content }: Block,
@@ -98,7 +106,10 @@ export function forgedCertificate(
   return withSignatures(content, encodeSignatures(new Map([...named, ...signatures])));
 }
 
-/** The frame with a few bytes changed, removed or inserted. Small changes of small numbers mostly leave it well-formed. */
+/**
+ * Returns a copy of the frame with a few bytes changed, removed or inserted. A small change to a small number in the frame
+ * usually leaves the frame well-formed.
+ */
 export function fuzzed(frame: Uint8Array, rng: Rng): Uint8Array {
   let bytes: Uint8Array = frame.slice();
   for (let changes = 1 + rng.integer(2); changes > 0 && bytes.length > 0; changes--) {
@@ -116,7 +127,10 @@ export function fuzzed(frame: Uint8Array, rng: Rng): Uint8Array {
   return bytes;
 }
 
-/** Another block of the same author and round. */
+/**
+ * Returns a copy of an encoded block with its tick flag inverted. The copy is a different block of the same author and round, so
+ * sending both is an equivocation.
+ */
 export function otherBlock(frame: Uint8Array): Uint8Array {
   const forged = frame.slice();
   // With a tick, the block counts for the order.
@@ -124,9 +138,12 @@ export function otherBlock(frame: Uint8Array): Uint8Array {
   return forged;
 }
 
-/** A valid signature for these digests and something more, or for no digest, or a signature of the wrong size. Rarely a false one. */
+/**
+ * Returns a malformed signature message for a list of block digests. Either it correctly signs an empty list or a list with extra
+ * bytes, or its signature is too short. Rarely, the message is well-formed, but its signature is invalid.
+ */
 export function malformedSignature(crypto: Crypto, digests: Uint8Array, rng: Rng): BlockSignature {
-  // A false signature ends the influence of its member.
+  // An invalid signature is rare, because the receiver ignores the member afterwards.
   if (rng.chance(0.002)) return { digests, signature: crypto.sign(digests) };
   if (rng.chance(0.1)) return signDigests(crypto, new Uint8Array(0));
   const extra = new Uint8Array(rng.pick([0, 1, 31, 33, 128]));
@@ -145,13 +162,19 @@ export function malformedBlock(frame: Uint8Array, members: number, rng: Rng): Ui
   return withSignatures(content, new Uint8Array(0));
 }
 
-/** Has further bytes, or names a place that does not exist. */
+/**
+ * Returns a malformed copy of a block's certificate. The copy either has extra bytes at its end, or refers to a block digest by
+ * its position in the certificate although there is no earlier digest at that position.
+ */
 function malformedCertificate(certificate: Uint8Array, rng: Rng): Uint8Array {
   if (rng.chance(0.4)) return concatBytes([certificate, new Uint8Array(1 + rng.integer(100))]);
   return certificate.with(2, 1 + rng.integer(255));
 }
 
-/** Pairs of an old block without signatures and the next one with its certificate. A receiver needs neither. */
+/**
+ * Returns pairs of old blocks from a block log, which a Byzantine member can send again to make a receiver do useless work. Each
+ * pair has a block without its signatures, and the same author's next block with a certificate that proves both.
+ */
 export function oldCertificates(records: Iterable<{ readonly bytes: Uint8Array }>, members: number): Uint8Array[][] {
   const last = new Map<AuthorIndex, Block>();
   const pairs: Uint8Array[][] = [];
@@ -166,7 +189,10 @@ export function oldCertificates(records: Iterable<{ readonly bytes: Uint8Array }
   return pairs;
 }
 
-/** A request that costs its receiver much more than its sender. */
+/**
+ * Returns a random encoded request with which a Byzantine member makes the receiver do much work at little cost to itself, such
+ * as a request for many blocks or for a snapshot.
+ */
 export function expensiveRequest({ members }: Committee, round: number, rng: Rng): Uint8Array {
   switch (rng.integer(6)) {
     case 0:
@@ -200,7 +226,7 @@ export function expensiveRequest({ members }: Committee, round: number, rng: Rng
   }
 }
 
-/** A keep-alive without its digest of the state. Other frames stay as they are. */
+/** Returns a keep-alive frame with the sender's state digest removed. Any other frame is returned unchanged. */
 export function withoutDigest(frame: Uint8Array, members: number): Uint8Array {
   const message = frame[0] === HEADS ? decodeMessage(frame, members) : undefined;
   return message?.kind === HEADS ? encodeMessage({ ...message, digestIndex: 0, digest: "" }) : frame;

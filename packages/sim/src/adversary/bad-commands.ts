@@ -9,7 +9,10 @@ const LONG = "x".repeat(2_100);
 const BAD_WORDS = ["", "0", "-1", "1.5", "nan", "-inf", "1e309", "9223372036854775807", "*", "$", "\0", LONG];
 
 export class BadCommands {
-  /** The examples of the commands that write only the keys that they name. */
+  /**
+   * The valid commands from which this class makes its hostile ones. They are the documentation examples of those commands that
+   * write only the keys in their arguments.
+   */
   readonly #examples: readonly { readonly words: readonly string[]; readonly keys: readonly string[] }[];
   readonly #rng: Rng;
 

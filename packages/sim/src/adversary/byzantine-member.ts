@@ -1,4 +1,4 @@
-// The place of a Byzantine member in the network: a replica, and an adversary between it and its links.
+// The network endpoint of a Byzantine member: a replica, and an adversary between that replica and its links.
 import { createCommittee, type Epoch, encodeCommand, type MemberNumber } from "@quorate/core";
 import type { Channel } from "@quorate/engine";
 import { CHUNKS, cryptoOf, isSupervisorFrame, PAGE, recordsOf } from "@quorate/engine/internals";
@@ -21,13 +21,17 @@ export interface ByzantineMemberOptions {
   readonly events: Events;
   readonly rng: Rng;
   readonly network: () => Network;
-  /** Makes the replica; it sends its frames through this wire. */
+  /** Creates the member's replica, which sends its frames through `wire`, and calls `failed` if its runtime fails. */
   readonly createReplica: (wire: Wire, failed: () => void) => Replica;
 }
 
 const RESTART_MS = 50;
 const SUBMIT_MS = 40;
-/** Just before the receiver of a state asks another source for a chunk or a page, and just before it gives the source up. */
+/**
+ * The delays by which a Byzantine source of a state transfer can hold back each answer. Each is just below a timeout of the
+ * receiver: the timeouts after which it asks another source for a chunk or for a page of the manifest, and the timeout after
+ * which it gives up on this source.
+ */
 const STALLS_MS = [200, 900, 4_500];
 const COMMAND_BYTES_MAX = 40;
 
@@ -36,7 +40,10 @@ export class ByzantineMember implements Endpoint {
   readonly #options: ByzantineMemberOptions;
   readonly #memory: StateMemory;
   readonly #stall: Stall;
-  /** Of the newest epoch that the replica knows. Undefined if that epoch lacks this member. */
+  /**
+   * The newest epoch that the replica knows, with the `Adversary` that tampers with its frames in that epoch. `adversary` is
+   * undefined if this replica is not a member in that epoch.
+   */
   #seat: { readonly epoch: Epoch; readonly adversary: Adversary | undefined } | undefined;
 
   constructor(options: ByzantineMemberOptions) {
@@ -60,13 +67,13 @@ export class ByzantineMember implements Endpoint {
       },
     };
     this.replica = createReplica(wire, () => {
-      // It confused its own runtime: it begins anew.
+      // The adversary has broken the member's own runtime, so the replica restarts with an empty disk.
       this.replica.disk.replace();
       events.after(RESTART_MS, () => this.replica.start());
     });
     this.#memory = new StateMemory(this.replica, () => this.#attacker);
     let badCommands: BadCommands | undefined;
-    // Its blocks need content. Bytes that are no command have no effect on the state.
+    // Submit commands, because the member's blocks need content. Bytes that are not a command have no effect on the state.
     const submit = (): void => {
       const bytes = options.coalition.does("bad-commands")
         ? (badCommands ??= new BadCommands(this.replica.machine.commands, rng)).next()
@@ -136,7 +143,10 @@ export class ByzantineMember implements Endpoint {
   }
 }
 
-/** Adds a command to each commit that no member has proposed. The digests of the machine match its false state. */
+/**
+ * Changes a state machine so that it applies an extra command, which no member has proposed, in each commit. The result is a
+ * false state with digests that are consistent with it.
+ */
 export function falsify(machine: Machine): Machine {
   const { applyInSteps } = machine;
   const session = undefined;

@@ -4,8 +4,9 @@ import type { StateSnapshot } from "@quorate/engine";
 import { byteString, fastDigester } from "@quorate/machine";
 
 /**
- * By offset, the bits to flip. The checksum takes 8 bytes in each step. The first flip changes two bits of each of its lanes, unless
- * an addition carries. The other flips cancel these bits in the next step.
+ * The bit flips that change a value without changing its checksum, as pairs of a byte offset and a bit mask. The checksum reads
+ * its input in words of 8 bytes. The first flip changes two bits in each of the checksum's internal accumulators, unless an
+ * addition carries. The other flips cancel these bits when the next word is read.
  */
 const FLIPS = [
   [0, 0x80],
@@ -16,7 +17,10 @@ const FLIPS = [
 ] as const;
 const FLIPPED_BYTES = 9;
 
-/** The entries of a snapshot, with other bytes in each occurrence of `text`. The text needs about a hundred bytes. */
+/**
+ * Returns a corrupted copy of a snapshot that its checksums do not reveal. In each entry whose value contains `text`, the bytes
+ * of `text` are altered so that the entry's checksum stays the same. The text must have about a hundred bytes.
+ */
 export function withCollisions(pieces: Iterable<Uint8Array>, text: string): StateSnapshot {
   const reader = new Reader(concatBytes([...pieces]));
   const entries: (readonly [key: string, piece: Uint8Array])[] = [];

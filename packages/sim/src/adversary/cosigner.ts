@@ -21,19 +21,34 @@ import type { World } from "../world/world.ts";
 import type { RacePlan } from "./racer.ts";
 
 export interface CosignPlan {
-  /** For a request with a shorter step, the member signs an invented state, so that the receiver lengthens its step. */
+  /**
+   * The threshold below which the Byzantine member answers a request for a snapshot with an invented state. It is compared with
+   * the request's `step`: the interval at which the receiver asks its sources to pin new snapshots. The invented offer makes the
+   * receiver ask again with a longer interval.
+   */
   readonly inventsBelowStep: number;
   /**
-   * - `newest`: the first state that only one honest member has offered, after each of them has answered.
-   * - `oldest`: the state that the honest members close next.
-   * - `none`: no true state.
+   * Selects one of the snapshots that the honest members offer to the receiver. The Byzantine member signs and offers that
+   * snapshot too.
+   *
+   * - `newest`: the Byzantine member waits until several honest members have answered. It then picks the first snapshot that one
+   *   of them offers and that is newer than all offers of the others.
+   * - `oldest`: the oldest snapshot that an honest member still keeps pinned, which is the next one that this member will
+   *   release.
+   * - `none`: no snapshot.
    */
   readonly signs: "newest" | "oldest" | "none";
-  /** How the member answers a request for a page: with silence, with a false page, or with a new link before each time-out. */
+  /**
+   * How the Byzantine member obstructs a state transfer when it is asked for a page of the manifest: it stays silent, sends a
+   * false page, or reconnects just before each timeout.
+   */
   readonly spoilsBy?: "silence" | "false-page" | "reconnecting";
 }
 
-/** The other frames of a co-signing member arrive after at most 5 ms, so that the cluster keeps committing. */
+/**
+ * The plan for delaying the frames of a Byzantine member that runs the attack `cosign`, in which it signs a true snapshot and
+ * then obstructs its transfer. The member's ordinary frames are held back for at most 5 ms, so that the cluster keeps committing.
+ */
 export const COSIGNER_RACE: RacePlan = { triggers: [], early: [], passesProposals: true, waitMsMax: [5, 5] };
 
 const RECONNECT_MS = 4_000;

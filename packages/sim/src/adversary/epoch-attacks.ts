@@ -1,4 +1,4 @@
-// What a Byzantine member does to the frames of its supervisor: false certificates, commits, states and positions.
+// The attacks of a Byzantine member on the frames of its supervisor: false certificates, commits, states and positions.
 import {
   type CommitIndex,
   decodeEpochCertificate,
@@ -39,7 +39,10 @@ export interface Attacker {
   readonly keys: Keys;
 }
 
-/** Returns the frame that is sent instead; undefined for none. */
+/**
+ * Applies a Byzantine member's attacks to a frame that its supervisor sends, such as an epoch signature or an attestation.
+ * Returns the frame to send, which may be forged or unchanged, or undefined to drop it.
+ */
 export function tamperWith(bytes: Uint8Array, attacker: Attacker): Uint8Array | undefined {
   const { coalition } = attacker;
   const frame = decodeFrame(bytes)!;
@@ -51,7 +54,11 @@ export function tamperWith(bytes: Uint8Array, attacker: Attacker): Uint8Array | 
   return coalition.does("misreport", 0.2) ? encodeFrame(misreported(frame)) : bytes;
 }
 
-/** An observer trusts the reply of its upstream, as a client of one replica does. So the simulated member only refuses. */
+/**
+ * If the frame is a command that an observer forwards to this Byzantine member, returns a frame that refuses the command.
+ * Otherwise returns undefined. The member never forges a reply, because the protocol does not protect against that: an observer
+ * trusts the replica to which it forwards, as the client of a single replica does.
+ */
 export function refusedForward(bytes: Uint8Array): Uint8Array | undefined {
   const request = decodeFrame(bytes);
   if (request?.kind !== FORWARD) return undefined;
@@ -59,11 +66,17 @@ export function refusedForward(bytes: Uint8Array): Uint8Array | undefined {
   return encodeFrame({ kind: FORWARDED, id: request.id, outcome: "refused", ...nothing });
 }
 
-/** The id with which the member asks its own supervisor for a state. No honest replica reaches it. */
+/**
+ * The request id with which the Byzantine member asks its own replica for a snapshot. The request ids of honest replicas never
+ * get this high, so the answer can be recognized.
+ */
 const OWN_REQUEST = 2 ** 40;
 const REMEMBERED_MAX = 8;
 
-/** Keeps true states of the own replica, and offers them later. It also offers invented states, and endless ones. */
+/**
+ * Answers requests for a state transfer on behalf of a Byzantine member. It keeps true snapshots of the member's own replica, and
+ * offers them later, when they are out of date. It also offers invented snapshots, and snapshots whose entries never end.
+ */
 export class StateMemory {
   readonly #replica: Replica;
   readonly #attacker: () => Attacker;
@@ -75,13 +88,21 @@ export class StateMemory {
     this.#attacker = attacker;
   }
 
-  /** Makes the own supervisor pin a state, as if this peer had asked. */
+  /**
+   * Gets a genuine snapshot for a later attack. It sends a request for a snapshot, in the name of `peer`, to the Byzantine
+   * member's own replica, which runs the normal code. The method `takes` then intercepts the offer, and keeps the snapshot. Does
+   * nothing if enough snapshots are kept.
+   */
   collect(peer: MemberNumber): void {
     const request = { kind: TARGET_REQUEST, id: OWN_REQUEST, indexMin: 1, step: 128, resumes: false } as const;
     if (this.#remembered.length < REMEMBERED_MAX) this.#replica.receive(peer, encodeFrame(request));
   }
 
-  /** Looks at a frame of the own supervisor. Returns whether the frame was meant for this memory. */
+  /**
+   * Inspects a frame that the Byzantine member's own replica sends. If the frame answers the request for a snapshot that
+   * `collect` has made, the method keeps a snapshot of the current state for a later attack, and returns true. The frame must
+   * then not be sent.
+   */
   takes(bytes: Uint8Array): boolean {
     const frame = bytes[0] === TARGET ? decodeFrame(bytes) : undefined;
     if (frame?.kind !== TARGET || frame.id !== OWN_REQUEST) return false;
@@ -89,7 +110,10 @@ export class StateMemory {
     return true;
   }
 
-  /** Undefined if the own supervisor answers. */
+  /**
+   * Returns the Byzantine member's answer to a request of a state transfer, or undefined if the member's unchanged replica should
+   * answer it.
+   */
   answer(from: MemberNumber, request: Uint8Array): Uint8Array | undefined {
     const answer = this.#source.answer(
       from,

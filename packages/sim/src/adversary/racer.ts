@@ -20,19 +20,31 @@ import type { Events } from "../world/events.ts";
 import type { Gate } from "../world/network.ts";
 
 export interface RacePlan {
-  /** The kinds of frames that start a race. */
+  /**
+   * The kinds of requests against which the Byzantine member races its own frames. The simulator holds these frames back. When an
+   * honest member sends a request of such a kind, they are delivered just before or just after that request.
+   */
   readonly triggers: readonly number[];
-  /** The members that get the waiting frames before the request. */
+  /**
+   * The members that get the Byzantine member's held-back frames just before an honest member's request of a kind in `triggers`.
+   * The other members get these frames just after that request.
+   */
   readonly early: readonly AuthorIndex[];
-  /** Whether keep-alives and proposals pass at once. Only the signatures and the certified blocks then wait. */
+  /**
+   * Whether the Byzantine member's keep-alives and proposals are delivered immediately. If so, only its signatures and certified
+   * blocks are held back.
+   */
   readonly passesProposals: boolean;
-  /** A frame waits at most this long: before the first race, and afterwards. */
+  /**
+   * The longest time for which a frame of the Byzantine member is held back. The first value applies until an honest member first
+   * sends a request of a kind in `triggers`, and the second value afterwards.
+   */
   readonly waitMsMax: readonly [Millis, Millis];
 }
 
 export const FOR_EVER: Millis = Number.POSITIVE_INFINITY;
 
-/** No frame ever arrives. */
+/** The plan for a Byzantine member that stays silent: all its frames are held back forever. */
 export const SILENCE: RacePlan = {
   triggers: [],
   early: [],
@@ -41,7 +53,10 @@ export const SILENCE: RacePlan = {
 };
 
 const REQUESTS = [TARGET_REQUEST, FRONTIER_REQUEST, RECOVERY_REQUEST, WANT, FOLLOW, ATTEST, EPOCH_SIGNATURE];
-/** A member has worked on a request after this time. */
+/**
+ * The time that an honest member is given to process a request. Held-back frames that must arrive just after the request are
+ * delivered this much later.
+ */
 const AFTER_MS = 1;
 
 export function randomRace(replicas: number, rng: Rng): RacePlan {
@@ -57,11 +72,15 @@ export class Racer implements Gate {
   readonly #events: Events;
   readonly #plan: RacePlan;
   readonly #write: () => void;
-  /** By receiver: the deliveries that wait. */
+  /** The deliveries that are held back, by receiver. */
   readonly #waiting = new Map<AuthorIndex, (() => void)[]>();
   #hasRaced = false;
 
-  /** `write` submits a command at the member, so that each round that the member allows makes a commit. */
+  /**
+   * Creates a gate that holds back a Byzantine member's frames, and releases them according to `plan`. `write` must submit a
+   * command at that member. The gate calls it after each release, so that the rounds that the released frames make possible have
+   * a command to commit.
+   */
   constructor(events: Events, plan: RacePlan, write: () => void) {
     this.#write = write;
     this.#events = events;

@@ -51,7 +51,10 @@ export class ScriptedSource {
     this.#choose = choose;
   }
 
-  /** Undefined if the frame is no request for a state that this source has offered. */
+  /**
+   * Returns the answer to a request of a state transfer: a request for a snapshot, for a page of its manifest, or for a chunk.
+   * Returns undefined if the frame is not such a request, or if this source offers no snapshot for it.
+   */
   answer(from: MemberNumber, request: Frame | undefined, publicKey: Uint8Array, epoch: number): Frame | undefined {
     const keys = toyKeys([publicKey]);
     if (request?.kind === TARGET_REQUEST) {
@@ -78,7 +81,10 @@ export class ScriptedSource {
   }
 }
 
-/** Sends each page and each answer with chunks so long after the one before. Other frames pass at once. */
+/**
+ * Slows down a state transfer. It sends each frame with a page of the manifest or with chunks `stallMs` after the previous one.
+ * Other frames pass immediately.
+ */
 export class Stall {
   readonly #events: Events;
   readonly #stallMs: Millis;
@@ -95,7 +101,7 @@ export class Stall {
   }
 }
 
-/** Claims to be the state of this epoch certificate, and never ends. */
+/** Returns a snapshot that claims the commit index and the digest from this epoch certificate, but whose entries never end. */
 export function endlessState(certificate: Uint8Array): OfferedState {
   const { digest, next } = decodeEpochCertificate(certificate)!;
   return offeredState({ index: next.start, digest, piecesFrom: endlessEntries, close: () => undefined });

@@ -4,7 +4,10 @@ import { checkLinearizable, type LinearizableEvidence } from "./linearizable.ts"
 import { checkSerializable, type SerializableEvidence } from "./serializable.ts";
 import type { Verdict } from "./types.ts";
 
-/** `auto`: transactions if the history has any, otherwise each key by its operations. */
+/**
+ * The data model against which a history is checked. `auto` uses transactions if the history has any, and otherwise infers the
+ * model of each key from its operations.
+ */
 export type HistoryModel = "auto" | "register" | "append" | "txn";
 
 export type HistoryResult =

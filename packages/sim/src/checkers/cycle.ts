@@ -5,10 +5,13 @@ export type Sorted =
   | { readonly kind: "order"; readonly order: readonly number[] }
   | { readonly kind: "cycle"; readonly cycle: readonly Dependency[] };
 
-/** Number of starting points of the search for a shorter cycle. */
+/** The maximum number of starting nodes that the search for a shorter cycle tries. */
 const STARTS_MAX = 400;
 
-/** Returns an order that keeps every dependency, the same one for the same graph, or a cycle. */
+/**
+ * Sorts a graph of dependencies between transactions topologically, or returns a cycle if it has one. The same graph always gives
+ * the same order.
+ */
 export function sortDependencies(edges: readonly (readonly Dependency[])[], transactionCount: number): Sorted {
   const waiting = edges.map(() => 0);
   for (const list of edges) for (const { to } of list) waiting[to] = waiting[to]! + 1;
@@ -46,7 +49,10 @@ function shortestCycle(
   return best;
 }
 
-/** Breadth-first search from `start` back to `start`, over fewer than `below` transactions. */
+/**
+ * Returns a shortest cycle of dependencies through the node `start`, or undefined if there is none with fewer than `below`
+ * transactions. It uses a breadth-first search.
+ */
 function cycleThrough(
   edges: readonly (readonly Dependency[])[],
   {
@@ -98,7 +104,11 @@ function pathTo(
   return path.reverse();
 }
 
-/** Replaces the edges to and from a moment by one edge between transactions. */
+/**
+ * Removes the helper nodes ("moments") from a cycle of dependencies. These nodes are not transactions; they only let the graph
+ * order one group of transactions before another with few edges. Each path through such nodes becomes one edge between two
+ * transactions.
+ */
 function withoutMoments(cycle: readonly Dependency[], transactionCount: number): readonly Dependency[] {
   const joined: Dependency[] = [];
   let first: Dependency | undefined;

@@ -7,7 +7,7 @@ import { name, type Transaction } from "./transaction.ts";
 
 export type DependencyKind = "ww" | "wr" | "rw" | "realtime";
 
-/** `from` comes before `to`. */
+/** An edge of the dependency graph: the transaction `from` must come before `to`. */
 export interface Dependency {
   readonly from: number;
   readonly to: number;
@@ -15,7 +15,7 @@ export interface Dependency {
   readonly reason: string;
 }
 
-/** A violation without a cycle. */
+/** A violation of serializability that shows without a cycle of dependencies, such as a read of a value that was never written. */
 export interface Fault {
   readonly anomaly: string;
   readonly transactions: readonly number[];
@@ -23,16 +23,25 @@ export interface Fault {
 }
 
 export interface Dependencies {
-  /** By transaction. Higher numbers are moments between transactions. */
+  /**
+   * The outgoing edges of each node of the dependency graph. The first nodes are the transactions, in their order. The rest are
+   * helper nodes ("moments"), which order one group of transactions before another with few edges.
+   */
   readonly edges: readonly (readonly Dependency[])[];
   readonly faults: readonly Fault[];
   /** Transactions that took effect for certain. */
   readonly happened: ReadonlySet<number>;
-  /** Whether every order that keeps the dependencies is valid. */
+  /**
+   * Whether the graph has all constraints, so that every order of the transactions that respects its edges is a valid serial
+   * order. Only then does the absence of a cycle prove the history correct.
+   */
   readonly complete: boolean;
 }
 
-/** `transactions` includes failed ones, whose writes must not be read. */
+/**
+ * Builds the graph of dependencies between the transactions of a client history. `transactions` must include the failed ones, so
+ * that a read of a value that a failed transaction wrote can be reported.
+ */
 export function findDependencies(transactions: readonly Transaction[]): Dependencies {
   const graph = new Graph(transactions);
   const keys = new Map<string, number[]>();
@@ -74,7 +83,10 @@ class Graph {
     if (from !== to) this.edges[from]!.push({ from, to, kind, reason });
   }
 
-  /** Adds a moment, which replaces edges between all transactions before it and all after it. */
+  /**
+   * Adds a helper node (a "moment"), and returns its index. Edges from one group of transactions to this node, and from it to
+   * another group, replace the edges between all pairs of the two groups.
+   */
   moment(): number {
     return this.edges.push([]) - 1;
   }
@@ -88,11 +100,14 @@ class Graph {
 class KeyUse {
   readonly key: string;
   readonly isList: boolean;
-  /** Whether each value is written at most once, without failed transactions. */
+  /**
+   * Whether each value of the key is written at most once, ignoring failed transactions. Only then can a read be traced to its
+   * writer.
+   */
   readonly isTraceable: boolean;
-  /** Committed transactions that read the key. */
+  /** The committed transactions that read the key, each with its index (`at`) and the values that it found. */
   readonly readers: readonly { readonly at: number; readonly found: readonly string[] }[];
-  /** Transactions that wrote the key and have not failed. */
+  /** The transactions that wrote the key and have not failed, each with its index (`at`) and the values that it wrote. */
   readonly writers: readonly { readonly at: number; readonly wrote: readonly string[] }[];
   readonly writerOf: ReadonlyMap<string, number>;
   readonly failedWriterOf: ReadonlyMap<string, number>;
@@ -124,14 +139,17 @@ class KeyUse {
     );
   }
 
-  /** Transactions whose writes were read. */
+  /**
+   * Returns the indexes of the transactions whose writes to this key were read. It is empty if a value was written more than
+   * once, because a read then does not identify its writer.
+   */
   observed(): readonly number[] {
     if (!this.isTraceable) return [];
     return this.readers.flatMap(({ found }) => found.flatMap((value) => this.writerOf.get(value) ?? []));
   }
 }
 
-/** The first value of a register, as text. */
+/** The initial value of a register, as text. */
 const NOTHING = "null";
 
 function isFailed({ operation }: Transaction): boolean {
@@ -175,7 +193,10 @@ function orderList(graph: Graph, use: KeyUse): void {
   });
 }
 
-/** Orders writes that no transaction read: they come after all transactions that read the last known version. */
+/**
+ * Adds the edges for writes to a key that no transaction has read. The transactions in `unread` made these writes. They must come
+ * after all transactions in `before`, which read the last known version of the key.
+ */
 function orderUnread(
   graph: Graph,
   { key }: KeyUse,
@@ -251,7 +272,11 @@ function checkOrigin(graph: Graph, { key, writerOf, failedWriterOf }: KeyUse, at
     graph.fault("aborted-read", [at, failed], `read ${value} in ${name(key)}, which the other wrote but which failed`);
 }
 
-/** In the longest list, the elements of a transaction must be adjacent and in order. */
+/**
+ * Checks that the appends of different transactions to one key are not interleaved. `longest` is the longest list that any
+ * transaction has read from the key. Records a violation unless the elements that each transaction appended are adjacent in that
+ * list, and in the order of their appends.
+ */
 function checkGroups(
   graph: Graph,
   { key, writers, writerOf }: KeyUse,
@@ -323,8 +348,9 @@ function orderRegister(graph: Graph, use: KeyUse): void {
 }
 
 /**
- * A transaction that completed before another was invoked comes before it. Each completion is a moment: a transaction comes
- * before the moment of its completion, and after the last moment before its invocation.
+ * Adds the real-time edges to the dependency graph: a transaction that completed before another was invoked comes before it. To
+ * need few edges, each completion gets a helper node, and these nodes form a chain. A transaction comes before the node of its
+ * own completion, and after the node of the last completion before its invocation.
  */
 function orderByTime(graph: Graph): void {
   const events: { readonly at: number; readonly transaction: number; readonly completes: boolean }[] = [];

@@ -1,16 +1,29 @@
-// Checks that programs which hand over elements neither lose nor double one: at the end, each element is in one place.
+// Checks that programs that hand over elements neither lose nor duplicate any: at the end, each element is in exactly one place.
 import type { Verdict } from "./types.ts";
 
 export interface ElementsInput {
-  /** The elements that may have been added, and whether that was acknowledged. */
+  /**
+   * The elements that clients have added or may have added. An element maps to true if its addition was acknowledged, and to
+   * false if the outcome is unknown.
+   */
   readonly added: ReadonlyMap<number, boolean>;
-  /** What each place contains. */
+  /**
+   * For each place that can hold elements, such as a queue or the list of processed elements, the elements that it contains at
+   * the end of the run. The key is the name of the place.
+   */
   readonly places: ReadonlyMap<string, readonly number[]>;
-  /** Number of acknowledged elements that may be missing, because a client did not get the reply with them. */
+  /**
+   * The number of acknowledged elements that may be missing at the end, because a client may have removed them without receiving
+   * the reply.
+   */
   readonly missingMax: number;
 }
 
-/** The evidence is the elements that are lost or doubled. */
+/**
+ * Checks that each element that clients have added is in exactly one place, such as a list, at the end of a run. An element may
+ * not be duplicated or appear without having been added, and at most `missingMax` acknowledged elements may be lost. The evidence
+ * of a violation lists the offending elements.
+ */
 export function checkElements({ added, missingMax, places }: ElementsInput): Verdict<readonly number[]> {
   const placesOf = new Map<number, string[]>();
   for (const [place, elements] of places) {

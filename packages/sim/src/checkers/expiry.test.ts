@@ -5,7 +5,7 @@ import { pairOperations } from "../history/operation.ts";
 import { HistoryRecorder } from "../history/recorder.ts";
 import { checkExpiry, type ExpiryClocks } from "./expiry.ts";
 
-/** A write with a time to live, or a read. A write without an end has no reply. */
+/** One action in a test history: a write with a time to live, or a read. A write without `to` never got a reply. */
 type Action =
   | { readonly write: number; readonly ttlMs: number; readonly from: number; readonly to?: number }
   | { readonly read: number | null; readonly from: number; readonly to: number };

@@ -15,22 +15,29 @@ export interface ExpiryEvidence {
 }
 
 export interface ExpiryClocks {
-  /** Whether no fault changed a clock. */
+  /** Whether all clocks were correct throughout the run, because no injected fault changed one. */
   readonly clocksRight: boolean;
-  /** How long a value may be readable after its time to live. */
+  /** How long a value may still be readable after its time to live has run out. */
   readonly expiryLateMs: Millis;
 }
 
-/** A write that may have taken effect. */
+/** A write of a value with a time to live, which has taken effect or may have. */
 interface Write {
   readonly value: Value;
   readonly start: number;
-  /** The event at which it has taken effect for certain: its completion, or that of a read of its value. */
+  /**
+   * The position in the history of the event by which the write has certainly taken effect. That event is the completion of the
+   * write, or the completion of a read that returned the written value.
+   */
   readonly known: number;
   readonly ttlMs: Millis;
 }
 
-/** `events` is the history of the operations. A value without an entry in `ttls` does not expire. */
+/**
+ * Checks that the reads of keys with a time to live return no overwritten or expired value, and that no key expires early.
+ * `events` is the history from which `operations` were made, and gives their times. `ttls` has the time to live of each written
+ * value. A value without an entry does not expire.
+ */
 export function checkExpiry(
   operations: readonly Operation[],
   events: readonly HistoryEvent[],

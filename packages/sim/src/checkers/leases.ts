@@ -8,7 +8,10 @@ import { LockModel, type LockOperation, printLock } from "./lock-model.ts";
 import { type Interval, search } from "./search.ts";
 import type { Verdict } from "./types.ts";
 
-/** An attempt to acquire a lease, with a unique owner. `start`, `queued` and `learned` are moments that order all events. */
+/**
+ * One client's attempt to acquire a lease. Each attempt has its own `owner` name. `start`, `queued` and `learned` (when the
+ * client received its token) are not times, but positions in the order of all events of the history.
+ */
 export interface Acquisition {
   readonly lease: string;
   readonly permits: number;
@@ -16,34 +19,49 @@ export interface Acquisition {
   readonly start: number;
   readonly startAt: Millis;
   readonly leaseMs: Millis;
-  /** When the owner learned that it is in the queue. */
+  /** The position in the history at which the client learned that it is waiting in the lease's queue. */
   queued?: number;
-  /** Undefined if the owner received none. The machine may have granted one. */
+  /**
+   * The fencing token that the client received, or undefined if it received none. Even then, the cluster may have granted it the
+   * lease.
+   */
   token?: number;
   learned?: number;
   learnedAt?: Millis;
-  /** Never granted, for certain. */
+  /** Whether this request for a lease is known never to have been granted. */
   refused?: boolean;
-  /** The owner may have left the queue, or released the lease. */
+  /**
+   * Whether the client that requested the lease has since tried to leave the lease's queue or to release the lease. The attempt
+   * may or may not have taken effect.
+   */
   left?: boolean;
 }
 
-/** A use of a token, or an attempt that found the lease taken (`busy`). */
+/**
+ * An operation on a lease in a client history: a use or release with a fencing token, a refusal of that token, or an attempt to
+ * acquire the lease that found it taken (`busy`).
+ */
 export interface LeaseUse extends Interval {
   readonly lease: string;
   readonly f: "use" | "release" | "refused" | "busy";
   readonly token: number;
   readonly endAt: Millis;
-  /** For `busy`: the owner is in the queue, and may get the lease without learning of it. */
+  /**
+   * Whether a client that found the lease taken (`busy`) was put into the lease's queue. If so, it may get the lease later
+   * without learning of it.
+   */
   readonly queued?: boolean;
 }
 
 export interface LeaseHistory {
   readonly acquisitions: readonly Acquisition[];
   readonly uses: readonly LeaseUse[];
-  /** Whether all clocks were right. Then a lease also lasts by the clock of its holder. */
+  /**
+   * Whether no fault changed a clock in the run. Only then does the checker require that a lease lasts its full duration, as
+   * measured by its holder.
+   */
   readonly clocksRight: boolean;
-  /** Number of steps of the search per lease. */
+  /** The maximum number of steps of the search for a valid order of the operations on one lease. */
   readonly budget: number;
 }
 
@@ -92,8 +110,9 @@ function checkLease(
 }
 
 /**
- * Checks that tokens grow, and that the queue keeps its order. An owner that waited for longer than its lease may have had it
- * without learning of it.
+ * Returns a description of a violation if fencing tokens do not grow, or if a client overtook an earlier one in the queue.
+ * Otherwise returns undefined. A client that waited longer than its lease lasts does not count as overtaken, because it may have
+ * got the lease and lost it without learning of it.
  */
 function outOfOrder(granted: readonly Granted[], clocksRight: boolean): string | undefined {
   for (const early of granted) {
@@ -135,7 +154,10 @@ function misused(byToken: ReadonlyMap<number, Granted>, used: readonly LeaseUse[
   return undefined;
 }
 
-/** With right clocks, a lease lasts at least from the start of its acquisition. */
+/**
+ * Returns a description of a lease that expired too early, or undefined if there is none. With correct clocks, a lease lasts at
+ * least `leaseMs` from the start of its acquisition.
+ */
 function endedEarly(byToken: ReadonlyMap<number, Granted>, used: readonly LeaseUse[]): string | undefined {
   for (const { endAt, f, start, token } of used) {
     const own = byToken.get(token);

@@ -11,9 +11,15 @@ import { drawTimeline } from "./timeline.ts";
 import { type ObjectModel, UnsuitableHistoryError, type Verdict } from "./types.ts";
 
 export interface LinearizableOptions {
-  /** `auto`: a key with appends, or whose reads return lists, is a list; any other key is a register. */
+  /**
+   * The data model of the keys. With `auto`, a key with appends, or whose reads return lists, is a list, and any other key is a
+   * register.
+   */
   readonly model?: ObjectModel | "auto";
-  /** Number of steps of the search per key before the verdict is `unknown`. */
+  /**
+   * The maximum number of steps of the search for a valid order of one key's operations. If the search needs more, the verdict is
+   * `unknown`.
+   */
   readonly budget?: number;
 }
 
@@ -21,19 +27,25 @@ export interface LinearizableOptions {
 export interface LinearizableEvidence {
   readonly key: string;
   readonly model: ObjectModel;
-  /** In order of invocation. */
+  /** The operations that show the violation, in order of invocation. */
   readonly operations: readonly Operation[];
-  /** Whether operations are shown as open that completed after the violation. */
+  /**
+   * Whether some of the shown operations appear as unfinished although they completed later, because the history was cut off at
+   * the violation.
+   */
   readonly cutOpen: boolean;
   /** Number of list elements that are left out, because the violation does not need them. */
   readonly elementsErased: number;
-  /** Number of operations of the key. */
+  /** The number of the key's operations in the whole history. */
   readonly operationsTotal: number;
 }
 
 export const BUDGET_DEFAULT = 2_000_000;
 
-/** The evidence is the first violated key, in order of appearance. */
+/**
+ * Checks, separately for each key, that the operations of a history are linearizable. If several keys are not, the result
+ * describes the violation of the key that appears first in `operations`.
+ */
 export function checkLinearizable(
   operations: readonly Operation[],
   { model = "auto", budget = BUDGET_DEFAULT }: LinearizableOptions = {},
@@ -52,7 +64,7 @@ export function checkLinearizable(
   return { kind: "holds", checked: operations.length };
 }
 
-/** Searches an order of the operations of one key. */
+/** Searches for a linearization of the operations of one key, in at most `budget` steps. */
 export function searchObject(operations: readonly Operation[], object: ObjectModel, budget: number): SearchResult {
   const placed = object === "register" ? registerIntervals(operations) : listIntervals(operations);
   const intervals = placed.map(({ interval }) => interval);
@@ -146,7 +158,7 @@ function printEvidence(evidence: LinearizableEvidence): string {
   return lines.join("\n");
 }
 
-/** Names the values that were read before they were written. */
+/** Returns a line for the report about each value that an operation observed, although none of the given operations writes it. */
 function fromNowhere(model: ObjectModel, operations: readonly Operation[]): readonly string[] {
   const written = new Set(model === "list" ? [] : ["null"]);
   for (const operation of operations) {

@@ -5,15 +5,16 @@ import { type Value, valueText } from "../history/event.ts";
 import type { Operation } from "../history/operation.ts";
 import type { Interval, Model } from "./search.ts";
 
-/** The elements of a read as texts; undefined if the value is not a list. */
+/** Returns the elements of the list that a read returned, as texts, or undefined if the value is not a list. */
 export function listRead(value: Value): readonly string[] | undefined {
   if (value === null) return [];
   return Array.isArray(value) ? (value as readonly Value[]).map(valueText) : undefined;
 }
 
 /**
- * The relevant operations, with the interval in which each takes effect. An append with an unknown result is left out if no read
- * has its element. If it is the only append of an element that was read, it took effect before that read completed.
+ * Returns the operations on a list that the linearizability search must order, each with the interval in which it can take
+ * effect. An append with an unknown outcome is left out if no read contains its element. If a read contains the element and no
+ * other append wrote it, the append's interval ends when the first such read completes.
  */
 export function listIntervals(
   operations: readonly Operation[],
@@ -44,19 +45,32 @@ export function listIntervals(
   });
 }
 
-/** The value of the read is not a list. */
+/**
+ * The marker for an operation that returned no list: an append, or a read that returned another kind of value. For every other
+ * operation, the model stores the number of the node that stands for the returned list in a prefix tree of all lists that were
+ * read.
+ */
 const NO_NODE = -1;
-/** Every list without remaining reads. */
+/**
+ * The special state that the model of a list has once the linearizability search has placed all reads in its order. No remaining
+ * operation can see the content of the list then, so this one state stands for every content.
+ */
 const UNREAD = -2;
 
 export class ListModel implements Model {
   readonly initial: number = 0;
   readonly #children: Map<string, number>[] = [new Map()];
-  /** By node: reads that it or a longer list answers. */
+  /**
+   * For each node in the tree of possible lists, the number of reads that returned the node's list, or a longer list that begins
+   * with it.
+   */
   readonly #readsBelow: number[] = [0];
-  /** By operation: the node that answers a read. */
+  /**
+   * For each operation, the node in the tree of possible lists that stands for the list that it read. It is `NO_NODE` if the
+   * operation did not read a list.
+   */
   readonly #answers: readonly number[];
-  /** By operation: the element of an append. */
+  /** For each operation, the element that it appends, or undefined for a read. */
   readonly #elements: readonly (string | undefined)[];
   #readsLeft = 0;
 

@@ -4,27 +4,35 @@
 import type { Interval, Model } from "./search.ts";
 
 export type LockOperation =
-  /** Undefined: unknown whether it was granted, and with which token. */
+  /** A grant of the lock. `token` is undefined if it is unknown whether the lock was granted, and with which token. */
   | { readonly f: "grant"; readonly token: number | undefined }
-  /** An accepted fenced write or extension. */
+  /** An operation that the cluster accepted with this fencing token: a write, or an extension of the lease. */
   | { readonly f: "use"; readonly token: number }
   | { readonly f: "release"; readonly token: number }
   | { readonly f: "refused"; readonly token: number }
-  /** The lock was held by another owner. */
+  /** An attempt to acquire the lock that failed because another owner held it. */
   | { readonly f: "busy" };
 
 const SCALE = 4;
 const HELD = 1;
-/** Held by a grant with an unknown token, which is higher than the last known one. */
+/**
+ * A flag in the number that encodes the state of the modelled lock. It means that the lock is held by a client that never learned
+ * its fencing token. That token is higher than the last known one.
+ */
 const HELD_BY_UNKNOWN = 2;
 
 export class LockModel implements Model {
   readonly initial: number = 0;
   readonly #operations: readonly LockOperation[];
-  /** Known tokens in order, and those that are not placed yet. */
+  /**
+   * The fencing tokens that clients received, in ascending order. The linearizability search puts the operations into a
+   * sequential order one by one, and `#grantsLeft` holds the tokens whose grant it has not yet put into that order.
+   */
   readonly #tokens: readonly number[];
   readonly #grantsLeft = new Set<number>();
-  /** By token: uses that are not placed yet. */
+  /**
+   * For each fencing token, the number of its uses and releases that the linearizability search has not yet placed in its order.
+   */
   readonly #usesLeft = new Map<number, number>();
 
   constructor(operations: readonly LockOperation[]) {

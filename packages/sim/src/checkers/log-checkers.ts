@@ -13,10 +13,16 @@ import type {
 } from "./types.ts";
 
 export interface AgreementEvidence {
-  /** `fork`: two commits with one index. `state`: two states after one commit. `gap`: an index out of order. */
+  /**
+   * The kind of violation: `fork` for two commits with one index, `state` for two states after one commit, and `gap` for an index
+   * out of order.
+   */
   readonly fault: "fork" | "state" | "gap";
   readonly index: CommitIndex;
-  /** For a fork or a state: the first replica with this index, and the one that differs. */
+  /**
+   * The replicas involved in the violation. For `fork` and `state`, there are two: the first replica that was recorded at the
+   * commit `index`, and the replica that differs from it.
+   */
   readonly replicas: readonly AuthorIndex[];
   readonly reason: string;
 }
@@ -70,7 +76,10 @@ export interface DurabilityEvidence {
   readonly reason: string;
 }
 
-/** The evidence is the first violation; the report has all of them. */
+/**
+ * Checks that each acknowledged command is in the log, that no refused command is in it, and that no command of a session took
+ * effect twice. The evidence is the first violation, and the report has all of them.
+ */
 export function checkDurability({ results, applied }: DurabilityInput): Verdict<DurabilityEvidence> {
   const commits = new Map<CommandName, number[]>();
   for (const { command, index } of applied) {
@@ -99,8 +108,8 @@ export function checkDurability({ results, applied }: DurabilityInput): Verdict<
 }
 
 /**
- * Checks that no command takes effect twice. Clients send a command without a session only once, and a session recognizes
- * repetitions.
+ * Checks that no command takes effect twice. This must hold for all commands: the simulated clients never resend a command that
+ * has no session, and the cluster recognizes a resent command that has one.
  */
 export function checkRepetitions(applied: readonly AppliedCommand[]): Verdict<readonly CommandName[]> {
   const times = new Map<CommandName, number>();
@@ -115,13 +124,14 @@ export interface LivenessEvidence {
   readonly replica: AuthorIndex;
   readonly command: CommandName;
   readonly dueAt: Millis;
-  /** Undefined if the replica never applied the command. */
+  /** The time at which the replica applied the command, or undefined if it never did. */
   readonly appliedAt: Millis | undefined;
 }
 
 /**
- * Checks that every live replica applies every command within a bound after the faults have ended. If the run ended before a
- * missing command was due, the verdict is `unknown`. The evidence is the command that was due first.
+ * Checks that every live replica applies every command within the time `bound` after the faults have ended. If the run ended
+ * before that time was over for a missing command, the verdict is `unknown`. For a violation, the result names the late command
+ * that should have been applied first.
  */
 export function checkLiveness({
   healedAt,
@@ -158,15 +168,15 @@ export function checkLiveness({
 }
 
 export interface MemoryEvidence {
-  /** The name of the size. */
+  /** The name of the measured memory size, such as that of a queue, that exceeds its limit or for which no limit is defined. */
   readonly size: string;
-  /** The largest sample. */
+  /** The sample in which the memory size that `size` names had its largest value. */
   readonly sample: MemorySample;
-  /** Undefined if the size has no limit. */
+  /** The limit for the memory size that `size` names, or undefined if no limit is defined for it. */
   readonly bound: number | undefined;
 }
 
-/** Checks the limits of all sampled sizes. */
+/** Checks that each memory size that was sampled on the replicas during a run has a limit, and stays within it. */
 export function checkMemory({ samples, bounds }: MemoryInput): Verdict<MemoryEvidence> {
   const largest = new Map<string, MemorySample>();
   let checked = 0;

@@ -3,7 +3,7 @@ import type { Interval, Model } from "./search.ts";
 
 export interface QueueOperation {
   readonly f: "push" | "pop";
-  /** null: the queue was empty. Undefined: the result of the pop is unknown. */
+  /** The pushed or popped element. For a pop, null means that the queue was empty, and undefined that the result is unknown. */
   readonly value: number | null | undefined;
 }
 
@@ -53,7 +53,10 @@ export class QueueModel implements Model {
   }
 }
 
-/** Removes pushes with an unknown result whose element was never popped: they do not affect other operations. */
+/**
+ * Returns the operations on a queue that the linearizability search must order. It leaves out each push with an unknown outcome
+ * whose element no pop can have returned, because such a push does not affect other operations.
+ */
 export function queueIntervals<T extends QueueOperation & Interval>(operations: readonly T[]): readonly T[] {
   const popped = new Set(operations.flatMap(({ f, value }) => (f === "pop" && value != null ? [value] : [])));
   const unknownPops = operations.some(({ f, value }) => f === "pop" && value === undefined);

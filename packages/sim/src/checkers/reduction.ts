@@ -9,10 +9,10 @@ import { listRead } from "./list-model.ts";
 import { registerEffect } from "./register-model.ts";
 import { stepsOf } from "./transaction.ts";
 
-/** Whether a history is certainly not linearizable. */
+/** A function that returns whether a history is certainly not linearizable. */
 export type Fails = (operations: readonly Operation[]) => boolean;
 
-/** The shortest beginning of a failing history that fails. */
+/** Returns the shortest prefix of a failing history that still fails the check. */
 export function shortestFailingPrefix(operations: readonly Operation[], fails: Fails): readonly Operation[] {
   const ends = operations.flatMap(({ outcome, end }) => (outcome === "ok" ? [end] : [])).sort((a, b) => a - b);
   let low = 0;
@@ -36,7 +36,10 @@ function cutAfter(operations: readonly Operation[], last: number): readonly Oper
   });
 }
 
-/** Removes operations in halves, quarters, and finally one by one, as long as the rest fails. */
+/**
+ * Shrinks a history of a register that is not linearizable. It tries to remove halves of the operations, then quarters, and
+ * finally single operations, and keeps each removal after which `fails` still holds.
+ */
 export function reduceRegister(operations: readonly Operation[], fails: Fails): readonly Operation[] {
   return reduce(operations, fails, (kept, chunk) => {
     const dropped = unobserved(kept, new Set(chunk), (operation) => {
@@ -47,13 +50,19 @@ export function reduceRegister(operations: readonly Operation[], fails: Fails): 
   });
 }
 
-/** The observed and written values as texts. Equal texts mean that one may have come from the other. */
+/**
+ * The values that an operation of a history observes and writes, each converted to a text. Values are matched only by this text,
+ * so every write of the same text counts as a possible origin of an observed value.
+ */
 interface Effect {
   readonly observes: readonly string[];
   readonly writes: readonly string[];
 }
 
-/** The operations of the chunk whose writes no remaining operation observes. */
+/**
+ * Helps to shrink a history. Of the operations in `chunk`, which the caller would like to remove, returns those that can be
+ * removed because no operation that remains in the history observes their writes.
+ */
 function unobserved(
   operations: readonly Operation[],
   chunk: ReadonlySet<Operation>,
@@ -75,7 +84,10 @@ function unobserved(
   }
 }
 
-/** Removes transactions whose writes no remaining one observes, as long as the rest fails. */
+/**
+ * Shrinks a history of transactions that fails its check. It removes transactions whose writes no remaining transaction observes,
+ * as long as `fails` still holds.
+ */
 export function reduceTransactions(operations: readonly Operation[], fails: Fails): readonly Operation[] {
   return reduce(operations, fails, (kept, chunk) => {
     const dropped = unobserved(kept, new Set(chunk), transactionEffect);
@@ -94,7 +106,10 @@ function transactionEffect(operation: Operation): Effect {
   return { observes, writes };
 }
 
-/** Removes reads and erases elements, as long as the rest fails. */
+/**
+ * Shrinks a history of a list that is not linearizable. It removes reads, and erases elements from all appends and reads, as long
+ * as `fails` still holds.
+ */
 export function reduceList(operations: readonly Operation[], fails: Fails): readonly Operation[] {
   const withoutElements = reduceBy(operations, fails, elementsOf, (kept, chunk) => eraseElements(kept, new Set(chunk)));
   const withoutReads = reduce(withoutElements, fails, (kept, chunk) => {
@@ -122,7 +137,10 @@ function eraseElements(operations: readonly Operation[], elements: ReadonlySet<s
   });
 }
 
-/** Removes a chunk; undefined if nothing of it can be removed. */
+/**
+ * A function that returns the history `kept` without the operations or list elements in `chunk`, as far as they can be removed.
+ * It returns undefined if none of them can.
+ */
 type Without<Unit> = (kept: readonly Operation[], chunk: readonly Unit[]) => readonly Operation[] | undefined;
 
 function reduce(operations: readonly Operation[], fails: Fails, without: Without<Operation>): readonly Operation[] {

@@ -26,10 +26,12 @@ export function registerEffect({ f, value, outcome }: Pick<Operation, "f" | "val
 }
 
 /**
- * The relevant operations, with the interval in which each takes effect.
- * - Failed operations and reads without a result are left out.
- * - An operation with an unknown result is left out if no other operation observes its value.
- * - If it is the only one that writes an observed value, it took effect before the observer completed.
+ * Returns the operations on a register that the linearizability search must order, each with the interval in which it can take
+ * effect.
+ * - Failed operations, and reads with an unknown outcome, are left out.
+ * - A write with an unknown outcome is left out if no operation observes its value.
+ * - If its value is observed and no other operation writes that value, its interval ends when the first observing operation
+ *   completes.
  */
 export function registerIntervals(
   operations: readonly Operation[],
@@ -63,17 +65,29 @@ interface NumberedEffect {
 }
 
 const NONE = -1;
-/** Every value without remaining observers. */
+/**
+ * The state number that stands for every register value that no remaining operation observes. The linearizability search need not
+ * tell such values apart.
+ */
 const UNOBSERVED = -2;
 
 export class RegisterModel implements Model {
   readonly initial: number;
   readonly #effects: readonly NumberedEffect[];
-  /** By value: completed operations left that observe it. */
+  /**
+   * For each register value, the number of completed operations that observe it, and that the linearizability search has not yet
+   * placed in its order.
+   */
   readonly #mustObserve: number[];
-  /** By value: open operations left that would observe it. */
+  /**
+   * For each register value, the number of operations with an unknown outcome that would observe it, and that the linearizability
+   * search has not yet placed in its order.
+   */
   readonly #mayObserve: number[];
-  /** By value: operations left that write it. */
+  /**
+   * For each register value, the number of operations that write it, and that the linearizability search has not yet placed in
+   * its order.
+   */
   readonly #writers: number[];
 
   constructor(operations: readonly Operation[], intervals: readonly Interval[]) {

@@ -5,25 +5,41 @@
 //
 // `impossible` means that every order was excluded. If the budget ends first, the result is `exhausted`.
 
-/** An operation takes effect between `start` and `end`. With an infinite `end`, it may also never take effect. */
+/** The interval in which an operation takes effect. With an infinite `end`, the operation may also never take effect. */
 export interface Interval {
   readonly start: number;
   readonly end: number;
 }
 
 /**
- * The effects of operations on a state. States are integers. `enter` and `leave` report which operations are placed. All results
- * must depend only on the state and the set of placed operations, not on their order.
+ * The sequential specification of a data type, such as a register, for the linearizability search. The search builds an order by
+ * placing one operation after another. It calls `enter` when it places an operation, and `leave` when it takes that back.
+ *
+ * The states of the data type are encoded as integers. The results of all methods must depend only on the state and on the set of
+ * placed operations, not on their order.
  */
 export interface Model {
   readonly initial: number;
-  /** The state after the operation; -1 if its recorded answer, or that of a remaining one, would be impossible. */
+  /**
+   * Returns the state of the modelled object after `operation` runs in `state`. Returns -1 if the search must not place the
+   * operation here: either the operation would not give the answer that the history records, or an operation that is not placed
+   * yet could no longer give its recorded answer.
+   */
   step(state: number, operation: number): number;
-  /** Whether the operation can always be placed next: if an order of the rest exists, one exists with it first. */
+  /**
+   * Whether the search can put this operation next in its order without trying alternatives. This holds if, whenever the
+   * remaining operations have a valid order, they also have one that begins with this operation.
+   */
   harmless(state: number, operation: number): boolean;
-  /** Operations of one class have the same effect. Of those without an end, only the earliest is tried. */
+  /**
+   * Returns a name that is equal for operations with the same effect. Among the never-completed operations with one name, the
+   * search tries only the one that was invoked first.
+   */
   classOf(operation: number): string;
-  /** States that the remaining operations cannot distinguish have the same canonical state. */
+  /**
+   * Returns the number that represents a state of the modelled object in the search's cache. States that the operations still to
+   * be ordered cannot tell apart get the same number.
+   */
   canonical(state: number): number;
   enter(operation: number): void;
   leave(operation: number): void;
@@ -34,7 +50,10 @@ export type SearchResult =
   | { readonly kind: "impossible"; readonly steps: number }
   | { readonly kind: "exhausted"; readonly steps: number };
 
-/** Operations are positions in `intervals`. */
+/**
+ * Searches for a linearization: an order of the operations that respects their `intervals`, and in which `model` accepts every
+ * recorded answer. It gives up after `budget` steps. An operation is identified by its index in `intervals`.
+ */
 export function search(intervals: readonly Interval[], model: Model, budget: number): SearchResult {
   const events = new EventList(intervals);
   const open = new OpenOperations(intervals, model);
@@ -118,7 +137,10 @@ export function search(intervals: readonly Interval[], model: Model, budget: num
   }
 }
 
-/** The position of a move in the list of choices, to continue after it. */
+/**
+ * A position in the list of operations that the linearizability search could put next in its order. If one choice fails, the
+ * search goes back, and tries the operation after this position.
+ */
 type Cursor =
   | { readonly kind: "start" }
   | { readonly kind: "call"; readonly node: EventNode }
@@ -132,24 +154,34 @@ interface Move {
   readonly harmless: boolean;
   readonly before: number;
   readonly after: number;
-  /** The highest placed call in order of invocation, including this move. */
+  /**
+   * How far into the history the linearizability search has got after this move. Among the completed operations that the search
+   * has put in order so far, including this move's, take the one that was invoked last. The value is the position of its
+   * invocation among all invocations.
+   */
   readonly highest: number;
 }
 
-/** An invocation or a completion of an operation that is not placed yet, in a doubly linked list. */
+/**
+ * An invocation or a completion of an operation that the search has not yet placed in its order. These events form a doubly
+ * linked list.
+ */
 interface EventNode {
   readonly call: boolean;
   readonly operation: number;
-  /** For a call: its rank in the order of invocations. */
+  /** For an invocation, its position among all invocations in the order of time. For a completion, -1. */
   readonly rank: number;
   readonly at: number;
-  /** For a call: the node of its completion. */
+  /** The node of the completion that belongs to this invocation. Undefined for a completion. */
   match: EventNode | undefined;
   previous: EventNode;
   next: EventNode;
 }
 
-/** Invocations and completions of all completed operations, in order. */
+/**
+ * A linked list of the invocations and completions of the completed operations, in the order of time. The search removes the two
+ * events of an operation when it places that operation in its order.
+ */
 class EventList {
   readonly #head: EventNode;
   callsLeft = 0;
@@ -181,12 +213,15 @@ class EventList {
     head.previous = last;
   }
 
-  /** The first remaining event, or the head of the list. */
+  /** The earliest event of the operations that the search has not yet placed, or the list's sentinel node if none is left. */
   get first(): EventNode {
     return this.#head.next;
   }
 
-  /** The position of the first remaining completion. */
+  /**
+   * Returns the position in the history of the earliest completion among the remaining operations, or infinity if there is none.
+   * The remaining operations are those that the search for a linearization has not yet put into its order.
+   */
   firstEnd(): number {
     let node = this.#head.next;
     while (node.call) node = node.next;
@@ -209,7 +244,11 @@ class EventList {
     this.callsLeft++;
   }
 
-  /** Identifies the set of placed calls: all up to the highest, except those still in the list. */
+  /**
+   * Returns a string that identifies which completed operations the search has already placed in its order, for use as a cache
+   * key. With the operations numbered in order of invocation, `highest` is the highest placed number. The string consists of
+   * `highest` and the lower numbers that are not placed yet.
+   */
   key(highest: number): string {
     let key = String(highest);
     for (let node = this.#head.next; node.call && node.rank < highest; node = node.next) key += `,${node.rank}`;
@@ -234,7 +273,10 @@ function relink(node: EventNode): void {
   node.next.previous = node;
 }
 
-/** Operations without an end, by class, in order of invocation. */
+/**
+ * The operations of a history that never completed, grouped so that the operations of one group have the same effect. Each group
+ * is in the order of invocation.
+ */
 class OpenOperations {
   readonly #classes: { readonly operations: number[]; used: number }[] = [];
   #key = "";
@@ -271,7 +313,10 @@ class OpenOperations {
     this.#stale = true;
   }
 
-  /** Identifies the number of placed operations of each class. */
+  /**
+   * Returns a string that lists, for each group of operations that never completed, how many of them the linearizability search
+   * has placed in its order. The search uses it in the keys of its cache.
+   */
   key(): string {
     if (this.#stale) {
       this.#key = this.#classes

@@ -12,33 +12,39 @@ import { TransactionModel } from "./transaction-model.ts";
 import { type ObjectModel, UnsuitableHistoryError, type Verdict } from "./types.ts";
 
 export interface SerializableOptions {
-  /** Number of steps of the search before the verdict is `unknown`. */
+  /** The maximum number of steps of the search for a serial order. If the search needs more, the verdict is `unknown`. */
   readonly budget?: number;
 }
 
 export interface SerializableEvidence {
   /**
-   * `cycle`: a cycle of dependencies. `no-order`: the search tried every order. Otherwise the fault of a single read:
-   * `internal`, `duplicate`, `unwritten-read`, `aborted-read`, `intermediate-read`, `future-read`, `incompatible-order`,
-   * `interleaved-writes`.
+   * The kind of violation. It is `cycle` for a cycle of dependencies between transactions, and `no-order` if the search has tried
+   * every order without success. The other values name what is wrong with a single read: `internal`, `duplicate`,
+   * `unwritten-read`, `aborted-read`, `intermediate-read`, `future-read`, `incompatible-order`, `interleaved-writes`.
    */
   readonly anomaly: string;
-  /** For a cycle: in its order. */
+  /** The transactions that show the anomaly. For a cycle, they are in the order of the cycle. */
   readonly transactions: readonly Operation[];
-  /** For a cycle: why each transaction comes before the next. Numbers are positions in `transactions`. */
+  /**
+   * The edges of a cycle, each with the reason why one transaction comes before the next. `from` and `to` are positions in
+   * `transactions`. Empty for other anomalies.
+   */
   readonly dependencies: readonly {
     readonly from: number;
     readonly to: number;
     readonly kind: DependencyKind;
     readonly reason: string;
   }[];
-  /** For the fault of a read. */
+  /** The explanations of an anomaly that is not a cycle of dependencies, such as a read of a value that was never written. */
   readonly reasons: readonly string[];
 }
 
 const SERIALIZABLE_BUDGET_DEFAULT = 1_000_000;
 
-/** Operations on a single key count as transactions with one step. */
+/**
+ * Checks that a history of transactions is strictly serializable. A plain operation on a single key counts as a transaction of
+ * its own.
+ */
 export function checkSerializable(
   operations: readonly Operation[],
   { budget = SERIALIZABLE_BUDGET_DEFAULT }: SerializableOptions = {},
@@ -56,7 +62,10 @@ export function checkSerializable(
 type Decision =
   | { readonly kind: "holds"; readonly steps: number }
   | { readonly kind: "unknown"; readonly steps: number }
-  /** Without evidence: the search tried every order. */
+  /**
+   * The history is not serializable. `evidence` describes the violation. It is undefined if the violation was found only because
+   * the search has tried every order without success.
+   */
   | { readonly kind: "violated"; readonly evidence: SerializableEvidence | undefined; readonly steps: number };
 
 function decide(operations: readonly Operation[], budget: number): Decision {
@@ -113,8 +122,9 @@ function objectsOf(operations: readonly Operation[]): ReadonlyMap<string, Object
 }
 
 /**
- * The transactions to order, each with its interval. An open transaction counts only if another one read its writes. If no other
- * transaction can have written the value, it took effect before that reader completed.
+ * Returns the transactions that the search for a serial order must include, each with the interval in which it can take effect. A
+ * transaction with an unknown outcome is included only if another one read a value that it wrote. If no other transaction can
+ * have written that value, its interval ends when the first such reader completes.
  */
 function placeTransactions(
   transactions: readonly Transaction[],
@@ -166,7 +176,11 @@ function cycleEvidence(operations: readonly Operation[], { edges }: Dependencies
   return { anomaly: "cycle", transactions: cycle.map(({ from }) => operations[from]!), dependencies, reasons: [] };
 }
 
-/** Reduces the history. In the smaller one, a cycle may appear that the graph of the whole history did not show. */
+/**
+ * Returns the evidence for a history that the search has found not serializable. It shrinks the history as long as the violation
+ * remains, and then checks it again. The dependency graph of the smaller history may show a cycle that the graph of the whole
+ * history did not.
+ */
 function explain(operations: readonly Operation[], budget: number): SerializableEvidence {
   let left = 4 * budget;
   const fails = (candidate: readonly Operation[]): boolean => {

@@ -3,7 +3,10 @@
 import { type HistoryEvent, valueText } from "../history/event.ts";
 import type { Operation } from "../history/operation.ts";
 
-/** Lines such as `process 0  write 1   ├──┤       events 0–3`, with optional names in front. */
+/**
+ * Draws operations as a timeline, with lines such as `process 0  write 1   ├──┤       events 0–3`. The optional `names` precede
+ * the lines.
+ */
 export function drawTimeline(operations: readonly Operation[], names?: readonly string[]): string {
   const shown = operations
     .map((operation, at) => ({ operation, name: names?.[at] }))

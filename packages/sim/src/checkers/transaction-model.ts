@@ -3,13 +3,13 @@ import type { Dependency } from "./dependencies.ts";
 import type { Interval, Model } from "./search.ts";
 import type { Transaction } from "./transaction.ts";
 
-/** The reads and writes of one key, as numbers. */
+/** What one transaction reads from one key and writes to it. The key and the values are encoded as numbers. */
 interface Part {
   readonly key: number;
   readonly list: boolean;
-  /** The value that it must read; -1 for any. */
+  /** The value that the transaction must read from this key, or -1 if any value will do. */
   readonly finds: number;
-  /** Appended elements, or the written value. */
+  /** What the transaction writes to the key: for a list, the elements that it appends, and otherwise the value that it writes. */
   readonly writes: readonly number[];
 }
 
@@ -23,26 +23,41 @@ export class TransactionModel implements Model {
   readonly #nodes: readonly number[];
   readonly #edges: readonly (readonly Dependency[])[];
   readonly #transactionCount: number;
-  /** By node of the graph: predecessors that are not placed. */
+  /**
+   * For each node of the graph of dependencies between transactions, the number of its predecessors that the search has not yet
+   * placed in the serial order.
+   */
   readonly #waiting: number[];
-  /** By key: the current value. */
+  /** The current value of each key, indexed by the key's number. */
   readonly #values: number[] = [];
-  /** Overwritten values, to undo steps. */
+  /** A stack of the values that the keys had before each transaction was applied. The search restores them when it backtracks. */
   readonly #saved: number[] = [];
-  /** By key: remaining readers. */
+  /** For each key, the number of transactions that read it, and that the search has not yet placed in the serial order. */
   readonly #readersLeft: number[] = [];
   readonly #isList: boolean[] = [];
-  /** By list key: remaining completed readers. By list: readers that it or a longer one answers. */
+  /**
+   * For each key that is a list, the number of completed transactions that read it, and that the search has not yet placed in the
+   * serial order. `#mustReadBelow` has, for each possible content of a list, the number of completed transactions that read this
+   * content, or a longer list that begins with it.
+   */
   readonly #mustRead: number[] = [];
   readonly #mustReadBelow: number[] = [];
-  /** By value: remaining completed readers, remaining open readers, and remaining last writers. */
+  /**
+   * For each value of a key, the number of completed transactions that read it. `#mayFind` counts the transactions with an
+   * unknown outcome that read it, and `#writersLeft` those whose last write to the key is that value. All three count only
+   * transactions that the search has not yet placed in the serial order.
+   */
   readonly #mustFind: number[] = [];
   readonly #mayFind: number[] = [];
   readonly #writersLeft: number[] = [];
   readonly #numbers = new Map<string, number>();
   readonly #states = new Map<string, number>();
 
-  /** `nodes[i]` is the graph node of transaction i. */
+  /**
+   * Creates the model of the keys' values with which the search for a serial order of these transactions checks each order that
+   * it tries. `edges` is the graph of the dependencies that say which transaction must come before which, and `nodes[i]` is the
+   * node of transaction i in that graph.
+   */
   constructor(
     transactions: readonly Transaction[],
     intervals: readonly Interval[],
@@ -138,7 +153,11 @@ export class TransactionModel implements Model {
     this.#count(operation, 1);
   }
 
-  /** Reports to all successors that a node was placed (-1) or removed (1). Moments forward it. */
+  /**
+   * Updates the `#waiting` counts of a node's successors in the dependency graph. `by` is -1 when the search has placed the
+   * node's transaction in its order, and 1 when it takes that back. A successor that is only a helper node, and not a
+   * transaction, passes the update on when its own count reaches or leaves zero.
+   */
   #release(node: number, by: number): void {
     for (const { to } of this.#edges[node]!) {
       const before = this.#waiting[to]!;
@@ -175,7 +194,10 @@ export class TransactionModel implements Model {
     return this.#writersLeft[this.#slot(key, value)] ?? 0;
   }
 
-  /** Values have different numbers for each key, except the first value. */
+  /**
+   * Returns the index of a key's value in the arrays that count readers and writers. This is normally the number that encodes the
+   * value, which differs from key to key. The initial value is 0 for all keys, so it gets a separate index for each key here.
+   */
   #slot(key: number, value: number): number {
     return value === INITIAL ? this.#number(`${key}=null`) : value;
   }
@@ -199,7 +221,10 @@ export class TransactionModel implements Model {
     return this.#number(`${key}:${node}+${element}`);
   }
 
-  /** Starts at 1: 0 is the first value of every key. */
+  /**
+   * Returns the unique number that encodes a text, such as a key with its value, and assigns a new number if necessary. Numbers
+   * start at 1, because 0 stands for the initial value of every key.
+   */
   #number(name: string): number {
     const known = this.#numbers.get(name) ?? this.#numbers.size + 1;
     this.#numbers.set(name, known);

@@ -7,27 +7,33 @@ import type { ObjectModel } from "./types.ts";
 
 export interface Transaction {
   readonly operation: Operation;
-  /** Whether its result is known. */
+  /** Whether the transaction has completed successfully, so that its result is known. */
   readonly committed: boolean;
   readonly views: ReadonlyMap<string, View>;
 }
 
-/** The reads and writes of one key, with all values as texts. */
+/** What one transaction reads from one key and writes to it, with all values as texts. */
 export interface View {
   readonly object: ObjectModel;
-  /** The value of a register, or the elements of a list. Undefined if it was not read, or the result is unknown. */
+  /**
+   * The data that the transaction has read from this key and that other transactions wrote: the value of a register, or the
+   * elements of a list. Undefined if the transaction did not read the key, or if its result is unknown.
+   */
   readonly found: readonly string[] | undefined;
-  /** Written or appended values, in order. */
+  /** The values that the transaction wrote or appended to the key, in order. */
   readonly wrote: readonly string[];
 }
 
-/** A transaction with contradicting answers. */
+/** A transaction whose reads contradict its own earlier reads or writes. */
 export interface InternalFault {
   readonly operation: Operation;
   readonly reason: string;
 }
 
-/** The steps of an operation. A read with an unknown result has the value undefined. */
+/**
+ * Returns the single reads, writes and appends of which an operation consists, each as its kind, key and value. A read with an
+ * unknown result has the value undefined.
+ */
 export function stepsOf({
   f,
   key,
@@ -44,7 +50,7 @@ export function stepsOf({
     case "read":
       return [["r", key, outcome === "ok" ? value : undefined]];
     case "cas": {
-      // If it took effect, it read the expected value, also if its result is unknown.
+      // If the operation took effect, it read the expected value, even if its result is unknown.
       const [expected = null, next = null] = (value ?? []) as readonly Value[];
       return [
         ["r", key, expected],
@@ -105,7 +111,10 @@ function readList(view: Draft, value: Value): string | undefined {
   return undefined;
 }
 
-/** A key in messages. */
+/**
+ * Returns the text by which a checker's messages refer to a key. That is the key itself, or "the object" for the empty key, which
+ * histories of a single object use.
+ */
 export function name(key: string): string {
   return key === "" ? "the object" : key;
 }

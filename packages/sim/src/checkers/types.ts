@@ -2,14 +2,23 @@
 import type { AuthorIndex, CommitIndex, Digest, Millis } from "@quorate/core";
 
 export type Verdict<Evidence> =
-  /** `checked`: the number of checked items. */
+  /**
+   * The verdict that the checked guarantee holds. `checked` is the number of items, such as operations, that the checker has
+   * examined.
+   */
   | { readonly kind: "holds"; readonly checked: number }
-  /** The evidence is for programs, the report (several lines) for people. */
+  /**
+   * The verdict that the checked guarantee is violated. `evidence` describes the violation for programs, and `report`, which has
+   * several lines, for people.
+   */
   | { readonly kind: "violated"; readonly evidence: Evidence; readonly report: string }
-  /** The search ran out of budget, or the run ended too early. An undecided check never counts as passed. */
+  /**
+   * The verdict that the checker could not decide, because its search reached its step limit, or the run ended too early. An
+   * undecided check never counts as passed.
+   */
   | { readonly kind: "unknown"; readonly report: string };
 
-/** A register has read, write and cas; a list has read and append. */
+/** The data type of a key in a history. A register has the operations read, write and cas, and a list has read and append. */
 export type ObjectModel = "register" | "list";
 
 /** The log of an honest replica, in order of time. */
@@ -19,27 +28,39 @@ export interface ReplicaLog {
 }
 
 export type LogEntry =
-  /** The machine applied a commit. */
+  /** An entry in the record of what one replica has done. It says that the replica's state machine has applied a commit. */
   | {
       readonly kind: "commit";
       readonly index: CommitIndex;
       /** Digest of the log up to this commit. */
       readonly digest: Digest;
-      /** The machine's digest after the commit, if the recorder has it. */
+      /** The digest of the state after the commit, if it was recorded. */
       readonly stateDigest?: Digest;
     }
-  /** The process started with the state of this commit (0: empty). Later commits are applied again. */
+  /**
+   * An entry of a replica's recorded history, which says that its process has started with the state as of commit `index`, or
+   * with an empty state if that is 0. The replica applies the later commits again.
+   */
   | { readonly kind: "started"; readonly index: CommitIndex }
-  /** A snapshot of another member replaced the state. */
+  /**
+   * An entry of a replica's recorded history, which says that the replica has replaced its state with another member's snapshot
+   * as of commit `index`.
+   */
   | { readonly kind: "restored"; readonly index: CommitIndex; readonly stateDigest?: Digest };
 
-/** The name of a command, unique in the run: `session/sequence`, or its unique words. */
+/**
+ * A name that identifies a command within a run. It is `session/sequence` for a command of a session, and otherwise the command's
+ * words, which are unique.
+ */
 export type CommandName = string;
 
 /** The result of a command, as its client received it. */
 export interface CommandResult {
   readonly command: CommandName;
-  /** `acknowledged`: committed and applied. `refused`: not applied, and never will be. */
+  /**
+   * The outcome that the client was told. `acknowledged` means committed and applied. `refused` means that the command is not
+   * applied, and never will be.
+   */
   readonly result: "acknowledged" | "refused";
   /** Whether the command belongs to a session, and so may take effect only once. */
   readonly session: boolean;
@@ -53,17 +74,23 @@ export interface AppliedCommand {
 
 export interface DurabilityInput {
   readonly results: readonly CommandResult[];
-  /** The complete log of a replica that has caught up. */
+  /** All commands that took effect, according to the complete log of a replica that has caught up. */
   readonly applied: readonly AppliedCommand[];
 }
 
 export interface LivenessInput {
-  /** No fault is active after this time. */
+  /** The time after which no fault is active. */
   readonly healedAt: Millis;
-  /** The longest time from `healedAt`, or from a later submission, until every replica applied the command. */
+  /**
+   * The time within which every replica must apply a command. It counts from `healedAt`, or from the command's submission if that
+   * is later.
+   */
   readonly bound: Millis;
   readonly endedAt: Millis;
-  /** Commands that a live replica accepted and did not refuse. */
+  /**
+   * The commands that every replica must apply, each with the time of its submission. These are the commands that a running
+   * replica has accepted, and that have not failed or ended with an unknown outcome.
+   */
   readonly submitted: readonly { readonly command: CommandName; readonly at: Millis }[];
   /** All live, honest replicas, with the time at which they applied each command. */
   readonly replicas: readonly {
@@ -81,15 +108,15 @@ export interface MemorySample {
 
 export interface MemoryInput {
   readonly samples: readonly MemorySample[];
-  /** The limit of each size. A size without a limit is a violation. */
+  /** The upper limit for each sampled data structure's size, by name. A sampled size that has no limit here is a violation. */
   readonly bounds: Readonly<Record<string, number>>;
 }
 
-/** The checker does not support this history, for example a key that is used as a register and as a list. */
+/** The error for a history that the checker does not support, such as one that uses a key both as a register and as a list. */
 export class UnsuitableHistoryError extends Error {
   override readonly name: string = "UnsuitableHistoryError";
   readonly code = "unsuitable-history";
-  /** The event at fault. */
+  /** The index, in the history, of the event that the checker does not support. */
   readonly index: number;
 
   constructor(index: number, message: string) {

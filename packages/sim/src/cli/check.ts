@@ -119,7 +119,10 @@ function toJson(result: Checked | Refused): unknown {
   return { ...base, evidence: withNullEnds(verdict.evidence), report: verdict.report };
 }
 
-/** JSON has no infinity, which is the end of an operation that never completed. */
+/**
+ * Returns the evidence with null in place of the infinite end of each operation that never completed, because JSON has no
+ * infinity.
+ */
 function withNullEnds(evidence: object): unknown {
   const closed = (one: Operation) => ({ ...one, end: Number.isFinite(one.end) ? one.end : null });
   return Object.fromEntries(

@@ -29,7 +29,10 @@ export function decideCommand(command: Command, io: Io, finish: (code: ExitCode)
     });
 }
 
-/** Returns whether the file is valid and has the expected log. */
+/**
+ * Applies the commit rules to the block graph in one DAG file, and prints the decision on each slot and the resulting log.
+ * Returns whether the file is valid, and the log is the one that the file expects.
+ */
 async function decideFile(file: string, io: Io, json: boolean): Promise<boolean> {
   try {
     const dag = parseDagFile(await readText(file));

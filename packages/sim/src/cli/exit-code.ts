@@ -15,11 +15,17 @@ export type ExitCode = (typeof EXIT)[keyof typeof EXIT];
 export interface Findings {
   readonly safetyViolated: boolean;
   readonly noProgress: boolean;
-  /** A checker ran out of budget, or a run ended before it reached the requested size. */
+  /**
+   * Whether a checker reached its step limit without a verdict, or a run ended before it had the requested number of rounds or
+   * operations.
+   */
   readonly incomplete: boolean;
 }
 
-/** The exit code of one run or a campaign: the worst finding decides. */
+/**
+ * Returns the exit code of one run or of a campaign. A safety violation takes precedence over a lack of progress, and that over
+ * an incomplete check.
+ */
 export function exitCodeOf({ incomplete, noProgress, safetyViolated }: Findings): ExitCode {
   if (safetyViolated) return EXIT.safetyViolated;
   if (noProgress) return EXIT.noProgress;
@@ -31,7 +37,7 @@ export interface Failure {
   readonly exitCode: ExitCode;
   readonly code: string;
   readonly message: string;
-  /** The message; for an error without a code, which is a bug, the stack trace. */
+  /** The text for standard error: the message, or the stack trace for an error without a code, which is a bug. */
   readonly details: string;
 }
 

@@ -5,7 +5,7 @@ import { availableParallelism, cpus, machine, release, totalmem, type } from "no
 import process from "node:process";
 
 export interface Findings {
-  /** The rows of a table have the same keys in the same order. The first cell names the row. */
+  /** The tables of figures, by name. The rows of a table have the same keys in the same order, and the first cell names the row. */
   readonly tables: Readonly<Record<string, readonly object[]>>;
   readonly notes: readonly string[];
 }
@@ -14,7 +14,7 @@ export interface Experiment extends Findings {
   readonly command: string;
   /** A seed, or a range such as `1..500`. */
   readonly seed: string;
-  /** The commit of the working directory, with `-dirty` if files have changed. Null outside of a repository. */
+  /** The Git commit of the working directory, with `-dirty` if files have changed. Null outside of a repository. */
   readonly commit: string | null;
   readonly date: string;
   readonly machine: {

@@ -24,7 +24,7 @@ interface Episode {
   readonly end?: TimedFault["fault"];
 }
 
-/** The faults of a run that ends after `seconds`. */
+/** Returns the fixed schedule of faults for a real-time run. It includes only those that end before the run does. */
 function episodes({ members, seconds }: LiveOptions): readonly Episode[] {
   const last = members - 1;
   const others = Array.from({ length: last }, (_, at) => at + 1);
@@ -70,7 +70,10 @@ function liveScenario(options: LiveOptions): Scenario {
   });
 }
 
-/** `wait` blocks until the given time has passed since the start. */
+/**
+ * Runs a simulated cluster in real time, prints its progress and its verdict, and returns the exit code. `wait` must block until
+ * the given time has passed since the start.
+ */
 export function runLive(options: LiveOptions, io: Io, wait: (elapsedMs: number) => void): ExitCode {
   const { fault, members, seconds, seed } = options;
   const run = new ScenarioRun(liveScenario(options), { seed });

@@ -171,7 +171,7 @@ describe("run --live", () => {
 describe("decide", () => {
   const EXAMPLE = join(ROOT, "packages/sim/testdata/one-round.dag");
 
-  it("prints the verdict on every slot with its reason, and the log", async () => {
+  it("prints the decision for every slot with its reason, and the log", async () => {
     expect(await run("decide", EXAMPLE)).toEqual({
       code: EXIT.ok,
       stderr: "",

@@ -109,7 +109,10 @@ class ScenarioRunner {
   private readonly options: RandomOptions;
   private readonly words: readonly string[];
   private readonly fail: (message: string) => never;
-  /** Only with `--out`, because a range of seeds can be endless. */
+  /**
+   * The statistics of each run, for the file that `--out` writes. They are collected only with that option, because they would
+   * otherwise grow without limit over a huge range of seeds.
+   */
   private readonly rows: object[] | undefined;
 
   constructor({ byzantine, crash, out, replicas, scenario, steps }: Flags, fail: (message: string) => never) {

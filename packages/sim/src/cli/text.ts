@@ -21,7 +21,7 @@ export function inputName(file: string): string {
   return file === "-" ? "standard input" : file;
 }
 
-/** Rows with aligned columns, indented by two spaces. */
+/** Formats rows as lines with aligned columns, indented by two spaces. */
 export function columns(rows: readonly (readonly string[])[]): readonly string[] {
   const widths: number[] = [];
   for (const row of rows) {
@@ -31,7 +31,7 @@ export function columns(rows: readonly (readonly string[])[]): readonly string[]
   return rows.map((row) => `  ${row.map(padded).join("   ")}`.trimEnd());
 }
 
-/** A count with its noun. */
+/** Formats a count with its noun, as in `1 round` or `2 rounds`. */
 export function counted(count: number, noun: string): string {
   return `${count} ${noun}${count === 1 ? "" : "s"}`;
 }

@@ -7,7 +7,7 @@ import { type BlockName, type BlockSpec, DagLog } from "./dag-log.ts";
 export interface DagFile {
   readonly committee: Committee;
   readonly rules: Partial<Rules>;
-  /** Parents come before children. */
+  /** The blocks of the graph, with parents before their children. */
   readonly blocks: readonly BlockSpec[];
   /** The expected log, as `printLog` prints it. */
   readonly expected: string | undefined;
@@ -19,7 +19,10 @@ export class DagFileError extends Error {
 }
 
 export interface SlotAnswer {
-  /** Name of the slot's block, also if that is missing. */
+  /**
+   * The name of the slot, which consists of its owner and its round. The slot's block has the same name, but need not exist in
+   * the DAG file.
+   */
   readonly slot: string;
   readonly state: SlotState;
   readonly because: string;
@@ -68,8 +71,9 @@ export function parseDagFile(text: string): DagFile {
 }
 
 /**
- * Parses blocks such as `C3*: A2 B2 +A3`: a block of C in round 3 with commands, with the parents A2 and B2 and a vote for A3. The
- * author's previous block is always a parent.
+ * Parses a list of blocks in the notation of DAG files, separated by `|`. For example, `C3*: A2 B2 +A3` is the block of member C
+ * in round 3. The `*` means that it has commands, A2 and B2 are its parents, and `+A3` is a vote for the block A3 of the same
+ * round. The author's previous block is always a parent, even if it is not listed.
  */
 export function parseBlocks(text: string, names: readonly string[]): readonly BlockSpec[] {
   const known = new Set<string>();
@@ -108,7 +112,7 @@ export function parseBlocks(text: string, names: readonly string[]): readonly Bl
   });
 }
 
-/** The decision on each slot, and the log. */
+/** Applies the commit rules to the block graph of a DAG file. Returns the decision on each slot, and the resulting log. */
 export function decideDag({ blocks, committee, rules }: DagFile): DagAnswer {
   const replica = new DagLog(committee, rules);
   for (const block of blocks) replica.add(block);
@@ -150,7 +154,12 @@ function reasonOf(state: SlotState, votes: number | undefined, { thresholds: { q
   }
 }
 
-/** All members refuse a block without a parent quorum, or one that breaks the promise of a vote. */
+/**
+ * Throws if a block breaks one of two rules, for which all members would refuse it:
+ *
+ * - Its parents in the previous round must be a quorum.
+ * - If the author's block of the previous round voted for other blocks of that round, these must be among its parents.
+ */
 function checkParents(blocks: readonly BlockSpec[], committee: Committee): void {
   const { stakes, thresholds } = committee;
   for (const block of blocks) {

@@ -1,4 +1,4 @@
-// The log of a given DAG, by the rules of the engine.
+// Computes the sequence of commits for a given DAG, with the commit rules of the engine.
 import { type AuthorIndex, type Committee, concatBytes, type Millis, type Round } from "@quorate/core";
 import { DEFAULT_RULES, type Rules } from "@quorate/engine";
 import {
@@ -17,15 +17,18 @@ export interface BlockName {
   readonly author: AuthorIndex;
 }
 
-/** A block without its commands. */
+/** The description of a block, without its commands. */
 export interface BlockSpec extends BlockName {
-  /** Authors of its parents in the round before. */
+  /** The authors of the block's parents in the previous round. */
   readonly strongParents: readonly AuthorIndex[];
-  /** Authors of the blocks of its round that it votes for. */
+  /**
+   * The members whose block of the same round the author had when it made this block. This block counts as a vote for each of
+   * those blocks.
+   */
   readonly sameRoundVotes: readonly AuthorIndex[];
-  /** Parents in older rounds, besides the author's previous block. */
+  /** The block's parents from rounds before the previous round. The author's own previous block is not listed here. */
   readonly weakParents?: readonly BlockName[];
-  /** The block has commands. */
+  /** Whether the block has commands. */
   readonly hasCommands: boolean;
   /** Round of the author's previous block; 0 if there is none. */
   readonly previous: Round;
@@ -33,7 +36,7 @@ export interface BlockSpec extends BlockName {
   readonly recovered?: boolean;
 }
 
-/** Takes blocks, parents first, and commits. */
+/** Builds a DAG from blocks, and collects the commits that follow from it. Add each block after its parents. */
 export class DagLog {
   readonly dag: Dag;
   readonly committer: Committer;

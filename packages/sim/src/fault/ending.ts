@@ -4,7 +4,8 @@ import type { RacePlan } from "../adversary/racer.ts";
 import type { TimedFault } from "./fault.ts";
 
 /**
- * - `down`: the member crashes for good.
+ * The states in which a member can be left when the faults of a scenario end:
+ * - `down`: the member crashes and never restarts.
  * - `empty`: it starts with an empty disk.
  * - `stateless`: it starts with its log, and without its state.
  * - `silent`: it is Byzantine from now on. Its links stay up, and none of its frames arrives.
@@ -14,17 +15,35 @@ export const FATES = ["down", "empty", "stateless", "silent", "racing"] as const
 export type Fate = (typeof FATES)[number];
 
 export interface Ending {
-  /** The fates apply in this order. One that would exceed the fault bounds has no effect. */
+  /**
+   * The members that stay faulty after the other faults have ended, each with its fate, such as `down` or `silent`. The fates are
+   * applied in this order. A fate that would exceed the cluster's fault tolerance (f and c) has no effect.
+   */
   readonly fates: readonly { readonly member: AuthorIndex; readonly fate: Fate }[];
-  /** If defined, the clients pause for this time, and then all replicas lose power. The fates follow. */
+  /**
+   * The time for which the clients pause before the scenario's faults end. If it is defined, all replicas lose power after this
+   * pause. The members in `fates` then become faulty, and the others restart.
+   */
   readonly idleMs?: Millis | undefined;
-  /** Replicas that were down before the ending start this much later than the other ones. Default: 0. */
+  /**
+   * The extra delay before the restart of the replicas that are already down when the scenario's faults end. The other replicas
+   * run again immediately. Default: 0.
+   */
   readonly lateMs?: Millis | undefined;
-  /** Faults around the ending. Their times count from its beginning, and may be negative. Each of them must end by itself. */
+  /**
+   * Additional faults shortly before or after the moment at which the scenario's other faults end. Their times are relative to
+   * that moment, and may be negative. Each of these faults must end by itself.
+   */
   readonly faults?: readonly TimedFault[];
-  /** What racing members do. Default: each one draws its plan. */
+  /**
+   * The plan by which a member delays its frames, if the scenario makes that member Byzantine with the fate `racing` when the
+   * other faults end. By default, each such member gets a random plan.
+   */
   readonly race?: RacePlan;
-  /** If defined, each remaining member and observer must commit a write and serve a linearizable read within this time. */
+  /**
+   * An optional time limit for progress after the scenario's faults have ended. Within it, each remaining member and observer
+   * must commit a write and serve a linearizable read.
+   */
   readonly progressMs?: Millis | undefined;
 }
 

@@ -4,48 +4,71 @@ import type { TraceEvent } from "@quorate/engine";
 
 export const CHANGES = ["add", "add", "replace", "replace", "remove", "stake", "rotate", "model"] as const;
 
-/** `feed` adds an observer that up to two other ones feed. */
+/**
+ * The kinds of membership change with which a scenario adds or removes an observer. `observe` adds one that follows the members,
+ * `feed` adds one that follows up to two other observers, and `unobserve` removes one.
+ */
 export const OBSERVER_CHANGES = ["observe", "feed", "feed", "unobserve"] as const;
 
 export type Fault =
-  /** Members of different groups cannot reach each other. Members in no group reach all others. */
+  /** Partitions the network. Members of different groups cannot reach each other. Members in no group reach all others. */
   | { readonly verb: "partition"; readonly groups: readonly (readonly AuthorIndex[])[] }
   /** Ends all partitions. */
   | { readonly verb: "heal" }
-  /** Delays all frames that these members send, until `release`. No member notices. */
+  /**
+   * A fault that holds back all frames that these members send, until a `release` fault. The links stay up, so no member sees a
+   * failure.
+   */
   | { readonly verb: "hold"; readonly from: readonly AuthorIndex[] }
   | { readonly verb: "release"; readonly from: readonly AuthorIndex[] }
-  /** Delays the frames of a member until it has passed so many rounds since its newest block, and `afterMs` more. */
+  /**
+   * A fault that holds back the frames that a member sends, so that the others continue without its blocks. The member still
+   * receives their blocks, and so keeps deciding slots. Once its first undecided round is `rounds` rounds above its own newest
+   * block, the fault waits for `afterMs`, and then releases the frames.
+   */
   | { readonly verb: "outlast"; readonly member: AuthorIndex; readonly rounds: number; readonly afterMs: Millis }
-  /** For a while, this share of all frames is lost. Each loss breaks a link. */
+  /** Drops the fraction `share` of all frames for `forMs`. Each lost frame breaks its link. */
   | { readonly verb: "lose"; readonly share: number; readonly forMs: Millis }
-  /** The process crashes. `power`: its links stay open until its peers notice. */
+  /**
+   * A fault that crashes a member's process. If `power` is true, the crash is a power loss: the links stay open until the peers
+   * notice the failure.
+   */
   | { readonly verb: "crash"; readonly member: AuthorIndex; readonly power: boolean }
   /**
-   * The process crashes between two actions, and restarts later. `action`: number of the action from now: a write, a sync, a frame or a
-   * commit.
+   * A fault that crashes a member's process between two actions, and restarts it after `restartMs`. An action is a disk write, a
+   * disk sync, the sending of a frame, or a commit. `action` is the number of the action at which the process crashes, counted
+   * from now.
    */
   | { readonly verb: "crash-at"; readonly member: AuthorIndex; readonly action: number; readonly restartMs: Millis }
   | { readonly verb: "restart"; readonly member: AuthorIndex }
-  /** The process stops in order, so that its log keeps all records, and starts again. */
+  /** A fault that shuts a member's process down gracefully, so that its block log keeps all records, and starts it again. */
   | { readonly verb: "reboot"; readonly member: AuthorIndex }
-  /** All processes lose power at the same moment. */
+  /** A fault in which all honest replicas lose power at the same moment, and restart after `restartMs`. */
   | { readonly verb: "blackout"; readonly restartMs: Millis }
   | { readonly verb: "pause"; readonly member: AuthorIndex }
   | { readonly verb: "resume"; readonly member: AuthorIndex }
-  /** The process crashes, and the end of its log is lost although it was synced. */
+  /** A fault that crashes a member's process, and cuts off the end of its block log, although that part was synced. */
   | { readonly verb: "truncate"; readonly member: AuthorIndex; readonly restartMs: Millis }
-  /** The process crashes, and its disk is replaced by an empty one. */
+  /** A fault that crashes a member's process, and replaces its disk by an empty one. */
   | { readonly verb: "wipe"; readonly member: AuthorIndex; readonly restartMs: Millis }
-  /** The process crashes, and its state is corrupt. It restarts with its log and an empty state. */
+  /**
+   * A fault that crashes a member's process and destroys its stored state. The member restarts with its block log and an empty
+   * state.
+   */
   | { readonly verb: "corrupt"; readonly member: AuthorIndex; readonly restartMs: Millis }
-  /** The disk is full. The process stops at the next write, and restarts when there is space. */
+  /**
+   * A fault that fills a member's disk. The process stops at its next write, and restarts after `restartMs`, when there is space
+   * again.
+   */
   | { readonly verb: "fill"; readonly member: AuthorIndex; readonly restartMs: Millis }
-  /** Changes the speed of the clocks. */
+  /** Changes the speed of the member's clocks. */
   | { readonly verb: "skew"; readonly member: AuthorIndex; readonly rate: number }
-  /** Moves the wall clock. */
+  /** Makes the member's wall clock jump. */
   | { readonly verb: "jump"; readonly member: AuthorIndex; readonly by: Millis }
-  /** For a while, multiplies the delay of its frames, and adds a duration to each iteration of its process and to each sync. */
+  /**
+   * A fault that slows a member down for `forMs`. It multiplies the delay of the member's frames by `factor`, adds `iterationMs`
+   * to each iteration of its event loop, and adds `syncMs` to each disk sync.
+   */
   | {
       readonly verb: "slow";
       readonly member: AuthorIndex;
@@ -54,15 +77,20 @@ export type Fault =
       readonly syncMs: Millis;
       readonly forMs: Millis;
     }
-  /** The operator changes the members, or the fault model, if the new committee tolerates the lost disks. Another member stands in for one that has left. */
+  /**
+   * A fault with which the simulated operator changes the members, or switches between crash mode and Byzantine mode. The change
+   * is made only if the new committee would tolerate the members that have already lost data. If `member` has left the cluster,
+   * the change applies to another member.
+   */
   | {
       readonly verb: "change";
       readonly change: (typeof CHANGES | typeof OBSERVER_CHANGES)[number] | "spare";
       readonly member: AuthorIndex;
     }
   /**
-   * These faults follow each of the next `times` trace events of an honest replica. Their times count from that
-   * moment, and their members from that replica: member 0 is the replica itself.
+   * A fault that triggers other `faults` each time an honest replica reaches the trace event `event`, for the next `times`
+   * occurrences. The times of these faults are relative to the event. Their member numbers are relative to that replica: member 0
+   * is the replica itself.
    */
   | {
       readonly verb: "aim";
@@ -74,12 +102,12 @@ export type Fault =
 export type FaultVerb = Fault["verb"];
 
 export interface TimedFault {
-  /** Virtual milliseconds after the start of the clients. */
+  /** The time of the fault, in virtual milliseconds after the start of the clients. */
   readonly at: Millis;
   readonly fault: Fault;
 }
 
-/** The same fault for the members that lie `by` places further in a committee of this size. */
+/** Returns a copy of the fault in which each member number is increased by `by`, modulo the committee size `members`. */
 export function shiftFault(fault: Fault, by: number, members: number): Fault {
   const shift = (member: AuthorIndex): AuthorIndex => (member + by) % members;
   if ("member" in fault) return { ...fault, member: shift(fault.member) };
@@ -87,7 +115,7 @@ export function shiftFault(fault: Fault, by: number, members: number): Fault {
   return "groups" in fault ? { ...fault, groups: fault.groups.map((group) => group.map(shift)) } : fault;
 }
 
-/** A fault as one line of text. */
+/** Formats a fault as one line of text. */
 export function printFault(fault: Fault): string {
   const { verb, ...rest } = fault;
   const facts = Object.entries(rest).map(([name, value]) => `${name}=${JSON.stringify(value)}`);

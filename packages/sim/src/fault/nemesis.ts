@@ -1,5 +1,6 @@
-// Applies faults to the simulated cluster, and ends them all. A member without its complete log or its state counts against the fault bounds until it
-// has recovered. If another one would exceed the bounds, the fault is only a crash.
+// Applies faults to the simulated cluster, and ends all of them at the end of the scenario. A member that has lost its state or a
+// part of its log counts against the fault bounds until it has recovered. If the data loss of one more member would exceed the
+// bounds, the fault only crashes that member.
 //
 // A fault is counted only if it changed something.
 import type { AuthorIndex, Composition, Millis } from "@quorate/core";
@@ -30,14 +31,19 @@ export class Nemesis {
   readonly operator: Operator;
   /** Members that never start again. */
   readonly #gone = new Set<AuthorIndex>();
-  /** Members that were honest until the ending, and are Byzantine since. */
+  /** The members that were honest until the scenario's faults ended, and that the scenario has then made Byzantine. */
   readonly #turned = new Set<AuthorIndex>();
-  /** Replicas that start only after `Ending.lateMs`. */
+  /**
+   * The replicas that were down when the scenario's faults ended, and that restart only after the further delay `Ending.lateMs`.
+   */
   readonly #late = new Set<AuthorIndex>();
   readonly #retired = new Set<AuthorIndex>();
   #aims: { readonly event: TraceEvent; readonly faults: readonly TimedFault[]; left: number }[] = [];
   #hasEnded = false;
-  /** Number of effective faults by verb, and of effective fates. */
+  /**
+   * The number of faults that had an effect, by their verb. The lasting conditions in which the scenario leaves members are
+   * counted too, under names such as `ends-down`.
+   */
   readonly applied: Map<FaultVerb | `ends-${Fate | "idle"}`, number> = new Map();
 
   constructor(world: World) {
@@ -66,10 +72,14 @@ export class Nemesis {
     this.applied.set(name, (this.applied.get(name) ?? 0) + 1);
   }
 
-  /** An honest replica has reached a trace event: starts the faults that are aimed at it. */
+  /**
+   * Handles a trace event of an honest replica. A scenario can declare, with the verb `aim`, faults that wait for a certain trace
+   * event; this method starts those that wait for this one. If the event says that the replica was removed from the cluster, it
+   * also stops the replica.
+   */
   traced(member: AuthorIndex, event: TraceEvent): void {
     const { events, replicas } = this.#world;
-    // The process of a retired replica ends.
+    // A retired replica exits.
     if (event === "member-retired" || event === "follower-removed")
       events.after(0, () => {
         this.#retired.add(member);
@@ -79,7 +89,7 @@ export class Nemesis {
       if (aim.event !== event || aim.left === 0) continue;
       aim.left -= 1;
       this.#count("aim");
-      // An aim from before the ending must not strike after it.
+      // An `aim` fault from before the ending must not trigger faults after the ending.
       const strike = (fault: Fault): void => {
         if (this.#aims.includes(aim)) this.#apply(shiftFault(fault, member, replicas.length));
       };
@@ -87,14 +97,20 @@ export class Nemesis {
     }
   }
 
-  /** Whether the replica need not apply later commits: it stays down, has become Byzantine, or is neither a member nor an observer. */
+  /**
+   * Whether the simulation no longer expects this replica to apply new commits. That is so if the replica stays down for good,
+   * has been made Byzantine, or is neither a member nor an observer.
+   */
   isGone(member: AuthorIndex): boolean {
     const { members, observers } = this.operator.roster;
     const present = [...members, ...observers.filter(({ removedAt }) => removedAt === 0)];
     return this.#gone.has(member) || this.#turned.has(member) || present.every(({ number }) => number !== member);
   }
 
-  /** Ends all faults, except for those of the ending. */
+  /**
+   * Ends all active faults, so that the cluster can recover. Afterwards only the members in `ending.fates` are faulty. It also
+   * schedules the faults in `ending.faults`, which happen after this end.
+   */
   end(ending: Ending): void {
     const { events, honest, network, trace } = this.#world;
     const { fates, faults = [], idleMs, lateMs = 0 } = ending;
@@ -133,7 +149,10 @@ export class Nemesis {
     for (const { at, fault } of faults) if (at >= 0) events.after(at, () => this.#apply(fault));
   }
 
-  /** Returns false if the fate would exceed the fault bounds. */
+  /**
+   * Puts a replica into the condition (`fate`) in which the scenario leaves it, such as down for good or silent. Returns false,
+   * and changes nothing, if that would exceed the cluster's fault tolerance.
+   */
   #meet(replica: Replica, fate: Fate, { idleMs, race }: Ending): boolean {
     const { coalition, events, network, replicas, rng } = this.#world;
     const { disk, self } = replica;
@@ -157,7 +176,11 @@ export class Nemesis {
     return true;
   }
 
-  /** Returns the verb of what happened; undefined if nothing did. */
+  /**
+   * Performs a fault, and returns its verb, or undefined if it had no effect. A fault that should crash a member and destroy its
+   * data sometimes only crashes it, for example if the loss would exceed the cluster's fault tolerance. The result is then
+   * `crash`.
+   */
   #perform(fault: Fault): FaultVerb | undefined {
     const { honest, network } = this.#world;
     const { verb } = fault;
@@ -169,7 +192,7 @@ export class Nemesis {
       }
       case "aim":
         this.#aims.push({ event: fault.event, faults: fault.faults, left: fault.times });
-        // Counted when it hits.
+        // An `aim` fault is counted when its trace event occurs.
         return undefined;
       case "change":
         this.operator.request(fault);
@@ -289,13 +312,16 @@ export class Nemesis {
     if (!isKeptDown && self < this.operator.roster.nextNumber) replica.start();
   }
 
-  /** Whether one more member may lose a part of its log now. */
+  /**
+   * Whether the cluster would stay within its fault tolerance if this member lost a part of its log now, in addition to the
+   * members that are already faulty.
+   */
   #mayLoseLog(member: AuthorIndex): boolean {
     const faulty = [...this.#lasting, member];
     return this.operator.committees.every((committee) => this.#tolerates(committee, faulty));
   }
 
-  /** Whether one more member may become Byzantine now. */
+  /** Whether the cluster would stay within its fault tolerance if this member became Byzantine now. */
   #mayTurn(member: AuthorIndex): boolean {
     const byzantine = [...this.#world.coalition.members, ...this.#turned, member];
     const isBounded = (committee: Composition): boolean =>
@@ -303,13 +329,16 @@ export class Nemesis {
     return this.#mayLoseLog(member) && this.operator.committees.every(isBounded);
   }
 
-  /** The honest members that count against the fault bounds. */
+  /**
+   * The members whose lasting faults count against the cluster's fault tolerance now. They have lost data and not yet recovered,
+   * stay down for good, or have been made Byzantine during the run. Members that were Byzantine from the start are not included.
+   */
   get #lasting(): readonly AuthorIndex[] {
     for (const lost of this.#incomplete) {
       const availability = this.#world.replicas[lost]!.runtime?.availability;
       if (availability === "ready" || availability === "overloaded") this.#incomplete.delete(lost);
     }
-    // A crash can take all records of a new log, and leave a state.
+    // A crash can lose all records of a new log while the state survives.
     for (const { isLogComplete, isUp, self } of this.#world.honest)
       if (!isUp && !isLogComplete) this.#incomplete.add(self);
     return [...this.#incomplete, ...this.#gone, ...this.#turned];

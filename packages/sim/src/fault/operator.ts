@@ -27,7 +27,10 @@ import type { Fault } from "./fault.ts";
 
 type Request = Extract<Fault, { readonly verb: "change" }>;
 
-/** A change under way. `next` returns the command that the change needs now; undefined if it only waits. */
+/**
+ * A membership change that the simulated operator is making. `next` returns the command to send now, or undefined if the operator
+ * only has to wait.
+ */
 interface Task {
   readonly after: Composition;
   isDone(roster: Roster): boolean;
@@ -35,16 +38,19 @@ interface Task {
 }
 
 const POLL_MS = 10;
-/** A command without an answer is sent again after this time. */
+/** The time after which the operator resends a command that has no answer. */
 const REPEAT_MS = 3_000;
-/** A spare replaces a member that has been dead for so long. */
+/** The time for which a member must be dead before a spare replaces it. */
 export const SPARE_AFTER_MS = 200;
 const TOKEN = toyKey(255, 0);
 
 const SECRET_KEY = new Uint8Array(32).fill(0x0b);
 let operators: Operators | undefined;
 
-/** The operator is the only voter. */
+/**
+ * Returns the keys and the threshold of the operators, the panel that must approve membership changes in Byzantine mode. In
+ * simulated clusters, the simulated operator is its only voter.
+ */
 export function operatorsOfSimulator(): Operators {
   operators ??= { keys: [toHex(getPublicKey(SECRET_KEY))], threshold: 1 };
   return operators;
@@ -57,15 +63,24 @@ export class Operator {
   readonly #requests: Request[] = [];
   #task: Task | undefined;
   #repeatAt = 0;
-  /** The committees that may still have to work: all since the members of one epoch last ran together. */
+  /**
+   * The committees that may still need a quorum. The injected faults must not exceed what any of them tolerates. The list has all
+   * committees since the last moment at which every member of the then newest epoch was running that epoch.
+   */
   #open: Composition[];
-  /** The newest roster of any honest replica. */
+  /**
+   * The newest list of members, learners and observers that any honest replica has, with the index of the commit at which it was
+   * read.
+   */
   #newest: { readonly index: number; readonly roster: Roster };
   #isPolling = false;
-  /** Changes that have happened. */
+  /** The number of completed membership changes. */
   changes = 0;
 
-  /** `isTolerated`: whether a committee would work with the present lasting faults. */
+  /**
+   * Creates the simulated operator, which changes the members. It begins a change only if `isTolerated` returns that the
+   * resulting committee would work despite the members that have lost data or stay faulty.
+   */
   constructor(world: World, isTolerated: (composition: Composition) => boolean) {
     this.#world = world;
     this.#rng = world.rng.fork("operator");
@@ -103,7 +118,10 @@ export class Operator {
     if (!this.#isPolling) this.#poll();
   }
 
-  /** The change under way continues. */
+  /**
+   * Discards the requested changes of the members that the simulated operator has not begun yet. A change that is in progress
+   * continues.
+   */
   dropRequests(): void {
     this.#requests.length = 0;
   }
@@ -179,7 +197,8 @@ export class Operator {
       case "add":
         return this.#joining(roster, undefined);
       case "spare":
-        // A Byzantine member could return in a heavier seat, and exceed the bound.
+        // A spare could take the seat of a Byzantine member, which could then return in a seat with more stake and exceed the
+        // bound.
         if (this.#world.coalition.members.length > 0 && roster.members.some(({ stake }) => stake !== member.stake))
           return undefined;
         return this.#joining(roster, undefined, true);

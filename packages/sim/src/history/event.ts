@@ -5,13 +5,15 @@
 export type Value = null | boolean | number | string | readonly Value[] | { readonly [name: string]: Value };
 
 /**
- * `ok`: it took effect. `fail`: it did not, and never will. `info`: unknown; it may take effect at any time after its invocation, or
- * never.
+ * The type of a history event: the invocation of an operation, or one of three completions.
+ * - `ok`: the operation took effect.
+ * - `fail`: it did not take effect, and never will.
+ * - `info`: the outcome is unknown. The operation may take effect at any time after its invocation, or never.
  */
 export type EventType = "invoke" | "ok" | "fail" | "info";
 
 /**
- * The `value` of each operation:
+ * The kind of an operation in a history. It determines the `value` of the events:
  * - `read`: the value; `null` at the invocation, and for a missing key.
  * - `write`: the new value.
  * - `cas`: `[expected, next]`. A failed comparison is a `fail`.
@@ -20,10 +22,10 @@ export type EventType = "invoke" | "ok" | "fail" | "info";
  */
 export type OperationName = "read" | "write" | "cas" | "append" | "txn";
 
-/** A client. It has at most one open operation. */
+/** The identifier of a client in a history. A client has at most one operation in progress at a time. */
 export type ProcessName = number | string;
 
-/** A step of a transaction: read a key (`null` at the invocation), write a key, or append an element to its list. */
+/** One read, write or append within a transaction of a history. The value of a read is `null` at the invocation. */
 export type Step = readonly [f: "r" | "w" | "append", key: string, value: Value];
 
 export interface HistoryEvent {
@@ -32,14 +34,17 @@ export interface HistoryEvent {
   readonly process: ProcessName;
   readonly type: EventType;
   readonly f: OperationName;
-  /** Absent for `txn`, and in histories of a single object. */
+  /** The key that the operation accesses. Absent for `txn`, and in histories of a single object. */
   readonly key?: string;
   readonly value: Value;
-  /** For people only. Virtual milliseconds in the simulator. */
+  /**
+   * The time of the event, for display only: checkers order events by `index`. In the simulator, the unit is virtual
+   * milliseconds.
+   */
   readonly time: number;
 }
 
-/** A text that is equal exactly for equal values. */
+/** Returns a canonical text for a value. Two values have the same text if and only if they are equal. */
 export function valueText(value: Value): string {
   return JSON.stringify(value, sortFields);
 }
@@ -50,7 +55,10 @@ function sortFields(_name: string, value: unknown): unknown {
   return Object.fromEntries(fields.sort(([left], [right]) => (left < right ? -1 : left > right ? 1 : 0)));
 }
 
-/** One event as a JSON line, without the line end. The order of the fields is fixed, so that equal runs give equal bytes. */
+/**
+ * Formats an event as one line of JSON, without a line ending. The order of the fields is fixed, so that equal runs give equal
+ * bytes.
+ */
 export function printEvent({ process, type, f, key, value, time, index }: HistoryEvent): string {
   return JSON.stringify({ process, type, f, ...(key === undefined ? {} : { key }), value, time, index });
 }

@@ -5,19 +5,22 @@ import type { HistoryEvent, OperationName, ProcessName, Value } from "./event.ts
 export interface Operation {
   readonly process: ProcessName;
   readonly f: OperationName;
-  /** Empty for `txn` and in histories of a single object. */
+  /** The key that the operation accesses. Empty for `txn` and in histories of a single object. */
   readonly key: string;
-  /** The value of the invocation; for an `ok` read or txn, the value of the completion. */
+  /**
+   * The value of the operation. For a read or a `txn` with the outcome `ok`, it is the result, taken from the completion event.
+   * Otherwise it is the argument, taken from the invocation event.
+   */
   readonly value: Value;
-  /** `info` also for operations without a completion. */
+  /** The type of the operation's completion. An operation without a completion has the outcome `info`. */
   readonly outcome: "ok" | "fail" | "info";
-  /** Index of the invocation. */
+  /** The index of the operation's invocation event in the history. */
   readonly start: number;
-  /** Index of the completion; Infinity unless the outcome is `ok` or `fail`. */
+  /** The index of the operation's completion event in the history. It is Infinity if the outcome is unknown. */
   readonly end: number;
 }
 
-/** The order of events is impossible. `index` is the event at fault. */
+/** The error for a history whose order of events is impossible. `index` is the index of the offending event. */
 export class HistoryError extends Error {
   override readonly name: string = "HistoryError";
   readonly code = "bad-history";

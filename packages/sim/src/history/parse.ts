@@ -1,16 +1,17 @@
-// Parses histories, also those of other systems. Known differences between formats are accepted: a missing index, a leading colon, a
-// key inside of the value. Everything else is refused with file and line, because a guess could turn a wrong history into a right one.
+// Parses histories, including those of other systems. Known differences between formats are accepted: a missing index, a leading
+// colon, a key inside the value. Everything else is rejected with file and line, because a guess could turn an incorrect history
+// into a correct one.
 import { type HistoryEvent, type OperationName, type ProcessName, type Step, type Value, valueText } from "./event.ts";
 import { HistoryError, type Operation, pairOperations } from "./operation.ts";
 
 export interface ParsedHistory {
   readonly events: readonly HistoryEvent[];
   readonly operations: readonly Operation[];
-  /** The line of each event, by index. */
+  /** The line number of each event in the file, by event index. */
   readonly lines: ReadonlyMap<number, number>;
 }
 
-/** The message begins with `file:line`. */
+/** The error for a history file that cannot be parsed. The message begins with `file:line`. */
 export class HistoryFormatError extends Error {
   override readonly name: string = "HistoryFormatError";
   readonly code = "unreadable-history";
@@ -24,7 +25,10 @@ export class HistoryFormatError extends Error {
   }
 }
 
-/** Parses JSON lines, or one JSON array of events. In an array, the "line" is the position, from 1. */
+/**
+ * Parses a history of client operations, given as JSON lines or as one JSON array of events. For an array, the line numbers in
+ * errors and in the result are the positions of the events, counted from 1.
+ */
 export function parseHistory(text: string, file = "history"): ParsedHistory {
   const draft: DraftEvent[] = [];
   let reading = 1;
@@ -62,7 +66,7 @@ export function parseHistory(text: string, file = "history"): ParsedHistory {
   }
 }
 
-/** The reason why a line is invalid. `parseHistory` adds file and line. */
+/** The error for an invalid line. Its message is the reason, to which `parseHistory` adds the file and the line number. */
 class Refused extends Error {}
 
 /** An event whose value is not parsed yet. */
@@ -113,7 +117,9 @@ const OPERATION_NAMES: ReadonlyMap<string, OperationName> = new Map([
   ["txn", "txn"],
 ]);
 
-/** Values are compared and printed recursively. A deeper value could exceed the stack. */
+/**
+ * The maximum nesting depth of a value. Values are compared and printed recursively, so a deeper value could overflow the stack.
+ */
 const DEPTH_MAX = 100;
 
 function readDraft(raw: unknown, line: number, open: Map<ProcessName, DraftEvent>): DraftEvent | undefined {
@@ -125,7 +131,7 @@ function readDraft(raw: unknown, line: number, open: Map<ProcessName, DraftEvent
   }
   const fields = raw as Readonly<Record<string, unknown>>;
   const process = readProcess(fields["process"]);
-  // Faults of a test, not operations of a client.
+  // These events record the faults of a test, not operations of a client.
   if (process === "nemesis") return undefined;
   const type = withoutColon(fields["type"]);
   if (typeof type !== "string" || !TYPES.includes(type)) {
@@ -161,7 +167,10 @@ function readName(f: unknown): OperationName {
   return known;
 }
 
-/** 1 and "1" are the same key. */
+/**
+ * Parses the key that a history event, or one step of a transaction, accesses. A number becomes a string, so 1 and "1" are the
+ * same key.
+ */
 function readKey(key: unknown): string | undefined {
   if (key === undefined || key === null) return undefined;
   if (typeof key === "string") return key;
@@ -186,7 +195,7 @@ function isDeeper(value: unknown, levels: number): boolean {
   return levels === 0 || Object.values(value).some((inner) => isDeeper(inner, levels - 1));
 }
 
-/** Refuses numbers that JavaScript rounds, because two different values could become equal. */
+/** Validates a parsed JSON value. Rejects numbers that JavaScript rounds, because two different values could become equal. */
 function readValue(value: unknown): Value {
   if (typeof value === "number" && !Number.isFinite(value)) {
     throw new Refused("a number is too large for JavaScript: write it as a string");
@@ -213,7 +222,10 @@ function numberEvents(events: readonly DraftEvent[]): void {
   }
 }
 
-/** Whether all values are `[key, value]` pairs, as in the independent tests of Jepsen. */
+/**
+ * Whether a history has the format of Jepsen's `independent` tests, in which events have no `key` field and each value is a
+ * `[key, value]` pair.
+ */
 function isIndependent(events: readonly DraftEvent[]): boolean {
   const keyless = events.filter((event) => event.type === "invoke" && event.f !== "txn" && event.key === undefined);
   return keyless.length > 0 && keyless.every(({ f, value }) => isPair(value) && (f !== "cas" || isCouple(value[1])));
@@ -273,7 +285,10 @@ function readSteps(value: Value, type: HistoryEvent["type"]): Value {
   });
 }
 
-/** Adds missing values of completions, and refuses completions that differ from their invocation. */
+/**
+ * Copies the key and the value of each invocation to its completion event, except where the completion has a result of its own.
+ * Throws if a successful completion contradicts its invocation.
+ */
 function completeValues(events: HistoryEvent[], reading: (index: number) => void): void {
   const open = new Map<ProcessName, HistoryEvent>();
   events.forEach((event, at) => {

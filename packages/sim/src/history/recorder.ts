@@ -4,7 +4,7 @@ import type { HistoryEvent, OperationName, ProcessName, Value } from "./event.ts
 export interface Invocation {
   readonly process: ProcessName;
   readonly f: OperationName;
-  /** Absent for `txn`. */
+  /** The key that the operation accesses. Absent for `txn`. */
   readonly key?: string;
   readonly value: Value;
   readonly time: number;
@@ -13,7 +13,7 @@ export interface Invocation {
 export interface Completion {
   readonly process: ProcessName;
   readonly type: "ok" | "fail" | "info";
-  /** Only for `ok` reads and transactions. */
+  /** The result of the operation. Only reads and transactions that complete with `ok` have one. */
   readonly value?: Value;
   readonly time: number;
 }

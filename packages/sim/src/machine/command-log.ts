@@ -1,5 +1,6 @@
-// The log as the first replica applied it, with names, words and replies. It checks every commit at once: a sequence number of a
-// session is applied once and always has the same reply, and no command is applied after its `notAfter` time.
+// The log as the first replica applied it, with the name, words and reply of each command. Each commit is checked immediately: a
+// sequence number of a session is applied once and always has the same reply, and no command is applied after its `notAfter`
+// time.
 import {
   type AuthorIndex,
   type CommitIndex,
@@ -20,7 +21,10 @@ export interface LoggedCommand {
   readonly name: CommandName;
   readonly words: readonly string[];
   readonly index: CommitIndex;
-  /** The start of its deadlines: the later of log time and the timestamp of its block. */
+  /**
+   * The time from which the command's timeouts, such as a time to live, count. It is the later of the commit's log time and the
+   * timestamp of the command's block.
+   */
   readonly start: Millis;
   readonly reply: Reply;
 }
@@ -29,21 +33,24 @@ export class CommandLog {
   readonly #fail: (text: string) => void;
   readonly #waits: (words: readonly Uint8Array[]) => boolean;
   readonly #effects = new Map<CommitIndex, readonly CommandEffect[]>();
-  /** The packed reply of each applied command of a session. */
+  /**
+   * The serialized reply of each applied command that belongs to a session, by command name. A repetition of the command must get
+   * the same reply.
+   */
   readonly #replies = new Map<CommandName, string>();
-  /** Commands of sessions that were rejected for good. */
+  /** The commands of sessions that were rejected permanently, and must never be applied later. */
   readonly #rejected = new Set<CommandName>();
   readonly #commands: LoggedCommand[] = [];
   /** Log time of each commit. */
   readonly times: Map<CommitIndex, Millis> = new Map();
   last: CommitIndex = 0;
-  /** Number of recognized repetitions. */
+  /** The number of times that the log contained a command of a session again after it had been applied. */
   repetitions = 0;
-  /** Number of commands after their `notAfter` time. */
+  /** The number of commands that the state machine rejected in a commit after their expiry time, `notAfter`. */
   late = 0;
   postponed = 0;
 
-  /** `waits`: whether a command may wait for a key. */
+  /** Creates an empty log. `waits` returns whether a command is a blocking one, which may wait for a key. */
   constructor(fail: (text: string) => void, waits: (words: readonly Uint8Array[]) => boolean) {
     this.#fail = fail;
     this.#waits = waits;
@@ -54,7 +61,7 @@ export class CommandLog {
     return this.#commands;
   }
 
-  /** The first commit after `after` whose log time has reached the deadline; undefined if there is none. */
+  /** Returns the first commit after the commit `after` whose log time has reached the deadline, or undefined if there is none. */
   commitAt(deadline: Millis, after: CommitIndex): CommitIndex | undefined {
     let [from, to] = [after + 1, this.last + 1];
     while (from < to) {
@@ -65,7 +72,10 @@ export class CommandLog {
     return from > this.last ? undefined : from;
   }
 
-  /** The commands of a commit, in order. Clients send commands only to honest members. */
+  /**
+   * Records and checks a commit. Returns, for each of its commands in order, the command's name and whether it took effect for
+   * the first time. Blocks of Byzantine members are skipped, because clients send commands only to honest members.
+   */
   effects(commit: AppliedCommit, isHonest: (author: AuthorIndex) => boolean): readonly CommandEffect[] {
     const { blocks, index, replies, time } = commit;
     const known = this.#effects.get(index);
@@ -107,7 +117,7 @@ export class CommandLog {
       if (errorCode(reply) === "REJECTED") this.#rejected.add(name);
       return { command: name, fresh: false };
     }
-    // A server repeats the command until it finds something.
+    // A server repeats a blocking command until the command finds something.
     const isRepeated = command.session === undefined && replyValue(reply) === null && this.#waits(command.words);
     if (isRepeated) return { command: name, fresh: false };
     if (this.#rejected.has(name)) this.#fail(`${name} was applied in commit ${index} after it had been rejected`);

@@ -10,24 +10,30 @@ import type { CommandLog } from "./command-log.ts";
 import type { MachineClient, Step } from "./machine-client.ts";
 
 export interface Exercise {
-  /** One turn of a client. It must end, and soon after the run closes. */
+  /**
+   * Lets one simulated client perform one turn, that is, one or a few operations of this exercise. The turn must terminate, and
+   * must do so soon after `ExerciseContext.closing` becomes true.
+   */
   run(client: MachineClient): Step;
-  /** Number of additional clients that call `watch` once, from the start until all other clients have ended. */
+  /**
+   * The number of additional clients that only observe. Each calls `watch` once, and that call runs from the start until all
+   * other clients have ended.
+   */
   readonly watchers?: number;
   watch?(client: MachineClient): Step;
-  /** Checks the finished run. */
+  /** Checks the results of the exercise after the simulated run has ended. */
   check?(end: ExerciseEnd): void;
-  /** Events by name, for coverage tables. */
+  /** The number of times that each notable event occurred in the exercise, by event name. Coverage tables show these counts. */
   readonly counts?: Readonly<Record<string, number>>;
 }
 
-/** What a run provides to its exercises. */
+/** The values and services that a simulated run provides to its exercises. */
 export interface ExerciseContext {
   readonly now: Millis;
   readonly spec: WorkloadSpec;
-  /** Whether clients should end. */
+  /** Whether the run is about to end, so that clients should finish their work. */
   readonly closing: boolean;
-  /** Whether a client other than a watcher is in a turn. */
+  /** Whether any client is currently executing `Exercise.run`. Clients that only execute `Exercise.watch` do not count. */
   readonly busy: boolean;
   /** Returns a number that is unique in the run. */
   unique(): number;
@@ -50,11 +56,14 @@ export interface ExerciseEnd
   fail(text: string): void;
   /** The retained part of the change log. */
   readonly changes: readonly Change[];
-  /** Reads the state of a replica that has applied every commit. No deadline counts as passed. */
+  /**
+   * Runs a read command on a replica that has applied every commit. The read sees the data as the last commit left them: it does
+   * not hide keys or leases whose time has run out since.
+   */
   query(...words: readonly (string | number)[]): Reply;
 }
 
-/** Prefix of lists. All other keys in a history are registers. */
+/** The prefix of the keys that hold lists. All other keys in a history are registers. */
 export const LIST = "list:";
 
 export type ExerciseFactory = (context: ExerciseContext) => Exercise;

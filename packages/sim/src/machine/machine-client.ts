@@ -1,6 +1,6 @@
-// A client of the machine. Each turn is a generator that yields while it waits. The client numbers its commands in a session and
-// opens a new one when that has ended. Sometimes it sends a command to several replicas, or asks for the final result of a
-// command that timed out.
+// A client of the machine. Each turn is a generator that yields while it waits. The client numbers its commands in a session, and
+// opens a new session when the old one has ended. Sometimes it sends a command to several replicas, or asks for the final result
+// of a command that timed out.
 //
 // A result is `failed` only if the command was not applied and never will be. Otherwise a missing reply is `unknown`.
 import { encodeCommand, type Millis } from "@quorate/core";
@@ -22,15 +22,24 @@ type Wait =
   | { readonly kind: "request"; readonly request: Request }
   | { readonly kind: "sleep"; readonly forMs: Millis };
 
-/** A part of a turn: yields while it waits, and returns a value. */
+/**
+ * A part of a simulated client's work, as a generator that yields while it waits for a reply or sleeps, and returns a value of
+ * type `T`.
+ */
 export type Step<T = void> = Generator<Wait, T, RequestResult | undefined>;
 
 export interface CommandOptions {
-  /** Sent once, without a session. The words must be unique in the run. */
+  /**
+   * Whether to send the command only once, without a session. Its words must then be unique in the run, because the checkers
+   * identify the command by them.
+   */
   readonly raw?: boolean;
   /** Error codes that may occur. Any other error is a violation. */
   readonly expects?: readonly string[];
-  /** Probability that the command is also sent to other replicas, before and after the reply. */
+  /**
+   * The probability that the client also sends duplicates of the command to random replicas, at random times before or after the
+   * reply.
+   */
   readonly echo?: number;
 }
 
@@ -42,7 +51,7 @@ export interface Observation {
 }
 
 export interface ClientContext {
-  /** Whether a command may wait for a key. */
+  /** Returns whether the command is a blocking one, which may wait for a key. */
   waits(words: readonly Uint8Array[]): boolean;
   fail(text: string): void;
   unique(): number;
@@ -56,14 +65,17 @@ interface Session {
   acknowledged: number;
 }
 
-/** A command may take effect this long after its client has given up. */
+/** The time for which a command may still take effect after its client has given up. */
 const GRACE_MS = 5_000;
-/** Share of commands with a short time limit, and these limits. */
+/**
+ * The share of commands that expire after a short time, which is one of `SHORT_LIMITS_MS`. The cluster must not apply a command
+ * after it has expired.
+ */
 const SHORT_SHARE = 0.1;
 const SHORT_LIMITS_MS: readonly Millis[] = [2, 10, 50, 250];
 const ECHO = 0.1;
 const ECHOES_MAX = 4;
-/** Timeouts of sessions: some end during the run. */
+/** The session timeouts from which a client picks one at random. Some are short enough for a session to expire during the run. */
 const SESSION_TIMEOUTS_MS: readonly Millis[] = [300, 2_000, 60_000, 600_000];
 
 export class MachineClient {
@@ -72,7 +84,10 @@ export class MachineClient {
   readonly #host: WorkloadHost;
   readonly #context: ClientContext;
   readonly #sender: RequestSender;
-  /** After an unknown result, the history continues under another process name. */
+  /**
+   * The number of times that this client has changed its process name in the history. It takes a new name after each operation
+   * with an unknown result, because that operation stays open, and a process may have only one open operation.
+   */
   #processes = 0;
   #session: Session | undefined;
   #turn: Step | undefined;
@@ -93,13 +108,13 @@ export class MachineClient {
     return this.#host.now;
   }
 
-  /** Runs a turn to its end, and then calls `then`. */
+  /** Runs one turn of this client, which is a generator of requests and pauses, to its end. Then it calls `then`. */
   run(turn: Step, then: () => void): void {
     this.#turn = turn;
     this.#resume(undefined, then);
   }
 
-  /** Changes the replica with the probability `roam` of the workload. */
+  /** Switches to another replica, with the probability that the workload's `roam` setting gives. */
   roam(): void {
     if (this.rng.chance(this.#host.spec.roam)) this.#sender.switchReplica();
   }
@@ -108,7 +123,7 @@ export class MachineClient {
     this.#sender.switchReplica();
   }
 
-  /** Whether the next command should be sent without a session. */
+  /** Decides at random whether the next command should be sent without a session. */
   drawRaw(): boolean {
     return this.rng.chance(this.#host.spec.rawShare);
   }
@@ -117,7 +132,7 @@ export class MachineClient {
     yield { kind: "sleep", forMs };
   }
 
-  /** A linearizable read outside of the log. */
+  /** Performs a linearizable read, which does not go through the log. */
   *read(words: Words, { expects = [] }: Pick<CommandOptions, "expects"> = {}): Step<Result> {
     const start = this.now;
     const result = yield { kind: "request", request: { kind: "read", words: wordsOf(words) } };
@@ -127,7 +142,7 @@ export class MachineClient {
     return { kind: "reply", reply: result.reply };
   }
 
-  /** A command through the log. */
+  /** Sends a command through the log, and returns its result. */
   *command(words: Words, { raw = false, expects = [], echo = ECHO }: CommandOptions = {}): Step<Result> {
     if (raw) return yield* this.#send(words, undefined, { expects, echo: 0 });
     const session = this.#session ?? (yield* this.#openSession());
@@ -142,7 +157,10 @@ export class MachineClient {
     return this.rng.chance(0.5) ? yield* this.#resolve(session.id, sequence) : result;
   }
 
-  /** Records an operation and its result in the history. `read` converts the reply. */
+  /**
+   * Runs `operation`, and records its invocation and its completion in the history. `read` converts the reply to the type and the
+   * value of the completion.
+   */
   *observe(
     observation: Observation,
     operation: Step<Result>,
@@ -174,7 +192,7 @@ export class MachineClient {
 
   *#openSession(): Step<Session | undefined> {
     const timeoutMs = this.rng.pick(SESSION_TIMEOUTS_MS);
-    // The last TIMEOUT is valid. The first one makes the words unique.
+    // Only the last TIMEOUT applies. The first one makes the words unique.
     const words = ["SESSION.OPEN", "TIMEOUT", this.#context.unique(), "TIMEOUT", timeoutMs];
     const result = yield* this.#send(words, undefined, { expects: [], echo: 0 });
     if (result.kind !== "reply" || result.reply.kind !== "bulk") return undefined;
@@ -226,7 +244,10 @@ export class MachineClient {
     return result;
   }
 
-  /** `echoed`: the command was also sent to other replicas. */
+  /**
+   * Classifies the answer to a command as a reply, a certain failure or an unknown result. `echoed` is whether the command was
+   * also sent to other replicas.
+   */
   #resultOf(answer: RequestResult | undefined, inSession: boolean, echoed: boolean): Result {
     if (answer === undefined || answer.kind === "unknown") return { kind: "unknown" };
     if (answer.kind === "failed") return { kind: echoed ? "unknown" : "failed" };
@@ -238,9 +259,11 @@ export class MachineClient {
     return { kind: others > 0 || echoed ? "unknown" : "failed" };
   }
 
-  /** Asks the machine for the final result of a command with an unknown result. */
+  /**
+   * Asks the cluster, with `SESSION.RESOLVE`, whether a command of a session that got no certain answer was applied or rejected.
+   */
   *#resolve(id: string, sequence: number): Step<Result> {
-    // This command may be applied twice, so it needs no session.
+    // It is harmless to apply this command twice, so it needs no session.
     const result = yield* this.command(["SESSION.RESOLVE", id, sequence], { raw: true, expects: ["NOSESSION"] });
     if (result.kind !== "reply" || result.reply.kind !== "array") return { kind: "unknown" };
     const [state, reply] = result.reply.items;
@@ -252,7 +275,10 @@ export class MachineClient {
     return isApplied ? { kind: "reply", reply } : { kind: "failed" };
   }
 
-  /** Sends the same command to a random replica at a random time. The command log compares the replies. */
+  /**
+   * Sends a duplicate of a command to a random replica after a random delay. Its reply is ignored here: `CommandLog` checks that
+   * all copies of a command get the same reply.
+   */
   #echo(encode: () => Uint8Array): void {
     const bytes = encode();
     const replica = this.rng.pick(this.#host.replicas);

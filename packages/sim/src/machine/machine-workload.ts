@@ -38,18 +38,21 @@ export interface WeightedExercise {
 }
 
 export interface MachineWorkloadOptions {
-  /** Default: all exercises of the built-in machine, with equal weights. */
+  /** The exercises that the clients run, with their weights. Default: all exercises of the built-in machine, with equal weights. */
   readonly exercises?: readonly WeightedExercise[];
-  /** Besides the module of Redis. */
+  /** The modules to load in addition to the Redis module. */
   readonly modules?: readonly Module[];
-  /** Further modules, by the highest feature level of the build. */
+  /** Returns further modules for a simulated replica that runs a Quorate version whose highest feature level is `levelMax`. */
   readonly modulesOf?: (levelMax: Level) => readonly Module[];
   readonly config?: Partial<MachineConfig>;
   readonly digester?: Digester;
   readonly otherDigester?: Digester;
-  /** The builds of two levels count differently. Otherwise the digests of the replicas also cover their counts. */
+  /**
+   * Whether the two Quorate versions of an upgrade scenario measure the work and allocation of a command differently. Unless this
+   * is true, the state digests also cover these measurements, so that any difference between replicas is detected.
+   */
   readonly countsDiffer?: boolean;
-  /** Changes each new machine, for canaries. */
+  /** A function that modifies each new state machine. Canaries use it to inject a defect. */
   readonly prepare?: (machine: Machine) => void;
 }
 
@@ -74,7 +77,10 @@ export function machineWorkload(options: MachineWorkloadOptions = {}): Workload 
   };
 }
 
-/** Registers, lists and transactions: enough to detect lost, repeated, reordered and stale operations, at a low cost. */
+/**
+ * A workload of registers, lists and transactions. It is enough to detect lost, repeated, reordered and stale operations, at a
+ * low cost.
+ */
 export const BASIC_WORKLOAD: Workload = machineWorkload({
   exercises: [
     { of: registers, weight: 9 },
@@ -89,7 +95,7 @@ export class MachineClients implements ExerciseContext {
   readonly #violations = new Set<string>();
   readonly #counts = new Map<string, number>();
   readonly #exercises: readonly Exercise[];
-  /** Each exercise as often as its weight. */
+  /** The list from which clients pick an exercise at random. Each exercise appears as many times as its weight. */
   readonly #weighted: readonly Exercise[];
   readonly #clients: readonly MachineClient[];
   readonly #watchers: readonly { readonly client: MachineClient; readonly exercise: Exercise }[];
@@ -138,7 +144,10 @@ export class MachineClients implements ExerciseContext {
     return this.#clients.some(({ busy }) => busy);
   }
 
-  /** Operations without a reply. */
+  /**
+   * The number of simulated clients, including those that only watch, that are still in the middle of their work, for example
+   * because a reply is missing.
+   */
   get waiting(): number {
     return [...this.#clients, ...this.#watchers.map(({ client }) => client)].filter(({ busy }) => busy).length;
   }
@@ -162,7 +171,10 @@ export class MachineClients implements ExerciseContext {
     }
   }
 
-  /** The commands of a commit, in order. */
+  /**
+   * Records and checks a commit. Returns one entry for each of its commands, in order, with the command's name and whether the
+   * command took effect here, as opposed to, for example, being a duplicate of an earlier one.
+   */
   effects(commit: AppliedCommit): readonly CommandEffect[] {
     return this.#log.effects(commit, (author) => this.#host.replicas.some(({ self }) => self === author));
   }
@@ -188,7 +200,7 @@ export class MachineClients implements ExerciseContext {
     addVerdict("safety", "serializability", checkSerializable(operations.filter(({ f }) => f === "txn")));
   }
 
-  /** Events by name, for coverage tables. */
+  /** The number of times that each notable event occurred in the run, by event name. Coverage tables show these counts. */
   get counts(): Readonly<Record<string, number>> {
     const counts = new Map([
       ...this.#counts,
@@ -231,7 +243,10 @@ export class MachineClients implements ExerciseContext {
     for (const exercise of this.#exercises) exercise.check?.(end);
   }
 
-  /** Checks that the digests of a machine match its state. */
+  /**
+   * Checks that the state digests of a replica match its actual data, and reports a violation otherwise. `when` is the moment of
+   * the check, for the message.
+   */
   scrub({ machine, self }: Replica, when: string): void {
     this.#counts.set("scrubs", (this.#counts.get("scrubs") ?? 0) + 1);
     if (!machine.scrub()) this.fail(`the state of replica ${self} does not match its digest ${when}`);

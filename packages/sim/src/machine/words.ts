@@ -10,23 +10,26 @@ export function wordsOf(words: Words): readonly Uint8Array[] {
   return words.map((word) => encodeUtf8(String(word)));
 }
 
-/** A command inside of a command: the number of its words, then the words. */
+/** Encodes a command as an argument of another command: the number of its words, followed by the words. */
 export function nested(...words: Words): Words {
   return [words.length, ...words];
 }
 
-/** The first word of an error; undefined for other replies. */
+/** Returns the code of an error reply, which is its first word. Returns undefined for other replies. */
 export function errorCode(reply: Reply): string | undefined {
   return reply.kind === "error" ? reply.text.split(" ", 1)[0] : undefined;
 }
 
-/** Whether the error means that the command was not applied. Two of the codes have this meaning only inside a session. */
+/**
+ * Returns whether the reply is an error that means that the command was not applied. `NOSESSION` and `STALE` have this meaning
+ * only inside a session.
+ */
 export function isRejection(reply: Reply, inSession: boolean): boolean {
   const code = errorCode(reply);
   return code === "REJECTED" || (inSession && (code === "NOSESSION" || code === "STALE"));
 }
 
-/** The content of a reply as JSON. Texts that are integers become numbers. */
+/** Converts a reply to a JSON value. Bulk strings that contain an integer become numbers. */
 export function replyValue(reply: Reply | undefined): Value {
   switch (reply?.kind) {
     case "bulk":
@@ -55,7 +58,7 @@ export function listOf(reply: Reply | undefined): readonly Value[] {
   return Array.isArray(value) ? (value as readonly Value[]) : [];
 }
 
-/** A list as histories record it: an empty list is null, like a missing key. */
+/** Converts a list reply to the value that a history records. An empty list becomes null, like a missing key. */
 export function listRead(reply: Reply | undefined): Value {
   const list = listOf(reply);
   return list.length === 0 ? null : list;

@@ -1,10 +1,11 @@
 // Checks the rules of docs/safety.md at the moment at which an honest replica writes, sends, signs or answers something.
 //
-// The other checkers see only consequences, such as two different logs. A block that leaves before its sync has a consequence only if
-// the power fails within that millisecond, and if the block decides a slot. This checker needs neither. It compares each effect with
-// the durable records of the sender, and with all that the sender has ever sent, even from a disk that it has lost since.
+// The other checkers see only consequences, such as two different logs. A block that is sent before its sync has a consequence
+// only if the power fails within that millisecond, and if the block decides a slot. This checker needs neither. It compares each
+// effect with the durable records of the sender, and with everything that the sender has ever sent, even before it lost a disk.
 //
-// The checks state the rules a second time. They use the formats of the engine, but none of its functions for the rules.
+// The checks are an independent second implementation of the rules. They use the formats of the engine, but none of its functions
+// for the rules.
 import {
   type AuthorIndex,
   type CommitIndex,
@@ -34,36 +35,49 @@ import type { Replica } from "../world/replica.ts";
 import { CLUSTER, toyKeys } from "../world/toy-crypto.ts";
 import { EPOCH_ROUNDS, placeOf, WrittenRecords } from "./written-records.ts";
 
-/** The checker keeps this many bytes of a proposal. They include its whole header. */
+/** The number of bytes that the checker keeps from the start of a proposal. They include its whole header. */
 const HEADER_BYTES_MAX = 1024;
-/** Two blocks of a simulated author differ in their sizes, or within this many bytes. */
+/**
+ * The number of leading bytes of a block that the checker uses, together with the block's size, to identify it. This is enough,
+ * because in the simulator, two blocks of one author always differ in size or within this many bytes.
+ */
 const FINGERPRINT_BYTES = 96;
 const { hash, verify } = toyKeys([]);
 
 interface Proposal {
   readonly header: Uint8Array;
   readonly fingerprint: string;
-  /** The members that have sent it. */
+  /** The members that have sent this proposal. */
   readonly senders: Set<MemberNumber>;
 }
 
-/** A block that a member makes or signs, and the last one of the same author that it has made or signed. */
+/**
+ * The input for checking that a block correctly follows its predecessor. `block` is a block that a member creates or signs.
+ * `last` is the previous block of the same author that this member has created or signed.
+ */
 interface Succession {
   readonly verb: "makes" | "signs";
   readonly block: Block;
   readonly last: Block | undefined;
-  /** Whether the votes of `last` can count. A signer may have signed another block than the one that got the certificate. */
+  /**
+   * Whether `block` must repeat the votes of `last`, the author's previous block. That is the case if `last` is known to be part
+   * of the graph. It may not be if this member has only signed it, because a different block of that author and round may have
+   * been certified.
+   */
   readonly isLastBinding: boolean;
 }
 
-/** What one member has done in one epoch. */
+/** The blocks that one member has sent, appended to its block log, and signed in one epoch. */
 interface Conduct {
-  /** Its newest own block that has left it, and the newest one that its present process has appended. */
+  /**
+   * `sent` is the newest own block that the member has sent. `appended` is the newest own block that its current process has
+   * appended to the block log.
+   */
   sent: Block | undefined;
   appended: Block | undefined;
-  /** By author: the newest proposal whose signature has left it. */
+  /** For each author, the newest proposal for which the member has sent its signature. */
   readonly signed: Map<AuthorIndex, Proposal>;
-  /** The digests of all those blocks. */
+  /** The digests of all blocks for which the member has sent its signature. */
   readonly digests: Set<string>;
 }
 
@@ -72,16 +86,22 @@ export class Causes {
   readonly #byzantine: readonly MemberNumber[];
   readonly #epochs = new Map<number, Epoch>();
   readonly #records = new Map<MemberNumber, WrittenRecords>();
-  /** By member, and then by epoch. */
+  /** The blocks that each member has sent, appended to its block log, and signed, by member and then by epoch. */
   readonly #conduct = new Map<MemberNumber, Map<number, Conduct>>();
-  /** The fingerprints of the blocks that honest authors have made, and whether each one has left its author. */
+  /** The fingerprints of the blocks that honest authors have created, each with whether its author has sent the block. */
   readonly #made = new Map<string, boolean>();
-  /** By `placeOf`: the fingerprint of the certified block. */
+  /**
+   * For each epoch, round and author, the fingerprint that identifies the block which has got a certificate. The function
+   * `placeOf` combines these three numbers into the key.
+   */
   readonly #certified = new Map<number, string>();
-  /** By digest. */
+  /** The proposals that honest replicas have received or appended, by digest. */
   readonly #proposals = new Map<string, Proposal>();
   readonly #digests = new WeakMap<Uint8Array, string>();
-  /** The epochs that members have said they run, as "epoch member". */
+  /**
+   * The epochs that members have reported to their peers as started. Each entry is an epoch number and a member number, separated
+   * by a space.
+   */
   readonly #started = new Set<string>();
   readonly #truncations = new Map<MemberNumber, number>();
 
@@ -89,7 +109,7 @@ export class Causes {
     this.#byzantine = byzantine;
   }
 
-  /** Call it before the process runs. */
+  /** Indexes the block log of a replica that starts. Call this before the replica's process runs. */
   started({ disk, first, self }: Replica): void {
     this.#epochs.set(0, first);
     const records = new WrittenRecords(disk);
@@ -142,7 +162,10 @@ export class Causes {
     }
   }
 
-  /** Call it before the replica enters the next epoch. */
+  /**
+   * Checks that an epoch certificate that a replica stores has a quorum of signatures (safety.md, rule 24). Call this before the
+   * replica enters the next epoch.
+   */
   keptCertificate(replica: Replica, bytes: Uint8Array): void {
     const { epoch } = replica.runtime!;
     const certificate = decodeEpochCertificate(bytes)!;
@@ -157,7 +180,10 @@ export class Causes {
     if (!this.#epochs.has(certificate.next.epoch)) this.#epochs.set(certificate.next.epoch, certificate.next);
   }
 
-  /** Call it when a member that has lost its seat stops supplying the first state of the next epoch. */
+  /**
+   * Checks that a quorum of the new epoch's members has started that epoch before a removed member leaves (safety.md, rule 26).
+   * Call this when the removed member stops offering the snapshot with which the new epoch begins.
+   */
   left(replica: Replica): void {
     const { epoch } = replica.runtime!;
     const hasStarted = (index: AuthorIndex): boolean => {
@@ -167,7 +193,10 @@ export class Causes {
     if (!isQuorum(epoch, hasStarted)) this.#fail(replica, 26, `leaves before a quorum runs epoch ${epoch.epoch}`);
   }
 
-  /** `highest` is the last commit that any honest replica had applied when the read began. */
+  /**
+   * Checks that the answer to a read is not stale (safety.md, rule 21). `highest` is the last commit that any honest replica had
+   * applied when the read began.
+   */
   answeredRead(replica: Replica, highest: CommitIndex): void {
     if (replica.index < highest)
       this.#fail(replica, 21, `answers a read after commit ${replica.index}, but it began after commit ${highest}`);
@@ -204,7 +233,7 @@ export class Causes {
     if (epoch.members[frame[2]!]?.number !== replica.self) return;
     const block = new Block(frame, epoch.members.length);
     const fingerprint = fingerprintOf(block.content);
-    // A member that has lost its disk passes on its old blocks as it does those of other members.
+    // A member that has lost its disk forwards its own old blocks in the same way as the blocks of other members.
     if (this.#made.get(fingerprint) === true) return;
     this.#made.set(fingerprint, true);
     if (!this.#records.get(replica.self)!.isBlockDurable(placeOf(epoch.epoch, block.round, block.author)))

@@ -21,13 +21,17 @@ export class Chains {
     this.#lost.add(member);
   }
 
-  /** A frame of the member has arrived. A block that reached no member binds no member. */
+  /**
+   * Checks a block that has arrived from its author `member`: it must not conflict with, or leave out, that member's previous
+   * block. The check happens on arrival and not on sending, because a block that reached no other member places no obligation on
+   * its author. Other frames are ignored.
+   */
   arrived(member: AuthorIndex, frame: Uint8Array): void {
     const newest = this.#newest[member];
     if (frame[0] !== BLOCK_KIND || frame[2] !== member || frame === newest?.bytes) return;
     if (this.#isByzantine && !isProposal(frame)) return;
     const block = new Block(frame, this.#members);
-    // Other members fetch older blocks.
+    // An older block is a response to a fetch by another member.
     if (newest !== undefined && block.round < newest.round) return;
     this.#newest[member] = block;
     const { previous, recovered, round } = block;

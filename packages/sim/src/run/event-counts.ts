@@ -2,7 +2,7 @@
 import type { AuthorIndex } from "@quorate/core";
 import { TRACE_EVENTS, type TraceEvent } from "@quorate/engine";
 
-/** Trace events that only the simulator can see. */
+/** The trace events that the simulator detects itself because no replica can report them, such as a crash during a recovery. */
 const FAULT_EVENTS = [
   "crash-during-recovery",
   "crash-during-snapshot",
@@ -14,10 +14,16 @@ const FAULT_EVENTS = [
 
 export type RunEvent = TraceEvent | (typeof FAULT_EVENTS)[number];
 
-/** The named scenarios must reach each of these. */
+/**
+ * All trace events that the simulator counts. Each of them must occur in at least one of the named (not randomly generated)
+ * scenarios.
+ */
 export const RUN_EVENTS: readonly RunEvent[] = [...(Object.keys(TRACE_EVENTS) as TraceEvent[]), ...FAULT_EVENTS];
 
-/** The named scenarios, the random ones in which the members change or a replica catches up, or the other random ones. */
+/**
+ * A group of simulator runs: the named scenarios (`named`), the random scenarios in which the members change (`members`) or a
+ * replica catches up (`transfers`), or the other random scenarios (`random`).
+ */
 type Runs = "named" | "members" | "transfers" | "random";
 
 function runsOf(event: RunEvent): Runs {
@@ -26,7 +32,10 @@ function runsOf(event: RunEvent): Runs {
   return /^(end-|epoch-|follower-|member-retired)/.test(event) ? "members" : "random";
 }
 
-/** The trace events that these runs must reach, and have not reached. */
+/**
+ * Returns the trace events that the simulator runs of the group `runs` must reach, but that have not occurred. `counts` says how
+ * often each event has occurred in those runs.
+ */
 export function missedEvents(counts: Readonly<Record<string, number>>, runs: Runs): readonly RunEvent[] {
   return RUN_EVENTS.filter((event) => (runs === "named" || runs === runsOf(event)) && !(counts[event]! > 0));
 }
@@ -37,7 +46,7 @@ export class EventCounts {
   readonly #recovering = new Set<AuthorIndex>();
   readonly #recovered = new Set<AuthorIndex>();
   readonly #copying = new Set<AuthorIndex>();
-  /** Members that have sent no proposal since they withdrew one. */
+  /** Members that have withdrawn a proposal and have not sent a new one since. */
   readonly #withdrawing = new Set<AuthorIndex>();
 
   constructor(hasDefaultRules: boolean) {

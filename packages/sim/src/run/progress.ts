@@ -5,12 +5,12 @@ import { type AuthorIndex, encodeCommand, type Millis } from "@quorate/core";
 import { wordsOf } from "../machine/words.ts";
 import type { Answer, Replica } from "../world/replica.ts";
 
-/** A probe without a reply is sent again at this interval. */
+/** The interval at which a test write or read, which checks that a replica makes progress, is sent again while it has no reply. */
 const REPEAT_MS: Millis = 250;
 
 export interface ProgressHost {
   readonly now: Millis;
-  /** The replicas that must make progress now. */
+  /** Returns the replicas that must make progress: the honest members and observers that the scenario has not left faulty. */
   remaining(): readonly Replica[];
   after(delay: Millis, run: () => void): void;
 }
@@ -18,7 +18,10 @@ export interface ProgressHost {
 export class ProgressProbes {
   readonly #host: ProgressHost;
   readonly #boundMs: Millis;
-  /** When each replica got its first probe. A replica that joins after the faults gets it later than the others. */
+  /**
+   * The time at which each replica was first sent the test write that checks its progress. A replica that joins after the faults
+   * gets that write later than the others.
+   */
   readonly #askedAt = new Map<AuthorIndex, Millis>();
   readonly #committed = new Set<AuthorIndex>();
   readonly #servedAt = new Map<AuthorIndex, Millis>();
@@ -33,7 +36,7 @@ export class ProgressProbes {
     return this.#host.remaining().every(({ self }) => this.#servedAt.has(self));
   }
 
-  /** The replicas that have exceeded the bound, each as one sentence. */
+  /** One message for each replica that did not commit a write and serve a read within the time limit. */
   get violations(): readonly string[] {
     return this.#host.remaining().flatMap(({ self }) => {
       const { now } = this.#host;
@@ -64,7 +67,10 @@ export class ProgressProbes {
     else replica.submit(this.#nextWrite(), committed);
   }
 
-  /** The command deletes a key that does not exist, so it disturbs no exercise. */
+  /**
+   * Returns the next command that tests whether a replica can commit a write. It deletes a key that does not exist, so it
+   * disturbs no exercise.
+   */
   #nextWrite(): Uint8Array {
     const words = wordsOf(["DEL", `probe ${++this.#writes}`]);
     const anonymous = { session: undefined, user: "", clientSignature: undefined };

@@ -35,12 +35,12 @@ export class RunRecorder implements ReplicaObserver {
   readonly #appliedAt: Map<CommandName, Millis>[];
   /** The commands that took effect in each commit, from the first replica that applied it. */
   readonly #effects = new Map<CommitIndex, readonly CommandName[]>();
-  /** The first commit with each command, whatever its result. */
+  /** For each command, the index of the first commit that contains it, even if the command had no effect there. */
   readonly #commitOf = new Map<CommandName, CommitIndex>();
-  /** The largest sizes of each replica. */
+  /** The largest sampled size of each data structure, for each replica. */
   readonly #sizes: Record<string, number>[];
   readonly failures: Failure[] = [];
-  /** Broken rules that show while the run goes on. */
+  /** The messages of the rule violations that were detected during the run. */
   readonly violations: Set<string> = new Set();
   /** The highest commit that any replica applied. */
   highest: CommitIndex = 0;
@@ -50,10 +50,16 @@ export class RunRecorder implements ReplicaObserver {
   restores = 0;
   crashes = 0;
   readonly traceEvents: EventCounts;
-  /** By the number of the epoch. */
+  /**
+   * By epoch number, the committee of each epoch, and the checker that each honest member's blocks in that epoch form a single
+   * chain.
+   */
   readonly #epochs = new Map<number, { readonly epoch: Epoch; readonly chains: Chains }>();
   readonly transfers: TransferChecks;
-  /** Its violations do not end a run, so that the other checkers can still show their consequences. */
+  /**
+   * The checker that verifies the rules in docs/safety.md whenever an honest replica writes or sends something. A violation does
+   * not end the run, so that the other checkers can still show what it leads to.
+   */
   readonly causes: Causes;
   readonly #byzantine: readonly AuthorIndex[];
   /** Called for each trace event of an honest replica. */
@@ -188,7 +194,10 @@ export class RunRecorder implements ReplicaObserver {
     this.failures.push({ replica: self, at: this.#now(), error: text });
   }
 
-  /** For a script that has given a replica a false state: the checkers see only what the replica does from now on. */
+  /**
+   * Discards the recorded commits of a replica, so that the checkers see only what the replica does from now on. A scenario's
+   * script calls this after it has deliberately given the replica a false state.
+   */
   forgetLog(replica: AuthorIndex): void {
     this.#logs[replica] = [];
   }
@@ -203,7 +212,10 @@ export class RunRecorder implements ReplicaObserver {
     }
   }
 
-  /** The largest sizes of each replica. */
+  /**
+   * One sample for each replica, with the largest size that each of the replica's monitored data structures has had in the
+   * measurements so far.
+   */
   get samples(): readonly MemorySample[] {
     return this.#sizes.map((sizes, replica) => ({ replica, at: this.#now(), sizes }));
   }
@@ -216,7 +228,7 @@ export class RunRecorder implements ReplicaObserver {
     return this.#appliedAt[replica] ?? new Map();
   }
 
-  /** The commands that took effect, in the order of the log of the first replica to apply each commit. */
+  /** The commands that took effect, in log order. Each commit is recorded from the first replica that applied it. */
   get applied(): readonly AppliedCommand[] {
     return [...this.#effects].flatMap(([index, commands]) => commands.map((command) => ({ command, index })));
   }

@@ -12,18 +12,18 @@ export interface Outcome {
   readonly scenario: string;
   readonly seed: string;
   readonly verdict: "held" | "safety" | "no-progress";
-  /** The violations. */
+  /** The messages of the violations that the checkers found. */
   readonly reasons: readonly string[];
-  /** Checks that ran out of budget. */
+  /** The reports of the checkers that reached the step limit of their search, or the end of the run, before they had a verdict. */
   readonly undecided: readonly string[];
-  /** Requested rounds or operations that were not reached in time. */
+  /** One message for each minimum of the scenario, in rounds or in operations, that the run did not reach before its time limit. */
   readonly short: readonly string[];
   readonly stats: RunStats;
   readonly traceHash: string;
   readonly history: readonly HistoryEvent[];
 }
 
-/** Byzantine members can put the stamp of a block this far ahead. */
+/** The maximum time by which a Byzantine member can set the timestamp of a block into the future. */
 const STAMP_AHEAD_MS_MAX: Millis = 1000;
 
 export interface RunStats {
@@ -31,13 +31,13 @@ export interface RunStats {
   readonly fault: FaultBounds;
   readonly rounds: number;
   readonly commits: number;
-  /** Epochs that have ended. */
+  /** The number of epochs that have ended. */
   readonly epochs: number;
   readonly operations: number;
   readonly virtualMs: Millis;
-  /** From the end of the faults until everything was answered and applied. */
+  /** The time from the end of the faults until every operation was answered and applied. Undefined if that never happened. */
   readonly settledMs: Millis | undefined;
-  /** Median and 99th percentile of all operations, in one-way delays. */
+  /** The median and the 99th percentile of the latency of all operations, as multiples of the typical one-way network delay. */
   readonly latency: { readonly p50: number; readonly p99: number } | undefined;
   readonly frames: number;
   readonly bytes: number;
@@ -48,9 +48,9 @@ export interface RunStats {
   readonly snapshots: number;
   readonly faults: Readonly<Record<string, number>>;
   readonly adversaries: Readonly<Record<string, number>>;
-  /** How often honest replicas took each rare path. */
+  /** How often honest replicas reached each trace event, by event name. */
   readonly traceEvents: Readonly<Record<string, number>>;
-  /** Counts of the workload. */
+  /** The number of times that each notable event occurred in the workload, by event name. */
   readonly counts: Readonly<Record<string, number>>;
 }
 
@@ -147,8 +147,10 @@ export function checkRun(run: ScenarioRun): {
 }
 
 /**
- * How long a key may be readable after its time to live: no replica returns a key that is expired by its own clock, and log time follows
- * the clocks of honest members.
+ * Returns how long a key may still be readable after its time to live has passed. This is the largest difference between two
+ * replicas' clocks: a key's expiry time may come from the fastest clock, and the replica with the slowest clock returns the key
+ * until that clock shows the expiry time. If there are Byzantine members, the result also includes the time by which they can
+ * post-date a block.
  */
 function expiryLateMs({ replicas, scenario }: ScenarioRun): Millis {
   const errors = replicas.map(({ clock }) => clock.wallErrors);
@@ -156,14 +158,14 @@ function expiryLateMs({ replicas, scenario }: ScenarioRun): Millis {
   return apart + (scenario.adversaries.members.length > 0 ? STAMP_AHEAD_MS_MAX : 0);
 }
 
-/** The limits of the data structures of one replica. */
+/** Returns the size limits for the data structures of one replica. */
 function memoryBounds({ recorder, round, scenario }: ScenarioRun): Readonly<Record<string, number>> {
   const { adversaries, disk, rules, spares, stakes, tuning } = scenario;
   const members = stakes.length + spares;
   const { checkpointCommits, gcDepth, payloadBytesMax } = { ...DEFAULT_RULES, ...rules };
   const { waitingBytesMax } = { ...DEFAULT_TUNING, ...tuning };
-  // Of the records from before the last durable state, the log keeps those after the checkpoint before it, and a horizon more. For half
-  // a minute, it also keeps what follows a snapshot that another member asked for.
+  // Of the records that are older than the last durable state, the log keeps those after the preceding checkpoint, plus one
+  // horizon. For half a minute, it also keeps the records after a snapshot that another member requested.
   const isServing = recorder.restores > 0 || adversaries.members.length > 0;
   const rounds = 2 * gcDepth + 4 * checkpointCommits + (isServing ? round : 0);
   // A record for each block, and in Byzantine mode one for each proposal and signature.

@@ -20,7 +20,7 @@ import { RunRecorder } from "./recorder.ts";
 
 export interface RunOptions {
   readonly seed: number | string;
-  /** Receives the lines of the trace. Without it, no text is created. */
+  /** A function that receives each line of the trace. Without it, the trace creates no text. */
   readonly sink?: (line: string) => void;
 }
 
@@ -41,12 +41,18 @@ export class ScenarioRun implements WorkloadHost {
   readonly replicas: readonly Replica[];
   readonly clients: MachineClients;
   readonly results: CommandResult[] = [];
-  /** When each command was first sent, if the cluster must apply it. */
+  /**
+   * The time at which each command was first sent. A command is removed if it fails or its outcome is unknown, because the
+   * cluster need not apply it then.
+   */
   readonly submitted: Map<string, Millis> = new Map();
   readonly latencies: Millis[] = [];
-  /** Figures of the scenario's script, by name. */
+  /** The measurements that the scenario's script has recorded for its check, by name. */
   readonly notes: Map<string, number> = new Map();
-  /** Defined from the end of the faults on, if the ending has a bound for progress. */
+  /**
+   * The test writes and reads that check that every replica makes progress after the faults have ended. Undefined until then, and
+   * if the scenario sets no `ending.progressMs`.
+   */
   probes: ProgressProbes | undefined;
   #open = true;
   #isPaused = false;
@@ -54,7 +60,7 @@ export class ScenarioRun implements WorkloadHost {
   #round: Round = 0;
   /** The highest round of each epoch. */
   readonly #rounds: Round[] = [];
-  /** When `#round` last rose. */
+  /** The virtual time at which the cluster was last seen to reach a new round. */
   #roundAt: Millis = 0;
   #clientsAt: Millis = 0;
   #healedAt: Millis = Number.POSITIVE_INFINITY;
@@ -108,7 +114,7 @@ export class ScenarioRun implements WorkloadHost {
     return this.#mustAnswer;
   }
 
-  /** When the clients started. Times of faults count from here. */
+  /** The virtual time at which the clients started. The times of faults are relative to it. */
   get clientsAt(): Millis {
     return this.#clientsAt;
   }
@@ -118,22 +124,28 @@ export class ScenarioRun implements WorkloadHost {
     return this.#healedAt;
   }
 
-  /** When everything was answered and applied; undefined if that did not happen. */
+  /**
+   * The virtual time at the end of the run by which all operations were answered, and all replicas had applied all commits.
+   * Undefined if that did not happen.
+   */
   get quietAt(): Millis | undefined {
     return this.#quietAt;
   }
 
-  /** Operations with a reply. */
+  /** The number of operations that got a reply. */
   get operations(): number {
     return this.latencies.length;
   }
 
-  /** The rounds of all epochs together, at the last sample. */
+  /** The sum of the highest rounds of all epochs so far. It is updated at regular intervals, so it may lag slightly. */
   get round(): Round {
     return this.#round;
   }
 
-  /** The requested rounds or operations that were not reached in time. */
+  /**
+   * Messages that say where the run fell short of its scenario. A scenario requires a minimum number of rounds and of operations,
+   * and there is one message for each minimum that the run did not reach before its time limit.
+   */
   get short(): readonly string[] {
     const { operations, rounds } = this.scenario;
     const within = `within ${(this.now / 1000).toFixed(1)} virtual seconds`;
@@ -143,7 +155,7 @@ export class ScenarioRun implements WorkloadHost {
     ];
   }
 
-  /** Submits a command to a member, for scripts. `done` receives the reply, if there is one. */
+  /** Submits a command to a member on behalf of a scenario's script. `done` receives the reply, if there is one. */
   submit(
     member: AuthorIndex,
     words: Words,
@@ -154,12 +166,15 @@ export class ScenarioRun implements WorkloadHost {
     this.world.replicas[member]!.submit(bytes, (answer) => answer.kind === "reply" && done(answer.reply));
   }
 
-  /** The honest members and observers that must still make progress. */
+  /**
+   * Returns the honest members and observers that must still make progress. It leaves out those that the scenario has stopped for
+   * good or has removed from the cluster.
+   */
   remaining(): readonly Replica[] {
     return this.replicas.filter(({ self }) => !this.nemesis.isGone(self));
   }
 
-  /** Stores a figure for the scenario's check. */
+  /** Records a named measurement for the scenario's check. */
   note(name: string, value: number): void {
     this.notes.set(name, value);
   }
@@ -198,7 +213,7 @@ export class ScenarioRun implements WorkloadHost {
     const isLong = (): boolean =>
       (this.#round >= rounds && this.recorder.highest >= commits && this.operations >= operations) ||
       this.recorder.failures.length + this.recorder.violations.size > 0;
-    // A member that stays away may leave the others without a quorum.
+    // Stop waiting if the rounds stall, because a member that stays away may leave the others without a quorum.
     events.runUntil(this.#clientsAt + most, () => isLong() || this.now > this.#roundAt + least);
     this.#endFaults();
     events.runUntil(this.now + calmMs);
@@ -233,8 +248,11 @@ export class ScenarioRun implements WorkloadHost {
   }
 
   /**
-   * The operator stops the removed observers that are too far behind to learn of their removal. The others only need the commit
-   * that is the newest now, because Byzantine members may write for ever. Returns whether the run is quiet then.
+   * Gives observers extra time to catch up at the end of a run. Returns whether all operations are then answered and all replicas
+   * are up to date.
+   *
+   * Removed observers are stopped first, because they may be too far behind to learn of their removal. The other observers only
+   * need to reach the commit that is the newest at the time of this call, because Byzantine members may keep writing forever.
    */
   #settleObservers(): boolean {
     const { highest } = this.recorder;
@@ -246,7 +264,11 @@ export class ScenarioRun implements WorkloadHost {
     return isQuiet();
   }
 
-  /** Whether everything is answered, and all honest replicas that may run have the newest commit and have reported their level. */
+  /**
+   * Whether the run can end. All operations must be answered, and no membership change may be in progress. Each honest replica
+   * that the scenario has not left faulty must have reported its feature level, and must have the newest commit or satisfy
+   * `hasEnough`.
+   */
   #isQuiet(hasEnough: (replica: Replica) => boolean = () => false): boolean {
     const { clients, nemesis, recorder, replicas } = this;
     const hasAll = (replica: Replica): boolean => {

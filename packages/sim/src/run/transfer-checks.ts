@@ -1,23 +1,30 @@
-// Checks each target, each copy and each promotion. The checker of agreement compares the digest of each restored state.
+// Checks each state transfer: the target that the receiver chooses, the chunks that it copies, and the promotion of a learner.
+// The agreement checker compares the digest of each restored state.
 import type { AuthorIndex, CommitIndex, LearnerMember, Millis } from "@quorate/core";
 import type { TraceEvent, TraceFacts } from "@quorate/engine";
 import { SnapshotError } from "@quorate/machine";
 import type { Replica } from "../world/replica.ts";
 
-/** The limits of docs/protocol.md for a promotion. */
+/**
+ * The maximum log time by which a learner may lag behind when it becomes a member. A longer lag is allowed if the learner is
+ * within `LAG_COMMITS_MAX` commits. Both limits are those of docs/protocol.md.
+ */
 const LAG_MS_MAX: Millis = 2_000;
 const LAG_COMMITS_MAX = 16;
 
 export class TransferChecks {
   readonly #now: () => Millis;
   readonly #fail: (text: string) => void;
-  /** By replica: the newest commit that its state has ever had. */
+  /** For each replica, the newest commit that its state has ever reached. */
   readonly #reached = new Map<AuthorIndex, { readonly index: CommitIndex; readonly time: Millis }>();
   #newest: { readonly index: CommitIndex; readonly learners: readonly LearnerMember[] } = { index: 0, learners: [] };
-  /** By receiver: the states that honest members have pinned for it. */
+  /** For each receiver, the commit indexes of the snapshots that honest members have pinned for it. */
   readonly #pinned = new Map<number, Set<number>>();
   readonly #hasProvenManifest = new Map<AuthorIndex, boolean>();
-  /** False while a script lets a member break the bounds of the epoch that a receiver knows. */
+  /**
+   * Whether to check that the receiver of a state transfer chooses a snapshot that an honest member has pinned. A scenario's
+   * script turns the check off while it deliberately makes more members Byzantine than the receiver's epoch tolerates.
+   */
   checksTargets = true;
 
   constructor(now: () => Millis, fail: (text: string) => void) {
@@ -55,7 +62,11 @@ export class TransferChecks {
       );
   }
 
-  /** A manifest that an honest member has sent lists only true chunks. */
+  /**
+   * Handles a replica's rejection of a snapshot that it has copied. Reports a violation if the snapshot is invalid although its
+   * manifest was proven to come from an honest member. Such a manifest has the hashes of the correct chunks, so the snapshot can
+   * be invalid only if the replica has accepted a chunk that does not match its hash.
+   */
   refused(self: AuthorIndex, cause: unknown): void {
     if (this.#hasProvenManifest.get(self) === true && cause instanceof SnapshotError)
       this.#fail(`chunks: replica ${self} has written a false chunk`);

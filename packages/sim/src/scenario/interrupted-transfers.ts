@@ -7,14 +7,24 @@ const RESTART_MS: Millis = 30;
 
 export interface Interruption {
   readonly member: AuthorIndex;
-  /** The actions count from the first moment after this time at which the replica runs. */
+  /**
+   * The time from which the scenario counts the member's actions (disk writes, syncs, sent frames and commits). The member
+   * crashes at the action with the number `action`. If it is down at this time, counting begins when it runs again.
+   */
   readonly fromMs: Millis;
   readonly action: number;
-  /** `process`: the log keeps all records. `power`: it keeps the synced ones. */
+  /**
+   * The kind of crash. With `process`, the log keeps all records. With `power`, it keeps only the synced records. With `disk`,
+   * the disk is replaced by an empty one.
+   */
   readonly loses: "process" | "power" | "disk";
 }
 
-/** The fault changes durations and paths. So of the scenario's own checks, only those of safety remain. */
+/**
+ * Returns a copy of the scenario in which one member crashes at its `action`th disk write, sync, sent frame or commit, and then
+ * restarts. Of the scenario's own checks, only those for safety are kept, because the others expect timing and code paths that
+ * the crash changes.
+ */
 export function interruptTransfer(scenario: Scenario, { action, fromMs, loses, member }: Interruption): Scenario {
   return {
     ...scenario,

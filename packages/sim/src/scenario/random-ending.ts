@@ -3,16 +3,22 @@ import type { AuthorIndex, Millis } from "@quorate/core";
 import type { Ending, Fate } from "../fault/ending.ts";
 import type { Rng } from "../rng.ts";
 
-/** After any faults, each remaining replica must commit and serve reads within this time. */
+/** The time after the end of the faults within which each remaining replica must commit a write and serve a read. */
 export const PROGRESS_MS: Millis = 30_000;
 
-/** Each fate as often as its weight. */
+/**
+ * The list from which the lasting fault of a member, such as staying down or silent, is picked at random. An entry that appears
+ * more often is more likely.
+ */
 const WEIGHTED_FATES: readonly Fate[] = ["down", "down", "down", "empty", "stateless", "silent", "racing", "racing"];
 
 export interface EndingPlan {
-  /** The members that may stay faulty, in the order in which they use up the fault bounds. */
+  /**
+   * The members that may stay faulty after the other faults have ended. They are made faulty in this order, as far as the
+   * cluster's fault tolerance allows.
+   */
   readonly faulty: readonly AuthorIndex[];
-  /** The share of the endings in which the cluster falls idle, and then loses power. */
+  /** The probability that the faults end with an outage, in which the clients pause and then all replicas lose power. */
   readonly idleShare: number;
   readonly flushEveryMs: Millis;
 }

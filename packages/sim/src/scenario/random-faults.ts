@@ -5,8 +5,9 @@ import type { Fault, FaultVerb, TimedFault } from "../fault/fault.ts";
 import type { Rng } from "../rng.ts";
 
 /**
- * The verbs that start a fault. Not `truncate`: a member notices the lost end of its log only if members that have its last blocks are up.
- * `outlast` and `reboot` have schedules of their own.
+ * The kinds of fault that a random schedule can begin. Verbs that only end a fault, such as `heal`, are excluded. `outlast` and
+ * `reboot` are excluded because other functions schedule them. `truncate`, which cuts off the synced end of a block log, is
+ * excluded because a member can notice that loss only while other members that have its last blocks are up.
  */
 type Strike = Exclude<
   FaultVerb,
@@ -30,7 +31,10 @@ export const STRIKES: readonly Strike[] = [
   "aim",
 ];
 
-/** The transitions at which faults are aimed. */
+/**
+ * The trace events at which a random schedule can trigger a fault. Each marks a change of phase in a recovery, in a state
+ * transfer or in the life of a proposal.
+ */
 const TARGETS: readonly TraceEvent[] = [
   "recovery-started",
   "recovery-resumed",
@@ -44,13 +48,13 @@ const TARGETS: readonly TraceEvent[] = [
   "proposal-withdrawn",
 ];
 
-/** Faults, each with its time after the start. */
+/** A list of faults, each paired with its delay from a common start time. */
 type Strikes = readonly (readonly [Millis, Fault])[];
 
 export interface FaultPlan {
   readonly members: number;
   readonly count: number;
-  /** All faults start within this time. */
+  /** The length of the period in which all faults start. */
   readonly withinMs: Millis;
   /** Longest duration of a fault. */
   readonly lastsMs: Millis;
@@ -68,7 +72,11 @@ export function randomFaults({ members, count, withinMs, lastsMs }: FaultPlan, r
   return inOrder(schedule);
 }
 
-/** A partition that moves: one member after the other is isolated, for a duration from each list in turn. It lasts about `withinMs`. */
+/**
+ * Returns a schedule of faults that isolates one member after another, for about `withinMs` in total. `durations` has several
+ * lists of possible durations, which the isolations use in turn. Each isolation lasts about as long as a random entry of its
+ * list.
+ */
 export function movingPartition(
   { members, withinMs }: Pick<FaultPlan, "members" | "withinMs">,
   durations: readonly (readonly Millis[])[],
@@ -93,8 +101,8 @@ export function movingPartition(
 }
 
 /**
- * One member loses its disk two or three times, and restarts during its recoveries. Another member may be down meanwhile, so that
- * the recovery lasts.
+ * Returns a schedule in which one member loses its disk two or three times, and restarts during its recoveries. Another member
+ * may be down meanwhile, so that the recovery takes longer.
  */
 export function repeatedLosses(
   { lastsMs, members, withinMs }: Omit<FaultPlan, "count">,
@@ -128,7 +136,11 @@ export function repeatedLosses(
   }).flat();
 }
 
-/** Byzantine mode: one of the members `delayed` after the other is delayed until about the moment at which it withdraws its proposal. */
+/**
+ * Returns a schedule of faults that provokes races around the withdrawal of a proposal, in Byzantine mode. It repeatedly holds
+ * back the frames of a random member in `delayed`, so that its proposal gets no signatures. It releases them at about the moment
+ * at which that member gives up and withdraws the proposal.
+ */
 export function nearWithdrawals(
   { members, withinMs }: Pick<FaultPlan, "members" | "withinMs">,
   {
@@ -147,7 +159,7 @@ export function nearWithdrawals(
   return schedule;
 }
 
-/** The first member that has chosen a snapshot is silent until it has given the sources up. */
+/** A fault that delays all frames of the first member to choose a snapshot, until that member has given up on its sources. */
 export const STALLED_SNAPSHOT: TimedFault = aimAt("snapshot-chosen", [
   [0, { verb: "hold", from: [0] }],
   [5_500, { verb: "release", from: [0] }],
@@ -157,12 +169,18 @@ function aimAt(event: TraceEvent, strikes: Strikes): TimedFault {
   return { at: 0, fault: { verb: "aim", event, times: 1, faults: strikes.map(([at, fault]) => ({ at, fault })) } };
 }
 
-/** Faults that wait from the start for transitions. */
+/**
+ * Returns `count` random faults that are triggered by trace events instead of by time. Each waits for its event from the start of
+ * the run.
+ */
 export function randomAims({ count, lastsMs, members }: Omit<FaultPlan, "withinMs">, rng: Rng): readonly TimedFault[] {
   return Array.from({ length: count }, () => ({ at: 0, fault: randomAim(members, 20 + rng.next() * lastsMs, rng) }));
 }
 
-/** A fault directly after a transition, mostly for the replica that makes it. */
+/**
+ * Returns an `aim` fault that triggers a random fault directly after a random trace event, usually on the replica that reached
+ * the event.
+ */
 function randomAim(members: number, lasts: Millis, rng: Rng): Fault {
   const verb = rng.pick(["crash", "crash", "crash-at", "crash-at", "wipe", "partition", "hold", "pause"] as const);
   const member = rng.chance(0.75) ? 0 : rng.integer(members);
@@ -179,7 +197,7 @@ export function inOrder(schedule: readonly TimedFault[]): readonly TimedFault[] 
   return schedule.toSorted((left, right) => left.at - right.at);
 }
 
-/** One of these members loses its disk. */
+/** Returns a fault in which a random one of `members` loses its disk at a random time. */
 export function randomLoss(
   members: readonly AuthorIndex[],
   { lastsMs, withinMs }: Pick<FaultPlan, "lastsMs" | "withinMs">,
@@ -190,7 +208,10 @@ export function randomLoss(
   return { at, fault: { verb: "wipe", member: rng.pick(members), restartMs } };
 }
 
-/** A fault and its end. */
+/**
+ * Returns a random fault of the kind `verb`. If the fault does not end by itself, the result also has a second fault that ends
+ * it, such as `heal` for `partition`. Each fault is paired with its delay from a common start time.
+ */
 function strike(
   verb: Strike,
   { member, members }: { readonly member: AuthorIndex; readonly members: number },

@@ -28,7 +28,7 @@ export function randomForgeryScenario(seed: number | string, options: RandomOpti
   };
 }
 
-/** Changes this share of the frames of these members. */
+/** Randomly corrupts the fraction `share` of the frames that the members in `senders` send. */
 export function fuzzFrames({ world }: ScenarioRun, senders: readonly AuthorIndex[], share: number): void {
   const rng = world.rng.fork("fuzzer");
   world.network.tamper = (frame, from) => {

@@ -8,8 +8,12 @@ import type { Scenario } from "./scenario.ts";
 
 const SPARES = 4;
 /**
- * A recovery skips four rounds, and the member must then get a command ordered in the same epoch. Each probe would end a shorter
- * epoch before that, so the probes themselves would keep the member from serving. Real epochs have 2^30 rounds.
+ * The minimum length of an epoch, in rounds, for which a run checks progress by sending test writes and reads to each replica.
+ * Simulated epochs can be very short, whereas real ones have 2^30 rounds.
+ *
+ * With shorter epochs, the check itself would make the run fail. A member that recovers from a lost disk skips four rounds, and
+ * must then get a command committed in the same epoch before it serves. The test writes would end each epoch before the member
+ * got that far.
  */
 const PROBED_ROUNDS_MIN = 12;
 const MARKS: readonly TraceEvent[] = ["end-signed", "epoch-ended", "epoch-started", "follower-snapshot-restored"];
@@ -64,7 +68,7 @@ export function randomMemberScenario(seed: number | string, options: RandomOptio
       followedBytesMax: rng.pick([20_000, 1024 ** 3]),
       feederCheckMs: observing.pick([1_000, 300_000]),
     },
-    // Any replica may stay faulty, also one that has joined.
+    // Any replica may stay faulty, even one that has joined during the run.
     ending: {
       ...cluster.ending,
       progressMs: isEpochLong ? cluster.ending.progressMs : undefined,
@@ -74,7 +78,10 @@ export function randomMemberScenario(seed: number | string, options: RandomOptio
   };
 }
 
-/** Member 0 is the replica that has reached the trace event. */
+/**
+ * Returns a random crash or disk loss, to be injected when a replica reaches a trace event. The member numbers of such a fault
+ * are counted from that replica. The fault usually names member 0, and so hits that replica itself.
+ */
 function blow(replicas: number, restartMsMax: number, rng: Rng): Fault {
   const member = rng.chance(0.7) ? 0 : rng.integer(replicas);
   const restartMs = Math.round(rng.next() * restartMsMax);

@@ -1,7 +1,8 @@
 // Random scenarios for progress after an outage, with the default rules and settings of a replica.
 //
-// In most of them, one member is away until the other members have deleted the blocks that it needs. It returns when other members
-// fail for good, so the quorum needs it. The clusters are small and the load is light, because a run takes over a thousand commits.
+// In most of them, one member is away until the other members have deleted the blocks that it needs. It returns when other
+// members fail permanently, so the quorum needs it. The clusters are small and the load is light, because a run takes over a
+// thousand commits.
 import type { AuthorIndex, FaultBounds, Millis } from "@quorate/core";
 import { DEFAULT_RULES } from "@quorate/engine";
 import { BEHAVIOURS } from "../adversary/adversary.ts";
@@ -15,11 +16,14 @@ import { defineScenario, equalStakes, type Scenario } from "./scenario.ts";
 
 const CRASH_SIZES = [3, 3, 3, 3, 4, 5];
 const BYZANTINE_SIZES = [4, 4, 4, 4, 4, 4, 4, 6];
-/** Every third seed has a Byzantine member. */
+/** One in this many seeds has a cluster in Byzantine mode. */
 const BYZANTINE_EVERY = 3;
-/** The other faults start within this time. */
+/** The length of the period at the start of an outage scenario in which its other, random faults begin. */
 const FAULTS_MS: Millis = 400;
-/** The steps of a return at which a replica can lose power again. */
+/**
+ * The trace events that occur while a member catches up after an outage. At one of them, the scenario may make replicas lose
+ * power again.
+ */
 const RETURN_EVENTS = [
   "snapshot-served",
   "snapshot-chosen",
@@ -37,7 +41,7 @@ export function randomOutageScenario(seed: number | string): Scenario {
   const fault: FaultBounds = { byzantine, crash: Math.floor((members - 3 * byzantine - 1) / 2) };
   const [away, ...present] = rng.shuffle([...equalStakes(members).keys()]) as [AuthorIndex, ...AuthorIndex[]];
   const isFarBehind = rng.chance(0.6);
-  // A member that attacks from the start must not keep the others from the commits that leave the absent member behind.
+  // An attacker from the start could prevent the commits that put the absent member far behind, so such runs have none.
   const attacker = isByzantine && !isFarBehind && rng.chance(0.5) ? present.slice(0, 1) : [];
   const disk = { syncMs: rng.pick([0, 0.3, 2]), syncTailMs: rng.pick([0, 0.1]), flushEveryMs: rng.pick([400, 2_500]) };
   const others = randomFaults({ members, count: rng.integer(4), withinMs: FAULTS_MS, lastsMs: FAULTS_MS / 4 }, rng);
@@ -57,7 +61,12 @@ export function randomOutageScenario(seed: number | string): Scenario {
       { kind: "even", from: 0.5, to: 2 },
     ] as const),
     noticeMs: [20, 200],
-    disk: { ...disk, segmentRecords: rng.pick([1, 200]), unflushedMax: rng.fork("flush").pick([100, 400, 10_000]) },
+    disk: {
+      ...disk,
+      segmentRecords: rng.pick([1, 200]),
+      unflushedMax: rng.fork("flush").pick([100, 400, 10_000]),
+      flushMs: rng.fork("flush time").pick([disk.syncMs, 1_000]),
+    },
     workload: { ...DEFAULT_WORKLOAD, clients: 2, keys: 2, thinkMs: 100 },
     adversaries: { members: attacker, behaviours: rng.shuffle(BEHAVIOURS).slice(0, 2) },
     faults: inOrder([...others, { at: leavesAt, fault: { verb: "crash", member: away, power: rng.chance(0.5) } }]),
@@ -68,14 +77,20 @@ export function randomOutageScenario(seed: number | string): Scenario {
   });
 }
 
-/** The operator begins a change just before the ending. */
+/**
+ * Returns a list with one random membership change, which begins just before the scenario's faults end. In 60% of the cases, the
+ * list is empty.
+ */
 function lastChange(members: number, rng: Rng): readonly TimedFault[] {
   if (rng.chance(0.6)) return [];
   const change = rng.pick([...CHANGES, "observe"] as const);
   return [{ at: -rng.pick([1, 10, 30, 100]), fault: { verb: "change", change, member: rng.integer(members) } }];
 }
 
-/** One replica or all of them lose power again during the return. */
+/**
+ * Returns a list with one fault, in which one replica or all replicas go down again while a member that was away catches up. In
+ * 40% of the cases, the list is empty.
+ */
 function secondOutage(rng: Rng): readonly TimedFault[] {
   if (rng.chance(0.4)) return [];
   const restartMs = 1 + rng.integer(50);
@@ -86,7 +101,7 @@ function secondOutage(rng: Rng): readonly TimedFault[] {
   return [{ at: 0, fault: { verb: "aim", event: rng.pick(RETURN_EVENTS), times: 1, faults } }];
 }
 
-/** Each write makes one commit, and takes at least one round. The writes end with the faults. */
+/** Sends one write after another to a member until the faults end. Each write makes one commit, and takes at least one round. */
 function keepWriting(run: ScenarioRun, member: AuthorIndex): void {
   let sent = 0;
   const write = (): void => {

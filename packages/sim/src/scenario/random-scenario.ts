@@ -30,14 +30,15 @@ import {
 } from "./random-faults.ts";
 import { defineScenario, equalStakes, regionDelays, type Scenario } from "./scenario.ts";
 
-/** Fixed properties of a random scenario. */
+/** The properties of a random scenario that the caller fixes, instead of having them drawn from the seed. */
 export interface RandomOptions {
   readonly replicas?: number;
   readonly crash?: number;
   readonly byzantine?: number;
   /**
-   * Minimum number of rounds. It also scales the duration of the faults, or above 200 the time limit. Default: 200, and some seeds
-   * draw a long run.
+   * The minimum number of rounds that the run must reach. The durations in a scenario are made for 200 rounds: a lower value
+   * shortens the period of the faults in proportion, and a higher value extends the time limit. Default: 200, except that some
+   * seeds choose a much longer run.
    */
   readonly rounds?: number;
 }
@@ -53,14 +54,14 @@ const WORKLOADS = [
 
 const SMALL = [3, 4, 5, 6, 7];
 const LARGE = [10, 20];
-/** One of this many seeds has a large cluster. */
+/** One in this many seeds has a large cluster. */
 const LARGE_EVERY = 20;
 
 const ROUNDS = 200;
-/** One of this many seeds is a long run. */
+/** One in this many seeds gets a long run, which lasts several times `gcDepth` rounds. */
 const LONG_EVERY = 5;
 const LONG_SIZES = [3, 3, 4, 4, 5, 6];
-/** A long run has so many times `gcDepth` rounds. */
+/** The number of rounds of a long run, as a multiple of `gcDepth`. */
 const LONG_DEPTHS = 4;
 
 export function randomScenario(seed: number | string, options: RandomOptions = {}): Scenario {
@@ -77,7 +78,7 @@ export function randomScenario(seed: number | string, options: RandomOptions = {
   // Signatures make a long run several times as expensive.
   const fault = randomFault(stakes, isLong && rng.chance(0.5) ? { byzantine: 0, ...options } : options, rng);
   const delays = randomDelays(members, rng);
-  // Long delays make long rounds: all times grow with them.
+  // Long delays make long rounds, so all durations of the scenario are scaled with the delays.
   const pace = delays === LAN ? 0.4 : delays.kind === "places" ? 8 : delays.kind === "tail" ? 3 : 1;
   const chaosMs = (members >= 10 ? 600 : 1_500) * pace * Math.min(1, rounds / ROUNDS);
   const span = { withinMs: chaosMs * 0.9, lastsMs: chaosMs * 0.4 };
@@ -159,7 +160,10 @@ export function randomScenario(seed: number | string, options: RandomOptions = {
   };
 }
 
-/** A member returns only when the faults end and others fail for good. Meanwhile, another member has lost its disk. */
+/**
+ * Returns two faults: one member crashes, and stays down until the scenario's faults end, and meanwhile another member loses its
+ * disk. Both are chosen among the members that `scenario.ending` lists as faulty. For some seeds, the list is empty.
+ */
 function lateReturn(scenario: Scenario, span: Parameters<typeof randomLoss>[1], rng: Rng): readonly TimedFault[] {
   const mayFail = membersThatMayLoseDisk(scenario);
   const faulty = new Set(scenario.ending.fates.map(({ member }) => member));
@@ -170,8 +174,12 @@ function lateReturn(scenario: Scenario, span: Parameters<typeof randomLoss>[1], 
 }
 
 /**
- * A run of several times `gcDepth` rounds, in which members are away for long. Small windows hide the paths behind the engine's
- * constants, so half of these runs have the default rules, and the others a window that is larger than all constants.
+ * Turns a scenario into a long run, in which members are away for a long time. The run lasts several times `gcDepth` rounds,
+ * where `gcDepth` is the number of rounds after which a block can no longer be committed.
+ *
+ * Long runs use a large `gcDepth`: half of them have the production settings, and the others 256. Both values exceed all
+ * hard-coded limits of the engine, so these runs reach the code that handles those limits. Ordinary runs often use a `gcDepth`
+ * that is too small for that.
  */
 function lengthen(scenario: Scenario, rng: Rng): Scenario {
   const members = scenario.stakes.length;
@@ -202,15 +210,19 @@ function lengthen(scenario: Scenario, rng: Rng): Scenario {
   };
 }
 
-/** About the time of a round under load. */
+/** Estimates the duration of a round under load. */
 function roundMsOf({ delays, disk, fault }: Pick<Scenario, "delays" | "disk" | "fault">): Millis {
   const stepMs = typicalDelay(delays) + disk.syncMs + disk.syncTailMs;
   return 1.3 * stepMs * (fault.byzantine > 0 ? 2 : 1) + 1.5;
 }
 
 /**
- * Durations around the rounds at which a proposal is withdrawn, a block falls below the horizon, and a snapshot is needed. Long and
- * short ones alternate, so that one member still catches up when the next one leaves.
+ * Returns two lists of durations for which a partition isolates a member: long ones and short ones. `depthMs` is the time that
+ * `gcDepth` rounds take.
+ *
+ * The durations are close to the points at which the behavior of an isolated member changes: it withdraws its proposal, its last
+ * block falls below the horizon, or it needs a snapshot to catch up. The caller takes durations from the two lists in turn, so
+ * that one member is still catching up when the next one is isolated.
  */
 function absences(depthMs: Millis): readonly (readonly Millis[])[] {
   return [
@@ -219,10 +231,13 @@ function absences(depthMs: Millis): readonly (readonly Millis[])[] {
   ].map((choices) => choices.map((depths) => depths * depthMs));
 }
 
-/** One of this many seeds has a short change log. */
+/** In one of this many random scenarios, the state machine's change log keeps only a few dozen entries or less. */
 const SHORT_LOG_EVERY = 3;
 
-/** The random scenario of a seed, with all exercises of the machine. */
+/**
+ * Creates the random scenario for a seed, with a workload that runs the real state machine. The workload is a random selection
+ * from all exercises, with random weights.
+ */
 export function randomMachineScenario(seed: number | string, options: RandomOptions = {}): Scenario {
   const cluster = randomScenario(seed, options);
   const rng = createRng(seed).fork("machine");
@@ -245,7 +260,7 @@ export function randomMachineScenario(seed: number | string, options: RandomOpti
   };
 }
 
-/** The random scenario of a seed, with programs that hand elements to workers. */
+/** Creates the random scenario of a seed, with a workload of producers and workers that use queues. */
 export function randomWorkerScenario(seed: number | string, options: RandomOptions = {}): Scenario {
   return {
     ...randomScenario(seed, options),
@@ -255,7 +270,7 @@ export function randomWorkerScenario(seed: number | string, options: RandomOptio
   };
 }
 
-/** The random scenario of a seed, with votes. */
+/** Creates the random scenario of a seed, with a workload in which clients open votes and cast ballots. */
 export function randomVoteScenario(seed: number | string, options: RandomOptions = {}): Scenario {
   return {
     ...randomScenario(seed, options),
@@ -265,7 +280,10 @@ export function randomVoteScenario(seed: number | string, options: RandomOptions
   };
 }
 
-/** The honest members of which any single one may lose its disk. */
+/**
+ * Returns the honest members that could each lose their disk without exceeding the cluster's fault tolerance, given the
+ * scenario's Byzantine members.
+ */
 function membersThatMayLoseDisk({ adversaries, fault, stakes }: Scenario): readonly AuthorIndex[] {
   const stake = adversaries.members.reduce((sum, member) => sum + stakes[member]!, 0);
   const most = fault.crash + Math.max(0, fault.byzantine - stake);
@@ -323,7 +341,10 @@ function randomWorkload(pace: number, large: boolean, rng: Rng): WorkloadSpec {
   };
 }
 
-/** Byzantine members within the bound. Sometimes none: honest clusters must work with these thresholds, too. */
+/**
+ * Picks random Byzantine members within the fault bound, and their behaviours. Sometimes it picks no member, because honest
+ * clusters must work with the thresholds of Byzantine mode too.
+ */
 function randomAdversaries(stakes: readonly number[], fault: FaultBounds, rng: Rng): Adversaries {
   let left = rng.chance(0.15) ? 0 : fault.byzantine;
   const members = rng.shuffle([...stakes.keys()]).filter((member) => {

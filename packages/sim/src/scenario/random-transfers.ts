@@ -23,11 +23,14 @@ const MEMBERS = 4;
 const AWAY: AuthorIndex = 3;
 const NEWCOMER: AuthorIndex = 4;
 const WRITER: AuthorIndex = 1;
-/** The state is written by then. */
+/** The time that a scenario allows for writing its initial data, before a replica goes down or joins. */
 const FILLED_MS: Millis = 400;
-/** A replica has caught up if it has the commit that was the newest one so long ago. */
+/** The maximum lag at which a replica counts as caught up: it must have the commit that was the newest one this long ago. */
 const LAG_MS: Millis = 1_500;
-/** The receiver of a small state gives its sources up in this time. */
+/**
+ * The time for which the receiver of a state transfer is cut off from its sources. If the state is small, this is long enough for
+ * the receiver to give up on them.
+ */
 const LOST_MS: Millis = 1_500;
 const BEHAVIOURS: readonly Behaviour[] = [
   "false-snapshot",
@@ -68,7 +71,10 @@ export function randomTransferScenario(seed: number | string): Scenario {
   });
 }
 
-/** A link between a replica and the others fails for a while, or the replica fails, during its transfer. */
+/**
+ * Returns a random fault that is triggered during a snapshot transfer: links lose frames for a while, or a replica crashes,
+ * restarts or has a full disk.
+ */
 function aimed(rng: Rng): TimedFault {
   const member = rng.chance(0.7) ? 0 : rng.integer(MEMBERS);
   const restartMs = 1 + rng.integer(200);
@@ -101,7 +107,7 @@ function catchingUp(rng: Rng): Partial<Scenario> {
   const behaviours = isByzantine && role !== "wiped" ? rng.shuffle(BEHAVIOURS).slice(0, 2) : [];
   const at = 2_000 + rng.integer(1_000);
   const victim = isMember ? AWAY : NEWCOMER;
-  // At first, the replica reaches only one member, which may be faulty, or cut off from the other ones.
+  // At first, the replica reaches only one member, which may be faulty, or cut off from the other members.
   const first = rng.pick([FAULTY, 2]);
   const others = [0, 1, 2, 3].filter((member) => member !== first && member !== victim);
   const isCutOff = !isMember && behaviours.length === 0 && rng.chance(0.6);
@@ -147,7 +153,11 @@ function catchingUp(rng: Rng): Partial<Scenario> {
   };
 }
 
-/** The member returns only when another one has turned Byzantine. Until it has its snapshot, that one is part of each quorum. */
+/**
+ * Returns the settings of a scenario in which one of four members crashes, and restarts only after another member has turned
+ * Byzantine. The restarted member needs a snapshot. Until it has one, the two other honest members cannot form a quorum without
+ * the Byzantine member.
+ */
 function needed(rng: Rng): Partial<Scenario> {
   const [faulty, early] = rng.shuffle([0, 1, 2]) as [AuthorIndex, AuthorIndex];
   const ending = randomEnding({ faulty: [faulty], idleShare: 0.2, flushEveryMs: 400 }, rng);
@@ -168,7 +178,10 @@ function needed(rng: Rng): Partial<Scenario> {
   };
 }
 
-/** With one piece in each round trip, the replica would fall behind. */
+/**
+ * Returns the settings of a scenario in which a distant learner or observer must catch up under load. The load is so high that
+ * the replica would fall behind if it fetched only one frame of commits per round trip.
+ */
 function distant(rng: Rng): Partial<Scenario> {
   const role = rng.pick<Role>(["learner", "observer"]);
   const oneWay = 200 + rng.integer(150);
@@ -187,7 +200,11 @@ function distant(rng: Rng): Partial<Scenario> {
   };
 }
 
-/** A member becomes faulty after a change to Byzantine mode. It hides the epoch certificate, and uses its key of the old epoch. */
+/**
+ * Returns the settings of a scenario in which a member becomes faulty after the cluster has changed from crash mode to Byzantine
+ * mode. That member hides the epoch certificate from a replica that was down. It then signs a forged state for the old epoch, in
+ * which one signature was enough.
+ */
 function turncoat(rng: Rng): Partial<Scenario> {
   const role = rng.pick<Role>(["away", "wiped", "learner", "observer"]);
   const victim = role === "away" || role === "wiped" ? AWAY : NEWCOMER;
@@ -229,7 +246,7 @@ function turncoat(rng: Rng): Partial<Scenario> {
         const stop = supplySnapshots(run, { round: FAR_ROUND, stallMs: isEndless ? 2_000 : 0, choose, victim });
         const reveal = (): void => {
           when(run, () => !isEndless || replica.index >= next.start, stop);
-          // An observer stops if the false state lacks it.
+          // An observer stops if the false state does not list it, so start it again.
           replica.start();
           run.after(revealMs, () => network.heal());
           // Without the epoch certificate, no rule protects the replica.
@@ -254,7 +271,10 @@ function turncoat(rng: Rng): Partial<Scenario> {
   };
 }
 
-/** A run ends only when it is quiet. So it fails if a replica does not catch up under this load. */
+/**
+ * Keeps writing until the faults have ended and all replicas have caught up. A run fails unless its writes stop and all replicas
+ * have applied them in time, so it fails if a replica cannot catch up under this load.
+ */
 function writeUntilCaughtUp(run: ScenarioRun, { everyMs, keys, valueBytes }: Load): void {
   const { nemesis, recorder, replicas } = run;
   const value = "v".repeat(valueBytes);

@@ -80,7 +80,7 @@ interface RandomKind {
   create(seed: number | string, options?: RandomOptions): Scenario;
 }
 
-/** Scenarios that depend on the seed. */
+/** The kinds of scenario that are generated at random from the seed, each with its name and the function that generates it. */
 export const RANDOM_SCENARIOS: readonly RandomKind[] = [
   { name: RANDOM, about: "the seed draws everything", create: randomScenario },
   { name: "machine", about: "the same with all operations of the machine", create: randomMachineScenario },

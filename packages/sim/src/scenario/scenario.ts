@@ -24,36 +24,45 @@ export interface Scenario {
   /** Stake by member. */
   readonly stakes: readonly number[];
   readonly fault: FaultBounds;
-  /** Further replicas that can join. */
+  /** The number of additional replicas that can join the cluster during the run. */
   readonly spares: number;
   readonly rules: Partial<Rules>;
   readonly tuning: Partial<Tuning>;
   readonly delays: DelayModel;
-  /** Default: no limit. */
+  /** The bandwidth of the simulated links. Default: no limit. */
   readonly bandwidth?: Bandwidth | undefined;
   /** Shortest and longest time until members notice a link that broke silently. */
   readonly noticeMs: readonly [Millis, Millis];
   readonly disk: DiskModel;
   readonly workload: WorkloadSpec;
-  /** The machine and its clients. Default: the machine of `@quorate/machine` with a few basic operations. */
+  /**
+   * The state machine that the replicas run, and the clients that use it. Default: the standard state machine, with clients that
+   * perform a few basic operations.
+   */
   readonly uses?: Workload;
   readonly faults: readonly TimedFault[];
   readonly ending: Ending;
   readonly adversaries: Adversaries;
-  /** Shortest and longest duration of the faults. They end when `rounds`, `commits` and `operations` are reached. */
+  /**
+   * The shortest and the longest duration of the phase with faults. Within this range, the phase ends as soon as the run has
+   * reached `rounds`, `commits` and `operations`.
+   */
   readonly chaosMs: readonly [Millis, Millis];
   readonly rounds: number;
   readonly commits: number;
   readonly operations: number;
-  /** Time between the end of the faults and the end of the clients. */
+  /** The time for which the clients continue after the faults have ended. */
   readonly calmMs: Millis;
-  /** Time after the end of the clients until everything must be answered and applied. */
+  /**
+   * The time limit within which all operations must be answered and applied, counted from the moment at which the clients stop
+   * sending new ones.
+   */
   readonly boundMs: Millis;
-  /** Whether to search histories for a linearization. */
+  /** Whether to check that the clients' recorded operations are linearizable, which needs an expensive search. */
   readonly checkHistories: boolean;
-  /** Actions that a schedule of faults cannot express. */
+  /** Starts custom actions that a schedule of faults cannot express. It is called when the clients start. */
   script?(run: ScenarioRun): void;
-  /** Checks besides those of every run. */
+  /** Returns the violations of this scenario's own checks, which run in addition to the checks of every run. */
   check?(run: ScenarioRun): readonly Violation[];
 }
 
@@ -84,7 +93,7 @@ const BASE: Omit<Scenario, "name" | "about"> = {
   checkHistories: true,
 };
 
-/** Defaults: three members, constant delays, no faults. */
+/** Creates a scenario from the given parts. The defaults are three members, constant delays and no faults. */
 export function defineScenario(parts: Pick<Scenario, "name" | "about"> & Partial<Scenario>): Scenario {
   return { ...BASE, ...parts };
 }

@@ -24,7 +24,10 @@ export function upgradeWorkload(options: MachineWorkloadOptions = {}): Workload 
   return machineWorkload({ exercises, modulesOf: (levelMax) => [tallyOf(levelMax)], ...options });
 }
 
-/** A replica that is down gets the build for its next start. */
+/**
+ * Installs the Quorate version whose highest feature level is `levelMax` on a simulated replica, and restarts the replica. A
+ * replica that is down gets that version for its next start.
+ */
 function install(run: ScenarioRun, replica: Replica, levelMax: Level): void {
   run.world.trace.line("!", () => `replica ${replica.self} gets the build of level ${levelMax}`);
   if (levelMax === NEXT_LEVEL) run.note(`upgraded ${replica.self}`, 1);
@@ -34,7 +37,13 @@ function install(run: ScenarioRun, replica: Replica, levelMax: Level): void {
   replica.start();
 }
 
-/** The operator upgrades one replica at a time: another one must first have left the counts of the old build behind. */
+/**
+ * Installs the Quorate version with the feature level `levelMax` on a replica, as in a rolling upgrade of one replica at a time.
+ * A rollback to the old version happens immediately.
+ *
+ * An upgrade waits until every other upgraded replica is up and can apply commits on its own. A replica cannot do that while its
+ * next commit may depend on how the old version counted the work of commands (see `Machine.lacksCounts`).
+ */
 function installInTurn(run: ScenarioRun, replica: Replica, levelMax: Level): void {
   const isWaiting = (other: Replica): boolean =>
     other !== replica &&
@@ -48,14 +57,19 @@ function installInTurn(run: ScenarioRun, replica: Replica, levelMax: Level): voi
 
 const isRaised = ({ replicas }: ScenarioRun): boolean => replicas.some(({ machine }) => machine.level === NEXT_LEVEL);
 
-/** Tries the raise until it has happened. No member may be without its upgrade then. */
+/**
+ * Repeats the command `LEVEL.RAISE` until the cluster's feature level has risen. If an initial member has not been upgraded by
+ * then, it records "raised early", which fails the scenario.
+ */
 function keepRaising(run: ScenarioRun): void {
   const rng = run.world.rng.fork("raises");
   const attempt = (): void => {
     if (isRaised(run)) {
       // A member that has joined since the raise got the new build when the old one stopped.
-      const founders = run.nemesis.operator.roster.members.filter(({ number }) => number < run.scenario.stakes.length);
-      if (founders.some(({ number }) => !run.notes.has(`upgraded ${number}`))) run.note("raised early", 1);
+      const initialMembers = run.nemesis.operator.roster.members.filter(
+        ({ number }) => number < run.scenario.stakes.length,
+      );
+      if (initialMembers.some(({ number }) => !run.notes.has(`upgraded ${number}`))) run.note("raised early", 1);
     } else if (run.open) {
       run.submit(rng.pick(run.replicas).self, RAISE);
       run.after(RAISE_EVERY_MS, attempt);
@@ -64,7 +78,11 @@ function keepRaising(run: ScenarioRun): void {
   attempt();
 }
 
-/** A client reads the reports in the log, and sends them again through their authors. */
+/**
+ * Runs a replay attack on the `LEVEL.SUPPORT` commands, with which replicas report the feature level that they support. It copies
+ * these commands from the log, and keeps resubmitting each through the member whose block contained it. If one is accepted twice,
+ * it records "replayed", which fails the scenario.
+ */
 function keepReplaying(run: ScenarioRun): void {
   const rng = run.world.rng.fork("replays");
   const accepted = new Map<string, { readonly author: number; readonly words: readonly string[] }>();
@@ -87,7 +105,10 @@ function keepReplaying(run: ScenarioRun): void {
   attempt();
 }
 
-/** A replica is not ready until the state has the level of its build. */
+/**
+ * Returns whether a running replica has yet to report the highest feature level that it supports to the cluster. A replica is not
+ * ready until that report has been committed.
+ */
 const isSilent = ({ nemesis }: ScenarioRun, { isUp, machine, self }: Replica): boolean =>
   isUp && !nemesis.isGone(self) && machine.levelToReport(self) !== undefined;
 

@@ -12,37 +12,46 @@ export interface RequestHost {
   after(delay: Millis, run: () => void): void;
   /** The honest replicas. */
   readonly replicas: readonly Replica[];
-  /** After the faults have ended, the cluster must answer: no request is given up any more. */
+  /** Whether the faults have ended. From then on the cluster must answer, so clients no longer give up on requests. */
   readonly mustAnswer: boolean;
   readonly spec: { readonly timeoutMs: Millis; readonly attempts: number };
 }
 
 export type Request =
   | { readonly kind: "read"; readonly words: readonly Uint8Array[] }
-  /** `encode` is called for each attempt. With a `session`, the machine recognizes repetitions. */
+  /**
+   * A request that is a command, and so goes through the log. `encode` is called for each attempt to send it. If the command has
+   * a `session`, the cluster applies it only once, however often it is sent.
+   */
   | ({
       readonly kind: "command" /** Whether the command may wait for a key. */;
       readonly waits: boolean;
     } & WaitingRequest);
 
 export type RequestResult =
-  /** `others`: the number of further attempts with an unknown result. */
+  /**
+   * The result of a request that got a reply. `others` is the number of other attempts to send the same request whose outcome is
+   * unknown.
+   */
   | { readonly kind: "reply"; readonly reply: Reply; readonly others: number }
-  /** Certainly not applied. */
+  /** The request failed, and was certainly not applied. */
   | { readonly kind: "failed" }
-  /** It may be applied at any time, or never. */
+  /** The result is unknown: the command may be applied at any time, or never. */
   | { readonly kind: "unknown" };
 
-/** A client waits this many times longer for a key than for a reply. */
+/** The mean time that a client waits for a blocking command, as a multiple of the timeout for other requests. */
 const PATIENCE = 4;
 
 interface Pending {
   readonly request: Request;
   then(result: RequestResult): void;
-  /** Attempts with an unknown result. */
+  /**
+   * The number of attempts to send this request that may have applied it: those that have no answer yet, and those whose result
+   * is unknown.
+   */
   uncertain: number;
   attempts: number;
-  /** The result of an attempt will never be known. */
+  /** Whether the outcome of some attempt to send this request will never be known, for example because its replica has crashed. */
   broken: boolean;
   done: boolean;
 }
@@ -63,7 +72,7 @@ export class RequestSender {
     this.#replica = this.#rng.integer(this.#host.replicas.length);
   }
 
-  /** Calls `then` once, and never before this returns. */
+  /** Sends a request, with retries, and calls `then` once with the result. `then` is never called before this method returns. */
   send(request: Request, then: (result: RequestResult) => void): void {
     this.#attempt({ request, then, uncertain: 0, attempts: 0, broken: false, done: false });
   }
@@ -105,7 +114,11 @@ export class RequestSender {
     });
   }
 
-  /** While a command waits for a key, the client is patient. During faults, it closes its connection at some time. */
+  /**
+   * Schedules the time at which the client stops waiting for the reply to a blocking command. The delay is random, and on average
+   * longer than the timeout of other commands. At that time, the client closes its connection and tries again, unless the
+   * scenario has stopped injecting faults.
+   */
   #wait(pending: Pending, close: () => void): void {
     const attempt = pending.attempts;
     this.#host.after(this.#rng.exponential(PATIENCE * this.#host.spec.timeoutMs), () => {

@@ -1,5 +1,5 @@
-// What a run and its clients know of each other. Clients take time and randomness only from the run, so that a run with the same seed
-// repeats exactly.
+// The interfaces between a run and its clients. Clients take time and randomness only from the run, so that a run with the same
+// seed repeats exactly.
 import { type Command, decodeUtf8, type Level, type Millis } from "@quorate/core";
 import type { Cluster, Machine } from "@quorate/machine";
 import type { CommandName, CommandResult, Verdict } from "../checkers/types.ts";
@@ -11,12 +11,14 @@ import type { Violation } from "../scenario/scenario.ts";
 import type { Replica } from "../world/replica.ts";
 import type { RequestHost } from "./request-sender.ts";
 
-/** The load of a run. */
+/** The parameters of the client load in a simulated run. */
 export interface WorkloadSpec {
   readonly clients: number;
-  /** Keys of each type. Few keys cause conflicts. */
+  /** The number of keys of each type. Fewer keys cause more conflicts. */
   readonly keys: number;
-  /** Share of commands without a session. A client sends these only once. */
+  /**
+   * The share of commands that clients send without a session. A client never repeats such a command if it may have been applied.
+   */
   readonly rawShare: number;
   /** Mean pause between two operations of a client. */
   readonly thinkMs: Millis;
@@ -42,8 +44,8 @@ export const DEFAULT_WORKLOAD: WorkloadSpec = {
 };
 
 /**
- * The name of a command in checkers and reports: its session and sequence number, or its words. Therefore a workload must not
- * send the same words twice without a session.
+ * Returns the name of a command in checkers and reports: its session and sequence number, or its words if it has no session.
+ * Therefore a workload must not send the same words twice without a session.
  */
 export function commandName({ session, words }: Pick<Command, "session" | "words">): CommandName {
   if (session !== undefined) return `${session.id}/${session.sequence}`;
@@ -58,19 +60,19 @@ export interface Workload {
   open(host: WorkloadHost): MachineClients;
 }
 
-/** What a run provides to its clients. */
+/** The values and services that a simulated run provides to its clients. */
 export interface WorkloadHost extends RequestHost {
   /** The operations that clients observe, for the checkers and `--history`. */
   readonly history: HistoryRecorder;
   readonly spec: WorkloadSpec;
   readonly rng: Rng;
-  /** Whether new operations may start. */
+  /** Whether the clients may still start new operations. It becomes false near the end of the run. */
   readonly open: boolean;
-  /** While this is true, clients start no operation. */
+  /** Whether the clients are paused. Paused clients start no operation. */
   readonly isPaused: boolean;
   /** Reports that a command is sent for the first time. */
   started(command: CommandName): void;
-  /** Reports the result of a command; `info`: unknown. */
+  /** Reports the outcome of a command. `info` means that the outcome is unknown. */
   ended(command: CommandName, outcome: "ok" | "fail" | "info"): void;
   /** Reports a result that the client knows for certain. */
   confirmed(result: CommandResult): void;
@@ -78,10 +80,13 @@ export interface WorkloadHost extends RequestHost {
   completed(latency: Millis): void;
 }
 
-/** A command of a commit. */
+/** A command in a commit, and whether it took effect there. */
 export interface CommandEffect {
   readonly command: CommandName;
-  /** False for a repetition that its session recognized, and for a rejected command. */
+  /**
+   * Whether the command took effect in this commit. False for a repetition that its session recognized, and for a rejected
+   * command.
+   */
   readonly fresh: boolean;
 }
 
@@ -93,13 +98,16 @@ export interface FinishedRun {
   readonly results: readonly CommandResult[];
   /** Whether no fault changed a clock. */
   readonly clocksRight: boolean;
-  /** How long a key may be readable after its time to live. */
+  /** The longest time for which a key may still be readable after its time to live has ended. */
   readonly expiryLateMs: Millis;
-  /** Whether to search histories for a linearization. */
+  /** Whether to check that the clients' recorded operations are linearizable, which needs an expensive search. */
   readonly checkHistories: boolean;
-  /** Whether another check failed already. A search of the histories would then find nothing new. */
+  /**
+   * Whether another checker has already found a violation. The expensive check for linearizability is then skipped, because it
+   * would show nothing new.
+   */
   readonly isViolated: boolean;
   add(violation: Violation): void;
-  /** Adds the verdict of a checker. A violation counts as one of this kind. */
+  /** Adds the verdict of a checker to the result of the run. If the verdict is a violation, it gets the given `kind`. */
   addVerdict(kind: Violation["kind"], checker: string, verdict: Verdict<unknown>): void;
 }

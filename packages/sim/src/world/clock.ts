@@ -2,13 +2,13 @@
 // also be wrong. The monotonic clock never goes back.
 import type { Millis } from "@quorate/core";
 
-/** What right wall clocks show when virtual time begins. */
+/** The time that correct wall clocks show when virtual time begins. */
 export const WALL_EPOCH_MS: Millis = 1_760_000_000_000;
 
 export class Clock {
   readonly #virtual: () => Millis;
   #rate = 1;
-  /** Virtual time of the last change of the rate, and what the monotonic clock showed then. */
+  /** `#since` is the virtual time of the last change of the rate. `#shown` is the value of the monotonic clock at that time. */
   #since: Millis = 0;
   #shown: Millis = 0;
   #wallOffset: Millis = 0;
@@ -27,22 +27,22 @@ export class Clock {
     return Math.max(0, Math.floor(WALL_EPOCH_MS + this.monotonic + this.#wallOffset));
   }
 
-  /** The wall clock minus the right time. */
+  /** The current error of the wall clock: its value minus the correct time. */
   get #error(): Millis {
     return this.monotonic + this.#wallOffset - this.#virtual();
   }
 
-  /** The bounds of all errors so far. */
+  /** The smallest and the largest error that the wall clock has had so far. */
   get wallErrors(): { readonly least: Millis; readonly most: Millis } {
     return { least: this.#leastError, most: this.#mostError };
   }
 
-  /** The virtual time at which the monotonic clock will show this. */
+  /** Returns the virtual time at which the monotonic clock will reach the value `monotonic`. */
   virtualAt(monotonic: Millis): Millis {
     return this.#since + (monotonic - this.#shown) / this.#rate;
   }
 
-  /** Changes the speed of both clocks. */
+  /** Sets the speed of the monotonic clock and of the wall clock, as a multiple of the speed of virtual time. */
   skew(rate: number): void {
     // The error grows or shrinks evenly until the next change, so its bounds are reached at changes.
     this.#noteError();
@@ -58,7 +58,7 @@ export class Clock {
     this.#noteError();
   }
 
-  /** The wall clock is right again, and both clocks have the right speed. */
+  /** Resets the wall clock to the correct time, and both clocks to the correct speed. */
   correct(): void {
     this.skew(1);
     this.#wallOffset = this.#virtual() - this.monotonic;

@@ -2,15 +2,21 @@
 import type { AuthorIndex, Millis } from "@quorate/core";
 import type { Rng } from "../rng.ts";
 
-/** Delays one way. */
+/** A model of the one-way delay of frames between two members. */
 export type DelayModel =
-  /** Every frame takes exactly this long: rounds and latencies can be counted in it. */
+  /** Every frame takes exactly `ms`, so rounds and latencies can be counted in multiples of this delay. */
   | { readonly kind: "constant"; readonly ms: Millis }
-  /** Evenly distributed between two bounds. */
+  /** The delay is uniformly distributed between `from` and `to`. */
   | { readonly kind: "even"; readonly from: Millis; readonly to: Millis }
-  /** A base and an exponentially distributed rest: most frames are fast, some are very late. */
+  /**
+   * The delay is `base` plus an exponentially distributed time with the given `mean`, so most frames are fast and some are very
+   * late.
+   */
   | { readonly kind: "tail"; readonly base: Millis; readonly mean: Millis }
-  /** `places`: the place of each member; `matrix`: the delays between places; `jitter`: the share by which they vary. */
+  /**
+   * The delay depends on the locations of the two members. `places` has the location of each member, `matrix` has the delays
+   * between locations, and `jitter` is the largest fraction that is added at random.
+   */
   | {
       readonly kind: "places";
       readonly places: readonly number[];
@@ -18,10 +24,10 @@ export type DelayModel =
       readonly jitter: number;
     };
 
-/** One rack: well below a millisecond. */
+/** The delays within one rack, which are well below a millisecond. */
 export const LAN: DelayModel = { kind: "even", from: 0.1, to: 0.5 };
 
-/** A delay for one frame. */
+/** Draws the delay of one frame from the model. */
 export function drawDelay(model: DelayModel, from: AuthorIndex, to: AuthorIndex, rng: Rng): Millis {
   switch (model.kind) {
     case "constant":
@@ -37,7 +43,7 @@ export function drawDelay(model: DelayModel, from: AuthorIndex, to: AuthorIndex,
   }
 }
 
-/** The mean delay between two members: the unit δ of latencies. */
+/** Returns the mean one-way delay between two members. It is the unit δ in which latencies are reported. */
 export function typicalDelay(model: DelayModel): Millis {
   switch (model.kind) {
     case "constant":

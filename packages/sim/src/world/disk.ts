@@ -1,5 +1,5 @@
-// The disk of one member: the log, and the last state that was written. What is not synced when the process crashes is lost
-// from some point on.
+// The simulated disk of one member: the log, and the last state that was written. When the process crashes, the records that are
+// not synced are lost from a random position on.
 import { concatBytes, type Millis, Reader, type Round } from "@quorate/core";
 import type { BlockLog, LogRecord, StateSnapshot } from "@quorate/engine";
 import { byteString, type Machine, MemoryStore, piecesFrom } from "@quorate/machine";
@@ -7,22 +7,30 @@ import type { Rng } from "../rng.ts";
 import type { Events } from "./events.ts";
 
 export interface DiskModel {
-  /** Duration of a sync. 0 without a tail makes syncs finish at once. */
+  /** The base duration of a sync. If both this and `syncTailMs` are 0, a sync finishes immediately. */
   readonly syncMs: Millis;
-  /** Mean of an additional, random duration. */
+  /** The mean of a random duration that is added to each sync. */
   readonly syncTailMs: Millis;
-  /** Time from a commit until the state is written. */
+  /** The time from a commit until the replica flushes its state to the disk. */
   readonly flushEveryMs: Millis;
-  /** If this many commits are not on the disk, later ones wait for a flush. Default: no limit. */
+  /**
+   * The maximum number of commits that may be missing from the state on the disk. At this limit, later commits wait for a flush.
+   * Default: no limit.
+   */
   readonly unflushedMax?: number;
-  /** The log removes only whole segments of so many records. Default: 1. */
+  /**
+   * The duration of the flush that is forced when `unflushedMax` commits are missing from the state on the disk. Default:
+   * `syncMs`.
+   */
+  readonly flushMs?: Millis;
+  /** The number of records in a log segment. The log removes only whole segments. Default: 1. */
   readonly segmentRecords?: number;
 }
 
 export const FAST_DISK: DiskModel = { syncMs: 0.3, syncTailMs: 0.05, flushEveryMs: 50 };
 
 const READ_MS = 0.1;
-/** Most records that `truncate` removes. */
+/** The maximum number of durable records that the fault `truncate` cuts off the end of a block log. */
 const TRUNCATED_MAX = 4;
 
 export class DiskFullError extends Error {
@@ -35,36 +43,42 @@ export class Disk implements BlockLog {
   model: DiskModel;
   records: LogRecord[] = [];
   state: ReturnType<Machine["snapshot"]> | undefined;
-  /** The bytes that an unfinished restore has written. */
+  /** The pieces of a snapshot that the replica has written to the disk during a state transfer that is not finished yet. */
   restoring: Uint8Array[] = [];
-  /** The epoch certificates. */
+  /** The encoded epoch certificates that the replica has stored on this simulated disk. */
   certificates: Uint8Array[] = [];
-  /** The id of the log. */
+  /** The id of the block log on this disk. It changes when the disk is replaced. */
   directory = "";
   #directories = 0;
-  /** Records before this position are durable. */
+  /** The position of the first record that is not durable. All records before it are durable. */
   #durable = 1;
   #next = 1;
   #forgotten: Round = 0;
-  /** The highest round of a removed record. Like the real log, the disk knows nothing of records that it never had. */
+  /**
+   * The highest round of any record that has been deleted from the start of the block log. Rounds whose records this disk never
+   * had do not count, because the real block log cannot know of them either.
+   */
   #removed: Round = 0;
-  /** Records before this position were there when the last state was written. */
+  /** The position of the end of the block log at the moment when the state was last flushed to the disk. */
   #stateAt = 1;
-  /** Changes with each crash: callbacks for the process before are dropped. */
+  /** A counter that increases with each crash, so that callbacks of the crashed process are dropped. */
   #generation = 0;
   #isReplaced = false;
-  /** How often the log has lost durable records. */
+  /** The number of times that the fault `truncate` has removed durable records from the block log on this disk. */
   truncations = 0;
   isFull = false;
-  /** If false, the last sync before a crash had no effect. For canaries. */
+  /**
+   * Whether a sync really makes its records durable. If false, the disk reports the sync as done, but the records become durable
+   * only with the next sync. Canaries set it to false.
+   */
   isHonest = true;
-  /** If true, a crash keeps only the synced records. */
+  /** Whether a crash always loses all records that are not synced. */
   losesUnsynced = false;
-  /** If true, a crash keeps all records, as when only the process is killed. */
+  /** Whether a crash keeps all records, even those that are not synced, as when only the process is killed. */
   keepsUnsynced = false;
   #reported = 1;
   #reads = 0;
-  /** The most reads that were under way at the same time. */
+  /** The largest number of reads that were in progress at the same time. */
   readsMax = 0;
 
   constructor(events: Events, rng: Rng, model: DiskModel) {
@@ -73,7 +87,7 @@ export class Disk implements BlockLog {
     this.model = model;
   }
 
-  /** The disk was replaced by an empty one, and nothing has been made durable on it yet. */
+  /** Whether the disk was replaced by an empty one, and nothing has been made durable on it yet. */
   get isLost(): boolean {
     return this.#isReplaced && this.#durable === 1;
   }
@@ -82,7 +96,10 @@ export class Disk implements BlockLog {
     return this.#reported === this.#next;
   }
 
-  /** The number of records from before the last state. The runtime needs only the newest ones. */
+  /**
+   * The number of records in the block log that were appended before the last flush of the state. The replica needs only the
+   * newest of these records, so a large number means that it fails to trim its log.
+   */
   get recordsBeforeState(): number {
     return Math.min(this.records.length, this.#indexOf(this.#stateAt));
   }
@@ -138,7 +155,7 @@ export class Disk implements BlockLog {
     for (const removed of this.records.splice(0, count)) this.#removed = Math.max(this.#removed, removed.round);
   }
 
-  /** Replaces the state. */
+  /** Flushes a snapshot of the state machine to the disk, in place of the previous one. Throws if the disk is full. */
   write(state: NonNullable<Disk["state"]>): void {
     if (this.isFull) throw new DiskFullError("the disk is full");
     this.state?.close();
@@ -146,7 +163,10 @@ export class Disk implements BlockLog {
     this.#stateAt = this.#next;
   }
 
-  /** The whole entries that the last process has restored. */
+  /**
+   * Returns the part of a snapshot that the replica had written to this disk when a crash interrupted its state transfer. An
+   * entry that was written only partly is left out. Returns undefined if the replica had written nothing.
+   */
   leftover(): StateSnapshot | undefined {
     const { restoring } = this;
     if (restoring.length === 0) return undefined;
@@ -164,7 +184,7 @@ export class Disk implements BlockLog {
     return { piecesFrom: (key) => piecesFrom(store, key), close: () => void restoring.splice(0) };
   }
 
-  /** The process died: the disk keeps all that is durable, and maybe some of the rest. */
+  /** Simulates a crash of the process. The disk keeps all durable records, and possibly some of the later records. */
   crash(): void {
     this.#generation += 1;
     this.#reads = 0;
@@ -172,7 +192,7 @@ export class Disk implements BlockLog {
     this.#cut(this.keepsUnsynced ? this.#next : this.#durable + extra);
   }
 
-  /** The end of the log is lost although it was durable. Returns whether anything was lost. */
+  /** Drops the last few records of the log, although they were durable. Returns whether any record was lost. */
   truncate(): boolean {
     const before = this.records.length;
     this.#cut(Math.max(1, this.#durable - 1 - this.#rng.integer(TRUNCATED_MAX)));
@@ -180,14 +200,14 @@ export class Disk implements BlockLog {
     return this.records.length < before;
   }
 
-  /** The state is corrupt, and the replica discards it. */
+  /** Discards the stored state, as a replica does if the state is corrupt. The log remains. */
   loseState(): void {
     this.state?.close();
     this.state = undefined;
     this.restoring = [];
   }
 
-  /** An empty disk takes its place. */
+  /** Simulates the replacement of this disk by an empty one. */
   replace(): void {
     this.#generation += 1;
     this.#reads = 0;
@@ -205,7 +225,7 @@ export class Disk implements BlockLog {
     this.directory = (++this.#directories).toString(16).padStart(32, "0");
   }
 
-  /** Positions are consecutive. */
+  /** Returns the index in `records` for a log position. This is a subtraction, because positions are consecutive. */
   #indexOf(position: number): number {
     return Math.max(0, position - (this.records[0]?.position ?? 0));
   }

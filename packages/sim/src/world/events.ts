@@ -1,5 +1,5 @@
 // Virtual time: events run one after the other, in order of their time. Events of the same time run in the order in which they
-// were planned.
+// were scheduled.
 import type { Millis } from "@quorate/core";
 
 interface Event {
@@ -8,23 +8,29 @@ interface Event {
   readonly run: () => void;
 }
 
-/** More events within a virtual millisecond mean that the simulated program never waits. */
+/** The maximum number of events within one virtual millisecond. More events mean that the simulated program is in a busy loop. */
 const EVENTS_PER_MS_MAX = 100_000;
 
 const isBefore = (a: Event, b: Event): boolean => a.time < b.time || (a.time === b.time && a.order < b.order);
 
 export class Events {
   now: Millis = 1;
-  /** Events that ran. */
+  /** The number of events that have run. */
   count = 0;
-  /** Events that ran before the present millisecond, and when that began. */
+  /**
+   * `#countBefore` is the number of events that ran before the current millisecond. `#since` is the time at which that
+   * millisecond began.
+   */
   #countBefore = 0;
   #since: Millis = 1;
   #heap: Event[] = [];
   #order = 0;
   readonly #perMsMax: number;
 
-  /** In a large cluster, each member can send several frames to each other one within a millisecond. */
+  /**
+   * Creates an empty event queue. The queue limits the number of events in one virtual millisecond. That limit grows with
+   * `members`, because in a large cluster each member can send several frames to each other member within a millisecond.
+   */
   constructor(members = 0) {
     this.#perMsMax = Math.max(EVENTS_PER_MS_MAX, 50 * members ** 2);
   }
@@ -46,7 +52,7 @@ export class Events {
     this.at(this.now + delay, run);
   }
 
-  /** Runs all events up to a time, or until `isDone`, which is asked after each event. */
+  /** Runs all events up to the given time. Stops early if `isDone`, which is called after each event, returns true. */
   runUntil(time: Millis, isDone?: () => boolean): void {
     while (this.#heap[0] !== undefined && this.#heap[0].time <= time) {
       const event = this.#pop();

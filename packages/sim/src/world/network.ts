@@ -15,16 +15,22 @@ export interface Endpoint {
 
 /** Decides when the frames of one Byzantine member arrive. */
 export interface Gate {
-  /** Takes a frame of that member. It arrives at the moment of `deliver`, unless its link has broken since. */
+  /**
+   * Called with each frame that the Byzantine member sends, so that an attack can delay it. The frame arrives when the
+   * implementation calls `deliver`, unless its link has broken in the meantime.
+   */
   pass(to: AuthorIndex, frame: Uint8Array, deliver: () => void): void;
-  /** Called for each frame of a member without a gate. */
+  /**
+   * Tells the gate about a frame that a member without a gate has sent, and the time at which that frame will arrive. It is
+   * called for each such frame, so that the gate can time the Byzantine member's frames relative to the rest of the traffic.
+   */
   sent(to: AuthorIndex, frame: Uint8Array, arrival: Millis): void;
 }
 
-/** Of each direction of each link. */
+/** The bandwidth limit that applies to each direction of each simulated link. */
 export interface Bandwidth {
   readonly bytesPerSecond: number;
-  /** If more bytes wait on one channel, the link breaks, as in the real transport. */
+  /** The maximum number of bytes that may be queued on one channel. Above it, the link breaks, as in the real transport. */
   readonly queueBytesMax: number;
 }
 
@@ -35,7 +41,7 @@ export const megabits = (perSecond: number): Bandwidth => ({
 
 export interface NetworkOptions {
   readonly delays: DelayModel;
-  /** Default: frames need no time to leave. */
+  /** The bandwidth of the links. By default it is unlimited, so sending a frame takes no time. */
   readonly bandwidth?: Bandwidth | undefined;
   /** Shortest and longest time until members notice a link that broke silently. */
   readonly noticeMs: readonly [Millis, Millis];
@@ -45,13 +51,16 @@ interface Link {
   readonly ends: readonly [AuthorIndex, AuthorIndex];
   isUp: boolean;
   isBlocked: boolean;
-  /** Not before then the link comes up again. */
+  /** The earliest time at which the link can come up again after a break. */
   readyAt: Millis;
-  /** Changes whenever the link goes down: frames under way are lost. */
+  /** A counter that increases whenever the link goes down. A frame that was sent under an earlier value is dropped on arrival. */
   generation: number;
-  /** When the last frame of each channel and direction arrives. */
+  /**
+   * For each channel and direction of the link, the time at which the frame that was sent last arrives. A later frame never
+   * arrives before that time, which keeps the frames in order.
+   */
   readonly arrivals: Map<string, Millis>;
-  /** By sender: when the last frame of each channel has left. */
+  /** For each sender and channel, the time at which the last queued frame has been sent completely. */
   readonly queues: Map<AuthorIndex, Record<Channel, Millis>>;
 }
 
@@ -67,10 +76,13 @@ export class Network {
   readonly #rng: Rng;
   readonly #endpoints: readonly Endpoint[];
   readonly #links: readonly Link[];
-  /** Frames of members whose frames are delayed. */
+  /** The frames that `hold` is delaying, by sender. */
   readonly #held = new Map<AuthorIndex, HeldFrame[]>();
   readonly #factors = new Map<AuthorIndex, number>();
-  /** By sender. `heal` does not remove them. */
+  /**
+   * The gate of each Byzantine member that has one, by member. A gate is an object that decides when the frames of that member
+   * arrive. `heal` does not remove the gates.
+   */
   readonly gates: Map<AuthorIndex, Gate> = new Map();
   delays: DelayModel;
   bandwidth: Bandwidth | undefined;
@@ -79,7 +91,7 @@ export class Network {
   loss = 0;
   frames = 0;
   bytes = 0;
-  /** Called for each frame that leaves, with the time of its arrival. */
+  /** Called for each frame that is sent, with the time at which it will arrive. */
   sent: (from: AuthorIndex, to: AuthorIndex, frame: Uint8Array, arrival: Millis) => void = () => undefined;
   /** Changes or drops frames when they arrive, for canaries and for scripts of Byzantine members. */
   tamper: (frame: Uint8Array, from: AuthorIndex, to: AuthorIndex) => Uint8Array | undefined = (frame) => frame;
@@ -104,12 +116,14 @@ export class Network {
     );
   }
 
-  /** A member has started: its links come up. */
+  /** Brings up the links of a member that has started. */
   connect(member: AuthorIndex): void {
     for (const link of this.#linksOf(member)) this.#connectLater(link);
   }
 
-  /** A member has stopped: its links go down. `silently`: its peers must notice by themselves. */
+  /**
+   * Takes down the links of a member that has stopped. If `silently` is true, its peers notice the failure only after `noticeMs`.
+   */
   disconnect(member: AuthorIndex, { silently }: { readonly silently: boolean }): void {
     for (const link of this.#linksOf(member)) this.#break(link, silently);
     this.#held.get(member)?.splice(0);
@@ -139,7 +153,10 @@ export class Network {
     return true;
   }
 
-  /** Delays all frames that a member sends, until `release`. No member notices. */
+  /**
+   * Holds back all frames that a member sends, until `release` is called. The links stay up, so no member sees a failure. Returns
+   * false if the member's frames are already held.
+   */
   hold(member: AuthorIndex): boolean {
     if (this.#held.has(member)) return false;
     this.#held.set(member, []);
@@ -182,7 +199,10 @@ export class Network {
     return drawDelay(this.delays, from, to, this.#rng) * (this.#factors.get(from) ?? 1);
   }
 
-  /** Returns when the frame has left; undefined if its queue is full. `bulk` gets the bandwidth that `blocks` leaves. */
+  /**
+   * Queues a frame for sending. Returns the time at which the frame will have been sent, or undefined if its queue is full. The
+   * `bulk` channel gets only the bandwidth that the `blocks` channel does not use.
+   */
   #enqueue({ queues }: Link, from: AuthorIndex, channel: Channel, bytes: number): Millis | undefined {
     const { now } = this.#events;
     if (this.bandwidth === undefined) return now;

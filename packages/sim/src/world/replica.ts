@@ -36,39 +36,45 @@ import { type AppliedCommit, adaptMachine, type CommandTicket } from "./state.ts
 import { toyKey, toyKeys } from "./toy-crypto.ts";
 import { describeFrame, EVENT, type Trace } from "./trace.ts";
 
-/** How a process started: for the first time, with its log, or without what its log had contained. */
+/**
+ * The way in which a process started: for the first time (`new`), with its log (`restart`), or after the loss of its log
+ * (`lost-disk`).
+ */
 export type StartKind = "new" | "restart" | "lost-disk";
 
-/** Gets what a replica does. */
+/** Callbacks that report the actions of a simulated replica, for example to the checkers. */
 export interface ReplicaObserver {
   started(replica: Replica, how: StartKind): void;
   committed(replica: Replica, commit: AppliedCommit): void;
-  /** The state of another member replaced the own one. */
+  /** Called when a snapshot from another member has replaced the replica's own state. */
   restored(replica: Replica, index: CommitIndex, digest: Digest): void;
-  /** The machine has refused the state of another member. */
+  /** Called when the machine has rejected a snapshot from another member. */
   refused(replica: Replica, cause: unknown): void;
-  /** The engine took a rare path. */
+  /** Called for each trace event, which reports that the engine took a rare path. */
   traced(replica: Replica, event: TraceEvent, facts: TraceFacts): void;
   received(replica: Replica, from: AuthorIndex, frame: Uint8Array): void;
   sent(replica: Replica, frame: Uint8Array): void;
   appended(replica: Replica, record: LogRecord): void;
-  /** The block log may have deleted records. */
+  /** Called when the block log may have deleted records. */
   deleted(replica: Replica): void;
   keptCertificate(replica: Replica, certificate: Uint8Array): void;
-  /** A linearizable read begins. The replica calls the result when it answers that read. */
+  /** Called when a linearizable read begins. The replica calls the returned function when it answers that read. */
   reading(replica: Replica): () => void;
   crashed(replica: Replica): void;
-  /** The runtime or the state machine threw an error, and the process ended. */
+  /** Called when the process has ended because the runtime or the state machine threw an error. */
   failed(replica: Replica, error: unknown): void;
 }
 
-/** What became of a command. `failed`: it is certainly not applied. `unknown`: it may be, or not. */
+/**
+ * The result of a request to a simulated replica. `failed` means that the command was certainly not applied. `unknown` means that
+ * it may or may not be applied.
+ */
 export type Answer =
   | { readonly kind: "reply"; readonly reply: Reply }
   | { readonly kind: "failed" }
   | { readonly kind: "unknown" };
 
-/** Where the frames of a replica go. */
+/** A replica's connection to the simulated network, through which it sends its frames. */
 export interface Wire {
   connect(): void;
   disconnect(how: { readonly silently: boolean }): void;
@@ -95,7 +101,7 @@ interface PendingRead {
   readonly answer: (answer: Answer) => void;
 }
 
-/** Ends the present call of the runtime when the process crashes in the middle of it. */
+/** The exception that aborts the current call into the runtime when the simulated process crashes in the middle of that call. */
 class Crash extends Error {
   readonly crashed: () => void;
 
@@ -105,51 +111,67 @@ class Crash extends Error {
   }
 }
 
-/** Longest time from an input to the iteration that works on it. */
+/** The longest time from the arrival of an input, such as a frame, until the simulated event loop processes it. */
 const ITERATION_DELAY_MS = 0.03;
-/** A timer that fires a little early is set again. */
+/** The delay after which a timer that fired slightly early is checked again. */
 const TIMER_STEP_MS = 0.001;
-/** No flush can end during one call of the process. With more attempts to apply a commit, that call would never return. */
+/**
+ * The maximum number of times that the state machine may refuse a commit, because it must first flush its store, within one
+ * synchronous call into the simulated process. No flush can finish during such a call, so reaching this limit means that the
+ * process is in an endless loop.
+ */
 const REFUSALS_MAX = 10_000;
 
 export class Replica implements Endpoint {
   readonly self: AuthorIndex;
   readonly clock: Clock;
   readonly disk: Disk;
-  /** The keys whose private keys the replica has. */
+  /** The public keys for which the replica has the private keys. */
   readonly publicKeys: Uint8Array[];
   readonly #options: ReplicaOptions;
   #state: "stopped" | "running" | "paused" = "stopped";
   #runtime: Supervisor<CommandTicket> | undefined;
   machine: Machine;
   #server: Server;
-  /** Changes with each start and crash: events of the process before are dropped. */
+  /** A counter that increases with each start and crash, so that events of the previous process are dropped. */
   #generation = 0;
   #timer = 0;
   #hasRun = false;
   /** Inputs that wait while the process is paused. */
   #waiting: (() => void)[] = [];
   #depth = 0;
-  /** Answers that clients wait for. */
+  /** The callbacks of the client requests that have not been answered yet. */
   readonly #open = new Set<(answer: Answer) => void>();
-  /** Reads that found a deadline which log time has not reached. */
+  /**
+   * The reads that must wait for a later commit. Each has found something, such as a key, that has expired by the replica's
+   * clock, but not yet by log time.
+   */
   #overdue: PendingRead[] = [];
   #isFlushing = false;
-  /** Counts the states that were taken for the disk. A flush writes nothing if a later state has reached the disk. */
+  /**
+   * The number of snapshots of the state that have been taken to be flushed. It numbers the flushes, so that a delayed one does
+   * not overwrite a newer state on the disk.
+   */
   #statesTaken = 0;
   #stateWritten = 0;
   #takesClients = true;
-  /** How often the machine was full in the present call of the process. */
+  /**
+   * The number of times that the state machine has refused a commit, because it must first flush its store, during the current
+   * synchronous call into the simulated process.
+   */
   #refusals = 0;
-  /** The commit at which this process last found its machine full. */
+  /** The commit index at which the state machine last had to wait for a flush before it could apply more commits. */
   #fullAt: CommitIndex | undefined;
-  /** The build for the next start. */
+  /** The highest feature level of the build that the replica uses at its next start. */
   levelMax: Level = LEVEL_MAX;
   /** The settings for the next start. */
   tuning: Tuning;
-  /** Additional duration of each iteration. */
+  /**
+   * The additional time that each iteration of the simulated process's event loop takes. A fault raises it to slow the replica
+   * down.
+   */
   iterationMs: Millis = 0;
-  /** Runs inside each commit, as the listeners of a real replica do. */
+  /** A callback that runs synchronously while each commit is being applied, as the commit listeners of a real replica do. */
   onCommit: () => void = () => undefined;
   #busyUntil: Millis = 0;
   #crashIn = Number.POSITIVE_INFINITY;
@@ -178,12 +200,12 @@ export class Replica implements Endpoint {
     return this.#state === "paused";
   }
 
-  /** The runtime of the running process. */
+  /** The supervisor that runs the protocol in the replica's process, or undefined while the replica is down. */
   get runtime(): Supervisor<CommandTicket> | undefined {
     return this.isUp ? this.#runtime : undefined;
   }
 
-  /** The last commit in the state. */
+  /** The index of the last commit that the replica's state machine has applied. */
   get index(): CommitIndex {
     return this.machine.index;
   }
@@ -213,7 +235,10 @@ export class Replica implements Endpoint {
     wire.connect();
   }
 
-  /** `silently`: power fails, and the links stay open until the peers notice. */
+  /**
+   * Crashes the process. If `silently` is true, the crash is a power loss: the links stay open until the peers notice the
+   * failure.
+   */
   crash({ silently = false }: { readonly silently?: boolean } = {}): void {
     if (!this.isUp) return;
     const { disk, observer, self, trace, wire } = this.#options;
@@ -225,19 +250,22 @@ export class Replica implements Endpoint {
     observer.crashed?.(this);
   }
 
-  /** Crashes instead of its k-th write, sync, frame or commit from now, and then calls `then`. */
+  /** Schedules a crash in place of the replica's k-th write, sync, frame or commit from now. `then` is called after the crash. */
   crashAtAction(k: number, then: () => void = () => undefined): void {
     this.#crashIn = k;
     this.#afterCrash = then;
   }
 
-  /** The clients give this replica up for good, because it has become Byzantine. */
+  /**
+   * Makes the clients abandon this replica permanently, because it has become Byzantine. Its open requests end with an unknown
+   * result.
+   */
   loseClients(): void {
     this.#takesClients = false;
     for (const answer of [...this.#open]) answer({ kind: "unknown" });
   }
 
-  /** Submits bytes that are no command. They make a commit, and have no effect on the state. */
+  /** Submits bytes that are not a valid command. They cause a commit, and have no effect on the state. */
   submitNoise(): void {
     this.#enter(() => this.#runtime!.submit(Uint8Array.of(0xff), { reply: () => undefined, fail: () => undefined }));
   }
@@ -268,7 +296,7 @@ export class Replica implements Endpoint {
     this.#enter(() => this.#runtime!.receive(from, frame, channel));
   }
 
-  /** Submits an encoded command. `answer` is called once, after this returns. */
+  /** Submits an encoded command. `answer` is called once, after this method returns. */
   submit(command: Uint8Array, answer: (answer: Answer) => void): void {
     const once = this.#expect(answer);
     if (!this.isUp || !this.#takesClients) once({ kind: "failed" });
@@ -282,8 +310,8 @@ export class Replica implements Endpoint {
   }
 
   /**
-   * Submits a command that waits for a key. `answer` is called once, after this returns. Returns a function that closes the
-   * client's connection: `answer` is not called any more.
+   * Submits a blocking command, which waits for a key. `answer` is called once, after this method returns. Returns a function
+   * that closes the client's connection, after which `answer` is not called.
    */
   wait(request: WaitingRequest, answer: (answer: Answer) => void): () => void {
     const once = this.#expect(answer);
@@ -301,14 +329,17 @@ export class Replica implements Endpoint {
     };
   }
 
-  /** A linearizable read. `answer` is called once, after this returns. */
+  /** Performs a linearizable read. `answer` is called once, after this method returns. */
   read(words: readonly Uint8Array[], answer: (answer: Answer) => void): void {
     const once = this.#expect(answer);
     if (!this.isUp || !this.#takesClients) once({ kind: "failed" });
     else this.#enter(() => this.#read({ words, answer: once }));
   }
 
-  /** `answer` is called after this returns, and never if the process is down or crashes. */
+  /**
+   * Requests the proof for the receipt with the number `entry`, for a client that knows the committee of the epoch `fromEpoch`.
+   * `answer` is called after this method returns, and never if the process is down or crashes.
+   */
   prove(entry: number, fromEpoch: number, answer: (proof: Proof | undefined) => void): void {
     const { events } = this.#options;
     this.#enter(() => this.#runtime!.prove(entry, fromEpoch, (proof) => events.after(0, () => answer(proof))));
@@ -333,7 +364,10 @@ export class Replica implements Endpoint {
     this.#runtime!.read({ ready, fail: () => read.answer({ kind: "failed" }) });
   }
 
-  /** A state without any record is the remains of a lost log. The next start is then like one with a lost disk. */
+  /**
+   * Whether the simulated disk has not lost its block log. The log counts as lost if the disk has a state but no record of the
+   * log. The next start is then treated as a start with a lost disk.
+   */
   get isLogComplete(): boolean {
     const { disk } = this.#options;
     return disk.records.length > 0 || disk.state === undefined;
@@ -502,11 +536,11 @@ export class Replica implements Endpoint {
     const { model, state } = this.disk;
     const isFull = this.index - (state?.index ?? 0) >= (model.unflushedMax ?? Number.POSITIVE_INFINITY);
     invariant(!isFull || ++this.#refusals < REFUSALS_MAX, "the process waits for a flush in a loop");
-    // As the real store does, a full one flushes without waiting for its timer.
+    // Like the real store, a full store flushes without waiting for its timer.
     if (isFull && this.#fullAt !== this.index) {
       this.#fullAt = this.index;
       const flush = this.#later(() => this.#flush());
-      this.#options.events.after(model.syncMs, flush);
+      this.#options.events.after(model.flushMs ?? model.syncMs, flush);
     }
     return isFull;
   }
@@ -538,7 +572,10 @@ export class Replica implements Endpoint {
     });
   }
 
-  /** The state on the disk must never be ahead of the log; see `SupervisedMachine.flush`. */
+  /**
+   * Calls `write`, which flushes the state to the disk, once the block log is synced. It starts a sync if necessary. The state on
+   * the disk must never be ahead of the block log; see `SupervisedMachine.flush`.
+   */
   syncBeforeFlush(write: () => void): void {
     if (this.disk.isSynced) write();
     else {
@@ -547,7 +584,10 @@ export class Replica implements Endpoint {
     }
   }
 
-  /** A function that does nothing any more after this process has ended. */
+  /**
+   * Wraps a callback so that it runs as part of the simulated replica's current process. The wrapped callback does nothing once
+   * that process has ended.
+   */
   readonly #later = (run: () => void): (() => void) => {
     const generation = this.#generation;
     return () => {
@@ -555,7 +595,10 @@ export class Replica implements Endpoint {
     };
   };
 
-  /** Runs code of the process. */
+  /**
+   * Runs a callback inside the simulated process. The callback is queued while the process is paused, and dropped if the process
+   * is stopped. An exception ends the process.
+   */
   #enter(run: () => void): void {
     if (this.#state === "paused") this.#waiting.push(run);
     if (this.#state !== "running") return;
@@ -598,7 +641,10 @@ export class Replica implements Endpoint {
     for (const answer of [...this.#open]) answer({ kind: "unknown" });
   }
 
-  /** A place where the process may crash. */
+  /**
+   * Counts one action of the simulated process: a disk write, a sync, a sent frame or a commit. It crashes the process if
+   * `crashAtAction` has chosen this action.
+   */
   #act(): void {
     this.#crashIn -= 1;
     if (this.#crashIn <= 0) throw new Crash(this.#afterCrash);

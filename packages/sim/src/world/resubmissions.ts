@@ -7,7 +7,10 @@ import type { CommandTicket } from "./state.ts";
 type Submit = (command: Uint8Array, ticket: CommandTicket) => void;
 type Waiting = Parameters<Submit>;
 
-/** Above it, the replica is overloaded. */
+/**
+ * The maximum number of commands that may wait while the replica prepares to resubmit commands that the state machine has
+ * postponed. At this limit the replica counts as overloaded, and new commands fail.
+ */
 const WAITING_MAX = 64;
 
 const RESUMPTION = encodeCommand({

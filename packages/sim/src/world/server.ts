@@ -16,11 +16,11 @@ import type { CommandTicket } from "./state.ts";
 
 type Words = readonly Uint8Array[];
 
-/** A command that waits for a key. */
+/** A blocking command, such as BLPOP, that may wait until a key has data. */
 export interface WaitingRequest {
   readonly words: Words;
   readonly session: { readonly id: string; readonly sequence: number } | undefined;
-  /** Called for each attempt. */
+  /** Encodes the command with the given words. It is called for each attempt. */
   encode(words: Words): Uint8Array;
 }
 
@@ -28,7 +28,7 @@ export interface ServerOptions {
   readonly machine: Machine;
   submit(command: Uint8Array, ticket: CommandTicket): void;
   read(words: Words, answer: (answer: Answer) => void): void;
-  /** Whether commands of this replica wait for their commit. */
+  /** Returns whether the reply to a command may arrive after later commits, as on an observer. */
   repliesLate(): boolean;
   isWriting(): boolean;
   after(delay: Millis, run: () => void): void;
@@ -49,7 +49,7 @@ export class Server implements ObservedState {
     return this.#options.repliesLate();
   }
 
-  /** Submits an encoded command that does not wait. */
+  /** Submits an encoded command that is not a blocking one. */
   submit(bytes: Uint8Array, ticket: CommandTicket): void {
     const { machine, submit } = this.#options;
     submit(bytes, ticket);
@@ -59,7 +59,7 @@ export class Server implements ObservedState {
     if (command !== undefined) this.#waiters.popAfter(command, decoded.words, 0);
   }
 
-  /** Calls `answer` once at most. Returns a function that closes the connection of the client. */
+  /** Runs a blocking command, and calls `answer` at most once. Returns a function that closes the connection of the client. */
   wait({ encode, session, words }: WaitingRequest, answer: (answer: Answer) => void): () => void {
     const { after, isWriting, machine, read, submit } = this.#options;
     const texts = words.map(byteString);
@@ -109,7 +109,7 @@ export class Server implements ObservedState {
     return () => void this.#listeners.delete(listener);
   }
 
-  /** The state has changed, and the commands of the commit are answered. */
+  /** Notifies the commit listeners. Call this after the state has changed and the commands of the commit have been answered. */
   committed(index: CommitIndex, commandCount: number): void {
     for (const listener of [...this.#listeners]) listener(index, commandCount);
   }

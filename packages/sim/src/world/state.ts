@@ -17,12 +17,12 @@ export interface CommandTicket extends Ticket {
 /** A commit with its results. */
 export interface AppliedCommit {
   readonly index: CommitIndex;
-  /** Log time. */
+  /** The log time of the commit. */
   readonly time: Millis;
-  /** Digest of the log up to here. */
+  /** The digest of the log up to and including this commit. */
   readonly digest: Digest;
   readonly blocks: readonly AppliedBlock[];
-  /** By block, then by command. */
+  /** The replies to the commit's commands, indexed by block and then by command. */
   readonly replies: readonly (readonly Reply[])[];
 }
 
@@ -31,12 +31,12 @@ export interface AppliedBlock extends CommandGroup {
 }
 
 export interface StateObserver {
-  /** Called before the replies to the commands. */
+  /** Called when a commit has been applied, before its commands are answered. */
   committed(commit: AppliedCommit): void;
-  /** Called after the replies. */
+  /** Called after the commands of a commit have been answered. */
   answered(index: CommitIndex, commands: number): void;
   restored(index: CommitIndex, digest: Digest): void;
-  /** The machine has refused a complete snapshot. */
+  /** Called when the state machine has rejected a snapshot that was copied completely from other replicas. */
   refused(cause: unknown): void;
   leftover(): StateSnapshot | undefined;
   flush(): void;
@@ -52,7 +52,7 @@ const groupOf = ({ aheadMs, author, payload, round, time }: CommittedBlock): App
 });
 
 export function adaptMachine(machine: Machine, observer: Partial<StateObserver>): MachineAdapter<Reply> {
-  // Steps take no virtual time. By this clock of their own, every third commit pauses after two steps.
+  // Steps take no virtual time, so the adapter gets a separate clock, by which every third commit pauses after two steps.
   let workMs = 0;
   let stepMs = 0;
   return new MachineAdapter<Reply>(machine, {

@@ -14,7 +14,7 @@ import {
 } from "@quorate/core";
 import type { Keys } from "@quorate/engine";
 
-/** Stands for the hash of the genesis. */
+/** The id of every simulated cluster. It stands in for the hash of the genesis. */
 export const CLUSTER = "51";
 
 interface ToyCryptoOptions {
@@ -22,7 +22,10 @@ interface ToyCryptoOptions {
   readonly seed: number;
 }
 
-/** Crypto for one member. All members of a simulation must have the same seed, or signatures do not verify. */
+/**
+ * Creates the fast, insecure hash and signature functions of one simulated member. All members of a simulation must have the same
+ * seed, or signatures do not verify.
+ */
 export function createToyCrypto({ self, seed }: ToyCryptoOptions): Crypto {
   return {
     hash: (bytes) => digest(bytes, { key: 0, tweak: 0, length: 32 }),
@@ -36,14 +39,17 @@ export function createToyCrypto({ self, seed }: ToyCryptoOptions): Crypto {
   };
 }
 
-/** The public key of a member. A rotation raises the generation. */
+/** Returns the simulated public key of a member. Each key rotation increases `generation`. */
 export function toyKey(member: MemberNumber, generation: number): Uint8Array {
   const key = new Uint8Array(PUBLIC_KEY_BYTES);
   key.set([member, generation]);
   return key;
 }
 
-/** The first key of a member signs as `createToyCrypto` does with the seed 1. The list may grow. */
+/**
+ * Returns a fast, insecure implementation of `Keys`. It can sign for exactly the public keys in `owned`, and the caller may add
+ * keys to that list later. For a member's first key, the signatures equal those of `createToyCrypto` with the seed 1.
+ */
 export function toyKeys(owned: readonly Uint8Array[]): Keys {
   const owns = (publicKey: Uint8Array): boolean => owned.some((key) => equalBytes(key, publicKey));
   const signer = (publicKey: Uint8Array): number => publicKey[0]! + 256 * publicKey[1]!;
@@ -69,7 +75,10 @@ interface Shape {
   readonly length: number;
 }
 
-/** Mixes 16 bytes per step into four words, then derives output words from them. */
+/**
+ * Computes a fast, insecure hash of `length` bytes. It mixes the input, 16 bytes at a time, into four 32-bit words, and then
+ * derives the output from them.
+ */
 function digest(bytes: Uint8Array, { key, tweak, length }: Shape): Uint8Array {
   let a = 0x61707865 ^ key;
   let b = 0x3320646e ^ tweak;

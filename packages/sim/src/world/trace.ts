@@ -2,7 +2,7 @@
 import type { Millis } from "@quorate/core";
 import { BLOCK_KIND, Block } from "@quorate/engine";
 
-/** Kinds of events in the hash. */
+/** The numeric codes of the kinds of event that are mixed into the hash of a simulated run. */
 export const EVENT = {
   frame: 1,
   append: 2,
@@ -19,13 +19,16 @@ export class Trace {
   #high = 0x243f6a88;
   #low = 0x13198a2e;
 
-  /** `sink` receives a line for each event. */
+  /** Creates an empty trace. The optional `sink` receives a line of text for each event. */
   constructor(now: () => Millis, sink?: (line: string) => void) {
     this.#now = now;
     this.#sink = sink;
   }
 
-  /** Adds an event to the hash: its kind, its member, and two numbers about it. */
+  /**
+   * Mixes an event into the hash of the simulated run: the current virtual time, the kind of the event, the member at which it
+   * happened, and two numbers whose meaning depends on the kind.
+   */
   add(kind: number, member: number, first: number, second: number): void {
     // Microseconds in two halves, because virtual time exceeds 32 bits after an hour.
     const time = Math.round(this.#now() * 1000);
@@ -36,18 +39,21 @@ export class Trace {
     this.#high = Math.imul(this.#high ^ (this.#low >>> 7) ^ word, 0x9e3779b1) ^ (this.#high >>> 16);
   }
 
-  /** Writes a line. `text` is called only if there is a reader. */
+  /**
+   * Writes a line to the text of the trace. `text` is called only if the trace was created with a function that receives its
+   * lines.
+   */
   line(who: number | "!", text: () => string): void {
     this.#sink?.(`${this.#now().toFixed(3).padStart(11)} ${String(who).padEnd(3)} ${text()}`);
   }
 
-  /** The hash of all events, 16 hex digits. */
+  /** The hash of all events of the simulated run so far, as 16 hex digits. */
   get hash(): string {
     return hex(this.#high) + hex(this.#low);
   }
 }
 
-/** The content of a frame or of a record of the log. */
+/** Returns a short description of a frame or a log record, for the trace. */
 export function describeFrame(bytes: Uint8Array, members: number): string {
   if (bytes[0] !== BLOCK_KIND) return `${bytes.length} bytes of kind ${bytes[0]}`;
   const { author, commands, round } = new Block(bytes, members);

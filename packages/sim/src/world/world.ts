@@ -24,20 +24,20 @@ import { Replica, type ReplicaObserver, type Wire } from "./replica.ts";
 import { CLUSTER, toyKey, toyKeys } from "./toy-crypto.ts";
 import { describeFrame, EVENT, Trace } from "./trace.ts";
 
-/** Byzantine members, and what they do. */
+/** The Byzantine members of a simulation, and their behaviours. */
 export interface Adversaries {
   readonly members: readonly AuthorIndex[];
   readonly behaviours: readonly Behaviour[];
-  /** Their own settings. */
+  /** Settings that apply only to the Byzantine members. */
   readonly tuning?: Partial<Tuning>;
 }
 
 export interface WorldOptions {
   readonly seed: number | string;
   readonly committee: Committee;
-  /** Further replicas, which are down until they join. */
+  /** The number of additional replicas, which are down until they join the cluster. */
   readonly spares?: number;
-  /** For a Byzantine-tolerant committee whose members change. */
+  /** The operators panel, which a cluster in Byzantine mode needs in order to change its members. */
   readonly operators?: Operators | undefined;
   readonly rules?: Partial<Rules>;
   readonly tuning?: Partial<Tuning>;
@@ -48,7 +48,7 @@ export interface WorldOptions {
   readonly disk?: DiskModel;
   readonly adversaries?: Adversaries;
   readonly createMachine?: (cluster: Cluster, levelMax: Level) => Machine;
-  /** Gets what the honest replicas do. */
+  /** Callbacks that receive the actions of the honest replicas. */
   readonly observer?: Partial<ReplicaObserver>;
   /** Receives the lines of the trace. */
   readonly sink?: (line: string) => void;
@@ -58,7 +58,7 @@ export class World {
   readonly events: Events;
   readonly rng: Rng;
   readonly trace: Trace;
-  /** Of the first epoch. */
+  /** The committee of the first epoch. */
   readonly committee: Committee;
   readonly first: Epoch;
   readonly network: Network;

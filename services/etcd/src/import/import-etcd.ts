@@ -12,13 +12,16 @@ import { Source } from "./source.ts";
 
 export type { EtcdAddress };
 
-/** Updated while the import runs. */
+/** The progress of an import from etcd. It is updated while the import runs. */
 export interface EtcdImportProgress {
   phase: "copying" | "following" | "comparing";
-  /** Of the first revision. */
+  /** The number of keys that etcd had at the revision whose keys the import copies first, before it follows later changes. */
   total: number;
   copied: number;
-  /** The last revision that the cluster has, and the last one that the source has reported. */
+  /**
+   * The last etcd revision that the import has copied into the cluster. `sourceRevision` is the latest revision that the etcd
+   * server has reported.
+   */
   revision: number;
   sourceRevision: number;
   leases: number;
@@ -26,9 +29,15 @@ export interface EtcdImportProgress {
 
 export interface EtcdImport {
   readonly source: EtcdAddress;
-  /** Runs a command on the cluster. Lists are arrays, integers numbers, and texts `ByteString`s. Rejects for an error. */
+  /**
+   * Runs a command on the cluster. In the result, lists are arrays, integers are numbers, and strings are `ByteString`s. Rejects
+   * if the reply is an error.
+   */
   run(words: readonly ByteString[]): Promise<unknown>;
-  /** The import follows the source until this signal. Without one, it follows until it has caught up. */
+  /**
+   * The signal that ends the phase in which the import keeps copying new changes from etcd. Without a signal, that phase ends as
+   * soon as the import has caught up.
+   */
   readonly until?: AbortSignal | undefined;
 }
 
@@ -45,7 +54,7 @@ export class EtcdImportError extends Error {
 const BATCH_KEYS = 256;
 const BATCH_BYTES = 512 * 1024;
 const POLL_MS = 200;
-/** The copy begins again if the source compacts its revision meanwhile. */
+/** The maximum number of attempts of an import. The import starts again if etcd compacts away the revision that is being copied. */
 const ATTEMPTS = 3;
 
 export async function importEtcd(options: EtcdImport, progress: EtcdImportProgress): Promise<void> {

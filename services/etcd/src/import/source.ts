@@ -36,7 +36,7 @@ const keyValueOf = ({ createRevision, key, lease, modRevision, value, version }:
   lease: lease.toString(),
 });
 
-/** A new connection, with a new token, may succeed. */
+/** Whether an error is temporary, so that a new connection with a new token may succeed. */
 const isPassing = (error: unknown): boolean =>
   error instanceof Status && (error.code === CODES.UNAVAILABLE || error.code === CODES.UNAUTHENTICATED);
 
@@ -78,7 +78,7 @@ export class Source {
     }
   }
 
-  /** The events after a revision, in whole revisions, until the signal. A deletion has the version 0. */
+  /** Yields the events after a revision, in batches of whole revisions, until `signal` is aborted. A deletion has the version 0. */
   async *events(after: number, signal: AbortSignal): AsyncGenerator<readonly KeyValue[]> {
     for (let attempt = 1; !signal.aborted; attempt++) {
       const client = this.#client;
@@ -109,12 +109,15 @@ export class Source {
     }
   }
 
-  /** The id, the granted seconds and the seconds left of each lease, in batches. */
+  /**
+   * Yields all leases of the etcd server, in batches. Each lease is its ID, its granted time to live, and its remaining time,
+   * both in seconds.
+   */
   async *leases(): AsyncGenerator<readonly (readonly [string, number, number])[]> {
     const { leases } = await this.#call<{ readonly leases: readonly { readonly ID: Int64 }[] }>("LeaseLeases", {});
     const timesOf = async ({ ID }: { readonly ID: Int64 }) => {
       const { TTL, grantedTTL } = await this.#call<Record<"TTL" | "grantedTTL", Int64>>("LeaseTimeToLive", { ID });
-      // The source rounds the rest down, and a lease must not end early.
+      // Add a second, because the source rounds the remaining time down, and a lease must not expire early.
       return [ID.toString(), numberOf(grantedTTL), Math.min(numberOf(grantedTTL), numberOf(TTL) + 1)] as const;
     };
     for (let at = 0; at < leases.length; at += LEASES_AT_ONCE) {
@@ -138,7 +141,7 @@ export class Source {
     }
   }
 
-  /** Throws the error unless another attempt may succeed. */
+  /** Waits and reconnects after a failed request. Rethrows the error if it is not temporary or the attempts are used up. */
   async #recover(failed: Promise<EtcdClient>, error: unknown, attempt: number): Promise<void> {
     if (!isPassing(error) || attempt >= ATTEMPTS) throw error;
     await setTimeout(RETRY_MS);

@@ -1,5 +1,5 @@
-// Large deletions. A deletion of a range, or of the keys of a lease, takes effect at once in one revision, but later commits write
-// most of its events. Until then it is pending:
+// Large deletions. A deletion of a range, or of the keys of a lease, takes effect immediately in one revision, but later commits
+// write most of its events. Until then it is pending:
 //
 // - A key that it covers counts as deleted for each read. Only the head of a key can be covered.
 // - A write to such a key first writes the event of the deletion. So that event may precede those of lower keys.
@@ -12,13 +12,16 @@ import { type KeyRange, rangeOf, UNBOUNDED } from "./key-range.ts";
 export interface Deletion {
   readonly revision: number;
   readonly range: KeyRange;
-  /** Unless it is `NO_LEASE`, the deletion covers only the keys of the range that have this lease. */
+  /**
+   * The lease whose keys are deleted. Unless it is `NO_LEASE`, the deletion covers only the keys of the range that have this
+   * lease.
+   */
   readonly lease: ByteString;
-  /** For the audit log. */
+  /** The user who requested the deletion, for the audit log. */
   readonly user: string;
-  /** The keys below this one have their events. */
+  /** The key at which the large deletion continues. For all lower keys, it has already written the delete events to the history. */
   next: ByteString;
-  /** The number of its events. */
+  /** The number of delete events, one per key, that the large deletion has written to the history so far. */
   count: number;
 }
 

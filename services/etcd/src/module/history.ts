@@ -34,7 +34,11 @@ import {
 } from "./store.ts";
 import { Words } from "./words.ts";
 
-/** After this much, a page of events ends with its revision. After twice as much, it ends inside the revision. */
+/**
+ * The soft limit on the changes that one page of `ETCD.EVENTS` scans. After this many, the page ends as soon as the current
+ * revision is complete. After twice as many, it ends even in the middle of a revision. `PAGE_BYTES` limits the page's size in the
+ * same way.
+ */
 const PAGE_CHANGES = 256;
 const PAGE_BYTES = 384 * 1024;
 const VERSIONS_MAX = 100;
@@ -60,13 +64,19 @@ export const deletions: DeadlineKind = {
   run(context, _, itemsMax) {
     const store = new Store(context);
     const items = store.continueDeletion(Math.min(itemsMax, KEYS_PER_STEP));
-    if (store.state.deletions.length > 0) store.records.setDeadline(DELETION, "", context.time);
+    const isPending = store.state.deletions.length > 0;
+    // The same commit continues while its limit allows, so that deletions keep up with the puts.
+    const hasMore = isPending && itemsMax > KEYS_PER_STEP;
+    if (isPending && !hasMore) store.records.setDeadline(DELETION, "", context.time);
     store.save();
-    return { items };
+    return { items, hasMore };
   },
 };
 
-/** Compacts the revision that was the newest one when the time of `ETCD.RETAIN` began. */
+/**
+ * The kind of deadline that compacts the etcd history automatically by time (`ETCD.RETAIN`). Each such deadline is set for the
+ * then newest revision. When it is due, one retention period later, it discards the history before that revision.
+ */
 export const retentions: DeadlineKind = {
   name: RETENTION,
   run(context, { id }) {
@@ -85,7 +95,10 @@ interface EventsRequest {
   readonly form: "KEYSONLY" | "PREVIOUS" | "SEEK" | undefined;
 }
 
-/** The position after the page, and its events. */
+/**
+ * Reads one page of the events that `ETCD.EVENTS` returns. The result has three items: the revision at which the next page
+ * starts, how many changes of that revision the next page must skip, and the events.
+ */
 function pageOf(store: Store, request: EventsRequest): [number, number, Reply[]] {
   const { first, form, range, skipped } = request;
   const { meter } = store.context;
@@ -93,8 +106,13 @@ function pageOf(store: Store, request: EventsRequest): [number, number, Reply[]]
   let [scanned, bytes] = [0, 0];
   if (form === "SEEK") return [store.seek(range, first), 0, events];
   const pending = store.pendingIn(range, first);
-  if (pending?.revision === first && form === "KEYSONLY" && first <= request.last)
-    return [first + 1, 0, [array([bulk(pending.range.from), integer(first), bulk(pending.range.to ?? UNBOUNDED)])]];
+  if (pending?.revision === first && form === "KEYSONLY" && first <= request.last) {
+    // The bounds of a lease's deletion are names of keys, so the reply must not reach beyond the range that the user may read.
+    const from = pending.range.from > range.from ? pending.range.from : range.from;
+    const { to: pendingTo } = pending.range;
+    const to = range.to === undefined || (pendingTo !== undefined && pendingTo < range.to) ? pendingTo : range.to;
+    return [first + 1, 0, [array([bulk(from), integer(first), bulk(to ?? UNBOUNDED)])]];
+  }
   const last = Math.min(request.last, (pending?.revision ?? Infinity) - 1);
   if (last < first) return [first, skipped, events];
   // Each of many watches would otherwise read all changes of a large revision.
@@ -146,7 +164,8 @@ export const historyCommands: readonly CommandDefinition[] = [
     flags: ["readonly", "fast"],
     keys: NO_KEYS,
     summary:
-      "Returns the number of keys of an `ETCD.DELETE` with LAZY that has not returned that number; null while the deletion is pending. The store knows the last 256 such deletions. A user gets only the numbers of its own ones.",
+      "Returns the number of keys of an `ETCD.DELETE` with LAZY that has not returned that number; null while the deletion is pending. The store knows the last 256 such deletions. A user gets only the numbers of its own deletions.",
+    isInternal: true,
     syntax: "ETCD.DELETED revision",
     examples: [
       {

@@ -20,7 +20,10 @@ function begin(store: Store, revision: number): Reply {
   return integer(state.generation);
 }
 
-/** The fields of a key in the order of replies. */
+/**
+ * Reads one key of an `ETCD.IMPORT` command: its name, value, creation revision, modification revision, version and lease. Throws
+ * if the numbers are inconsistent.
+ */
 function readKey(words: Words) {
   const [key, value, createRevision, modRevision] = [words.key(), words.value(), words.integer(), words.integer()];
   const [version, lease] = [words.integer(), words.lease()];
@@ -29,7 +32,10 @@ function readKey(words: Words) {
   return { key, value, createRevision, modRevision, version, lease };
 }
 
-/** The times of a lease follow at the end of the import. */
+/**
+ * Creates the lease of an imported key, with a provisional time to live, if the lease does not exist yet. The import sets the
+ * real times of all leases at its end.
+ */
 function ensureLease(leases: Leases, id: string): void {
   if (id !== NO_LEASE && leases.find(id) === undefined) leases.grant(id, TTL_MIN);
 }

@@ -1,18 +1,18 @@
 // Ranges of keys, as etcd's requests state them: a key and an end.
 import { afterPrefix, type ByteString } from "@quorate/machine";
 
-/** From `from` (inclusive) to `to` (exclusive; undefined: no end). */
+/** A range of keys from `from` (inclusive) to `to` (exclusive). If `to` is undefined, the range has no end. */
 export interface KeyRange {
   readonly from: ByteString;
   readonly to: ByteString | undefined;
 }
 
-/** As a key, it is the lowest one. As an end, it means that the range has none. */
+/** etcd's marker for an open bound. As the key of a range, it is the lowest key. As the end, it means that the range has no end. */
 export const UNBOUNDED = "\0";
 
 export const ALL_KEYS: KeyRange = { from: UNBOUNDED, to: undefined };
 
-/** Without an end, the range has one key. */
+/** Converts etcd's key and range end to a `KeyRange`. Without an end, the range contains only `key`. */
 export const rangeOf = (key: ByteString, end: ByteString = ""): KeyRange => ({
   from: key,
   to: end === "" ? `${key}\0` : end === UNBOUNDED ? undefined : end,

@@ -7,7 +7,10 @@ import { Words } from "./words.ts";
 
 export const PUT_EXAMPLE = { run: "ETCD.PUT color red", reply: "1) (integer) 2\n2) (nil)" } as const;
 
-/** The key `color` of the examples in the output of redis-cli, behind the numbers of the lists that begin with it. */
+/**
+ * Returns the text that redis-cli prints for the etcd key `color`, for the examples in the command documentation. `start` is the
+ * text before the first line, which consists of the item numbers of the enclosing lists, such as `4) 1) `.
+ */
 export function printedColor(start: string, value: string, modRevision: number): string {
   const numbers = [2, modRevision, modRevision - 1].map((number) => `(integer) ${number}`);
   const lines = ['"color"', `"${value}"`, ...numbers, '"0"'].map((field, at) => `${at + 1}) ${field}`);

@@ -17,11 +17,18 @@ import {
 import { Permits } from "./roles.ts";
 import { COLLECTED_STEPS, NO_LEASE, openForReads, openForWrites, type Store, type Version } from "./store.ts";
 
-/** A slice takes a few milliseconds, and fits into the lowest limit of steps. To count a key is a quarter of the work to return it. */
+/**
+ * The work limit of one `ETCD.RANGE` with the option SLICE, which reads only a part of a large range. Scanning a key costs 1, or
+ * `RETURNED_WORK` if the key is also returned. This much work takes a few milliseconds, and fits within the lowest step limit
+ * that a cluster can have.
+ */
 const SLICE_WORK = 1536;
 const RETURNED_WORK = 4;
 const SLICE_BYTES = 512 * 1024;
-/** Memory of a `Version` besides its key. */
+/**
+ * The bytes that are charged to a command's memory limit for each key that it collects for its reply, in addition to the key's
+ * name.
+ */
 const VERSION_BYTES = 256;
 
 const MISSING: Version = {
@@ -34,11 +41,17 @@ const MISSING: Version = {
   valueBytes: 0,
 };
 
-/** The key, the value, the revisions of its creation and of its last change, its version, and its lease. */
+/**
+ * Builds the reply for one key: a list of the key, the value, the revisions of its creation and of its last change, its version,
+ * and its lease.
+ */
 export const keyValue = ({ createRevision, key, lease, modRevision, version }: Version, value: ByteString): Reply =>
   array([bulk(key), bulk(value), integer(createRevision), integer(modRevision), integer(version), bulk(lease)]);
 
-/** `command` is the name of the running command, for the rules of its user. */
+/**
+ * Runs a range, put, delete or transaction request of etcd, and returns its reply. `command` is the name of the running command,
+ * against which the user's ACL rules are checked.
+ */
 export function runRequest(context: CommandContext, command: string, request: Request): Reply {
   if (request.kind === "TXN")
     for (const branch of [request.success, request.failure]) checkDistinctWrites(branch, context.meter);
@@ -50,10 +63,14 @@ class Execution {
   readonly #store: Store;
   readonly #permits: Permits;
   readonly #leases: Leases;
-  /** The transactions whose comparisons hold. */
+  /** The etcd transactions in this request, including nested ones, whose comparisons are all true. */
   #succeeded: Set<TxnRequest> | undefined;
   #puts = 0;
-  /** The keys that the puts have added to the work of pending deletions. */
+  /**
+   * The number of keys that this request has put into key ranges that are still being deleted gradually. Each such key is
+   * additional work for the deletion, which has to skip it. So when the request ends, it advances the pending deletions by this
+   * many keys. Otherwise a steady flow of puts could keep a deletion from ever finishing.
+   */
   #deletionWork = 0;
 
   constructor(store: Store, permits: Permits) {
@@ -89,7 +106,10 @@ class Execution {
     }
   }
 
-  /** All comparisons and checks see the state before the first change, also those of inner transactions. */
+  /**
+   * Chooses the branch of a transaction and of its nested transactions, and validates the chosen operations. All comparisons and
+   * checks, including nested ones, see the state before the first change.
+   */
   #decide(request: TxnRequest): void {
     if (request.comparisons.every((each) => this.#holds(each))) (this.#succeeded ??= new Set()).add(request);
     for (const operation of this.#branchOf(request)) {
@@ -191,7 +211,11 @@ class Execution {
     return this.#reply(integer(count), integer(Number(hasMore)), array(keyValues), ...rest);
   }
 
-  /** Counts all keys, and keeps those that the reply may need. `next` is the first key after a slice. */
+  /**
+   * Scans a key range at a revision. Returns the number of keys that it has counted, and in `found` the keys that pass the
+   * request's revision filters, up to as many as the reply needs. With the option SLICE, the scan stops after a fixed amount of
+   * work or bytes; `next` is then the first key that it has not scanned.
+   */
   #collect(request: RangeRequest, revision: number): { count: number; found: Version[]; next?: ByteString } {
     const { meter } = this.#store.context;
     const { bounds, isCountOnly, isKeysOnly, isSlice, limit, range } = request;
@@ -215,7 +239,7 @@ class Execution {
     return { count, found };
   }
 
-  /** Equal keys keep their order. */
+  /** Sorts the found keys as the request demands. Keys with equal sort fields keep their order. */
   #sorted(found: readonly Version[], { order, target }: RangeRequest): readonly Version[] {
     if (target === "KEY") return order === "DESCEND" ? found.toReversed() : found;
     const sign = order === "DESCEND" ? -1 : 1;

@@ -32,35 +32,54 @@ import { Permits } from "./roles.ts";
 import { COLLECTED_STEPS, entriesOf, NO_LEASE, openForReads, openForWrites, Store } from "./store.ts";
 import { Words } from "./words.ts";
 
-/** etcd's limits, in seconds. */
+/** The minimum time to live of a lease, in seconds. It and `TTL_MAX` are etcd's limits. */
 export const TTL_MIN = 2;
 export const TTL_MAX = 9_000_000_000;
 
-/** The shortest time between two ticks. A tick that is later than this shows a pause. */
+/**
+ * The shortest interval between two regular updates of the lease clock, which measures the time to live of etcd leases. Each
+ * update is run by a deadline, called a *tick*.
+ *
+ * The clock must not count time in which the cluster could not commit, because clients cannot renew their leases then. If a tick
+ * runs late by more than this interval, the delay counts as such an outage, and the clock does not advance for it.
+ */
 const TICK_MS = 250;
-/** During an import, the source ends the leases. */
+/**
+ * The interval at which leases are checked for expiry while an import from etcd runs. No lease expires here during the import,
+ * because the etcd server that is being copied decides when its leases expire.
+ */
 const IMPORT_PAUSE_MS = 5000;
 const END_BYTES = 6;
 const EVERY_END = { from: "", to: undefined };
 
 interface Lease {
   readonly id: ByteString;
-  /** In seconds. */
+  /** The granted time to live, in seconds. */
   readonly ttl: number;
-  /** On the clock of the leases. */
+  /**
+   * The time at which the lease expires, on the lease clock. That clock is log time minus the periods in which the cluster could
+   * make no commits, because a holder cannot renew its lease then.
+   */
   readonly endsAt: number;
 }
 
 interface Clock {
-  /** Log time minus the time of this clock. */
+  /**
+   * The total time for which the cluster has paused, that is, made no commits. That time does not count against leases, so the
+   * clock by which leases expire is log time minus this value.
+   */
   readonly pausedMs: number;
-  /** In log time; 0 if there is no lease. */
+  /** The log time at which the leases are next checked for expiry, or 0 if there is no lease. */
   readonly tickAt: number;
 }
 
 const untilTick = (leftMs: number): number => Math.min(leftMs, Math.max(TICK_MS, Math.floor(leftMs / 4)));
 
-/** If the tick is late, the clock has stood still from the tick to this log time. */
+/**
+ * Returns the state of the lease clock, updated for the log time `time`. Leases expire by this clock, which does not advance
+ * while the cluster makes no commits. If the periodic check of the leases is overdue by more than `TICK_MS`, the cluster must
+ * have made such a pause. The delay is then added to `pausedMs`, so that it does not shorten the leases.
+ */
 const withPause = (clock: Clock, time: number): Clock =>
   clock.tickAt > 0 && time - clock.tickAt > TICK_MS
     ? { pausedMs: clock.pausedMs + time - clock.tickAt, tickAt: time }
@@ -86,7 +105,7 @@ export class Leases {
     return lease;
   }
 
-  /** In the order of their ends, as in etcd. */
+  /** Yields the IDs of all leases in the order of their expiry, as in etcd. */
   *ids(): Generator<ByteString> {
     for (const [key] of entriesOf(this.#store.records, this.#ends, EVERY_END)) yield key.slice(END_BYTES);
   }
@@ -95,7 +114,10 @@ export class Leases {
     return Math.max(0, endsAt + this.#clock.pausedMs - this.#store.context.now);
   }
 
-  /** Creates the lease, or changes its times. */
+  /**
+   * Creates a lease with a time to live of `ttl` seconds, or renews an existing one. The lease expires after `secondsLeft`
+   * seconds.
+   */
   grant(id: ByteString, ttl: number, secondsLeft: number = ttl): void {
     const [{ context, records }, stored, before] = [this.#store, this.#clock, this.find(id)];
     // The first commit after a pause may have had no room for the tick. That pause must not extend this lease.
@@ -110,7 +132,10 @@ export class Leases {
     else if (clock !== stored) this.#setClock(clock);
   }
 
-  /** Ends the leases whose time is over, and sets the next tick. Returns the number of deleted keys and leases. */
+  /**
+   * Runs the periodic check of the leases that was scheduled for the log time `at`. It revokes the expired leases, and schedules
+   * the next check. Returns the number of deleted keys and leases.
+   */
   tick(at: number, itemsMax: number): number {
     const [{ context, state }, clock] = [this.#store, this.#clock];
     // An import has removed the clock of this deadline.
@@ -131,7 +156,10 @@ export class Leases {
     return items;
   }
 
-  /** Returns the number of keys whose events it has written. */
+  /**
+   * Removes a lease and deletes its keys in one revision. Returns the number of keys whose delete events it has written. If the
+   * lease has many keys, later commits write the remaining events.
+   */
   revoke(lease: Lease): number {
     const [store, { id }] = [this.#store, lease];
     const count = store.deleteLazily(ALL_KEYS, id);
@@ -143,7 +171,7 @@ export class Leases {
     return count;
   }
 
-  /** Using a lease affects all its keys. */
+  /** Throws unless the user has `access` to all keys of the lease, because using a lease affects all its keys. */
   check(permits: Permits, id: ByteString, access: "read" | "write"): void {
     if (id === NO_LEASE || permits.hasAll(access)) return;
     // The keys of a large lease usually have one prefix, and a check of each key would hold up other clients.
@@ -207,7 +235,7 @@ export const leaseCommands: readonly CommandDefinition[] = [
     flags: ["write", "grows", "fast", "changes-no-keys"],
     keys: NO_KEYS,
     summary:
-      "Creates a lease that ends after so many seconds without a renewal, but at least two. Returns the revision, the id of the lease and its seconds.",
+      "Creates a lease that ends after this many seconds without a renewal, but at least two. Returns the revision, the id of the lease and its seconds.",
     syntax: "ETCD.GRANT seconds [ID lease]",
     examples: [GRANT, { run: "ETCD.GRANT 30 ID 7", reply: "(error) PRECONDITION etcdserver: lease already exists" }],
     run(context, args) {
@@ -251,7 +279,7 @@ export const leaseCommands: readonly CommandDefinition[] = [
     arity: 1,
     flags: ["readonly"],
     keys: NO_KEYS,
-    summary: "Returns the revision and the ids of all leases, in the order of their ends.",
+    summary: "Returns the revision and the ids of all leases, in order of expiry.",
     syntax: "ETCD.LEASES",
     examples: [GRANT, { run: "ETCD.LEASES", reply: '1) (integer) 1\n2) 1) "7"' }],
     run(context) {
@@ -269,7 +297,7 @@ export const leaseCommands: readonly CommandDefinition[] = [
     flags: ["write", "changes-no-keys"],
     keys: NO_KEYS,
     summary:
-      "Gives leases their whole time again. Returns the revision, and the seconds of each lease; 0 if it has ended.",
+      "Renews leases for their full time to live. Returns the revision, and the seconds of each lease; 0 if it has ended.",
     syntax: "ETCD.RENEW lease [lease ...]",
     examples: [GRANT, { run: "ETCD.RENEW 7 8", reply: "1) (integer) 1\n2) 1) (integer) 30\n   2) (integer) 0" }],
     run(context, args) {

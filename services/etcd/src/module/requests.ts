@@ -6,31 +6,37 @@ import { contains, type KeyRange } from "./key-range.ts";
 import { NO_LEASE } from "./store.ts";
 import type { Words } from "./words.ts";
 
-/** The places in these lists are the numbers of etcd's enumerations. */
+/**
+ * The sort targets of a range request. The index of a name is its number in etcd's protobuf enumeration. The same holds for
+ * `SORT_ORDERS`, `COMPARE_TARGETS` and `COMPARE_RESULTS`.
+ */
 export const SORT_TARGETS = ["KEY", "VERSION", "CREATE", "MOD", "VALUE"] as const;
 export const SORT_ORDERS = ["NONE", "ASCEND", "DESCEND"] as const;
 export const COMPARE_TARGETS = ["VERSION", "CREATE", "MOD", "VALUE", "LEASE"] as const;
 export const COMPARE_RESULTS = ["=", ">", "<", "!="] as const;
 
-/** etcd's default. A transaction inside another one gets what the outer one leaves. */
+/**
+ * The default limit on the number of comparisons, and of operations in each branch, of an etcd transaction. It is etcd's default.
+ * The limit for a nested transaction is what remains after subtracting the longest of these lists in the enclosing transaction.
+ */
 export const DEFAULT_OPERATIONS = 128;
 export const OPERATIONS_MAX = 10_000;
-/** Of transactions inside each other. */
+/** The maximum nesting depth of transactions. */
 const DEPTH_MAX = 128;
 
 export interface RangeRequest {
   readonly kind: "RANGE";
   readonly range: KeyRange;
-  /** 0 or less: no limit. */
+  /** The maximum number of keys to return; 0 or less means no limit. */
   limit: number;
-  /** 0 or less: the newest. */
+  /** The revision at which to read; 0 or less means the newest. */
   revision: number;
   target: (typeof SORT_TARGETS)[number];
   order: (typeof SORT_ORDERS)[number];
   isKeysOnly: boolean;
   isCountOnly: boolean;
   isSlice: boolean;
-  /** Bounds of the revisions of the keys; 0: none. */
+  /** The filters on the keys' modification and creation revisions; 0 means no bound. */
   readonly bounds: Record<"MINMOD" | "MAXMOD" | "MINCREATE" | "MAXCREATE", number>;
 }
 
@@ -97,7 +103,10 @@ export function parseRange(words: Words): RangeRequest {
   return request;
 }
 
-/** Whether the limit applies only after all keys were read. As in etcd, a target without an order sorts just the first keys. */
+/**
+ * Whether a range request must read all keys of its range before its limit applies, because it sorts or filters them. A request
+ * with a sort target but no sort order does not: as in etcd, it takes the first keys by name, and sorts only those.
+ */
 export const needsAllKeys = ({ bounds, order, target }: RangeRequest): boolean =>
   (order !== "NONE" && (target !== "KEY" || order !== "ASCEND")) ||
   bounds.MINMOD !== 0 ||
@@ -127,7 +136,11 @@ export function parsePut(words: Words): PutRequest {
   return request;
 }
 
-/** A transaction cannot be lazy: the events of its later operations would follow an unknown number of events. */
+/**
+ * Parses a delete request. With the option LAZY, later commits write the request's delete events. That option is accepted only if
+ * `mayBeLazy` is true, which it is not inside a transaction. The reason is that the events of a transaction are numbered in
+ * order, so the operations after a deletion must know how many events it has.
+ */
 export function parseDelete(words: Words, mayBeLazy = false): DeleteRequest {
   const [range, wantsPrevious] = [words.range(), words.takes("PREVIOUS")];
   const isLazy = mayBeLazy && !wantsPrevious && words.takes("LAZY");
@@ -172,7 +185,10 @@ interface Writes {
   readonly deletions: KeyRange[];
 }
 
-/** Throws if the operations can put a key twice, or put and delete it. As in etcd, a deletion without an end does not count. */
+/**
+ * Checks that the operations of a transaction write distinct keys, and returns their writes. Throws if they can put a key twice,
+ * or put and delete it. As in etcd, the deletion of a range without an end does not count.
+ */
 export function checkDistinctWrites(operations: readonly Request[], meter: Meter): Writes {
   const puts = new Set<ByteString>();
   const deletions = operations.flatMap((each) =>
@@ -196,7 +212,10 @@ export function checkDistinctWrites(operations: readonly Request[], meter: Meter
   return { puts, deletions };
 }
 
-/** The request and all requests inside it, of both branches. */
+/**
+ * Yields the request and, if it is a transaction, all requests that are nested in its `success` and `failure` branches, at any
+ * depth.
+ */
 export function* allOf(request: Request): Generator<Request> {
   const waiting = [request];
   for (const each of waiting) {

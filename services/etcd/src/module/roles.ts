@@ -33,7 +33,7 @@ const PERMISSIONS_MAX = 256;
 const ROLES_OF_USER_MAX = 32;
 const NAME_BYTES_MAX = 256;
 
-/** The places are the numbers of etcd's enumeration. */
+/** The types of a role's permissions. The index of a name is its number in etcd's enumeration. */
 export const PERMISSION_TYPES = ["READ", "WRITE", "READWRITE"] as const;
 
 interface Permission {
@@ -42,7 +42,10 @@ interface Permission {
   readonly end: ByteString;
 }
 
-/** What the user of one command may do. */
+/**
+ * Checks whether the user of one command may read or write a range of etcd keys. Access comes either from the user's ACL rules or
+ * from its etcd roles.
+ */
 export class Permits {
   readonly #context: CommandContext;
   readonly #command: string;

@@ -3,19 +3,19 @@
 // Records of the kind `etcd`:
 //   s                     the revisions and the settings
 //   G k key               head: the last change of a key, without its value, and links to earlier changes
-//   G t key               the head of a deleted key, until a compaction. It is apart, so that a scan of the present keys passes none.
+//   G t key               the head of a deleted key, until a compaction. It is separate, so that scans of current keys skip it.
 //   G a lease key         a key that is attached to a lease
 //   G c, d, l             see leases.ts
 //   G f                   the revisions, the numbers of keys and the users of the last large deletions of ranges
 // Records of the kind `etcd.history`:
-//   G v position          version: a value, and what the head said of it
+//   G v position          version: a value, and the fields that the head had for it
 //   G e position          event: the key of a change, and links to earlier changes of that key
 //
 // A position is a revision, and the number of a change in it. G is the generation, which changes when an import begins.
 //
-// Versions and events are in the order of their positions. So a write appends them, and does not rewrite a page of its key. They are
-// separate, so that a scan of the events reads no value. The links between the changes of a key form a skip list: each change is
-// on level 0, each eighth on level 1, and so on. A read at an old revision follows at most eight links of each level, and only
+// Versions and events are in the order of their positions. So a write appends them, and does not rewrite a page of its key. They
+// are separate, so that a scan of the events reads no value. The links between the changes of a key form a skip list: each change
+// is on level 0, each eighth on level 1, and so on. A read at an old revision follows at most eight links of each level, and only
 // those to changes after that revision. So it needs no event below the floor.
 import {
   afterPrefix,
@@ -43,48 +43,68 @@ const HISTORY: RecordKind = { name: "etcd.history", isForTenants: true };
 export const COMPACTION = "etcd.compaction";
 export const DELETION = "etcd.deletion";
 export const RETENTION = "etcd.retention";
-/** Watches that were open before a compaction have so long to read the events that it removes. */
+/** The delay between a compaction and the removal of its events, so that watches that were already open can still read them. */
 const COMPACTION_DELAY_MS = 1000;
 
-/** The id of a lease is a signed 64-bit integer in decimal. */
+/** The lease ID of a key without a lease. Lease IDs are signed 64-bit integers in decimal. */
 export const NO_LEASE = "0";
-/** A record has 1,480 bytes for its key, with the name of its kind, the id of a lease or a position. */
+/**
+ * The maximum length of an etcd key. The key is stored as part of a record's key, which may have at most 1,480 bytes. Those must
+ * also hold the name of the record's kind, and either a lease ID or a revision with a change number.
+ */
 export const KEY_BYTES_MAX = 1400;
 
-/** Leaves room for centuries of writes. */
+/** The highest revision that an import, a restore or `ETCD.BUMP` may set. It leaves room for centuries of writes. */
 export const REVISION_MAX: number = 2 ** 47;
-/** No cluster writes faster than this. */
+/**
+ * The rate at which a restored etcd key store converts the time of the restore into its new revision: each millisecond since
+ * `REVISIONS_SINCE` counts as this many revisions. No cluster writes revisions this fast, so the new revision is higher than any
+ * that clients have seen before.
+ */
 const REVISIONS_PER_MS = 100;
-/** The start of the year 2026. */
+/**
+ * The Unix time, in milliseconds, that corresponds to revision 0 when a restored store derives its new revision from the time of
+ * the restore. It is the start of the year 2026.
+ */
 const REVISIONS_SINCE = 1_767_225_600_000;
 const REVISIONS_SKIPPED = 1_000_000_000;
 const CLUSTER_CHARACTERS = 16;
 
-/** For each key that a command keeps in memory until it has its reply. */
+/** The steps for each key that a command keeps in memory until it has built its reply. */
 export const COLLECTED_STEPS = 16;
 
-/** Of one revision. No store has so many keys. */
+/** The maximum number of changes in one revision. No store has this many keys. */
 export const CHANGES_MAX: number = 2 ** 32;
 
 const PAGE = 256;
-/** A deletion writes the events of this many keys in its command, and in each later commit. That takes about 10 ms. */
+/**
+ * The number of keys for which a large deletion writes delete events at a time: first in the command that starts it, and then in
+ * each portion of background work. One such portion takes about 10 ms.
+ */
 export const KEYS_PER_STEP = 256;
 const PENDING_MAX = 8;
-/** A deletion passes at most so many keys that pending deletions cover, before it has found a key of its own. */
+/**
+ * The maximum number of keys that a new range deletion skips, while it looks for its first key, because an earlier large deletion
+ * has already deleted them. Such keys are still stored until that deletion has written their delete events. If there are more of
+ * them, the new deletion must wait for the earlier one.
+ */
 const COVERED_KEYS_MAX = 4 * KEYS_PER_STEP;
 const FINISHED_MAX = 256;
 const FINISHED_BYTES_PER_STEP = 32;
 const SOUGHT_KEYS_MAX = 64;
 const POSITION_BYTES = 10;
 const CHANGES_PER_LINK = 8;
-/** To remove so many bytes of values counts as the removal of one more event. */
+/**
+ * The weight of large values in the work limit of a compaction, which is counted in items. Removing one event from the history is
+ * one item. The old value that is removed with the event adds one item for each this many bytes.
+ */
 const BYTES_PER_ITEM = 8192;
 
-/** A key after one of its changes. */
+/** The state of a key after one of its changes, without the value. */
 export interface Version {
   readonly key: ByteString;
   readonly position: ByteString;
-  /** The number of writes since the creation; 0 after a deletion. */
+  /** The number of writes to the key since its creation, or 0 after a deletion. */
   readonly version: number;
   readonly createRevision: number;
   readonly modRevision: number;
@@ -94,9 +114,15 @@ export interface Version {
 
 interface Head {
   readonly last: Version;
-  /** The number of changes of the key. */
+  /**
+   * The number of changes, including deletions, in the history of this etcd key. It determines the skip-list levels of the key's
+   * next change.
+   */
   readonly count: number;
-  /** The positions of the newest change of each level. */
+  /**
+   * The entry points into the skip list that links the changes of this key. For each level of the list, it holds the position
+   * (revision and change number) of the key's newest change on that level.
+   */
   readonly links: ByteString;
 }
 
@@ -106,48 +132,84 @@ export interface Change {
   readonly number: number;
   readonly position: ByteString;
   readonly isDeletion: boolean;
-  /** The position of the version that it replaces; empty if it creates the key. */
+  /**
+   * The position (revision and change number) of the key's previous version, which this change replaces. It is empty if the
+   * change creates the key.
+   */
   readonly replaced: ByteString;
   readonly replacedBytes: number;
-  /** The positions of the previous change on each level of this one. */
+  /**
+   * The backward links of this change in the skip list of its key's changes. For each level that this change is on, it holds the
+   * position (revision and change number) of the key's previous change on that level.
+   */
   readonly links: ByteString;
 }
 
-/** `copying`: an import has written a part of the keys. `following`: it has all keys, and writes the changes of its source. */
+/**
+ * The phases of the etcd key store with respect to an import from an etcd server:
+ * - `serving`: no import runs.
+ * - `copying`: the import has written only a part of the keys.
+ * - `following`: the import has written all keys, and now applies the later changes of that server.
+ */
 export const PHASES = ["serving", "copying", "following"] as const;
 
 interface State {
   revision: number;
-  /** Reads and new watches cannot begin below it; -1 before the first compaction, as in etcd. */
+  /**
+   * The revision of the last compaction. Reads and new watches cannot begin below it. It is -1 before the first compaction, as in
+   * etcd.
+   */
   compacted: number;
-  /** The events below it may be gone. It follows `compacted` after a delay. */
+  /**
+   * The revision below which events may have been removed from the etcd store's history. A compaction raises it to the compacted
+   * revision, but only after a delay, so that open watches can still read their events.
+   */
   floor: number;
-  /** Compaction has removed the events below this revision. It continues here, so that it passes no unflushed deletions. */
+  /**
+   * The revision below which compaction has already removed all events. The removal continues at this revision instead of at the
+   * start of the history, where it would have to scan over the deleted records that are not yet flushed.
+   */
   oldest: number;
-  /** It includes the keys that a pending deletion has not reached. */
+  /** The number of etcd keys. It still includes the keys of a large deletion whose delete events are not yet written. */
   keyCount: number;
-  /** The pending ones, in the order of their revisions. */
+  /**
+   * The large deletions that have taken effect, but have not yet written all their delete events, in the order of their
+   * revisions.
+   */
   deletions: readonly Deletion[];
-  /** The store compacts itself, and keeps so many revisions, or those of so much time; 0: no such limit. */
+  /**
+   * The number of revisions that automatic compaction keeps, or 0 if it does not compact by count. `retainedMs` is the time for
+   * which it keeps revisions instead, or 0 if it does not compact by time.
+   */
   retained: number;
   retainedMs: number;
-  /** When the store has last noted its revision, to compact it after `retainedMs`. */
+  /**
+   * The log time at which the store last scheduled an automatic compaction by age. Such a compaction runs `retainedMs` later, and
+   * compacts the history up to the revision that was current when it was scheduled.
+   */
   notedAt: number;
   generation: number;
   phase: (typeof PHASES)[number];
 }
 
-/** For one command or deadline. After a change, call `save`. */
+/** Access to the keys of the etcd API and their history. One object serves one command or deadline. After a change, call `save`. */
 export class Store {
   readonly context: CommandContext;
   readonly state: State;
   readonly records: HostRecords;
   readonly #history: HostRecords;
-  /** No write has stored a state yet. */
+  /** Whether the etcd key store has never been written, so that its revision and settings are still the initial ones. */
   readonly isNew: boolean;
-  /** The state is from a backup, and no write has stored its new revision yet. */
+  /**
+   * Whether the cluster was restored from a backup, and the etcd key store has not been written since. After a restore, the store
+   * jumps to a higher revision, because clients may have seen revisions that the backup lacks. While this flag is set, that new
+   * revision is computed but not yet saved.
+   */
   readonly #isRestored: boolean;
-  /** The number of changes in the revision that this command has begun. */
+  /**
+   * The number of key changes that this command has made in the current revision. If it is 0, the command's next change begins a
+   * new revision.
+   */
   #changes = 0;
 
   constructor(context: CommandContext) {
@@ -158,33 +220,48 @@ export class Store {
     const from = new Unpacker(record ?? "");
     const { restoredAt } = context.membership;
     this.isNew = record === undefined;
-    // A store that the backup lacks may have had revisions later.
+    // A store that the backup lacks may still have had revisions after the backup was made.
     this.#isRestored = this.isNew ? restoredAt > 0 : from.sized() !== clusterOf(context);
     this.state = this.isNew ? { ...FIRST_STATE } : unpackState(from);
     if (this.#isRestored) this.#skipTo(revisionAfterRestore(this.state.revision, restoredAt));
   }
 
-  /** The beginning of the keys of all records besides the state. */
+  /**
+   * The key prefix of all records of the etcd key store, except for the one record that holds the store's revision counters and
+   * settings. The prefix contains a generation number. An import increases that number when it begins, which discards all earlier
+   * data.
+   */
   get prefix(): ByteString {
     return `g${varint(this.state.generation)}`;
   }
 
-  /** Names the setting and the keys for which a revision was noted. */
+  /**
+   * A string that identifies the current setting for automatic compaction by time. It consists of the retention period and the
+   * store's key prefix, which an import changes. Each deadline for such a compaction carries this string, and is ignored if the
+   * string has changed since.
+   */
   get retention(): ByteString {
     return varint(this.state.retainedMs) + this.prefix;
   }
 
-  /** Events below the floor may still exist. */
+  /** Whether the history may still contain compacted events that are ready to be removed. */
   get hasGarbage(): boolean {
     return this.state.oldest < this.withoutPending(this.state.floor);
   }
 
-  /** Whether a large deletion would be refused. */
+  /**
+   * Whether a further large deletion would be refused. A large deletion writes its delete events over several commits, and at
+   * most `PENDING_MAX` deletions may be doing so at a time.
+   */
   get isBusy(): boolean {
     return this.state.deletions.length >= PENDING_MAX;
   }
 
-  /** Whether a deletion must wait, because its range or lease begins with many keys that pending deletions have not reached. */
+  /**
+   * Whether a deletion of this range, or of this lease's keys, must wait for earlier large deletions. A large deletion leaves its
+   * keys in the store until it has written their delete events. The new deletion must wait if it would have to skip more than
+   * `COVERED_KEYS_MAX` of those keys before it finds one that still exists.
+   */
   isCovered(range: KeyRange, lease: ByteString): boolean {
     if (this.state.deletions.length === 0) return false;
     let seen = 0;
@@ -199,12 +276,19 @@ export class Store {
     return { current: this.records.usageOf(0).bytes, history: this.#history.usageOf(0).bytes };
   }
 
-  /** Lowers a revision to that of the first pending deletion. */
+  /**
+   * Limits the revision below which history is removed, so that unfinished deletions are not affected. A large deletion writes
+   * its delete events over several commits. The result is the revision of the oldest deletion that is still doing so, or
+   * `revision` if that is lower or there is no such deletion.
+   */
   withoutPending(revision: number): number {
     return Math.min(revision, this.state.deletions[0]?.revision ?? revision);
   }
 
-  /** The first pending deletion from a revision on that may have events in a range. */
+  /**
+   * Returns the first large deletion that is still in progress, whose revision is at least `first`, and whose keys overlap
+   * `range`. Returns undefined if there is none. A large deletion writes its delete events over several commits.
+   */
   pendingIn(range: KeyRange, first: number): Deletion | undefined {
     return this.state.deletions.find((each) => each.revision >= first && overlaps(each.range, range));
   }
@@ -212,7 +296,7 @@ export class Store {
   save(): void {
     const [{ compacted, notedAt, retained, retainedMs, revision }, { start }] = [this.state, this.context];
     if (this.#isRestored) this.#scheduleRemoval();
-    // In steps of a tenth, because each compaction has a deadline.
+    // Compact only after another tenth of the limit has accumulated, because each compaction sets a deadline.
     if (retained > 0 && revision - compacted > 1.1 * retained + 1) this.compact(revision - retained);
     if (retainedMs > 0 && revision > compacted && start >= notedAt + retainedMs / 10) {
       this.state.notedAt = start;
@@ -221,14 +305,20 @@ export class Store {
     this.records.put("s", sized(clusterOf(this.context)) + packState(this.state));
   }
 
-  /** The key at a revision; undefined if it does not exist then. */
+  /**
+   * Returns the version that an etcd key had at `revision`, by default the newest revision. Returns undefined if the key did not
+   * exist at that revision.
+   */
   find(key: ByteString, revision: number = this.state.revision): Version | undefined {
     const head = this.#head(key);
     const found = head && this.#at(head, revision);
     return found?.version === 0 ? undefined : found;
   }
 
-  /** The keys of a range at a revision, in order. A key that exists only at other revisions has the version 0. */
+  /**
+   * Yields the keys of a range as of a revision, in order. It may also yield keys that do not exist at that revision. Those have
+   * the version 0, and the caller must skip them.
+   */
   *scan(range: KeyRange, revision: number = this.state.revision): Generator<Version> {
     if (isOneKey(range)) {
       const found = this.find(range.from, revision);
@@ -250,7 +340,7 @@ export class Store {
       if (this.state.deletions.length === 0 || this.find(key) !== undefined) yield key;
   }
 
-  /** A range that contains the keys of a lease; undefined if the lease has none. */
+  /** Returns a range that contains all keys of a lease, or undefined if the lease has no keys. */
   boundsOf(lease: ByteString): KeyRange | undefined {
     const from = this.#attachedTo(lease);
     const [first, last] = [false, true].map((reverse) =>
@@ -263,19 +353,29 @@ export class Store {
     return this.read(key, position).value;
   }
 
-  /** The version that a put has written at this position. */
+  /**
+   * Returns the value and the metadata that a put has written for `key`. `position` identifies that put by its revision and its
+   * number within the revision.
+   */
   read(key: ByteString, position: ByteString): { readonly version: Version; readonly value: ByteString } {
     const from = new Unpacker(this.#history.get(`${this.prefix}v${position}`)!);
     return { version: unpackVersion(key, from), value: from.rest() };
   }
 
-  /** The newest version of a key before a revision, which can be a deletion. `revision` must not be below the floor. */
+  /**
+   * Returns the newest version of a key before a revision, which can be a deletion. `revision` must not be in the part of the
+   * history that compaction may have removed.
+   */
   before(key: ByteString, revision: number): Version | undefined {
     const head = this.#head(key);
     return head && this.#at(head, revision - 1);
   }
 
-  /** A revision before which a range has no change from `first` on. The heads of a few keys show that without a scan of the events. */
+  /**
+   * Returns a revision to which a watch can skip, because the range has no change from `first` up to, but excluding, that
+   * revision. It checks the change history of each key in the range, which for a few keys is cheaper than scanning the events of
+   * all keys. If the range has many keys, it returns `first`.
+   */
   seek(range: KeyRange, first: number): number {
     let [next, count] = [this.pendingIn(range, first)?.revision ?? Math.max(first, this.state.revision + 1), 0];
     if (first > this.state.revision) return next;
@@ -287,7 +387,11 @@ export class Store {
     return next;
   }
 
-  /** The changes of a key in some revisions, if the key has had at most one since `first`. Otherwise they need a scan. */
+  /**
+   * Returns the changes of one key from revision `first` to `last`, if they can be found without scanning the events of other
+   * keys. That is always possible if the key has changed at most once since `first`. Otherwise the result may be undefined, and
+   * the caller must then scan the events.
+   */
   loneChange(key: ByteString, first: number, last: number): readonly Change[] | undefined {
     const head = this.#head(key);
     const change = head && this.#firstChangeAfter(head, first - 1);
@@ -295,14 +399,20 @@ export class Store {
     return change.position === head!.last.position ? [change] : undefined;
   }
 
-  /** The changes from a position to the end of a revision. `revision` must not be below the floor. */
+  /**
+   * Yields the changes of all keys in order, from the change with the index `number` in `revision` to the end of revision `last`.
+   * `revision` must not be in the part of the history that compaction may have removed.
+   */
   *changes(revision: number, number: number, last: number): Generator<Change> {
     const range = { from: positionOf(revision, number), to: u48(last + 1) };
     for (const [position, record] of entriesOf(this.#history, `${this.prefix}e`, range))
       yield unpackChange(position, record);
   }
 
-  /** Returns the version that it replaces. `imported` has the numbers that the key has in another store. */
+  /**
+   * Writes a key, and returns the version that the write replaces. During an import, `imported` gives the creation revision and
+   * the version number that the key has in the etcd server that is being copied.
+   */
   put(
     key: ByteString,
     value: ByteString,
@@ -323,7 +433,9 @@ export class Store {
     return before;
   }
 
-  /** Writes a key of an import, without an event. */
+  /**
+   * Writes one of the initial keys of an import from etcd, with the revisions that it has there. It adds no event to the history.
+   */
   copy(fields: Omit<Version, "position" | "valueBytes">, value: ByteString): void {
     // The keys of one revision need different positions.
     const position = positionOf(fields.modRevision, this.state.keyCount++);
@@ -334,15 +446,17 @@ export class Store {
     this.context.access.audit("etcd.put", last.key);
   }
 
-  /** The key must exist. */
+  /** Deletes a key, which must exist. */
   delete(key: ByteString): void {
     this.#addChange(this.#head(key), deletedAt(key, this.#nextPosition()));
     this.context.access.audit("etcd.delete", key);
   }
 
   /**
-   * Deletes the keys of a range, or those that have a lease, as the last change of the revision. Returns the number of keys that have
-   * their events; with further ones, the deletion is pending.
+   * Deletes the keys of a range, or the keys of a lease. This must be the last change of its revision.
+   *
+   * All keys are gone at once, but if there are many, this call writes the delete events of only the first ones, and later
+   * commits write the rest. Returns the number of events that this call has written.
    */
   deleteLazily(range: KeyRange, lease: ByteString = NO_LEASE): number {
     if (this.isCovered(range, lease)) throw errors.coveredByDeletion();
@@ -360,7 +474,10 @@ export class Store {
     return count;
   }
 
-  /** Writes events of the first pending deletion. Returns the work, which is `itemsMax` at most. */
+  /**
+   * Writes further delete events for the oldest large deletion that has not yet written all of them. Returns the number of
+   * processed keys, which is at most `itemsMax`.
+   */
   continueDeletion(itemsMax: number): number {
     const [deletion, ...later] = this.state.deletions;
     if (deletion === undefined) return 0;
@@ -389,7 +506,10 @@ export class Store {
     return new Unpacker(record).list();
   }
 
-  /** The number of keys of a recent large deletion of a range; undefined while it is pending. Only its own user gets the number. */
+  /**
+   * Returns the number of keys that the large range deletion at `revision` has deleted, or undefined while it is still writing
+   * its delete events. Throws if the deletion is not a recent one, or if another user requested it.
+   */
   deletedCount(revision: number): number | undefined {
     if (this.state.deletions.some((each) => each.revision === revision)) return undefined;
     const { user } = this.context;
@@ -401,7 +521,7 @@ export class Store {
     throw errors.unknownDeletion();
   }
 
-  /** The next change begins a new revision. */
+  /** Ends the current revision, so that the next change begins a new one. */
   endRevision(): void {
     this.#changes = 0;
   }
@@ -413,7 +533,10 @@ export class Store {
     this.#scheduleRemoval();
   }
 
-  /** Removes events below the floor, and the versions that they have replaced. Returns the work, which is about `itemsMax` at most. */
+  /**
+   * Removes compacted events from the history, and the old values that those events have replaced. Returns the work that it has
+   * done, counted in events, where large values count extra. It stops when the work reaches `itemsMax`.
+   */
   removeGarbage(itemsMax: number): number {
     const { state } = this;
     const end = this.withoutPending(state.floor);
@@ -432,17 +555,20 @@ export class Store {
     return items;
   }
 
-  /** Forgets all keys, leases and changes. */
+  /** Discards all etcd keys, leases and history, and lets the empty store continue at `revision`. An import begins with this. */
   clear(revision: number): void {
     for (const records of [this.records, this.#history]) records.drop(this.prefix);
     const generation = this.state.generation + 1;
-    // The keys of that revision follow, but not its events.
+    // The import copies the keys of that revision, but not its events.
     const floor = revision + 1;
     const empty = { revision, compacted: revision, floor, oldest: floor, keyCount: 0, deletions: [], generation };
     Object.assign(this.state, empty);
   }
 
-  /** Raises the revision, and discards the history. So each watch ends. */
+  /**
+   * Adds `revisions` to the store's revision, and discards the history of events, as `ETCD.BUMP` requests. Discarding the history
+   * ends every watch.
+   */
   bump(revisions: number): void {
     this.#skipTo(this.state.revision + revisions);
     this.#scheduleRemoval();
@@ -452,27 +578,44 @@ export class Store {
     Object.assign(this.state, { revision, compacted: revision, floor: revision });
   }
 
-  /** Watches cannot read a pending deletion yet, so the delay for its events and all later ones begins when it ends. */
+  /**
+   * Sets the deadline at which the events that a compaction has discarded are removed from the store. The deadline is
+   * `COMPACTION_DELAY_MS` away, so that open watches can still read these events.
+   *
+   * A large deletion writes its delete events over several commits, and no watch can read past it until it ends. So if such a
+   * deletion is running, the deadline covers only the events before it. The later events get their own deadline when the deletion
+   * ends.
+   */
   #scheduleRemoval(): void {
     const floor = this.withoutPending(this.state.compacted);
     this.records.setDeadline(COMPACTION, u48(floor), this.context.start + COMPACTION_DELAY_MS);
   }
 
-  /** The keys of a range that may have a head, in no order. */
+  /**
+   * Yields, in no particular order, the etcd keys of a range for which the store may have versions. These are the existing keys,
+   * and the deleted keys that no compaction has removed yet.
+   */
   *#keysWithHeads(range: KeyRange): Generator<ByteString> {
     yield* this.#candidates(range, NO_LEASE);
     if (!isOneKey(range) && !isEmpty(range))
       for (const [key] of entriesOf(this.records, `${this.prefix}t`, range)) yield key;
   }
 
-  /** The keys of a range that may exist, or that are attached to the lease. */
+  /**
+   * Yields the keys of a range that may exist. With a lease, it yields only the keys that are attached to that lease. It includes
+   * keys that a large deletion has already deleted but whose delete events are not yet written, so the caller must check each
+   * key.
+   */
   *#candidates(range: KeyRange, lease: ByteString): Generator<ByteString> {
     const prefix = lease === NO_LEASE ? `${this.prefix}k` : this.#attachedTo(lease);
     if (isOneKey(range) && lease === NO_LEASE) yield range.from;
     else if (!isEmpty(range)) for (const [key] of entriesOf(this.records, prefix, range)) yield key;
   }
 
-  /** A range with the keys that the running command has deleted, and the other keys of the lease. */
+  /**
+   * Returns a key range that contains all keys attached to a lease, while those keys are being deleted. The range covers both the
+   * keys that the current revision has already deleted, and the remaining ones.
+   */
   #spanOf(lease: ByteString): KeyRange {
     const { revision } = this.state;
     const [first] = this.changes(revision, 0, revision);
@@ -486,7 +629,10 @@ export class Store {
     state.deletions = [...state.deletions, { revision: state.revision, range, lease, user: context.user, next, count }];
   }
 
-  /** The pending deletion that has deleted the version. */
+  /**
+   * Returns the large deletion that has deleted this version of a key, but has not yet written the delete event for it. Returns
+   * undefined if there is none.
+   */
   #deletionOf({ key, lease, modRevision, version }: Version): Deletion | undefined {
     if (version === 0) return undefined;
     for (const each of this.state.deletions)
@@ -495,7 +641,11 @@ export class Store {
     return undefined;
   }
 
-  /** Writes the event of the key, if a pending deletion covers the key; with `only`, if this one does. */
+  /**
+   * Writes the delete event of a key now, if a large deletion has deleted the key but has not yet written its event. A large
+   * deletion deletes many keys at once, and writes their events gradually afterwards. If `only` is given, the event is written
+   * only if that deletion has deleted the key.
+   */
   #completeDeletion(key: ByteString, only?: Deletion): void {
     const head = this.state.deletions.length === 0 ? undefined : this.#head(key);
     const deletion = head && this.#deletionOf(head.last);
@@ -519,7 +669,10 @@ export class Store {
     return positionOf(this.state.revision, this.#changes++);
   }
 
-  /** Writes the event and the head, and attaches the key to its lease. */
+  /**
+   * Records a put or a deletion of a key. It appends the event to the history, updates the record of the key's latest state, and
+   * attaches the key to its new lease.
+   */
   #addChange(head: Head | undefined, after: Version): void {
     const [{ key, position }, { count = 0, last, links = "" } = {}] = [after, head];
     const [exists, existed] = [after.version > 0, last !== undefined && last.version > 0];
@@ -543,7 +696,10 @@ export class Store {
     return record === undefined ? undefined : unpackHead(key, record);
   }
 
-  /** The last change up to a revision, which can be a deletion. */
+  /**
+   * Returns the state of a key at a revision, which is the result of its last change up to that revision. That change can be a
+   * deletion. Returns undefined if the key has no such change.
+   */
   #at(head: Head, revision: number): Version | undefined {
     const next = this.#firstChangeAfter(head, revision);
     if (next === undefined) {
@@ -574,17 +730,23 @@ export function openForReads(context: CommandContext): Store {
   return store;
 }
 
-/** A write during an import would take a revision of the source. */
+/**
+ * Opens the etcd key store for a command that writes. Throws during an import, because the write would take a revision number
+ * that the imported etcd server also assigns to one of its own changes.
+ */
 export function openForWrites(context: CommandContext): Store {
   const store = new Store(context);
   if (store.state.phase !== "serving") throw errors.importing();
   return store;
 }
 
-/** The records of a range behind a prefix, without that prefix. The caller may change those that it has got. */
+/**
+ * Yields the records whose keys are `prefix` followed by a key of the range, with the prefix removed. The caller may change
+ * records that were already yielded.
+ */
 export function* entriesOf(records: HostRecords, prefix: ByteString, range: KeyRange): Generator<Entry> {
   const to = range.to === undefined ? afterPrefix(prefix) : prefix + range.to;
-  // Most ranges are short, and each record of a page costs steps.
+  // Start with a small page, because most ranges are short, and each record of a page costs steps.
   for (let [from, limit] = [prefix + range.from, 16]; ; limit = Math.min(PAGE, 4 * limit)) {
     const page = records.range({ from, to, limit });
     for (const [key, record] of page) yield [key.slice(prefix.length), record];
@@ -606,8 +768,12 @@ function* merged(one: Generator<Entry>, other: Generator<Entry>): Generator<Entr
 const positionOf = (revision: number, number: number): ByteString => u48(revision) + u48(number).slice(2);
 
 /**
- * Clients may have seen later revisions of the old cluster, or of an earlier restore of any of its backups. Their caches are valid
- * only if no revision repeats. So the revision follows from the time of the restore, unless that clock is behind the backup.
+ * Returns the revision at which the etcd key store continues after a restore from a backup whose revision was `last`.
+ *
+ * Clients may have seen later revisions, either of the old cluster or of an earlier restore of any of its backups. Their caches
+ * are valid only if no revision is used twice. So the new revision is computed from the time of the restore, at a rate that no
+ * cluster's writes reach. If the result is not above `last`, because the clock is behind, a large fixed number is added to `last`
+ * instead.
  */
 function revisionAfterRestore(last: number, restoredAt: number): number {
   const ofClock = Math.min(REVISION_MAX, REVISIONS_PER_MS * (restoredAt - REVISIONS_SINCE));
@@ -668,7 +834,11 @@ function unpackVersion(key: ByteString, from: Unpacker): Version {
   return { key, position, version, createRevision, modRevision: readU48(position, 0), lease, valueBytes };
 }
 
-/** The first link is the position of the version. */
+/**
+ * Encodes the record that describes the latest change of an etcd key. The record also has `links`, the entry points into the skip
+ * list of the key's changes. The first of these links is left out, because it always equals the position of the latest change,
+ * which the record already has.
+ */
 const packHead = ({ count, last, links }: Head): ByteString =>
   packVersion(last) + varint(count) + links.slice(POSITION_BYTES);
 

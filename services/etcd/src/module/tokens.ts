@@ -1,5 +1,5 @@
-// The tokens with which etcd's clients continue after they have sent their password. All replicas accept a token until it ends, or
-// until the secrets of its user change. The state has only its hash.
+// The auth tokens that etcd's clients use after they have sent their password. All replicas accept a token until it expires, or
+// until the secrets of its user change. The state stores only the token's hash.
 import {
   array,
   type ByteString,
@@ -24,7 +24,7 @@ import { Words } from "./words.ts";
 
 export const TOKENS: RecordKind = { name: "etcd.tokens", hasOwners: true };
 
-/** etcd's default. Servers extend a token that is in use. */
+/** The lifetime of an auth token, which is etcd's default. Servers extend a token that is in use. */
 export const TOKEN_MS: number = 5 * 60_000;
 
 export const tokenEnds: DeadlineKind = {
@@ -34,7 +34,11 @@ export const tokenEnds: DeadlineKind = {
 
 const secretsOf = ({ nopass, passwords, tokens }: User): string => [String(nopass), ...passwords, ...tokens].join(" ");
 
-/** It changes with the secrets. The hashes of passwords have a salt, so only servers and administrators know it. */
+/**
+ * Returns a digest of a user's stored secrets, which changes whenever they change. An auth token is valid only as long as this
+ * digest stays the same. Knowing a password is not enough to compute the digest, because the stored password hashes have a salt.
+ * Only servers and administrators can compute it.
+ */
 export const markOf = (user: User): ByteString => sha1(secretsOf(user));
 
 function hasMark({ meter }: CommandContext, user: User, mark: ByteString): boolean {
@@ -57,11 +61,12 @@ export const tokenCommands: readonly CommandDefinition[] = [
   {
     name: "ETCD.SIGNIN",
     arity: 3,
-    // A timer could otherwise make a token after the password has changed.
+    // The command is `no-multi`, because a timer could otherwise create a token after the password has changed.
     flags: ["write", "no-multi", "changes-no-keys"],
     keys: NO_KEYS,
     summary:
       "The etcd server runs it for a user whose password it has checked. The token with this hash is then valid for five minutes. The mark is a digest of the stored secrets that it has checked; the command fails if they have changed.",
+    isInternal: true,
     syntax: "ETCD.SIGNIN sha256 mark",
     examples: [
       {
@@ -89,6 +94,7 @@ export const tokenCommands: readonly CommandDefinition[] = [
     keys: NO_KEYS,
     summary:
       "Returns the user of the token with this hash, the log time at which the token ends, `USER.REVISION`, and the mark. Null if the token is invalid.",
+    isInternal: true,
     syntax: "ETCD.TOKEN sha256",
     examples: [{ run: `ETCD.TOKEN ${HASH}`, reply: "(nil)" }],
     run(context, [hash]) {

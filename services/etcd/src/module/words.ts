@@ -4,9 +4,12 @@ import { errors } from "./errors.ts";
 import { type KeyRange, rangeOf } from "./key-range.ts";
 import { KEY_BYTES_MAX } from "./store.ts";
 
-/** etcd's default. */
+/** The default size limit of a request, as in etcd. */
 export const DEFAULT_REQUEST_BYTES: number = 1.5 * 1024 * 1024;
-/** The highest setting of `etcd.request`. A page of events holds two such values. */
+/**
+ * The highest value of the setting `etcd.request`, which limits the size of a request. It also bounds the size of a value, and
+ * one reply with events must be able to hold two such values: the new and the previous value of a key.
+ */
 export const REQUEST_BYTES_MAX: number = 8 * 1024 * 1024;
 
 const OPTION_BYTES_MAX = 16;
@@ -31,7 +34,7 @@ export class Words {
     return this.#args[this.#at++]!;
   }
 
-  /** In upper case. */
+  /** Reads the next word as the name of an option, in upper case. */
   option(): string {
     return this.text().slice(0, OPTION_BYTES_MAX).toUpperCase();
   }
@@ -50,7 +53,10 @@ export class Words {
     return option;
   }
 
-  /** A signed 64-bit integer. Rounding changes no result, because all revisions and counts are below 2^48. */
+  /**
+   * Reads a signed 64-bit integer as a JavaScript number. Integers above 2^53 are rounded. That changes no result, because they
+   * are compared only with revisions and counts, which are all below 2^48.
+   */
   integer(): number {
     return integerArgument(this.text());
   }
@@ -59,7 +65,7 @@ export class Words {
     return String(int64(this.text()));
   }
 
-  /** A key that a command stores. */
+  /** Reads a key that the command will store. Throws if the key is empty or too long. */
   key(): ByteString {
     const key = this.#bound();
     if (key.length > KEY_BYTES_MAX) throw errors.keyTooLong(KEY_BYTES_MAX);
@@ -72,12 +78,12 @@ export class Words {
     return value;
   }
 
-  /** `key [END end]` */
+  /** Reads a key range of the form `key [END end]`. */
   range(): KeyRange {
     return rangeOf(shortBound(this.#bound()), this.takes("END") ? shortBound(this.text()) : "");
   }
 
-  /** The words behind their number. */
+  /** Reads a count, and returns a reader for that many following words. */
   counted(): Words {
     const count = this.integer();
     if (count < 1 || count > this.#end - this.#at) throw syntaxError();
@@ -95,5 +101,8 @@ export class Words {
   }
 }
 
-/** No stored key lies between a long bound and this part of it. */
+/**
+ * Truncates the start or end of a key range to one byte more than the longest allowed key. The range still contains the same
+ * keys, because no stored key can sort between the original bound and the truncated one.
+ */
 export const shortBound = (bound: ByteString): ByteString => copyOf(bound.slice(0, KEY_BYTES_MAX + 1));

@@ -13,7 +13,7 @@ import { keyWords } from "./commands.ts";
 import { type Context, type Handler, revisionOf, type ServerParts, withRequest } from "./handler.ts";
 
 const ROOT = "root";
-/** Such a user has only the keys of its roles. */
+/** The ACL rules of an ordinary etcd user. Such a user may run only etcd commands, and only on the keys of its roles. */
 const ETCD_RULES = ["-@all", "+@etcd", "resetkeys", "resetchannels", "clearselectors"];
 const ROOT_RULES = ["allcommands", "allkeys", "allchannels"];
 
@@ -30,18 +30,21 @@ export async function authenticate(server: ServerParts, call: Call): Promise<obj
   return { header: server.header(revisionOf(server, server.access.permissionsOf(name)?.user.tenant ?? 0)), token };
 }
 
-/** The response has a header, and the fields that the function returns. */
+/** Builds the handler of an Auth method. Its response has a header, and the fields that `handle` returns. */
 const method = <Request>(handle: (request: Request, context: Context) => Promise<object | undefined>): Handler =>
   withRequest(async (request: Request, context) => {
     const [fields, { caller, server }] = [await handle(request, context), context];
     return { header: server.header(revisionOf(server, caller.tenant)), ...fields };
   });
 
-/** For a method that runs one command. */
+/**
+ * Builds the handler for a method of etcd's Auth service that is implemented by a single Quorate command. `wordsOf` converts the
+ * request to the words of that command.
+ */
 const command = <Request>(wordsOf: (request: Request, context: Context) => Promise<Word[]> | Word[]): Handler =>
   method(async (request: Request, context) => void (await context.caller.run(await wordsOf(request, context))));
 
-/** Only administrators may read a user. Undefined if there is none. */
+/** Reads a user, or returns undefined if the user does not exist. Only administrators may read a user. */
 async function readUser({ caller }: Context, name: string): Promise<Reply | undefined> {
   const reply = await caller.run(["USER.GET", utf8(name)]);
   return reply.kind === "null" ? undefined : reply;
@@ -54,7 +57,10 @@ async function checkExists(context: Context, name: string): Promise<void> {
 const isRoot = ({ server }: Context, name: string): boolean =>
   server.access.permissionsOf(name)?.isAdministrator === true;
 
-/** As in etcd, the user `root` keeps its role while clients must sign in. */
+/**
+ * Throws if `name` is `root` and authentication is enabled. As in etcd, the user `root` must keep its role while clients have to
+ * sign in.
+ */
 function checkRootStays({ server }: Context, name: string): void {
   if (name === ROOT && server.access.anonymous === undefined) throw statusOf(errors.invalidAuthChange().reply);
 }

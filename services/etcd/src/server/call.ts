@@ -7,7 +7,10 @@ import type { Method } from "../wire/schema.ts";
 import { etcdError, Status } from "../wire/status.ts";
 import type { Client } from "./clients.ts";
 
-/** The items of a long list in a response. They are encoded in parts, outside of the heap. */
+/**
+ * A long list in the response to an etcd call, whose items are already encoded for sending. `field` names the list's field in the
+ * response, and `parts` are the encoded bytes, in buffers outside of the JavaScript heap.
+ */
 export interface EncodedList {
   readonly field: string;
   readonly parts: readonly Uint8Array[];
@@ -18,37 +21,56 @@ export interface ListSize {
   readonly bytes: number;
 }
 
-/** The bytes before the parts of a list, between two of them, and after them. */
+/**
+ * The bytes that surround the list of a large response, such as its keys, when that list is sent in several parts. `start` comes
+ * before the first part, `between` between two parts, and `end` after the last part.
+ */
 export type ListFrame = readonly [start: Uint8Array, between?: Uint8Array, end?: Uint8Array];
 
-/** What differs between gRPC and the gateway. */
+/** The transport of one call, with everything that differs between gRPC and the JSON gateway. */
 export interface Protocol {
   readonly format: "grpc" | "json";
   readonly input: Readable;
-  /** It closes when the client has the whole response, or is gone. */
+  /** The response stream. It closes when the client has the whole response, or has disconnected. */
   readonly output: Writable;
   readonly splitter: Splitter;
   readonly limits: RequestLimits;
-  /** Returns the request, and its size in the encoding of gRPC. Throws if the bytes are invalid. */
+  /** Decodes a request. Returns the request, and its size in the encoding of gRPC. Throws if the bytes are invalid. */
   decode(bytes: Buffer): readonly [request: unknown, bytes: number];
   encodeList(field: string, items: readonly object[]): Uint8Array;
-  /** Returns the bytes to write; undefined if the client is gone. Before the first ones, it writes the headers. */
+  /**
+   * Encodes a response, and returns the bytes to write, or undefined if the client has disconnected. Before the first response,
+   * it writes the headers. If `list` is given, the caller writes the items of that list field itself, and the result has the
+   * bytes that surround them.
+   */
   encode(message: object, list?: ListSize): ListFrame | undefined;
-  /** Writes the last bytes and the status. */
+  /**
+   * Ends the response to the call. `last` is the encoded final message, if there is one. `error` is the gRPC status to report, or
+   * undefined if the call has succeeded.
+   */
   finish(last: Uint8Array | undefined, error: Status | undefined): void;
 }
 
-/** Memory of an open call besides its stream and its messages. */
+/** The bytes that each open call counts against the memory limit for clients, in addition to its stream and its messages. */
 const CALL_BYTES = 4 * 1024;
 const MESSAGE_BYTES = 128;
-/** What the window of HTTP/2 and the buffer of the stream can hold while the call does not read. */
+/**
+ * The bytes that a call counts against the memory limit for clients while the server has paused reading its requests. It is as
+ * much as the HTTP/2 flow-control window and the stream's buffer can hold.
+ */
 const PAUSED_BYTES = 192 * 1024;
-/** Requests that may wait for the handler. */
+/** The number of requests that may wait for the handler before the input is paused. */
 const WAITING_MAX = 16;
-/** Above so many unsent bytes, a stream prepares no further response. */
+/**
+ * The number of unsent response bytes above which a streaming call waits for the client to read, before it produces another
+ * response.
+ */
 const CONGESTED_BYTES = 64 * 1024;
 
-/** etcd's limit, less some room for the header. */
+/**
+ * The maximum size of the list in one response, such as the keys of a range. It is etcd's size limit for a response, less some
+ * room for the header.
+ */
 const RESPONSE_BYTES_MAX = 2 ** 31 - 1024;
 const NO_LIST: EncodedList = { field: "", parts: [] };
 
@@ -62,25 +84,30 @@ function timeoutOf({ "grpc-timeout": text }: IncomingHttpHeaders): number {
 export class Call {
   readonly method: Method;
   readonly client: Client;
-  /** Without a quorum, the client wants an error instead of a delay. */
+  /**
+   * Whether the client has set etcd's `hasleader` metadata. If so, it wants an error instead of a delay when there is no quorum.
+   */
   readonly needsLeader: boolean;
   /** The monotonic time at which the client stops waiting. */
   readonly dueAt: number;
-  /** The call has its status, or the client is gone. */
+  /** Whether the call has ended, because the server has finished it with a gRPC status, or because the client has disconnected. */
   isOver = false;
   readonly #protocol: Protocol;
   readonly #waiting: Buffer[] = [];
   readonly #listeners: (() => void)[] = [];
   #hasAllInput = false;
   #isPaused = false;
-  /** Resolves the promise on which the handler waits. */
+  /** Wakes the method's handler while it waits for something to happen in this call, such as a new request or a drained output. */
   #wake: (() => void) | undefined;
   #onDrained: (() => void) | undefined;
   #heldBytes = 0;
   #unsentBytes = 0;
-  /** Of the request that the handler has got last. */
+  /** The bytes that the request that the handler received last counts against the memory limit for clients. */
   #requestBytes = 0;
-  /** The memory counts until the handler has ended, and the output has closed. */
+  /**
+   * How many of two things are still active in this call: the handler of the gRPC method, and the response stream. The call's
+   * memory counts against the limit for clients until both have ended.
+   */
   #holders = 2;
 
   constructor(method: Method, client: Client, protocol: Protocol, headers: IncomingHttpHeaders) {
@@ -117,7 +144,7 @@ export class Call {
     return this.#unsentBytes > CONGESTED_BYTES;
   }
 
-  /** Whether `next` has a request at once. */
+  /** Whether a received request waits to be taken by `next`. */
   get hasRequest(): boolean {
     return this.#waiting.length > 0;
   }
@@ -126,12 +153,15 @@ export class Call {
     return !this.isCongested && (this.hasRequest || this.#hasAllInput) && !this.isOver;
   }
 
-  /** Resolves when `next` has its result at once. */
+  /** Resolves when `next` can return without waiting. */
   async arrived(): Promise<void> {
     while (!this.#hasNext) await this.#changed();
   }
 
-  /** The next request; undefined after the last one. A client that does not read its responses must wait here. */
+  /**
+   * Returns the next request, or undefined after the last one. It waits while the client does not read its responses, which
+   * applies backpressure.
+   */
   async next<Request>(): Promise<Request | undefined> {
     while (!this.#hasNext) await this.#changed();
     const bytes = this.#waiting.shift();
@@ -144,7 +174,10 @@ export class Call {
     return request as Request;
   }
 
-  /** Resolves when the client has read most responses. */
+  /**
+   * Resolves when the call's unsent responses are small enough that the handler may produce another one. Rejects if the call ends
+   * first.
+   */
   async drained(): Promise<void> {
     while (this.isCongested || this.isOver) await this.#changed();
   }
@@ -174,7 +207,10 @@ export class Call {
     return this.#protocol.encodeList(field, items);
   }
 
-  /** Counts memory for the client, or releases it. The server may disconnect the client for it. */
+  /**
+   * Adds `bytes` to the memory that this call counts against the limit for clients, or subtracts them if `bytes` is negative. If
+   * the limit is exceeded, the server may disconnect the call's client.
+   */
   hold(bytes: number): void {
     if (this.#holders === 0) return;
     this.#heldBytes += bytes;
@@ -191,7 +227,10 @@ export class Call {
     for (const each of this.format === "json" ? [Buffer.concat(all)] : all) this.#write(each);
   }
 
-  /** Sends one response at the pace of the client. `produce` gives `write` the parts of its list, which have `bytes` together. */
+  /**
+   * Sends one large response, no faster than the client reads it. `message` is the response without its long list field, which
+   * `list.field` names. `produce` must pass the encoded items of that list to `write`, in parts whose total size is `list.bytes`.
+   */
   async sendLong(
     message: object,
     list: ListSize,
@@ -213,7 +252,10 @@ export class Call {
     this.#write(end);
   }
 
-  /** Ends the call, after a last response if there is one. Later calls have no effect. */
+  /**
+   * Ends the call with the status `error`, or with success if there is none. If `message` is given, it is sent first as the last
+   * response. Does nothing if the call has already ended.
+   */
   finish(error?: Status, message?: object): void {
     if (this.isOver) return;
     const last = message && this.#protocol.encode(message)?.[0];
@@ -222,7 +264,10 @@ export class Call {
     this.hold(last?.length ?? 0);
   }
 
-  /** The server calls it when the handler has ended. */
+  /**
+   * Notes that either the method's handler has ended or the response stream has closed. When both have happened, it releases the
+   * call's memory. The server calls it when the handler has ended.
+   */
   release(): void {
     if (--this.#holders > 0) return;
     this.client.hold(-this.#heldBytes);

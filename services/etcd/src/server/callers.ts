@@ -24,23 +24,29 @@ import { bufferOf, bytesOfText } from "../wire/messages.ts";
 import { etcdError, statusOf } from "../wire/status.ts";
 import type { Call } from "./call.ts";
 
-/** A text is a `ByteString`. */
+/** A word of a command. A string must be a `ByteString`. */
 export type Word = string | number | Uint8Array;
 
-/** `stale` reads the own state of the replica. `newest` does so only if a linearizable read is refused. */
+/**
+ * The consistency of a read. `stale` reads the replica's local state. `newest` first tries a linearizable read, and reads the
+ * local state if that is refused, for example without a quorum.
+ */
 export type Consistency = "linearizable" | "stale" | "newest";
 
 export interface Caller {
-  /** Empty in a cluster without users. */
+  /** The name of the caller's user. It is empty in a cluster without users. */
   readonly user: string;
   readonly signIn: SignIn;
-  /** The database of its tenant, or 0. */
+  /** The database of the caller's tenant, or 0 if the caller has no tenant. */
   readonly tenant: number;
-  /** Rejects with a `Status`. */
+  /** Runs a command as this caller, and returns its reply. Rejects with a `Status` if the command fails. */
   run(words: readonly Word[], consistency?: Consistency): Promise<Reply>;
 }
 
-/** What decides how long a refused command waits. */
+/**
+ * The properties of a gRPC call that decide how long the server keeps retrying a command that the replica has refused
+ * temporarily.
+ */
 type Waiter = Pick<Call, "client" | "dueAt" | "isOver" | "needsLeader">;
 
 interface Token {
@@ -51,7 +57,7 @@ interface Token {
   isExtending: boolean;
 }
 
-/** The time-out of a request in etcd, with its default settings. */
+/** The longest time for which a refused command is retried. It is the request timeout of etcd with its default settings. */
 const WAIT_MS = 7000;
 const USERS_UNKNOWN: Reply = { kind: "error", text: "LOADING this replica does not know its users yet" };
 const IDLE_CONNECTIONS_MAX = 256;
@@ -62,15 +68,18 @@ const bytesOfWord = (word: Word): Uint8Array => (typeof word === "object" ? buff
 const hashOf = (token: string): string => createHash("sha256").update(token).digest("hex");
 
 export class Callers {
-  /** The commands that were refused, and wait for their next attempt. */
+  /** The number of commands of etcd calls that the replica has refused temporarily, and that the server is still retrying. */
   waitingCount = 0;
   readonly #replica: RunningReplica;
   readonly #access: Access;
   readonly #logger: Logger;
   readonly #lacksQuorum: () => boolean;
-  /** The calls of a client do not wait for each other, so each command has a connection to itself. */
+  /**
+   * The pool of idle connections to the replica. Each running command has its own connection, because the calls of a client must
+   * not wait for each other.
+   */
   readonly #idle: Connection[] = [];
-  /** By the token. An entry is valid while the users do not change. */
+  /** The cache of validated auth tokens, keyed by the token's text. An entry is valid only as long as the users do not change. */
   readonly #tokens = new Map<string, Token>();
 
   constructor(replica: RunningReplica, access: Access, logger: Logger, lacksQuorum: () => boolean) {
@@ -80,14 +89,19 @@ export class Callers {
     this.#lacksQuorum = lacksQuorum;
   }
 
-  /** The user of the token, of the certificate, or of clients that need not sign in. Throws or rejects with a `Status`. */
+  /**
+   * Determines the user on whose behalf a call runs. It tries, in this order, the call's auth token, the client's TLS
+   * certificate, and the default user for clients that do not sign in. Throws or rejects with a gRPC `Status` if the call has no
+   * valid user.
+   */
   identify(call: Waiter, headers: IncomingHttpHeaders): Caller | Promise<Caller> {
     const [access, { client }] = [this.#access, call];
     if (access.open) return this.#callerOf(call, undefined);
     const users = (): Reply => (this.#replica.usersRevision === undefined ? USERS_UNKNOWN : OK);
     if (users() !== OK) return this.#patiently(call, users).then(() => this.identify(call, headers));
     const token = String(headers["token"] || headers.authorization || "").replace(/^Bearer /, "");
-    // An invalid token does not count as none: the user of a tenant would then write to the keys of the cluster.
+    // An invalid token must not be treated as a missing one, because the user of a tenant would then write to the keys of the
+    // cluster.
     if (token !== "") return this.#userOf(call, token).then((user) => this.#callerOf(call, (client.user = user)));
     const certificate = clientCertificate(client.socket);
     if (certificate?.kind === "valid" && access.acceptsCertificate(certificate.user))
@@ -96,7 +110,7 @@ export class Callers {
     throw etcdError(certificate?.kind === "valid" ? "denied" : "userEmpty");
   }
 
-  /** Returns a token. */
+  /** Checks a user's password, and returns a new auth token. */
   async signIn(call: Waiter, user: string, password: string): Promise<string> {
     // Another replica may have acknowledged the user or its password a moment ago.
     await this.read(call, ["USER.REVISION"]);
@@ -116,7 +130,7 @@ export class Callers {
     return token;
   }
 
-  /** A linearizable read with all permissions. */
+  /** Runs a read-only command as a linearizable read, without the permission checks of any user. */
   read(call: Waiter, words: readonly Word[]): Promise<Reply> {
     const replica = this.#replica;
     const attempt = (): Promise<Reply> =>
@@ -149,7 +163,11 @@ export class Callers {
     };
   }
 
-  /** Rejects with a `Status` for an error reply. `no leader` and `too many requests` mean that the command was not applied. */
+  /**
+   * Runs `attempt`, and retries it for a limited time while the replica refuses the command temporarily. If the last reply is an
+   * error, it rejects with the corresponding gRPC `Status`. Of these, etcd's errors `no leader` and `too many requests` tell the
+   * client that the command was not applied.
+   */
   async #patiently(call: Waiter, attempt: (isFirst: boolean) => Promise<Reply> | Reply): Promise<Reply> {
     let reply = await attempt(true);
     if (isPassingRefusal(reply)) {

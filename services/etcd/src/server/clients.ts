@@ -1,11 +1,12 @@
-// The connections of the server. At the limit of memory, the one that holds the most is closed. At the limit of connections, the one
-// that has been idle longest is. Clients that have not signed in have their own, smaller limit of memory, and are closed first.
+// The connections of the server. At the memory limit, the connection that holds the most memory is closed. At the connection
+// limit, the connection that has been idle longest is closed. Clients that have not signed in have their own, smaller memory
+// limit, and are closed first.
 import type { Socket } from "node:net";
 import { ClientMemory, type MemoryUser, printAddress } from "@quorate/server";
 
 export interface ClientLimits {
   readonly connectionsMax: number;
-  /** For the calls, watches and unread responses of all clients. */
+  /** The memory limit for the calls, watches and unread responses of all clients together. */
   readonly heldBytesMax: number;
 }
 
@@ -16,7 +17,7 @@ export class Client implements MemoryUser {
   readonly id: number;
   readonly address: string;
   readonly connectedAt: number = performance.now();
-  /** With TLS, the secure socket replaces the plain one. */
+  /** The client's socket. With TLS, the secure socket replaces the plain one. */
   socket: Socket;
   user: string | undefined;
   lastMethod = "";
@@ -35,7 +36,10 @@ export class Client implements MemoryUser {
     this.#onDisconnect = onDisconnect;
   }
 
-  /** Whether a call may use memory only to save time. */
+  /**
+   * Whether all clients together use less than the fraction `SPARE_SHARE` of their memory limit. If so, a call may hold memory
+   * that it does not strictly need, in order to run faster.
+   */
   get hasSpareMemory(): boolean {
     return this.#memory.fill < SPARE_SHARE;
   }
@@ -65,7 +69,7 @@ export class Client implements MemoryUser {
     this.hold(0);
   }
 
-  /** At the limit of memory. */
+  /** Disconnects the client because the memory limit is reached. */
   disconnect(): void {
     this.#onDisconnect();
     this.close();
@@ -84,7 +88,10 @@ export class Clients {
   readonly #strangers: ClientMemory;
   readonly #nextId: () => number;
   readonly #refused: (reason: string, client: string) => void;
-  /** By address, because a secure socket is another object than its connection. */
+  /**
+   * The connected clients, keyed by the addresses of their connection. The socket cannot be the key, because a TLS socket is a
+   * different object than its underlying connection.
+   */
   readonly #open = new Map<string, Client>();
 
   constructor(limits: ClientLimits, nextId: () => number, refused: (reason: string, client: string) => void) {
@@ -107,7 +114,7 @@ export class Clients {
     return this.#memory.bytes + this.#strangers.bytes;
   }
 
-  /** Closes the socket if there is no room for it. */
+  /** Registers a new connection, or closes it if the connection limit leaves no room. */
   add(socket: Socket): void {
     const address = addressOf(socket);
     if (socket.remotePort === undefined || (this.size >= this.#limits.connectionsMax && !this.#closeIdlest())) {
@@ -124,7 +131,10 @@ export class Clients {
     });
   }
 
-  /** The client has signed in, or need not. */
+  /**
+   * Moves a client's buffers to the regular memory limit for clients. Until then, they count against a smaller limit for clients
+   * that have not signed in. Call it when the client has signed in, or does not need to.
+   */
   admit(client: Client): void {
     client.moveTo(this.#memory);
   }
@@ -140,7 +150,7 @@ export class Clients {
       const isStranger = client.isIn(this.#strangers);
       if (isStranger || (client.calls === 0 && client.lastCallAt < (idlest?.[1].lastCallAt ?? Infinity)))
         idlest = entry;
-      // It is the oldest one.
+      // This is the oldest client that has not signed in.
       if (isStranger) break;
     }
     idlest?.[1].close();
@@ -151,5 +161,8 @@ export class Clients {
 const addressOf = ({ remoteAddress = "", remotePort = 0 }: Socket): string =>
   printAddress({ host: remoteAddress, port: remotePort });
 
-/** A client can use one port for connections to several addresses of this machine. */
+/**
+ * Returns the map key that identifies a TCP connection. Besides the client's address and port, it includes the local address,
+ * because a client can use the same port for connections to several addresses of this host.
+ */
 const nameOf = (socket: Socket): string => `${addressOf(socket)} ${socket.localAddress}`;

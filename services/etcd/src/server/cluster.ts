@@ -9,13 +9,16 @@ import { etcdError, Status } from "../wire/status.ts";
 import { type Context, checkNeed, type Handler, revisionOf, withRequest } from "./handler.ts";
 import { readInSlices } from "./slices.ts";
 
-/** The version of the API. Kubernetes chooses its features by it. */
+/** The version of etcd's API that the server reports. Kubernetes chooses its features by this version. */
 export const ETCD_VERSION = "3.7.0";
 
 const NOSPACE = 1;
 const ACTIVATE = 1;
 
-/** `etcdctl snapshot save` expects whole sectors, and then their SHA-256 hash. A backup ends with such a hash too. */
+/**
+ * The backup that the Snapshot method streams is padded to a multiple of this size, because `etcdctl snapshot save` expects whole
+ * sectors, followed by their SHA-256 hash. A Quorate backup ends with such a hash too.
+ */
 const SECTOR_BYTES = 512;
 const HASH_BYTES = 32;
 const BLOB_BYTES = 1024 * 1024;
@@ -46,7 +49,8 @@ async function status(_: unknown, { caller, server }: Context): Promise<object> 
     numberIn(fieldIn(reply, name)),
   );
   const [{ epoch, members }, { ready, why }] = [replica.status(), replica.ready()];
-  // Programs take a member without a leader for unhealthy. So the connected member with the lowest number stands for one.
+  // Programs consider a member without a leader unhealthy. So the connected member with the lowest number is reported as the
+  // leader.
   const leader = Math.min(...members.filter(({ up }) => up).map(({ number }) => number));
   const dbSize = keyBytes! + historyBytes!;
   return {
@@ -61,7 +65,10 @@ async function status(_: unknown, { caller, server }: Context): Promise<object> 
   };
 }
 
-/** An alarm ends by itself when its cause is gone. */
+/**
+ * Implements the Alarm method, which reports NOSPACE while the replica is out of space. The alarm clears by itself when its cause
+ * is gone.
+ */
 async function alarm({ action }: { readonly action: number }, context: Context): Promise<object> {
   const { memberId, replica } = context.server;
   if (action === ACTIVATE) throw new Status("UNIMPLEMENTED", "only replicas raise alarms; see quorate explain");
@@ -72,7 +79,11 @@ async function alarm({ action }: { readonly action: number }, context: Context):
   };
 }
 
-/** Covers the keys at a revision, and not their history, which replicas remove at the same commit but at different times. */
+/**
+ * Implements etcd's methods Hash and HashKV. The hash covers the keys as of one revision, but not their history. All replicas
+ * remove compacted history in the same commit, but they apply that commit at different times, so hashes of the history could
+ * differ.
+ */
 async function hash({ revision: wanted }: { readonly revision: Int64 }, context: Context): Promise<object> {
   const [digest, all] = [createHash("sha256"), bytesOfText(UNBOUNDED)];
   const range = { key: all, rangeEnd: all, limit: 0, revision: wanted, countOnly: false, keysOnly: false };

@@ -24,7 +24,7 @@ function addNumber(words: Word[], option: string, value: Int64): void {
   if (text !== "0") words.push(option, text);
 }
 
-/** The options that choose or order keys by more than their names. */
+/** Returns the options of `ETCD.RANGE` for a request that filters keys by revision, or sorts them other than by ascending name. */
 export function orderWords(request: RangeMessage): Word[] {
   const { sortOrder, sortTarget } = request;
   const isByKey = sortTarget === 0 && (sortOrder === 0 || sortOrder === 1);
@@ -59,7 +59,7 @@ export const deleteWords = (request: DeleteMessage): Word[] => [
   ...(request.prevKv ? ["PREVIOUS"] : []),
 ];
 
-/** Adds the clauses to `words`. */
+/** Appends the IF, THEN and ELSE clauses of a transaction to `words`, and returns `words`. */
 export function addTxnWords(words: Word[], { compare, failure, success }: TxnMessage, operationsMax: number): Word[] {
   if (Math.max(compare.length, success.length, failure.length) > operationsMax)
     throw statusOf(errors.tooManyOperations().reply);
@@ -95,7 +95,7 @@ function addOperation(
   else throw statusOf(errors.keyNotFound().reply);
 }
 
-/** Only the outermost response has the ids in its header. */
+/** A function that builds the header of a response. Only the outermost response has the cluster and member IDs in its header. */
 type Header = (revision: number) => object;
 
 const inner: Header = (revision) => ({ revision });

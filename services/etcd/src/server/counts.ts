@@ -2,16 +2,23 @@
 import type { ByteString } from "@quorate/machine";
 
 export interface KnownCount {
-  /** The count is that of the keys from this one on. */
+  /** The key at which the counted part of the range begins. `count` is the number of keys from there to the end of the range. */
   readonly from: ByteString;
   readonly count: number;
 }
 
 const RANGES_MAX = 256;
 
-/** The name of a range includes its revision, so a count never changes. */
+/**
+ * A cache of how many keys a range has from a given key to its end. Each page of a paginated list reports that number, and would
+ * otherwise have to read the whole rest of the range. The cache key includes the revision of the read, so an entry never becomes
+ * stale.
+ */
 export class Counts {
-  /** Least recently written first. */
+  /**
+   * The cached numbers of keys in ranges, keyed by a string that identifies the key range and the revision. The least recently
+   * written entry is first.
+   */
   readonly #known = new Map<string, KnownCount>();
 
   get(range: string): KnownCount | undefined {

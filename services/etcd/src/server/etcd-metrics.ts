@@ -5,14 +5,14 @@ import { type ServerParts, statusNumber } from "./handler.ts";
 
 export const METRICS_TYPE = "text/plain; version=0.0.4";
 
-/** The places are the codes. */
+/** The names of gRPC's status codes, indexed by code. */
 const CODE_NAMES =
   `OK Canceled Unknown InvalidArgument DeadlineExceeded NotFound AlreadyExists PermissionDenied ResourceExhausted
   FailedPrecondition Aborted OutOfRange Unimplemented Internal Unavailable DataLoss Unauthenticated`.split(/\s+/);
 const BIDIRECTIONAL = ["Watch", "LeaseKeepAlive"];
 
 export class EtcdMetrics {
-  /** The finished calls of each method, by their codes. */
+  /** The number of finished calls of each method, indexed by gRPC status code. */
   readonly #handled = new Map<Method, number[]>();
 
   count(method: Method, code: number): void {

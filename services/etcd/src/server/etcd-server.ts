@@ -1,7 +1,7 @@
 // The server for etcd's clients: gRPC and the JSON gateway on one port.
 //
-// It finds the user of a call before it decodes a request. The memory of all calls is bounded, and so is the time that watches take
-// in one turn of the event loop.
+// It finds the user of a call before it decodes a request. The memory of all calls is bounded, and so is the time that watches
+// take in one iteration of the event loop.
 import type { ServerHttp2Stream } from "node:http2";
 import {
   type ClientControls,
@@ -47,11 +47,11 @@ export interface EtcdSettings {
   readonly hosts?: readonly string[] | undefined;
   /** Addresses of the etcd servers of the other members, by name. */
   readonly others?: ReadonlyMap<string, Listen> | undefined;
-  /** Seconds between two notifications of progress. */
+  /** The interval between two progress notifications of an idle watch, in seconds. */
   readonly progress?: number | undefined;
-  /** The size of a request in bytes. */
+  /** The maximum size of a request, in bytes. */
   readonly request?: number | undefined;
-  /** Comparisons of a transaction, and operations of each of its branches. */
+  /** The maximum number of comparisons in a transaction, and of operations in each of its branches. */
   readonly operations?: number | undefined;
   readonly limits?: Partial<ClientLimits> | undefined;
 }
@@ -59,7 +59,7 @@ export interface EtcdSettings {
 export interface EtcdServerOptions extends Omit<ServerHost, "settings">, EtcdSettings {}
 
 const HANDLERS: Readonly<Record<string, Handler>> = { ...KV, Watch: watch, ...LEASES, ...CLUSTER, ...AUTH, ...LOCKS };
-/** These need no sign-in. */
+/** The handlers of the methods that need no sign-in. */
 const PUBLIC_HANDLERS: Readonly<Record<string, (server: ServerParts, call: Call) => Promise<object>>> = {
   Authenticate: authenticate,
   HealthCheck: checkHealth,
@@ -70,16 +70,22 @@ const BY_GATEWAY_PATH = new Map(
   [...METHODS.values()].flatMap((method) => method.gatewayPaths.map((path) => [path, method] as const)),
 );
 
-/** Most of the memory is in buffers outside of the heap. */
+/**
+ * The default limits on the number of connections, and on the memory that all clients together may hold. Most of that memory is
+ * in buffers outside of the JavaScript heap.
+ */
 const DEFAULT_LIMITS: ClientLimits = { connectionsMax: 16_384, heldBytesMax: Math.max(HELD_BYTES_MAX, 256 * 2 ** 20) };
 const WATCH_MS_PER_TURN = 4;
 const CHECK_MS = 1000;
-/** After so many checks without a quorum, calls that have asked for a leader end. Their clients then use another replica. */
+/**
+ * The number of consecutive checks, one per second, that must find no quorum before the server fails the calls that have set
+ * etcd's `hasleader` metadata. Their clients then switch to another replica.
+ */
 const CHECKS_WITHOUT_QUORUM = 3;
 const CLOSE_GRACE_MS = 2000;
 const REPORTED_WATCHES_MAX = 1000;
 
-/** Resolves when the server listens. Rejects with a `ServerError` if it cannot. */
+/** Starts the etcd server. Resolves when the server listens, and rejects with a `ServerError` if it cannot listen. */
 export async function startEtcdServer(options: EtcdServerOptions): Promise<ClientServer> {
   const server = new EtcdServer(options);
   await server.open(options);
@@ -99,7 +105,7 @@ class EtcdServer implements ClientServer {
   readonly #refused: (reason: string, client: string) => void;
   readonly #metrics = new EtcdMetrics();
   readonly #opening = new Opening();
-  /** The calls that can last. */
+  /** The open calls that can run for a long time: streams, Lock and Campaign. */
   readonly #lasting = new Set<Call>();
   readonly #stops: (() => void)[] = [];
   #openCalls = 0;
@@ -199,7 +205,10 @@ class EtcdServer implements ClientServer {
     this.#listener.renewCertificate(tls);
   }
 
-  /** Returns the timer that ends the remaining connections. */
+  /**
+   * Ends the long-running calls, and asks the current clients to make their next calls on a new connection. Returns the timer
+   * that closes these clients' remaining connections after a grace period.
+   */
   dismiss(): NodeJS.Timeout {
     const clients = this.#clients.all;
     for (const call of this.#lasting) call.finish(etcdError("stopped"));
@@ -250,7 +259,13 @@ class EtcdServer implements ClientServer {
     else void this.#serve(request, method, new Gateway(exchange, method, this.#requestLimits));
   }
 
-  /** The check of the host name keeps web pages from using the access of their browser's machine. They send an `Origin` with a POST. */
+  /**
+   * Whether a request of the JSON gateway may have any name in its Host header. The server otherwise checks that name, so that a
+   * web page cannot use the network access of the browser's machine.
+   *
+   * The check is skipped if all clients must sign in, or if this client has a valid TLS certificate. It is never skipped for a
+   * request with an `Origin` header, which browsers add to every POST of a web page.
+   */
   #mayUseAnyHost({ client, headers }: Request): boolean {
     const { access, replica } = this.#parts;
     const needsSignIn = replica.usersRevision !== undefined && access.anonymous === undefined;
@@ -284,7 +299,8 @@ class EtcdServer implements ClientServer {
       if (isLasting && this.#closing !== undefined) throw etcdError("stopped");
       if (call.needsLeader && this.#lacksQuorum) throw etcdError("noQuorum");
       if (server.access.open || server.access.anonymous !== undefined) this.#clients.admit(client);
-      // A client can delay its request until its token has ended, or its user has another password.
+      // Wait for the request before identifying the user, because a client can delay its request until its token has expired or
+      // its user has another password.
       await call.arrived();
       if (name in PUBLIC_HANDLERS) call.finish(undefined, await PUBLIC_HANDLERS[name]!(server, call));
       else {
@@ -370,7 +386,10 @@ class EtcdServer implements ClientServer {
   }
 }
 
-/** The ids have 48 bits, so they are exact as numbers. The term never decreases, because epochs do not. */
+/**
+ * Returns the functions that build the headers of etcd responses and the member IDs that etcd clients see. The IDs have 48 bits,
+ * so JavaScript numbers hold them exactly. The Raft term in a header is the epoch plus 1, so it never decreases.
+ */
 function idsOf(replica: ServerParts["replica"]): Pick<ServerParts, "header" | "memberId"> {
   const hash = Buffer.from(replica.genesisHash);
   const clusterId = hash.readUIntBE(0, 6) || 1;

@@ -88,11 +88,17 @@ export class Gateway implements Protocol {
   }
 }
 
-/** The last quote is optional, because a search that fails at the end would begin again at each escaped quote. */
+/**
+ * Matches a string or a number in JSON text. The closing quote is optional, so that an unterminated string matches too. Otherwise
+ * the search would fail at the end of the text and start again at each escaped quote, which would take quadratic time.
+ */
 const STRING_OR_NUMBER = /"[^"\\]*(?:\\.[^"\\]*)*"?|[-\d][\d.eE+-]*/gs;
 const LONG_INTEGER = /^-?[1-9]\d{15,}$/;
 
-/** `JSON.parse` rounds integers above 2^53, such as the ids of leases. As strings, they stay exact. */
+/**
+ * Parses JSON, and returns long integers as strings so that they stay exact. `JSON.parse` would round integers above 2^53, such
+ * as lease IDs.
+ */
 function parseExactly(text: string) {
   const quoted = (token: string): string => (LONG_INTEGER.test(token) ? `"${token}"` : token);
   return JSON.parse(/\d{16}/.test(text) ? text.replace(STRING_OR_NUMBER, quoted) : text);
@@ -101,7 +107,10 @@ function parseExactly(text: string) {
 const COMMA = Buffer.from(",");
 const [QUOTE, BACKSLASH, OPEN, CLOSE, SPACE, LIST] = Buffer.from('"\\{} [');
 
-/** Finds the end of each object by its braces. `JSON.parse` checks the rest. A body without an object counts as `{}`. */
+/**
+ * A splitter that divides a request body into JSON objects by matching their braces. `JSON.parse` checks the rest. A body without
+ * an object counts as `{}`.
+ */
 class ObjectSplitter implements Splitter {
   readonly #limits: RequestLimits;
   readonly #rest = new Collector();

@@ -7,7 +7,10 @@ import type { Method } from "../wire/schema.ts";
 import type { Status } from "../wire/status.ts";
 import type { ListFrame, ListSize, Protocol } from "./call.ts";
 
-/** As in etcd, a message may be somewhat larger than a request, and then gets the error that clients know. */
+/**
+ * The amount by which a gRPC message may exceed the request size limit. As in etcd, such a message is still read, and then gets
+ * the "request is too large" error that clients know.
+ */
 const EXCESS_BYTES = 512 * 1024;
 
 const HEADERS = { ":status": 200, "content-type": "application/grpc" };
@@ -21,7 +24,7 @@ const trailersOf = ({ code, message }: Status) => ({
 
 const isGone = ({ closed, destroyed }: ServerHttp2Stream): boolean => closed || destroyed;
 
-/** Answers a stream that has no response yet. */
+/** Sends an error status on a stream that has no response yet, and closes the stream. */
 export function refuseStream(stream: ServerHttp2Stream, error: Status): void {
   if (isGone(stream)) return;
   stream.respond({ ...HEADERS, ...trailersOf(error) }, { endStream: true });
@@ -47,7 +50,11 @@ export class Grpc implements Protocol {
     return [decodeRequest(this.#method.request, bytes, this.limits), bytes.length];
   }
 
-  /** Two messages in a row are one message with the items of both. */
+  /**
+   * Encodes some items of the repeated field `field` as a response message that has only this field. The results can be
+   * concatenated to build a long response, because protobuf decodes two concatenated messages as one message with the items of
+   * both.
+   */
   encodeList(field: string, items: readonly object[]): Uint8Array {
     return this.#method.response.encode({ [field]: items }).finish();
   }

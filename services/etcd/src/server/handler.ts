@@ -1,4 +1,4 @@
-// What the handlers of methods get.
+// The types and helpers that the handlers of etcd's methods share.
 
 import { CommandError, locatedWords, type Reply } from "@quorate/machine";
 import type { Access, MemberUrls, RunningReplica } from "@quorate/server";
@@ -17,11 +17,14 @@ export interface ServerParts {
   readonly watches: Watches;
   readonly counts: Counts;
   readonly urls: MemberUrls;
-  /** The size to which a store of `bytes` can grow on this disk; undefined while that is not known. */
+  /**
+   * Returns the size to which an etcd key store that now has `bytes` can grow, given the free space on this replica's disk.
+   * Returns undefined while the free space is not known.
+   */
   quotaOf(bytes: number): number | undefined;
-  /** The id that clients see for a member. */
+  /** Returns the member ID that etcd clients see for the member with this number. */
   memberId(number: number): number;
-  /** The header of a response. */
+  /** Builds the header of an etcd response, with the cluster ID, the member ID, the Raft term and the given revision. */
   header(revision: number): object;
 }
 
@@ -31,10 +34,13 @@ export interface Context {
   readonly caller: Caller;
 }
 
-/** Returns the last response, if it has not sent all itself. Throws a `Status`. */
+/**
+ * The implementation of an etcd method. It returns the last response, or undefined if it has sent all responses itself. It throws
+ * a `Status` on failure.
+ */
 export type Handler = (context: Context) => Promise<object | undefined>;
 
-/** For a method with one request. */
+/** Builds the handler of a method that takes a single request. */
 export const withRequest =
   <Request>(handle: (request: Request, context: Context) => Promise<object | undefined>): Handler =>
   async (context) => {
@@ -43,12 +49,15 @@ export const withRequest =
     return await handle(request, context);
   };
 
-/** Throws a `Status` unless the caller has the access that its method needs. */
+/** Throws a gRPC `Status` unless the caller's user has the level of access that the called etcd method requires. */
 export function checkNeed({ call, caller, server: { access } }: Context): void {
   if (access.refusalFor(call.method.need, caller.user) !== undefined) throw etcdError("denied");
 }
 
-/** Counts a call that can last as a connection of its tenant, and ends it when its user loses a secret or a permission. */
+/**
+ * Registers a long-running call, such as a watch stream, with access control. The call counts against the connection quota of its
+ * user's tenant, and is ended if its user loses a secret or a permission.
+ */
 export function keepSignedIn({ call, caller, server: { access } }: Context): void {
   try {
     call.onOver(access.connect(caller.user));
@@ -68,7 +77,10 @@ export const messageOf = (found: KeyValue): { readonly key: Buffer; readonly [fi
   lease: found.lease === "0" ? 0 : found.lease,
 });
 
-/** Reads the own state of the replica in the database of a tenant, or 0. Undefined if the replica cannot do that now. */
+/**
+ * Runs a read on the replica's local state, in the database of `tenant` (0 for none). Returns undefined if the replica cannot do
+ * that now.
+ */
 export function readStale(
   replica: RunningReplica,
   words: readonly string[],
@@ -79,12 +91,12 @@ export function readStale(
   return outcome.kind === "reply" ? outcome.reply : undefined;
 }
 
-/** A number of ETCD.STATUS, as this replica knows it. */
+/** Returns a numeric field of ETCD.STATUS from the local state of this replica. */
 export function statusNumber(replica: RunningReplica, tenant: number, field: string): number {
   const reply = readStale(replica, ["ETCD.STATUS"], "", tenant);
   return numberIn(reply && fieldIn(reply, field));
 }
 
-/** For the header of a response that reads no key. */
+/** Returns the current revision of a tenant's store on this replica, for the header of a response that reads no key. */
 export const revisionOf = ({ replica }: ServerParts, tenant: number): number =>
   statusNumber(replica, tenant, "revision");

@@ -8,9 +8,12 @@ import { type Context, type Handler, withRequest } from "./handler.ts";
 import { range, rangeStream } from "./ranges.ts";
 import { readInSlices } from "./slices.ts";
 
-/** While a call waits for the steps of a compaction or a deletion. */
+/** The polling interval of a call that waits for a compaction or a large deletion to finish. */
 const POLL_MS = 100;
-/** Memory of a word of a transaction besides its bytes, with its share of the decoded request. */
+/**
+ * The memory overhead of each word of the command into which the server converts an etcd transaction. These bytes count against
+ * the memory limit for clients, in addition to the word's text. They also cover the corresponding part of the decoded request.
+ */
 const WORD_BYTES = 256;
 
 async function deleteRange(request: DeleteMessage, context: Context): Promise<object> {
@@ -23,8 +26,12 @@ async function deleteRange(request: DeleteMessage, context: Context): Promise<ob
 }
 
 /**
- * A large deletion has removed the keys that its range had in the revision before. To count them is much faster than to write their
- * events. That read fails if the user may only write, or after a compaction; then the number comes from the last step of the deletion.
+ * Returns the number of keys that a large deletion has removed. The deletion cannot report that number at once, because later
+ * commits write its delete events.
+ *
+ * The function first tries the fast way: it counts the keys that the range had in the revision before the deletion. That read
+ * fails if the user has no read permission, or if the revision was compacted. The function then waits until all delete events are
+ * written, and asks the state machine for their number.
  */
 async function countDeleted({ key, rangeEnd }: DeleteMessage, revision: number, context: Context): Promise<number> {
   const { call, caller } = context;

@@ -9,7 +9,7 @@ interface LeaseId {
 
 const RENEWALS_MAX = 256;
 
-/** The requests that have arrived together share one command. */
+/** Implements LeaseKeepAlive. Requests that have arrived together are renewed by one command. */
 async function keepAlive({ call, caller, server }: Context): Promise<undefined> {
   for (let request = await call.next<LeaseId>(); request !== undefined; request = await call.next<LeaseId>()) {
     const ids = [request.ID.toString()];

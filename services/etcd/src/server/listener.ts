@@ -20,7 +20,7 @@ import type { HttpExchange } from "./gateway.ts";
 export interface Request {
   readonly client: Client;
   readonly method: string;
-  /** Without the query. */
+  /** The path of the request, without the query. */
   readonly path: string;
   readonly query: string;
   readonly headers: IncomingHttpHeaders;
@@ -39,14 +39,15 @@ const ALPN = { ALPNProtocols: ["h2", "http/1.1"] };
 const HANDSHAKE_MS = 10_000;
 const KEEP_ALIVE_MS = 30_000;
 const HEADERS_BYTES_MAX = 16 * 1024;
-/** Memory of an open stream besides its headers. */
+/** The bytes that each open HTTP/2 stream counts against the memory limit for clients, in addition to its headers. */
 const STREAM_BYTES = 4 * 1024;
 const JSON_TYPE = "application/json";
 
 const HTTP2_OPTIONS = {
-  // One connection of Go's client can carry thousands of watches. The limit of memory for all clients bounds them.
+  // One connection of Go's client can carry thousands of watches. The memory limit for all clients bounds them.
   settings: { maxConcurrentStreams: 32_768, maxHeaderListSize: HEADERS_BYTES_MAX },
-  // In megabytes. It includes unsent responses, and Node.js would refuse other calls of the client beside a large one.
+  // The unit is megabytes. The limit includes unsent responses, so with a lower one Node.js would refuse the client's other calls
+  // during a large response.
   maxSessionMemory: 1024,
   maxHeaderListPairs: 64,
 };
@@ -65,9 +66,15 @@ export class Listener {
   readonly #http1 = createHttp1Server({ maxHeaderSize: HEADERS_BYTES_MAX, keepAliveTimeout: 0 });
   readonly #http2 = createHttp2Server(HTTP2_OPTIONS);
   readonly #sessions = new Set<Http2Session>();
-  /** The clients of HTTP/2 that wait for the end of the opening, with their time-outs. */
+  /**
+   * The HTTP/2 clients whose handshake is held back until the replica is ready for the first time. Each has a timer that closes
+   * its connection if that takes too long.
+   */
   readonly #early = new Map<Client, NodeJS.Timeout>();
-  /** The client of the socket that `#http2` is taking. */
+  /**
+   * The client whose socket is currently being passed to the HTTP/2 server. That server emits its `session` event during this
+   * call, and the event's handler reads this field to learn which client the session belongs to.
+   */
   #entering: Client | undefined;
 
   constructor(options: ListenerOptions) {
@@ -98,7 +105,7 @@ export class Listener {
     });
   }
 
-  /** Resolves with the port. */
+  /** Starts to listen, and resolves with the bound address and port. */
   async open(listen: Listen, onError: (error: Error) => void): Promise<AddressInfo> {
     await listenAt(listen, this.#server, "etcd");
     return this.#server.on("error", onError).address() as AddressInfo;
@@ -108,12 +115,14 @@ export class Listener {
     showCertificate(this.#server, {}, tls);
   }
 
-  /** Tells the clients of HTTP/2 to begin their next calls elsewhere. */
+  /**
+   * Closes all HTTP/2 sessions gracefully. Running calls may finish, but the clients must begin new calls on another connection.
+   */
   dismiss(): void {
     for (const session of this.#sessions) session.close();
   }
 
-  /** Resolves when the last connection has ended. */
+  /** Stops listening, and resolves when the last connection has closed. */
   close(): Promise<void> {
     return new Promise((resolve) => this.#server.close(() => resolve()));
   }

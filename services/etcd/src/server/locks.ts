@@ -21,7 +21,7 @@ interface Proclamation {
   readonly value: Uint8Array;
 }
 
-/** For a contender without a lease, as in etcd. */
+/** The time to live, in seconds, of the lease that is created for a lock or election contender without one, as in etcd. */
 const DEFAULT_TTL = 60;
 
 function contendersOf(name: Uint8Array): KeyRange & { readonly to: ByteString } {
@@ -41,7 +41,10 @@ async function findFirst({ caller }: Context, name: Uint8Array, ...order: readon
   return firstIn(await caller.run(["ETCD.RANGE", from, "END", to, "LIMIT", 1, "SORT", "CREATE", ...order]));
 }
 
-/** The events of the next revisions from `start` on that have some; undefined if the history no longer has them. */
+/**
+ * Waits for the next events of a range from revision `start` on, and returns them. Returns undefined if the history no longer has
+ * them.
+ */
 async function nextEvents(context: Context, range: KeyRange, start: number): Promise<WatchEvent[] | undefined> {
   const { call, caller, server } = context;
   const opening = await caller.run(openingWords(range, start), "stale");
@@ -67,7 +70,11 @@ async function nextEvents(context: Context, range: KeyRange, start: number): Pro
   return await call.unlessOver(arrived).finally(() => close());
 }
 
-/** Resolves when the contender is first. A contender that does not get there removes its key. */
+/**
+ * Acquires an etcd lock, or the leadership of an election, for a client. It writes the client's key under the name of the lock or
+ * election, and resolves when that key is the oldest one there. If the call fails before then, it removes the key that it has
+ * created.
+ */
 async function contend({ lease: given, name, value }: Contender, context: Context, setsValue: boolean) {
   const { call, caller } = context;
   const granted = given.toString() === NO_LEASE ? itemsIn(await caller.run(["ETCD.GRANT", DEFAULT_TTL]))[1] : undefined;
@@ -96,7 +103,10 @@ async function contend({ lease: given, name, value }: Contender, context: Contex
   }
 }
 
-/** Runs the operation if the key is still that of the leader. */
+/**
+ * Runs an operation on behalf of the leader of an etcd election. A transaction runs it only if the leader's key still exists with
+ * the same creation revision, which means that the client still leads. Returns the revision, and whether that was the case.
+ */
 async function asLeader({ leader }: Proclamation, { caller }: Context, operation: (key: Uint8Array) => Word[]) {
   if (leader === null) throw new Status("UNKNOWN", '"leader" field must be provided');
   const isOwn = clause("IF", leader.key, "CREATE", "=", leader.rev.toString());
@@ -106,7 +116,7 @@ async function asLeader({ leader }: Proclamation, { caller }: Context, operation
   return { revision: numberIn(revision), isLeader: numberIn(holds) === 1 };
 }
 
-/** Sends each leader, and each value that it proclaims. */
+/** Implements Observe: streams each leader of an election, and each value that the leader proclaims. */
 async function observe({ name }: Contender, context: Context): Promise<never> {
   const { call, server } = context;
   const send = async (revision: number, leader: KeyValue): Promise<void> => {

@@ -1,4 +1,4 @@
-// What orchestrators and load balancers ask. The answers contain no data, so they need no sign-in.
+// The health probes for orchestrators and load balancers. The answers contain no data, so they need no sign-in.
 import type { RunningReplica } from "@quorate/server";
 import { Status } from "../wire/status.ts";
 import type { Call } from "./call.ts";
@@ -6,7 +6,7 @@ import { ETCD_VERSION } from "./cluster.ts";
 
 const [SERVING, SERVICE_UNKNOWN] = [1, 3];
 
-/** Undefined if the path is no probe. */
+/** Answers a health or version probe with an HTTP status and a body. Returns undefined if the path is not a probe. */
 export function probe(
   replica: RunningReplica,
   path: string,
@@ -21,7 +21,10 @@ export function probe(
   return [ready ? 200 : 503, { health: String(ready), reason: ready ? "" : why }];
 }
 
-/** As in etcd, only the empty name is a service, and it is healthy while the server takes calls, even without a quorum. */
+/**
+ * Reads a gRPC health request, which names a service, and returns the status of that service. As in etcd, the only known service
+ * name is the empty string. That service is healthy as long as the server takes calls, even without a quorum.
+ */
 async function healthOf(call: Call): Promise<number> {
   const { service = "" } = (await call.next<{ readonly service: string }>()) ?? {};
   return service === "" ? SERVING : SERVICE_UNKNOWN;

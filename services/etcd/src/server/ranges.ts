@@ -9,14 +9,24 @@ import { keyValuesIn, orderWords } from "./commands.ts";
 import { type Context, messageOf } from "./handler.ts";
 import { isCompacted, readInSlices, type SlicedRange } from "./slices.ts";
 
-/** A long read of the newest revision begins again if a compaction passes it. */
+/**
+ * The maximum number of attempts of a range read. A large range is read in several parts, all at the revision at which the read
+ * began. If a compaction discards that revision meanwhile, a request for the newest revision starts again.
+ */
 const READ_ATTEMPTS = 3;
-/** Memory of a key of a sorted range besides its bytes. It is on the heap, so it counts several times. */
+/**
+ * The bytes that each key of a sorted range read counts against the memory limit for clients, in addition to its name and value.
+ * The number is several times the real overhead, because this memory is on the JavaScript heap, unlike the buffers that the limit
+ * mostly counts.
+ */
 const SORTED_BYTES = 1024;
 const PART_BYTES = 512 * 1024;
 const field = "kvs";
 
-/** etcd first reports the errors of any range. */
+/**
+ * Validates a range request, and returns its sort and filter options as words of `ETCD.RANGE`. As in etcd, an empty key or an
+ * invalid sort option is reported before any other error.
+ */
 function checkedOrder(request: RangeMessage): ReturnType<typeof orderWords> {
   const order = orderWords(request);
   if (request.key.length === 0) throw statusOf(errors.emptyKey().reply);
@@ -24,18 +34,31 @@ function checkedOrder(request: RangeMessage): ReturnType<typeof orderWords> {
   return order;
 }
 
-/** The slices that a first pass has read. */
+/**
+ * The result of the first pass over the keys of a range read. That pass determines the size of the response, and keeps as many
+ * encoded keys as memory allows.
+ */
 interface List {
   readonly response: object;
-  /** The encoded keys that fit into spare memory. Empty if `response` has the keys. */
+  /**
+   * The encoded keys of the response that are kept in memory. A large range is read once to compute the size of the response, and
+   * the keys that are not kept here are read again while it is sent. The list is empty if the range was so small that `response`
+   * itself contains the keys.
+   */
   readonly parts: Uint8Array[];
-  /** Of all encoded keys. */
+  /** The total size of the encoded keys of the response, including the keys that were not kept in memory and must be read again. */
   readonly bytes: number;
-  /** The other keys. */
+  /**
+   * The part of the requested range whose keys did not fit into the server's memory. The server must read these keys again while
+   * it sends the response. Undefined if it has kept all keys in memory.
+   */
   readonly rest: SlicedRange | undefined;
 }
 
-/** Counts memory for one attempt of a call, or releases it. */
+/**
+ * A function that adds `bytes` to the memory that one attempt of a range read counts against the limit for clients, or subtracts
+ * them if `bytes` is negative.
+ */
 type Hold = (bytes: number) => void;
 
 export async function range(request: RangeMessage, context: Context): Promise<object | undefined> {
@@ -69,7 +92,11 @@ async function despiteCompactions(request: RangeMessage, context: Context, read:
   }
 }
 
-/** A message of gRPC begins with its length. So the keys that do not fit into spare memory are read twice. */
+/**
+ * Makes the first pass over a range in key order, which encodes all keys to learn the size of the response. That size must be
+ * known before anything is sent, because a gRPC message begins with its length. The function keeps the encoded keys as long as
+ * memory is plentiful. The caller reads the remaining keys a second time while it sends the response.
+ */
 async function readByKey(request: RangeMessage, context: Context, hold: Hold): Promise<List> {
   const { call, server } = context;
   const parts: Uint8Array[] = [];
@@ -93,7 +120,10 @@ async function readByKey(request: RangeMessage, context: Context, hold: Hold): P
   return { response: { header: server.header(revision), kvs, more, count }, parts, bytes, rest };
 }
 
-/** A decoded message has its defaults in its prototype. */
+/**
+ * Copies the range fields of a decoded request into a plain object. Spreading the request would lose its default values, which
+ * are in its prototype.
+ */
 function sliced({ countOnly, key, keysOnly, limit, rangeEnd, revision, serializable }: RangeMessage): SlicedRange {
   return { countOnly, key, keysOnly, limit, rangeEnd, revision, serializable };
 }
@@ -104,7 +134,11 @@ interface Sorted {
   readonly bytes: number;
 }
 
-/** Each slice gives its first `limit` keys, and the server keeps the first of those. Equal keys keep their order. */
+/**
+ * Reads a range with a sort order or revision filters. The range is read in several parts. From each part, the state machine
+ * returns the first `limit` keys in that order, and the server keeps the first `limit` of all those. Keys with equal sort fields
+ * keep their order.
+ */
 async function readSorted(request: RangeMessage, context: Context, hold: Hold): Promise<List> {
   const { server } = context;
   const [target, order] = [SORT_TARGETS[request.sortTarget]!, SORT_ORDERS[request.sortOrder]];
@@ -140,7 +174,7 @@ async function readSorted(request: RangeMessage, context: Context, hold: Hold): 
   return await listOf(response, kept, context, hold);
 }
 
-/** Empties `kept`. */
+/** Encodes the sorted keys in `kept` as the buffers that make up the key list of a range response. It empties `kept`. */
 async function listOf(response: object, kept: Sorted[], { call }: Context, hold: Hold): Promise<List> {
   const parts: Uint8Array[] = [];
   let bytes = 0;
@@ -161,7 +195,10 @@ async function listOf(response: object, kept: Sorted[], { call }: Context, hold:
   return { response, parts, bytes, rest: undefined };
 }
 
-/** The last response has the header and the count. */
+/**
+ * Implements RangeStream, which sends the keys of a range in a series of responses. The last response has the header and the
+ * count.
+ */
 export async function rangeStream(request: RangeMessage, context: Context): Promise<object> {
   const { call, server } = context;
   const [option] = checkedOrder(request);

@@ -13,7 +13,10 @@ export type SlicedRange = Pick<
   RangeMessage,
   "countOnly" | "key" | "keysOnly" | "limit" | "rangeEnd" | "revision" | "serializable"
 > & {
-  /** With these options of `ETCD.RANGE`, the limit applies to each slice. */
+  /**
+   * The sort and filter options for `ETCD.RANGE`. A large range is read with several such commands. If these options are given,
+   * the request's `limit` on the number of keys applies to each command separately, instead of to the whole range.
+   */
   readonly order?: readonly Word[];
 };
 
@@ -32,7 +35,10 @@ interface Slice {
   readonly next: ByteString | undefined;
 }
 
-/** Gives `take` the keys of each slice that has some, as a reply. */
+/**
+ * Reads a range with a series of short `ETCD.RANGE` commands, all at the same revision, so that the replica can do other work in
+ * between. It calls `take` with the list of keys from each command that has returned any.
+ */
 export async function readInSlices(
   request: SlicedRange,
   context: Context,
@@ -41,7 +47,8 @@ export async function readInSlices(
   const { countOnly, key, keysOnly, order, rangeEnd, serializable } = request;
   const [limit, wanted] = [numberOf(request.limit), numberOf(request.revision)];
   let left = countOnly ? 0 : limit > 0 ? Math.min(limit, Number.MAX_SAFE_INTEGER) : Infinity;
-  // No limit counts the memory of a slice. So its keys must not outlast this function, while the call waits for its next turn.
+  // No limit counts the memory of a slice. So its keys must not outlive this function, because the call then waits for the next
+  // iteration of the event loop.
   const read = async (from: Word, revision: Word, consistency: Consistency): Promise<Omit<Slice, "keyValues">> => {
     const options = left === 0 ? ["COUNTONLY"] : left === Infinity ? [] : ["LIMIT", left];
     if (keysOnly) options.push("KEYSONLY");
@@ -91,7 +98,10 @@ async function nextTurn({ call }: Context): Promise<void> {
   if (call.isOver) throw etcdError("canceled");
 }
 
-/** After the first page of a list, only the keys between two pages need counting. */
+/**
+ * Counts the keys from `from` to the end of a range, at a revision. It caches the result. When a client pages through a long
+ * list, each later call then counts only the keys since the previous page, and subtracts them from the cached number.
+ */
 async function countRest(context: Context, from: ByteString, end: ByteString, revision: number): Promise<number> {
   const { caller, server } = context;
   const name = JSON.stringify([caller.tenant, caller.user, revision, end]);

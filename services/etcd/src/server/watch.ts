@@ -9,15 +9,18 @@ import { CODES, Status, statusOf } from "../wire/status.ts";
 import type { Client } from "./clients.ts";
 import { type Context, messageOf } from "./handler.ts";
 
-/** The id in responses that concern no single watch. */
+/** The watch ID in those responses of a Watch stream that concern no single watch. */
 const NO_WATCH = -1;
 const [NOPUT, NODELETE] = [0, 1];
 const DELETE = 1;
-/** Memory of a watch besides its keys. */
+/** The bytes that each open watch counts against the memory limit for clients, in addition to the bounds of its key range. */
 const WATCH_BYTES = 1024;
 const REPEAT_MS = 250;
 
-/** Go's clients compare the reason with the text of an error of gRPC. */
+/**
+ * The names of the gRPC codes that appear in the cancel reason of a watch. Go's clients compare that reason with the text of a
+ * gRPC error.
+ */
 const REASONS: ReadonlyMap<number, string> = new Map([
   [CODES.DENIED, "PermissionDenied"],
   [CODES.UNAUTHENTICATED, "Unauthenticated"],
@@ -41,11 +44,14 @@ export class ClientStream implements Sink<Uint8Array> {
   readonly client: Client;
   readonly #context: Context;
   readonly #stream: WatchStream;
-  /** By the id of a watch. */
+  /**
+   * The open watches of this stream, keyed by their ID. Each has the bytes that it counts against the memory limit for clients,
+   * and whether its client accepts responses that are split into fragments.
+   */
   readonly #open = new Map<string, { readonly bytes: number; readonly takesFragments: boolean }>();
   #pages: Uint8Array[] = [];
   #nextId = 0;
-  /** The highest revision that a response has named. */
+  /** The highest revision in the header of any response that this stream has sent. */
   #revision = 0;
 
   constructor(context: Context) {
@@ -84,7 +90,11 @@ export class ClientStream implements Sink<Uint8Array> {
     this.#context.call.hold(page.length);
   }
 
-  /** Go's client forgets the fragments that it has if any other response comes between them. So they are sent together. */
+  /**
+   * Sends the events that `add` has buffered to the client, as events of the watch `id`. If the client accepts a response in
+   * fragments, each buffered page of events is sent as one fragment. All fragments are sent without a pause, because etcd's Go
+   * client drops the fragments that it has received if any other response comes between them.
+   */
   send(id: string, revision: number): void {
     const pages = this.#pages;
     if (pages.length === 0) return;
@@ -130,7 +140,11 @@ export class ClientStream implements Sink<Uint8Array> {
     this.#stream.add(id, { range, start, wantsPrevious, wantsProgress, ...omitted }, opening);
   }
 
-  /** An error must not end the stream, because Go's client would then close its other watches for good. */
+  /**
+   * Runs the initial read of a new watch, which checks the user's permission and returns the current revision. It retries
+   * temporary errors. Other errors are returned instead of thrown, because throwing would end the gRPC stream, and etcd's Go
+   * client would then close its other watches on that stream permanently.
+   */
   async #readOpening(range: KeyRange, start: number): Promise<Reply | Status> {
     const { call, caller } = this.#context;
     for (;;) {

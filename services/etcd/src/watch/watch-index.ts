@@ -1,8 +1,11 @@
-// Finds the watches that some changes may concern, without a look at the others.
+// Finds the watches that some changes may concern, without examining the other watches.
 import { ByteMap, type ByteString } from "@quorate/machine";
 import { type KeyRange, prefixOf } from "../module/key-range.ts";
 
-/** The changes below one prefix. */
+/**
+ * A summary of the changes of the keys with one prefix: the revisions of the first and the last change, and the lowest and the
+ * highest changed key.
+ */
 interface Touch {
   readonly first: number;
   last: number;
@@ -10,14 +13,17 @@ interface Touch {
   highest: ByteString;
 }
 
-/** Each changed key is looked up once for each length of a prefix. */
+/**
+ * The maximum length of the key prefix under which a watch is indexed. To find the watches of a changed key, the index does one
+ * lookup for each distinct prefix length, so this limit bounds the number of lookups.
+ */
 const PREFIX_BYTES_MAX = 128;
 
 const indexedPrefix = (range: KeyRange): ByteString => prefixOf(range).slice(0, PREFIX_BYTES_MAX);
 
 export class WatchIndex<Watch extends { readonly range: KeyRange }> {
   readonly #byPrefix = new ByteMap<Set<Watch>>();
-  /** The number of prefixes of each length. */
+  /** For each prefix length, the number of distinct key prefixes of that length under which watches are indexed. */
   readonly #lengths = new Map<number, number>();
 
   get isEmpty(): boolean {
@@ -49,8 +55,9 @@ export class WatchIndex<Watch extends { readonly range: KeyRange }> {
   }
 
   /**
-   * Calls `found` once for each watch whose range has a changed key, with revisions that include those changes. It may also call
-   * it for a range between two changed keys. The changes are in the order of their revisions.
+   * Calls `found` once for each watch whose key range contains a changed key. It passes a range of revisions that includes those
+   * changes. False positives are possible: it may also call `found` for a watch whose key range lies between two changed keys.
+   * `changes` must be in the order of their revisions.
    */
   match(
     changes: Iterable<readonly [key: ByteString, revision: number]>,

@@ -15,7 +15,10 @@ import { ALL_KEYS, type KeyRange, overlaps, rangeOf, UNBOUNDED } from "../module
 import { itemsIn, type KeyValue, keyValueIn, numberIn, textIn } from "../replies.ts";
 import { WatchIndex } from "./watch-index.ts";
 
-/** Reads the own state of the replica in the database of a tenant, or 0. Undefined if the state cannot be read now. */
+/**
+ * A function that runs a read command (`words`) as `user` on the replica's local state, in the database of `tenant` (0 for none).
+ * It returns undefined if the state cannot be read now.
+ */
 export type ReadState = (words: readonly ByteString[], user: string, tenant: number) => Reply | undefined;
 
 export interface WatchEvent {
@@ -23,30 +26,39 @@ export interface WatchEvent {
   readonly before: KeyValue | undefined;
 }
 
-/** The client of a stream. */
+/** The receiver of the events of one watch stream, usually a client. */
 export interface Sink<Page> {
-  /** Empty: all permissions. */
+  /** The user with whose permissions the events are read. An empty name has all permissions. */
   readonly user: string;
   readonly tenant: number;
-  /** Sinks with the same format share their pages. */
+  /**
+   * The name of the encoding that `encode` produces. A page (a batch of events) is encoded once for all sinks with the same
+   * format.
+   */
   readonly format: string;
-  /** Call `resume` of the stream when this has ended. */
+  /**
+   * Whether this receiver of a watch stream's events cannot take more events for now. When it can again, it must call the
+   * stream's `resume` method.
+   */
   readonly isCongested: boolean;
   encode(events: readonly WatchEvent[]): Page;
-  /** Keeps a page until `send` or `discard`. */
+  /** Buffers a page, which is an encoded batch of events, until `send` or `discard` is called. */
   add(page: Page): void;
-  /** The watch has all events up to this revision with the pages that were added. */
+  /**
+   * Sends all pages of events that `add` has buffered, as events of the watch `id`. After these pages, that watch has received
+   * all its events up to `revision`.
+   */
   send(id: string, revision: number): void;
   discard(): void;
-  /** Without an id, for all watches of the stream. */
+  /** Reports that a watch has all events up to `revision`. Without an `id`, this applies to all watches of the stream. */
   progress(id: string | undefined, revision: number): void;
-  /** The history no longer has the next events, or the error reply says why the watch cannot read them. */
+  /** Reports that a watch has ended. Either its next events were compacted, or reading them has failed with the given error. */
   ended(id: string, reason: { readonly compacted: number } | { readonly error: string }): void;
 }
 
 export interface WatchOptions {
   readonly range: KeyRange;
-  /** The first revision; 0: the next one. */
+  /** The first revision to watch; 0 means the next revision. */
   readonly start: number;
   readonly wantsPrevious?: boolean;
   readonly wantsProgress?: boolean;
@@ -61,7 +73,10 @@ const eventsWords = ({ from, to }: KeyRange): readonly ByteString[] => [
   ...["END", to ?? UNBOUNDED],
 ];
 
-/** The words of a read whose reply `add` needs. A linearizable read makes a watch without `start` begin after all acknowledged writes. */
+/**
+ * Returns the read command that opens a watch. Pass its reply to `WatchStream.add`. If the caller runs the command as a
+ * linearizable read, a watch without `start` begins after all acknowledged writes.
+ */
 export const openingWords = (range: KeyRange, start = 0): readonly ByteString[] => [
   ...eventsWords(range),
   ...(start > 0 ? ["FROM", String(start), "SEEK"] : []),
@@ -70,11 +85,17 @@ export const openingWords = (range: KeyRange, start = 0): readonly ByteString[] 
 export interface WatchStream {
   readonly size: number;
   has(id: string): boolean;
-  /** `opening` is the reply to `openingWords` with the range and the start of the watch. */
+  /**
+   * Adds a watch to the stream. The caller must first run the read command that `openingWords` returns for the watch's key range
+   * and start revision, and pass its reply as `opening`.
+   */
   add(id: string, options: WatchOptions, opening: Reply): void;
-  /** Returns false if there is no such watch. */
+  /** Removes a watch. Returns false if there is no such watch. */
   remove(id: string): boolean;
-  /** The sink gets progress for all watches as soon as none of them is behind. */
+  /**
+   * Requests a progress report, which tells the client up to which revision all watches of the stream have their events. The
+   * report is sent as soon as none of the watches is behind.
+   */
   requestProgress(): void;
   resume(): void;
   close(): void;
@@ -82,62 +103,87 @@ export interface WatchStream {
 
 interface Position {
   next: number;
-  /** The number of changes of that revision before the position. */
+  /** The offset of this position within the revision `next`: the number of that revision's changes that were already read. */
   skipped: number;
 }
 
-/** Its position is that of the first change that it may lack. */
+/**
+ * The state of one watch. Its `Position` is the place, in the history of changes, of the first change that the watch may not have
+ * received yet.
+ */
 interface Watch extends WatchOptions, Position {
   readonly id: string;
   readonly stream: Stream;
   readonly group: Group;
   scan: Scan;
-  /** If it is marked: the last revision that may have events for it. */
+  /**
+   * The last revision that may have events for this watch. It is meaningful only while the watch is marked as having unread
+   * events.
+   */
   last: number;
-  /** The versions before this revision were compacted when the watch began. */
+  /**
+   * The revision up to which the history of the keys had been compacted when the watch began. The versions of keys before this
+   * revision were already discarded then.
+   */
   readonly compacted: number;
-  /** It has had no event since the last interval of progress. */
+  /** Whether the watch has had no event since the last progress interval. */
   isIdle: boolean;
 }
 
 interface Stream {
   readonly sink: Sink<unknown>;
   readonly watches: Map<string, Watch>;
-  /** They take turns. A watch stays first until it has a whole revision. */
+  /**
+   * The watches that may have unread events. They take turns to read their events. A watch keeps its turn until it has received
+   * all events of a revision.
+   */
   readonly marked: Set<Watch>;
   wantsProgress: boolean;
 }
 
-/** Its position is that of the first change that has marked none of its watches yet. */
+/**
+ * A pass over the history of changed keys, on behalf of the watches in `index`. If a key in the range of a watch has changed, the
+ * scan marks that watch as having unread events. The scan's `Position` is that of the first change that it has not yet processed.
+ */
 interface Scan extends Position {
   readonly index: WatchIndex<Watch>;
 }
 
-/** The watches of the cluster's store, or of a tenant's. */
+/** All watches on one etcd store: either the cluster's own store or that of one tenant. */
 interface Group {
   readonly tenant: number;
-  /** It follows the commits. */
+  /** The scan (a pass over the history of changed keys) that keeps up with the latest commits. */
   readonly live: Scan;
-  /** In the order of their positions. Each has a watch. */
+  /**
+   * The scans (passes over the history of changed keys) that are catching up with the latest commits, earliest position first.
+   * Each of them serves at least one watch.
+   */
   behind: Scan[];
 }
 
-/** A reply of ETCD.EVENTS. */
+/** A decoded reply of ETCD.EVENTS, the command with which the server reads the changes of keys for its watches. */
 interface Read<Events> {
   readonly revision: number;
   readonly compacted: number;
   readonly next: number;
   readonly skipped: number;
-  /** Undefined if the history no longer has them. */
+  /** The events in this reply of ETCD.EVENTS. Undefined if the requested events are no longer in the store's history of changes. */
   readonly events: Events | undefined;
 }
 
-/** Many clients watch the same keys, and the scan marks them together. */
+/**
+ * The maximum number of encoded pages (batches of events) that are cached for other watches. The cache helps because many clients
+ * watch the same keys, so their watches read the same events at about the same time.
+ */
 const SHARED_PAGES_MAX = 16;
 const SCANS_BEHIND_MAX = 16;
 /**
- * A scan that is behind waits until the marked watches have read their events: a watch reads all changes between its first and
- * its last mark by itself. On a busy server, the scan gets one of this many steps.
+ * The number of calls of `step` in which a busy server reads one page for its scans of old changes. Such a scan finds out which
+ * of the watches that are behind have events to read. The server is busy while any watch stream has events to read; otherwise it
+ * reads a page in every call.
+ *
+ * The scans are slowed down so that they do not run far ahead of the watches. Each watch must itself read all changes between the
+ * first and the last event that a scan has found for it, and that span would otherwise become long.
  */
 const STEPS_PER_PAGE_BEHIND = 512;
 
@@ -146,19 +192,31 @@ const newScan = (next: number): Scan => ({ index: new WatchIndex(), next, skippe
 
 export class Watches {
   readonly #read: ReadState;
-  /** Called if `step` has work. */
+  /** A callback that tells the owner of this object that there is work to do, so that the owner calls the method `step`. */
   readonly #onWork: () => void;
   readonly #groups = new Map<number, Group>();
   readonly #streams = new Set<Stream>();
-  /** The groups whose live scan has work, those whose other scans have, and the streams that have. Each take turns. */
+  /**
+   * The groups of watches for which the latest commits still have to be scanned for changed keys. A group holds all watches on
+   * one etcd store, which is the cluster's own or that of a tenant.
+   *
+   * `#dueBehind` holds the groups for which older changes have to be scanned, and `#dueStreams` the watch streams that have work
+   * to do. The entries of each set are served in turn.
+   */
   readonly #dueScans = new Set<Group>();
   readonly #dueBehind = new Set<Group>();
   readonly #dueStreams = new Set<Stream>();
-  /** Streams whose last read has failed for a passing reason. */
+  /** The streams whose last read has failed for a temporary reason. */
   readonly #stalled = new Set<Stream>();
-  /** Watches whose next revision is a pending deletion. They count as marked, and try again after the next commit. */
+  /**
+   * The watches that cannot read their next revision yet, because it is a large deletion whose events later commits will write.
+   * They still count as having unread events, and try again after the next commit.
+   */
   readonly #held = new Set<Watch>();
-  /** Since the last commit. An empty list stands for a page without events. */
+  /**
+   * The cache of the encoded pages (batches of events) that were read since the last commit. A page without events has an empty
+   * list in `events`.
+   */
   readonly #pages = new Map<string, Read<readonly unknown[]>>();
   #steps = 0;
   #pagesBehind = 0;
@@ -168,7 +226,7 @@ export class Watches {
     this.#onWork = onWork;
   }
 
-  /** Each watch, with the number of revisions that it has not been sent. */
+  /** Yields each watch with its lag, which is the number of revisions that have not yet been sent to it. */
   *list(): Generator<{ readonly sink: Sink<unknown>; readonly range: KeyRange; readonly lag: number }> {
     for (const { sink, watches } of this.#streams) {
       for (const watch of watches.values()) {
@@ -205,7 +263,10 @@ export class Watches {
     };
   }
 
-  /** Call it after each commit, and from time to time, for reads that have failed. */
+  /**
+   * Schedules the scans and reads that deliver the changes of a new commit to the watches. Call it after each commit, and also
+   * periodically, so that failed reads are retried.
+   */
   changed(): void {
     if (this.#groups.size === 0) return;
     this.#pages.clear();
@@ -223,7 +284,10 @@ export class Watches {
     this.#onWork();
   }
 
-  /** Call it at the interval of progress. */
+  /**
+   * Sends a progress notification to each watch that has asked for such notifications, is up to date, and has had no event since
+   * the previous call. Call it once per progress interval.
+   */
   reportProgress(): void {
     for (const { sink, watches } of this.#streams) {
       for (const watch of watches.values()) {
@@ -234,7 +298,9 @@ export class Watches {
     }
   }
 
-  /** Reads at most three pages. Returns whether work is left. */
+  /**
+   * Does a small part of the pending work for the watches: it reads at most three pages of changes. Returns whether work is left.
+   */
   step(): boolean {
     const [group] = this.#dueScans;
     if (group !== undefined && this.#dueScans.delete(group) && this.#scanPage(group, group.live) === "more")
@@ -266,7 +332,10 @@ export class Watches {
     this.#onWork();
   }
 
-  /** Returns a scan that has not passed the position. */
+  /**
+   * Returns the scan (a pass over the history of changed keys) that a new watch at `position` joins. The scan is at or before
+   * that position, so the watch misses no change.
+   */
   #scanFrom(group: Group, position: Position): Scan {
     const { behind, live } = group;
     if (compare(live, position) <= 0) return live;
@@ -293,7 +362,14 @@ export class Watches {
     return true;
   }
 
-  /** The earliest scan collects the others on its way. The latest one has each fourth page, so that it need not wait for that. */
+  /**
+   * Reads one more page of old changes for one of the scans that are behind the latest commit. A scan is a pass over the history
+   * of changed keys, on behalf of some watches.
+   *
+   * Usually this method advances the scan that is furthest behind. When that scan reaches the position of another one, the two
+   * merge, so that the rest of the history is read only once. Every fourth page goes to the scan that is least behind, so that
+   * its watches need not wait for that merge.
+   */
   #catchUp(): void {
     const [group] = this.#dueBehind;
     if (group === undefined) return;
@@ -340,7 +416,10 @@ export class Watches {
     return read.next <= revision ? "more" : "done";
   }
 
-  /** The watch has no events between its position and `first`, unless it is marked already. */
+  /**
+   * Notes that a watch may have events in the revisions from `first` to `last`, and schedules the watch to read them. If the
+   * watch had no unread events before, it has none between its position and `first`, so it skips to `first`.
+   */
   #mark(watch: Watch, first: number, last: number): void {
     if (last < watch.next) return;
     const { stream } = watch;
@@ -393,7 +472,10 @@ export class Watches {
     }
   }
 
-  /** A text is an error that ends the watch. Undefined: the read may succeed later. */
+  /**
+   * Reads the next page of events for a watch. Returns a string for an error that ends the watch, and undefined if the read may
+   * succeed later.
+   */
   #readPage(watch: Watch): Read<readonly unknown[]> | string | undefined {
     const { omitsDeletions = false, omitsPuts = false, stream, wantsPrevious } = watch;
     const { sink } = stream;
@@ -432,7 +514,10 @@ export class Watches {
     }
   }
 
-  /** Whether the watch has all its events before the position of the live scan, and none after it. */
+  /**
+   * Whether the watch is up to date: it has received all its events among the commits that have been scanned so far, and no later
+   * event.
+   */
   #isCurrent(watch: Watch): boolean {
     const { live } = watch.group;
     return watch.scan === live && !this.#isMarked(watch) && watch.next <= live.next && watch.start < live.next;

@@ -6,7 +6,7 @@ import { METHODS } from "./schema.ts";
 import { Status } from "./status.ts";
 
 export interface EtcdAddress {
-  /** `http://127.0.0.1:2379` */
+  /** The URL of the etcd server, such as `http://127.0.0.1:2379`. */
   readonly url: string;
   readonly tls?: Pick<SecureClientSessionOptions, "ca" | "cert" | "key"> | undefined;
   readonly user?: { readonly name: string; readonly password: string } | undefined;
@@ -14,21 +14,21 @@ export interface EtcdAddress {
 
 export interface ClientStream<Response> {
   send(request: object): void;
-  /** Rejects with a `Status` unless the call ends well. */
+  /** The responses of the call. The iteration rejects with a `Status` unless the call ends successfully. */
   readonly responses: AsyncGenerator<Response, void>;
   cancel(): void;
 }
 
 const RESPONSE_BYTES_MAX = 2 ** 31 - 1;
 const CONNECT_MS = 10_000;
-/** etcd closes a connection that pings more often than every five seconds. */
+/** The interval between keep-alive pings. etcd closes a connection that pings more often than every five seconds. */
 const PING_MS = 15_000;
 
 export class EtcdClient {
   readonly #session: ClientHttp2Session;
   readonly #url: string;
   readonly #pinging: NodeJS.Timeout;
-  /** The metadata of each call. */
+  /** The gRPC metadata that the client sends with each call, such as the authentication token. */
   readonly headers: Record<string, string> = {};
 
   private constructor(session: ClientHttp2Session, url: string) {
@@ -41,7 +41,7 @@ export class EtcdClient {
     }, PING_MS).unref();
   }
 
-  /** Rejects with a `Status`. */
+  /** Connects to an etcd server, and signs in if a user is given. Rejects with a `Status` on failure. */
   static async connect({ tls, url, user }: EtcdAddress): Promise<EtcdClient> {
     const session = connect(url, { ...tls, maxSessionMemory: 1024 }).on("error", () => {});
     const client = new EtcdClient(session, url);

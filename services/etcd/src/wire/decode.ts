@@ -7,15 +7,19 @@ import { Status } from "./status.ts";
 
 export interface RequestLimits {
   readonly bytesMax: number;
-  /** Comparisons of a transaction, and operations of each of its branches. */
+  /** The maximum number of comparisons in a transaction, and of operations in each of its branches. */
   readonly operationsMax: number;
   readonly fieldsMax: number;
 }
 
-/** A comparison and two operations have about 40 fields at most. */
+/**
+ * The number of protobuf fields that a request may contain for each operation that the limit `operationsMax` allows. An etcd
+ * transaction has a list of comparisons and two branches, and that limit applies to each of the three separately. So this number
+ * must cover one comparison and two operations, which together have at most about 40 fields.
+ */
 const FIELDS_PER_OPERATION = 64;
 
-/** The defaults are those of etcd. */
+/** Builds the limits for decoding a request. The defaults are those of etcd. */
 export function requestLimits(
   bytesMax: number = DEFAULT_REQUEST_BYTES,
   operationsMax: number = DEFAULT_OPERATIONS,
@@ -40,7 +44,7 @@ class CountingReader extends protobuf.BufferReader {
     return super.tag();
   }
 
-  /** The items of a packed list have no tags. */
+  /** Reads a packed list and counts each item as a field, because the items have no tags that `tag` would count. */
   override int32s(list?: number[]): number[] {
     const items = super.int32s(list);
     this.#count(items.length);

@@ -12,13 +12,16 @@ export function frameHead(length: number): Buffer {
 
 /** Splits a stream of bytes into messages. Throws a `Status` for invalid input. */
 export interface Splitter {
-  /** Returns the messages that the chunk completes. */
+  /** Adds the next chunk of received bytes, and returns the messages that are now complete. */
   push(chunk: Buffer): Buffer[];
-  /** Returns the messages that the end completes. */
+  /** Signals the end of the stream, and returns the messages that are complete only now that it has ended. */
   end(): Buffer[];
 }
 
-/** Collects chunks. Many short chunks would take much more memory than their bytes, so it copies them. */
+/**
+ * A buffer that accumulates received chunks. It copies them, because many short chunks would take much more memory than their
+ * bytes.
+ */
 export class Collector {
   #buffer: Buffer = Buffer.alloc(0);
   #length = 0;
@@ -38,7 +41,10 @@ export class Collector {
     this.#length = length;
   }
 
-  /** Never writes the returned bytes again. */
+  /**
+   * Removes the first `length` bytes from the buffer, and returns them. The caller may keep them, because later chunks never
+   * overwrite them.
+   */
   take(length: number): Buffer {
     const [taken, rest] = [this.#buffer.subarray(0, length), this.#buffer.subarray(length, this.#length)];
     this.#length -= length;
@@ -47,7 +53,7 @@ export class Collector {
   }
 }
 
-/** A small part of a large buffer would keep all of it in memory. */
+/** Returns a copy of `part` if it is a small view of a large buffer, because the view would keep the whole buffer in memory. */
 const detached = (part: Buffer): Buffer =>
   part.buffer.byteLength > 2 * part.length + Buffer.poolSize ? Buffer.from(part) : part;
 

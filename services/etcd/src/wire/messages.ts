@@ -1,6 +1,6 @@
 // The types of decoded messages. A missing field has its default: zero, false, no bytes, an empty list, or null for a message.
 
-/** A 64-bit integer. Its text is exact. */
+/** A decoded 64-bit integer. `toString` returns its exact value. */
 export type Int64 = { toString(): string };
 
 export interface KeyValueMessage {
@@ -77,10 +77,13 @@ export interface WatchMessage {
   readonly progressRequest: object | null;
 }
 
-/** Exact up to 2^53. */
+/** Converts a decoded 64-bit integer to a number. The result is exact up to 2^53. */
 export const numberOf = (value: Int64): number => Number(value.toString());
 
-/** The library gives a missing field of bytes an empty array. */
+/**
+ * Returns a decoded bytes field as a `Buffer`. The conversion is needed because the protobuf library gives a missing bytes field
+ * an empty array.
+ */
 export const bufferOf = (bytes: Uint8Array): Buffer => (Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes));
 
 export const textOfBytes = (bytes: Uint8Array): string => bufferOf(bytes).toString("latin1");

@@ -16,8 +16,8 @@ const ENUMERATIONS = {
 };
 
 /**
- * Fields have the number after that of the field before, unless `=` gives one. Messages with the same fields share an entry, and
- * requests lack the fields that the server ignores.
+ * The fields of each protobuf message. The number of a field is that of the previous field plus one, unless `=` gives its number.
+ * Messages with the same fields share an entry. Requests omit the fields that the server ignores.
  */
 const MESSAGES = {
   Empty: "",
@@ -104,7 +104,10 @@ type Row = readonly [need: Need, request: MessageName, response: MessageName, ..
 
 const lease = (name: string): readonly string[] => [`lease/${name}`, `kv/lease/${name}`];
 
-/** The paths of the gateway are below `/v3/`. */
+/**
+ * The methods of each gRPC service. Each entry has the access that the method needs, its request and response messages, and its
+ * paths in the JSON gateway, relative to `/v3/`.
+ */
 const SERVICES = {
   "etcdserverpb.KV": {
     Range: ["rules", "RangeRequest", "RangeResponse", "kv/range"],
@@ -171,13 +174,13 @@ const SERVICES = {
   },
 } satisfies Record<string, Record<string, Row>>;
 
-/** Their responses are streams. */
+/** The methods whose responses are streams. */
 const STREAMS = ["RangeStream", "Watch", "LeaseKeepAlive", "Snapshot", "Observe"];
 
 export interface Method {
   readonly name: string;
   readonly need: Need;
-  /** For gRPC. */
+  /** The HTTP/2 path of the method in gRPC. */
   readonly path: string;
   readonly gatewayPaths: readonly string[];
   readonly request: protobuf.Type;
@@ -185,7 +188,10 @@ export interface Method {
   readonly isStream: boolean;
 }
 
-/** Code uses the names in camel case. The gateway accepts both forms, and writes the one of the list. */
+/**
+ * Parses a field list of `MESSAGES` into protobuf field definitions. Code uses the field names in camel case. The JSON gateway
+ * accepts both camel case and the spelling of the list, and writes the spelling of the list.
+ */
 function fieldsOf(list: string): Record<string, protobuf.IField> {
   let id = 0;
   const fields = [...list.matchAll(/\b(\w{1,64})(\[\])? (\w+)(?:=(\d+))?/g)].map(
@@ -225,7 +231,7 @@ export const METHODS: ReadonlyMap<string, Method> = new Map(
   ),
 );
 
-/** The health service of gRPC. It is no part of etcd's API, and needs no sign-in. */
+/** The methods of gRPC's health service. They are not part of etcd's API, and need no sign-in. */
 export const HEALTH_METHODS: readonly Method[] = ["Check", "Watch"].map((name) => ({
   name: `Health${name}`,
   need: "none",

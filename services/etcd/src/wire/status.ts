@@ -50,7 +50,7 @@ export function etcdError(name: keyof typeof ERRORS): Status {
   return new Status(code, `etcdserver: ${text}`);
 }
 
-/** By the first word of an error reply. */
+/** The etcd errors that correspond to errors of the kernel, keyed by the first word of the error reply. */
 const OF_KERNEL: Readonly<Record<string, keyof typeof ERRORS>> = {
   NOPERM: "denied",
   NOAUTH: "invalidToken",
@@ -67,7 +67,7 @@ const CODES_OF_KERNEL: Readonly<Record<string, number>> = {
   LIMIT: CODES.EXHAUSTED,
 };
 
-/** The status for an error reply of the module, the kernel or a connection. */
+/** Converts an error reply of the etcd module, the kernel or a connection to a gRPC status. */
 export function statusOf(reply: ByteString): Status {
   const { code, message } = splitError(textOf(reply) ?? reply);
   const known = OF_KERNEL[code];

@@ -4,7 +4,10 @@ import { EtcdDriver, HASH } from "./driver.ts";
 
 const DENIED = "(error) NOPERM etcdserver: permission denied";
 
-/** `app` has the rules of the etcd API's users. */
+/**
+ * Returns a test driver for a state machine with the users `root` and `app`, on which the given command lines have already run.
+ * `app` has the ACL rules that a user gets when it is created through the etcd API.
+ */
 function withUsers(...lines: readonly string[]): EtcdDriver {
   const driver = new EtcdDriver();
   driver.must("", `USER.SET root HASH ${HASH} +@all`, `USER.SET app HASH ${HASH} -@all +@etcd resetkeys`, ...lines);
@@ -18,7 +21,7 @@ const withRole = (...permissions: readonly string[]): EtcdDriver =>
     "ETCD.ROLE GRANT web app",
   );
 
-/** The lines that the user may run. */
+/** Runs the command lines as the user, and returns the lines that were not denied with `NOPERM`. */
 const permitted = (driver: EtcdDriver, lines: readonly string[], user = "app"): string[] =>
   lines.filter((line) => !/^\(error\) NOPERM/.test(driver.as(user, line)));
 

@@ -145,7 +145,7 @@ it("reads and deletions do not pay for the deleted keys at the start of their ra
   const driver = withKeys(6000);
   driver.must("", "ETCD.DELETE k END l LAZY");
   driver.passDeadlines(60_000);
-  driver.must("", "ETCD.PUT kz v", "STEPS.SET 30000");
+  driver.must("", "ETCD.PUT kz v", "SETTING.SET step-limit 30000");
   expect(driver.keys("k", "END", "l")).toHaveLength(1);
   expect(driver.cli("ETCD.DELETE k END l LAZY")).toContain("2) (integer) 1");
 });
@@ -231,7 +231,24 @@ it("a user whose prefix covers the keys of a large lease revokes it without a ch
     `USER.SET ann HASH ${HASH} +@all resetkeys ~k*`,
     `USER.SET eve HASH ${HASH} +@all resetkeys ~k000*`,
   );
-  driver.must("root", "STEPS.SET 30000");
+  driver.must("root", "SETTING.SET step-limit 30000");
   expect(driver.as("eve", "ETCD.REVOKE 7")).toContain("permission denied");
   expect(driver.as("ann", "ETCD.REVOKE 7")).toMatch(/^\(integer\)/);
+});
+
+it("deletions keep up with commits that each put and delete a thousand keys", () => {
+  const driver = new EtcdDriver({ cluster: clusterOf(1) });
+  for (let commit = 10; commit < 26; commit++, driver.time += 20) {
+    const puts = Array.from({ length: 1000 }, (_, nth) => ["ETCD.PUT", `${commit}/${nth}`, "v"]);
+    const replies = driver.commit([...puts, ["ETCD.DELETE", `${commit}/`, "END", `${commit}0`, "LAZY"]]);
+    expect(replies.at(-1)).not.toMatchObject({ kind: "error" });
+  }
+});
+
+it("the events of a pending revocation name no key outside of the requested range", () => {
+  const driver = withKeys(600, "LEASE", "7");
+  driver.must("", "ETCD.REVOKE 7");
+  const first = String(numberIn(itemsIn(driver.run("ETCD.PUT", "z", "v"))[0]) - 1);
+  const page = JSON.stringify(driver.query(["ETCD.EVENTS", "k004", "END", "k005", "FROM", first, "KEYSONLY"]));
+  expect(page.match(/k\d+/g)).toEqual(["k004", "k005"]);
 });

@@ -28,7 +28,7 @@ export class EtcdDriver extends Driver {
     return numberIn(fieldIn(this.read("ETCD.STATUS"), field));
   }
 
-  /** Runs each line in a commit, as this user. Throws for an error. */
+  /** Runs each command line in its own commit, as this user. Throws if a reply is an error. */
   must(user: string, ...lines: readonly string[]): void {
     for (const line of lines) {
       const reply = this.as(user, line);

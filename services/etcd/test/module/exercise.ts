@@ -7,7 +7,10 @@ import { fieldIn, itemsIn, numberIn } from "../../src/replies.ts";
 import { openingWords, type ReadState, type Sink, type WatchEvent, Watches } from "../../src/watch/watches.ts";
 import { Model, putsOf, txnOf } from "../model.ts";
 
-/** Changes one part of the watches, so that a check must fail. */
+/**
+ * A deliberate defect in the code that serves etcd watches, which the simulator's checks must detect. `read` wraps the function
+ * that reads the state, and `sink` wraps the receiver of the events.
+ */
 export interface Canary {
   read?(honest: ReadState): ReadState;
   sink?(honest: Sink<readonly WatchEvent[]>): Sink<readonly WatchEvent[]>;
@@ -15,12 +18,21 @@ export interface Canary {
 
 type Delivery = { readonly events: readonly WatchEvent[] } | { readonly progress: number };
 
-/** One watch of a client, over all its replicas. */
+/**
+ * What one simulated client has received from one etcd watch. The client resumes the watch on another replica after a failure,
+ * and this object covers all of these replicas.
+ */
 interface Story {
   readonly range: KeyRange;
-  /** 0 until the first replica has told it. */
+  /**
+   * The revision at which the watch starts. For a watch that starts at the current revision, it is 0 until the first replica has
+   * reported that revision.
+   */
   start: number;
-  /** Where it resumes, as etcd's clients compute it. */
+  /**
+   * The revision from which the client resumes the watch when it moves to another replica. It is computed as etcd's own clients
+   * do.
+   */
   next: number;
   readonly deliveries: Delivery[];
   compacted?: number;
@@ -29,14 +41,20 @@ interface Story {
 const KEYS = ["a", "ab", "b", "c"];
 const RANGES = [rangeOf("a"), rangeOf("a", "b"), rangeOf("ab", "c"), rangeOf("\0", "\0"), rangeOf("k00100", "\0")];
 const EXPECTED = { expects: ["INVALID", "OUTOFRANGE", "NOTFOUND", "PRECONDITION"] };
-/** More than two pages of events. */
+/**
+ * The number of keys that the test changes in a single etcd revision. The server reads events in pages of limited size, and this
+ * many events fill more than two pages.
+ */
 export const LARGE_REVISION = 600;
 const WATCHERS = 3;
 
 export function watches(context: ExerciseContext, host: WorkloadHost, canary: Canary = {}): Exercise {
   const counts = { "watch events": 0, "watch progress": 0, "watch resumed": 0, "watch compacted": 0, "watch pages": 0 };
   const stories: Story[] = [];
-  /** A restart of a replica makes a new machine. */
+  /**
+   * The object that serves etcd watches at each simulated replica. The key is the replica's state machine: a restart creates a
+   * new state machine, and so also gets a new object.
+   */
   const servers = new WeakMap<Machine, { readonly watches: Watches; readonly read: ReadState; index: number }>();
   let revision = 1;
   let hasLargeRevision = false;
@@ -91,7 +109,7 @@ export function watches(context: ExerciseContext, host: WorkloadHost, canary: Ca
     return canary.sink?.(sink) ?? sink;
   }
 
-  /** One stream on one replica, until that replica fails or the client moves on. */
+  /** Runs a client's watches in one stream on one replica, until that replica fails or the client switches to another replica. */
   function* follow(client: MachineClient, own: readonly Story[], isLast: boolean) {
     const { rng } = client;
     const running = host.replicas.filter(({ isPaused, isUp }) => isUp && !isPaused);
@@ -134,7 +152,7 @@ export function watches(context: ExerciseContext, host: WorkloadHost, canary: Ca
     if (result.kind === "reply") revision = Math.max(revision, numberIn(itemsIn(result.reply)[0]));
   }
 
-  /** The last revision that each watcher has reached at the end. */
+  /** The last revision that each watch has reached by the end of the run. */
   const reached = new Map<Story, number>();
 
   return {

@@ -4,7 +4,10 @@ import { contains, isCovered, isEmpty, type KeyRange, prefixOf, rangeOf } from "
 
 const BYTES = ["\0", "a", "b", "\xff"];
 const longer = (keys: readonly string[]): string[] => keys.flatMap((key) => BYTES.map((byte) => key + byte));
-/** Bounds have at most three bytes, so each gap between two bounds has one of these keys. */
+/**
+ * The sample keys with which the tests check whether a range contains a key. The bounds of the test ranges have at most three
+ * bytes, and these keys have up to four, so there is a sample key in each gap between two bounds.
+ */
 const KEYS = [1, 2, 3].reduce((keys) => [...new Set([...keys, ...longer(keys)])], BYTES);
 
 const bound = fc.string({ unit: fc.constantFrom(...BYTES), minLength: 1, maxLength: 3 });

@@ -121,7 +121,7 @@ it("large leases that end at the same time end in different commits", () => {
   expect(left).toEqual([400, 200, 0]);
 });
 
-it("a lease with more than 4 MiB of keys ends in one revision, within a low limit of steps", () => {
+it("a lease with more than 4 MiB of keys ends in one revision, within a low step limit", () => {
   const driver = new EtcdDriver({ config: FEW_STEPS });
   driver.must("", "ETCD.GRANT 10 ID 7");
   for (const words of putsOf("k".repeat(1390), 3100, "", "LEASE", "7")) driver.run(...words);

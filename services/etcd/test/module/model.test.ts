@@ -138,7 +138,7 @@ it("the store stops growing under steady transactions, although each commit has 
   expect(driver.status("revision") - driver.status("compacted")).toBeGreaterThanOrEqual(10);
 });
 
-it("a higher limit of operations allows no deeper transactions", () => {
+it("a higher operation limit allows no deeper transactions", () => {
   let inner = ["TXN"];
   for (let depth = 0; depth < 200; depth++) inner = ["TXN", "THEN", String(inner.length), ...inner];
   expect(new EtcdDriver().run("ETCD.TXN", "OPERATIONS", "10000", ...inner.slice(1))).toMatchObject({

@@ -19,7 +19,7 @@ const SLOW_COMMIT_MS = 100;
 const SLICE = Math.min(SEEDS, 50);
 const FIRST_SEEDS = Array.from({ length: SEEDS / SLICE }, (_, at) => (SEED - 1) * SEEDS + 1 + at * SLICE);
 
-/** A third of the seeds changes the members, and a third makes replicas fetch snapshots. */
+/** Runs the simulation of this seed. A third of the seeds change the members, and another third make replicas fetch snapshots. */
 function run(seed: number, canary?: Canary) {
   const options = { rounds: 30, replicas: 4, ...(seed % 4 === 1 && { byzantine: 1 }) };
   const scenario = [randomMemberScenario, randomScenario, randomTransferScenario][seed % 3]!(seed, options);
@@ -55,7 +55,11 @@ it.each(FIRST_SEEDS)(
   },
 );
 
-/** Changes the pages of the scan, or those of the watches. */
+/**
+ * Returns a deliberate defect for the simulator to detect: it alters, with `change`, the pages of events that the watch server
+ * reads from the state. If `isScan` is true, it alters the pages without values, with which the server scans for changed keys.
+ * Otherwise it alters the pages that it reads for the individual watches.
+ */
 const changing = (isScan: boolean, change: (page: readonly Reply[]) => readonly Reply[]): Canary => ({
   read: (honest) => (words, user, tenant) => {
     const reply = honest(words, user, tenant);

@@ -2,12 +2,18 @@ import type { KeyRange } from "../../src/module/key-range.ts";
 import { openingWords, type WatchEvent, Watches, type WatchStream } from "../../src/watch/watches.ts";
 import type { EtcdDriver } from "./driver.ts";
 
-/** One stream of watches on a driver. The test decides when the watches work. */
+/**
+ * A test helper with one stream of etcd watches on a state machine, without a network. The watches make progress only when the
+ * test calls `run`.
+ */
 export class Watcher {
   readonly driver: EtcdDriver;
   readonly stream: WatchStream;
   readonly progress: number[] = [];
-  /** The reads of the scans and of the watches. */
+  /**
+   * The number of pages of events that the watch server has read from the state machine, both to scan for changed keys and for
+   * individual watches.
+   */
   pages = 0;
   readonly #watches: Watches;
   readonly #events: WatchEvent[][] = [];
@@ -37,14 +43,14 @@ export class Watcher {
     return Array.from(this.#watches.list(), ({ lag }) => lag);
   }
 
-  /** Returns the list that gets the events. */
+  /** Adds a watch on a key range from revision `start`. Returns the array to which its events are appended. */
   add(range: KeyRange, start: number): WatchEvent[] {
     const id = this.#events.push([]) - 1;
     this.stream.add(String(id), { range, start, wantsPrevious: true }, this.driver.read(...openingWords(range, start)));
     return this.#events[id]!;
   }
 
-  /** Without a number of steps, until no work is left. */
+  /** Lets the watch server do at most `steps` pieces of its pending work, or by default all of it. */
   run(steps = Infinity): void {
     this.#watches.changed();
     for (let left = steps; left > 0 && this.#watches.step(); left--);

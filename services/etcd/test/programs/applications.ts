@@ -14,7 +14,7 @@ import { application } from "./tools.ts";
 
 const PATIENCE_SECONDS = 60;
 
-/** Runs the checks with all members, and then without each of them. `name` is a new word each time. */
+/** Runs `check` with all members up, and then once with each member killed. `check` gets a different `name` each time. */
 async function withEachKill(
   suite: Suite,
   members: Members,
@@ -35,7 +35,10 @@ async function withEachKill(
 const textAt = (url: string, init?: RequestInit): Promise<string> =>
   fetch(url, init).then(async (response) => `${response.status} ${await response.text()}`, String);
 
-/** Traefik watches a prefix, and lists it after each event. */
+/**
+ * Tests the reverse proxy Traefik against the cluster's etcd API. Traefik watches a key prefix, and lists that prefix after each
+ * event.
+ */
 export async function traefikSuite(suite: Suite): Promise<void> {
   const [program, members, [port, backendPort]] = [
     application("traefik"),
@@ -61,7 +64,10 @@ export async function traefikSuite(suite: Suite): Promise<void> {
   });
 }
 
-/** The filer of SeaweedFS keeps the names and the places of objects in etcd. */
+/**
+ * Tests the object store SeaweedFS against the cluster's etcd API. Its metadata server, the filer, keeps the names and the
+ * locations of objects there.
+ */
 export async function seaweedfsSuite(suite: Suite): Promise<void> {
   const [program, members, bucket] = [application("seaweedfs", "weed"), await suite.options.start(), "shop"];
   const filer = `[etcd]\nenabled = true\nservers = "${members.urls.map((url) => new URL(url).host).join()}"`;
@@ -85,7 +91,7 @@ export async function seaweedfsSuite(suite: Suite): Promise<void> {
   });
 }
 
-/** Two servers of Vault keep their secrets in etcd, and elect the active one with a lock. */
+/** Tests two Vault servers, which keep their secrets in etcd, and elect the active server with a lock. */
 export async function vaultSuite(suite: Suite): Promise<void> {
   const [program, members, ports] = [application("vault"), await suite.options.start(), await freePorts(4)];
   const headers: Record<string, string> = {};

@@ -9,7 +9,7 @@ export interface Members {
   readonly urls: readonly string[];
   readonly pids: readonly number[];
   kill(index: number): Promise<void>;
-  /** Ends a member in order. */
+  /** Shuts a member down gracefully. */
   stop(index: number): Promise<void>;
   /** Starts a member again, and resolves when it serves. */
   start(index: number): Promise<void>;
@@ -17,7 +17,10 @@ export interface Members {
 
 const INDEXES = [0, 1, 2];
 
-/** `entry` is a bundle of the command. Default: a new one. */
+/**
+ * Starts three Quorate replicas that serve etcd's API. `entry` is the path of a bundle of the `quorate` command; by default, a
+ * new bundle is built.
+ */
 export async function startQuorate(
   entry?: string,
 ): Promise<Members & { readonly cluster: ProcessCluster; readonly redisUrl: string }> {
@@ -33,7 +36,10 @@ export async function startQuorate(
   };
 }
 
-/** The leader comes last. The members use TLS between them, as replicas of Quorate do. */
+/**
+ * Starts three members of a real etcd, and lists the leader last. The members use TLS among themselves, as replicas of Quorate
+ * do.
+ */
 export async function startEtcd(): Promise<Members> {
   const [ports, folder] = [await freePorts(2 * INDEXES.length), temporaryDirectory("etcd")];
   const peerOf = (index: number): string => `https://127.0.0.1:${ports[2 * index + 1]}`;

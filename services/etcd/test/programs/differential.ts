@@ -10,15 +10,25 @@ import { EVERYTHING, type Json, postToGateway, TestClient } from "../client.ts";
 import { type Members, startEtcd, startQuorate } from "./clusters.ts";
 import type { Suite } from "./suite.ts";
 
-/** Requests between two comparisons of the events. */
+/**
+ * The number of random requests in one round of the comparison of Quorate with etcd. The watch events of both systems are
+ * compared after each round.
+ */
 const ROUND = 100;
-/** These periods, in rounds, have no common divisor with the nine pairs of a member and a transport. */
+/**
+ * The comparison with etcd sends its requests in rounds. These are the number of rounds between two bursts of writes, and between
+ * two restarts. The rounds cycle through the nine combinations of three members and three ways to send a request. Both numbers
+ * are coprime to nine, so bursts and restarts occur with every combination.
+ */
 const [BURST_PERIOD, RESTART_PERIOD] = [11, 46];
 const [BURST_WRITES, BURST_BYTES] = [40, 256 * 1024];
 const TRANSPORTS = ["grpc", "strings", "numbers"] as const;
 const [LARGE_KEYS, LARGE_SPAN, REQUESTS_PER_LARGE_ROUND] = [30_000, 4000, 5000];
 
-/** With more than twelve keys, etcd's sort does not keep the order of equal ones. */
+/**
+ * The keys that the random requests use. There are at most twelve, because with more keys etcd's sort is not stable, and the
+ * order of equal items in its responses could not be compared with Quorate's.
+ */
 const KEYS = ["\0", "a", "a\0", "aa", "ab", "b", "b/1", "b/2", "c", "\xff", "\xff\xff"];
 const rarely = <T>(rare: T, usual: fc.Arbitrary<T>): fc.Arbitrary<T> =>
   fc.oneof({ weight: 1, arbitrary: fc.constant(rare) }, { weight: 60, arbitrary: usual });
@@ -30,7 +40,10 @@ const keys = { key, range_end: fc.option(fc.constantFrom(...KEYS, "b0", "\0", "z
 const value = fc.constantFrom("", "1", "2", "10", "\xff\0");
 const lease = fc.constantFrom("1", "2", "-3", "9223372036854775807");
 const flag = sometimes(fc.constant(true));
-/** A bigint stands for the revision that lies so far behind the present one. */
+/**
+ * Generates the field `revision` for a random request. A number is sent as it is. A bigint is relative, and is later replaced by
+ * the revision that lies this far behind the current one.
+ */
 const revision = rarely<bigint | number>(-2, fc.bigInt({ min: -1n, max: 14n }));
 
 const range = fc.record({
@@ -110,7 +123,11 @@ const round = fc.record({
 
 const largeKey = (at: number): string => `large/${String(at).padStart(6, "0")}`;
 
-/** Each key has its own value, because etcd does not keep the order of equal ones. */
+/**
+ * Returns the etcd transactions that write `count` numbered keys, starting at number `first`, for the comparisons on a large data
+ * set. Each key has a different value, because etcd's sort by value is not stable, and so the order of equal values could not be
+ * compared.
+ */
 function fill(first: number, count: number, more: Json = {}): (readonly [string, Json])[] {
   const puts = Array.from({ length: count }, (_, at) => ({
     request_put: { key: largeKey(first + at), value: String(((first + at) * 7919) % 100_003).padEnd(100), ...more },
@@ -121,7 +138,10 @@ function fill(first: number, count: number, more: Json = {}): (readonly [string,
   ]);
 }
 
-/** Its requests concern the same keys, and need several slices or several steps of a deletion. */
+/**
+ * Generates one round of random etcd requests for the comparison on a large data set. The requests concern overlapping ranges of
+ * keys. The ranges are so large that Quorate must split a read or a deletion into several parts.
+ */
 const largeRound = fc.noBias(fc.nat(LARGE_KEYS - LARGE_SPAN)).chain((first) => {
   const place = fc.noBias(fc.integer({ min: first, max: first + LARGE_SPAN }));
   const span = fc.tuple(place, place).map(([one, other]) => ({
@@ -167,7 +187,10 @@ const largeRound = fc.noBias(fc.nat(LARGE_KEYS - LARGE_SPAN)).chain((first) => {
   });
 });
 
-/** If a client writes a key during a large deletion, the events of that deletion are not in the order of their keys. */
+/**
+ * Sorts the events of each revision by key, so that they can be compared. If a client writes a key during a large deletion, the
+ * events of that deletion do not arrive in key order.
+ */
 const inOrderOfKeys = ({ events, ...rest }: Json): Json => ({
   ...rest,
   revisions: events.map(({ kv }: Json) => kv.mod_revision),
@@ -187,7 +210,11 @@ function comparable(method: string, response: Json): Json {
   return { ...response, header, ...sorted, ...left };
 }
 
-/** One system. Each round uses one member, because etcd answers some requests from a member's own state. */
+/**
+ * A client of one of the two compared systems, Quorate or etcd. The comparison sends its requests in rounds. All requests of a
+ * round go to the same member, because etcd answers some requests from that member's own state, which may lag behind that of the
+ * others.
+ */
 class Side {
   readonly #members: Members;
   #client!: TestClient;
@@ -198,7 +225,10 @@ class Side {
     this.#members = members;
   }
 
-  /** Resolves with the revision. */
+  /**
+   * Prepares the round of requests with this number: connects to the member whose turn it is, and selects gRPC or the JSON
+   * gateway for the requests. Resolves with the current revision.
+   */
   async begin(number: number): Promise<number> {
     const { urls } = this.#members;
     this.#url = urls[number % urls.length]!;
@@ -208,7 +238,10 @@ class Side {
     return Number((await this.#client.call("Range", { key: "a" })).header.revision);
   }
 
-  /** Kills the member of the next round, kills all members, or stops that member. */
+  /**
+   * Restarts members before the round of requests with this number. Successive restarts cycle through three kinds: killing the
+   * member that this round will use, killing all members, and stopping that one member gracefully.
+   */
   async restart(number: number): Promise<void> {
     const [members, kind] = [this.#members, Math.floor(number / RESTART_PERIOD) % 3];
     const victims = kind === 1 ? [...members.urls.keys()] : [number % members.urls.length];
@@ -216,7 +249,10 @@ class Side {
     await Promise.all(victims.map((index) => members.start(index)));
   }
 
-  /** The writes are equal, so their order changes nothing. */
+  /**
+   * Sends many large writes concurrently, and returns their sorted responses. The writes are identical, so their order does not
+   * matter.
+   */
   async burst(): Promise<Json> {
     const write = { key: "burst", value: "x".repeat(BURST_BYTES) };
     const responses = await Promise.all(Array.from({ length: BURST_WRITES }, () => this.run("Put", write)));
@@ -244,7 +280,10 @@ class Side {
     }
   }
 
-  /** Resolves when the watch has begun, with a function that reads its responses up to a revision. */
+  /**
+   * Opens an etcd watch with the request `create`. Once the watch has begun, resolves with a function that reads its responses up
+   * to the revision `last`.
+   */
   async watch(create: Json): Promise<(last: number) => Promise<Json>> {
     const stream = this.#client.open("Watch", { create_request: create });
     const result = { created: comparable("Watch", await stream.next()), events: [] as Json[], end: undefined as Json };
@@ -264,7 +303,7 @@ class Side {
   }
 }
 
-/** Two responses can have megabytes. */
+/** Returns an excerpt of both responses around their first difference, because whole responses can have megabytes. */
 function firstDifference(ours: Json, theirs: Json): string {
   const [one = "", other = ""] = [ours, theirs].map((each) => JSON.stringify(each));
   let at = 0;
@@ -283,7 +322,10 @@ class Comparison {
     this.#sides = sides;
   }
 
-  /** Throws at the first difference. */
+  /**
+   * Runs one batch of random requests from `arbitrary` on both Quorate and etcd, and throws at the first difference in their
+   * responses or watch events.
+   */
   async round(arbitrary: fc.Arbitrary<Json>, comparableEvents = (result: Json): Json => result): Promise<void> {
     const [number, sides] = [this.#rounds++, this.#sides];
     const [{ compaction, requests, watches }] = fc.sample(arbitrary, { numRuns: 1, seed: 1_000_000 * SEED + number });

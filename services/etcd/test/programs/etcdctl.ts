@@ -50,7 +50,10 @@ const KEYS: Claims = [
 
 const TXN =
   '{"retry":null,"compare":[{"target":"CREATE","create_revision":0,"key":"L2c="}],"success":[{"request_put":{"key":"L2c="}}]}';
-/** The line is the path, and the input is the body. */
+/**
+ * The checks of etcd's JSON gateway. Each entry has a description, the pattern that the response must match, the URL path, and
+ * optionally the request body.
+ */
 const GATEWAY: Claims = [
   ["the gateway reports a version", /"etcdserver":"3\.\d+\.\d+"/, "version"],
   [
@@ -85,7 +88,7 @@ const AUTH: Claims = [
   ["auth disable", /Authentication Disabled/, "--user root:one auth disable"],
 ];
 
-/** A watch never ends by itself. */
+/** How long a streaming command such as `watch` runs before it is stopped, because it never ends by itself. */
 const STREAM_SECONDS = 3;
 
 export async function etcdctlSuite(suite: Suite): Promise<void> {

@@ -9,7 +9,7 @@ import { type Members, startEtcd, startQuorate } from "./clusters.ts";
 import type { Suite } from "./suite.ts";
 import { kubernetes } from "./tools.ts";
 
-/** The programs of a control plane without nodes. */
+/** Prepares a Kubernetes control plane without nodes, and returns helpers that start its programs and run `kubectl`. */
 async function controlPlane(suite: Suite) {
   const [[port], token] = [await freePorts(1), randomBytes(16).toString("hex")];
   const write = (name: string, content: string | Buffer): void => writeFileSync(join(suite.folder, name), content);
@@ -102,7 +102,7 @@ export async function apiserverSuite(suite: Suite): Promise<void> {
   await suite.check("the pods survive the restart", /^100$/, () => count("pods"));
 }
 
-/** The steps of docs/etcd-migration.md. */
+/** Tests the move of a Kubernetes control plane from etcd to Quorate, with the steps of docs/etcd-migration.md. */
 export async function migrationSuite(suite: Suite): Promise<void> {
   const [source, target] = [await startEtcd(), await startQuorate()];
   const { command, count, kubectl, startControllers, startServer } = await controlPlane(suite);

@@ -3,7 +3,10 @@ import { beginScope, endScope, pause } from "@quorate/test-kit";
 import type { Suite } from "./suite.ts";
 import { load } from "./tools.ts";
 
-/** Together longer than the lease of the lock. */
+/**
+ * During a rolling restart, how long each member stays down, and the pause after it is up again. Together they are longer than
+ * the lease of the lock that the test client holds, so the client keeps the lock only if it can renew the lease.
+ */
 const [DOWN_MS, UP_MS] = [2000, 2000];
 
 export async function restartsSuite(suite: Suite): Promise<void> {

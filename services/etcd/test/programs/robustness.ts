@@ -12,11 +12,11 @@ import { robustness, TOOLS } from "./tools.ts";
 
 const MEMBERS = [0, 1, 2];
 const [POLL_MS, PATIENCE_MS] = [100, 120_000];
-/** Before the fault, and after it. */
+/** The number of etcd revisions that the load generator must write before a fault is injected, and again after the fault. */
 const REVISIONS = 50;
 const LOST_REVISION = 40;
 
-/** Resolves when the fault is over. */
+/** A function that injects a fault into the cluster, and resolves when the fault is over. */
 type Fault = (cluster: ProcessCluster, victim: number) => Promise<unknown>;
 
 const someTime = (): Promise<void> => pause(randomInt(500, 3000));
@@ -64,7 +64,10 @@ const FAULTS = Object.entries<Fault>({
     restart(cluster, [victim], () => rmSync(join(cluster.directoryOf(victim), "data"), { recursive: true })),
 });
 
-/** The numbers of faults and of traffics have no common divisor, so 30 runs have each pair. */
+/**
+ * The traffic patterns of etcd's robustness tests. Their number is coprime to the number of faults, so 30 runs cover each pair of
+ * a traffic pattern and a fault.
+ */
 const TRAFFICS = ["EtcdPutDeleteLease", "Kubernetes", "EtcdPut", "KubernetesCreateDelete", "EtcdDelete"];
 
 function readRuns(): number {
@@ -81,7 +84,10 @@ function readRuns(): number {
 const [runs, program, entry] = [readRuns(), robustness(), (await quorateCommand())[1]!];
 const suite = new Suite({ start: startQuorate, victim: undefined });
 
-/** Resolves with the verdict, and with all output. */
+/**
+ * Runs one traffic pattern of etcd's robustness tests against a new cluster, and injects one fault. Resolves with the verdict of
+ * those tests' validation of the results, and with their whole output.
+ */
 async function run(traffic: string, fault: Fault): Promise<readonly [string, string]> {
   beginScope();
   try {
@@ -103,7 +109,10 @@ async function run(traffic: string, fault: Fault): Promise<readonly [string, str
   }
 }
 
-/** Changes the private bundle of this program, so that each watch misses the events of one revision. */
+/**
+ * Adds a deliberate defect to the copy of the `quorate` program that this script runs, so that each watch misses the events of
+ * one revision. etcd's robustness tests must then detect it.
+ */
 function plantLostEvent(): void {
   const place = "const messages = events.map(({ after, before })";
   const paths = readdirSync(dirname(entry)).flatMap((name) =>

@@ -3,7 +3,10 @@ import { beginScope, endScope } from "@quorate/test-kit";
 import type { Suite } from "./suite.ts";
 import { storageTests } from "./tools.ts";
 
-/** Each of them needs a store without history. */
+/**
+ * The name patterns of those tests of Kubernetes' storage layer that each run on a new cluster, because they need a store without
+ * earlier revisions.
+ */
 const ALONE = [
   "TestTooLargeResourceVersionErrorForWatchList",
   ...["false", "true"].flatMap((streams) =>
@@ -14,7 +17,7 @@ const OTHERS = `${ALONE[0]}|^TestWatch$/RangeStream/^WatchSemantics(WithConcurre
 
 export async function storageSuite(suite: Suite): Promise<void> {
   const { folder: cwd, program } = storageTests();
-  /** By the name of a test: its subtests that have failed or were skipped. */
+  /** The subtests that have failed or were skipped, keyed by the name of their test. */
   const problems = new Map<string, string[]>();
   for (const selection of [["-test.skip", OTHERS], ...ALONE.map((name) => ["-test.run", name])]) {
     beginScope();

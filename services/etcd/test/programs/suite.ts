@@ -1,4 +1,4 @@
-// What the suites of `npm run test:etcd` share: programs, and claims that count as passed or failed.
+// The helpers that the suites of `npm run test:etcd` share: running programs, and checking claims that count as passed or failed.
 import { type ChildProcess, execFile } from "node:child_process";
 import { closeSync, openSync, readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -10,7 +10,7 @@ const [START_MS, END_MS] = [120_000, 400_000];
 export interface SuiteOptions {
   /** Starts the members under test. */
   start(): Promise<Members>;
-  /** The member that dies half way; undefined: none. */
+  /** The index of the member that is killed halfway through the test suite, or undefined if no member is killed. */
   readonly victim: number | undefined;
 }
 
@@ -25,14 +25,14 @@ export class Suite {
   failed = 0;
   readonly folder = temporaryDirectory("suite");
   readonly options: SuiteOptions;
-  /** For all programs. */
+  /** The environment variables for all programs that the suite runs. */
   readonly env: NodeJS.ProcessEnv = { ...process.env, no_proxy: "*", NO_PROXY: "*" };
 
   constructor(options: SuiteOptions) {
     this.options = options;
   }
 
-  /** Resolves with standard output and standard error in one line, however the program ends. */
+  /** Runs a program, and resolves with its standard output and standard error as one line, even if it fails. */
   async line(command: readonly string[], options?: ProgramOptions): Promise<string> {
     return (await this.output(command, options)).replace(/\s+/g, " ").trim();
   }
@@ -48,7 +48,7 @@ export class Suite {
     });
   }
 
-  /** `read` returns what the program has printed so far. */
+  /** Starts a program in the background. The returned `read` gives the output that the program has printed so far. */
   background(name: string, command: readonly string[]): { readonly child: ChildProcess; read(): string } {
     const path = join(this.folder, `${name}.log`);
     const log = openSync(path, "w");
@@ -57,7 +57,10 @@ export class Suite {
     return { child, read: () => readFileSync(path, "utf8") };
   }
 
-  /** Starts a program, and does the work when it has printed `started`. Then interrupts it, and resolves with its output. */
+  /**
+   * Starts a program, waits until it has printed `started`, and calls `work` while it runs. Then interrupts the program, and
+   * resolves with its output.
+   */
   async beside(command: readonly string[], work: () => Promise<void>): Promise<string> {
     const { child, read } = this.background("beside", command);
     await waitUntil(
@@ -79,7 +82,10 @@ export class Suite {
     if (this.options.victim !== undefined) await members.kill(this.options.victim);
   }
 
-  /** With `seconds`, it tries again until then. Returns whether the claim holds. */
+  /**
+   * Checks that the result of `read` matches `expected`, and retries for up to `seconds` if it does not. Records the check under
+   * the description `claim` as passed or failed, and returns whether it passed.
+   */
   async check(claim: string, expected: RegExp, read: () => Promise<unknown> | unknown, seconds = 0): Promise<boolean> {
     const end = performance.now() + 1000 * seconds;
     for (; ; await pause(500)) {

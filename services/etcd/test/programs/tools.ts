@@ -29,7 +29,10 @@ function installed(path: string, install: (target: string) => void): string {
   return target;
 }
 
-/** Debian and conda-forge have only etcd 3.4. */
+/**
+ * Prepares the Go module from which etcd and the test programs are built, and returns its folder. etcd is built from source,
+ * because Debian and conda-forge have only version 3.4.
+ */
 function goModule(): string {
   const folder = join(TOOLS, "go");
   for (const name of ["load", "robustness"]) cpSync(join(HERE, "go", name), join(folder, name), { recursive: true });
@@ -54,7 +57,7 @@ const build = (source: string) => (target: string) => void run(goModule(), "go",
 export const etcd = (): string => installed("bin/etcd", build("go.etcd.io/etcd/server/v3"));
 export const etcdctl = (): string => installed("bin/etcdctl", build("go.etcd.io/etcd/etcdctl/v3"));
 
-/** Our own programs are built each time. */
+/** Builds one of this repository's Go test programs, and returns its path. Unlike etcd's programs, it is rebuilt on every call. */
 function own(name: string): string {
   const target = join(TOOLS, "bin", name);
   build(`./${name}`)(target);
@@ -64,7 +67,10 @@ function own(name: string): string {
 export const load = (): string => own("load");
 export const robustness = (): string => own("robustness");
 
-/** Each application has its own folder, because the packages may need different libraries. */
+/**
+ * Installs an application with micromamba on first use, and returns the path of its program. Each application has its own folder,
+ * because the packages may need different libraries.
+ */
 export const application = (name: keyof typeof APPLICATIONS, program: string = name): string =>
   installed(`${name}/bin/${program}`, () =>
     run(
@@ -87,7 +93,7 @@ export function kubernetes(program: "kube-apiserver" | "kube-controller-manager"
   return installed(`conda/bin/${program}`, install);
 }
 
-/** The folder for PYTHONPATH. */
+/** Installs Patroni on first use, and returns the folder to put on PYTHONPATH. */
 export const patroni = (): string =>
   installed("patroni", (target) =>
     run(
@@ -104,7 +110,10 @@ export const patroni = (): string =>
     ),
   );
 
-/** Kubernetes' tests of its storage, which connect to a running cluster instead of starting an etcd. They run in their folder. */
+/**
+ * Builds Kubernetes' storage tests so that they connect to a running cluster instead of starting an etcd. Returns the test
+ * program, and the folder in which it must run.
+ */
 export function storageTests(): { readonly program: string; readonly folder: string } {
   const copy = join(TOOLS, "apiserver");
   const folder = join(copy, "pkg/storage/etcd3");

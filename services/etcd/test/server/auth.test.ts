@@ -3,7 +3,7 @@ import { expect, it } from "vitest";
 import { eventsOf, TestClient } from "../client.ts";
 import { openServer } from "./open-server.ts";
 
-/** The steps of etcd's guide. `app` may use the keys below `/app/`. */
+/** Starts a server and enables authentication with the steps of etcd's guide. The user `app` may use the keys below `/app/`. */
 async function withAuth(options: Parameters<typeof openServer>[0] = {}) {
   const opened = await openServer(options);
   const { client, url } = opened;

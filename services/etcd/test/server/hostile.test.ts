@@ -33,7 +33,7 @@ function streamOf(session: ClientHttp2Session, method: string, headers: object =
     .on("error", ignore);
 }
 
-/** Resolves with the status, or when the stream has closed without one. */
+/** Sends raw bytes as a gRPC request. Resolves with the gRPC status, or with "closed" if the stream closes without one. */
 function statusOf(session: ClientHttp2Session, method: string, bytes: Uint8Array): Promise<unknown> {
   return new Promise((resolve) => {
     const stream = streamOf(session, method).once("close", () => resolve("closed"));
@@ -121,7 +121,7 @@ it.each([
     "responses that it does not read",
     (session: ClientHttp2Session) => streamOf(session, "Range").end(encoded("Range", ALL)),
   ],
-])("a client with many %s is disconnected at the limit of memory, and no other is", async (_, open) => {
+])("a client with many %s is disconnected at the memory limit, and no other is", async (_, open) => {
   const opened = await openServer({ limits: { heldBytesMax: 4_000_000 } });
   await Promise.all(putsOf("k", 200, "x".repeat(1000)).map(opened.run));
   const [watch, session] = [await opened.client.watch({ key: "after" }), sessionOf(opened)];
@@ -170,7 +170,7 @@ it.each([
   await expectUnharmed(opened);
 });
 
-it("at the limit of connections, a new one replaces an idle one, and never one with a call", async () => {
+it("at the connection limit, a new one replaces an idle one, and never one with a call", async () => {
   const opened = await openServer({ limits: { connectionsMax: 2 } });
   const watch = await opened.client.watch({ key: "a" });
   const idle = socketOf(opened).resume();
@@ -189,7 +189,7 @@ it("a short message, and the start of the next one, do not keep the buffer of a 
   for (const message of [second!, third!]) expect(message.buffer.byteLength).toBeLessThanOrEqual(Buffer.poolSize);
 });
 
-/** A server that needs a sign-in, with a client of root. */
+/** Starts a server that requires clients to sign in, with a client that is signed in as root. */
 async function closedServer(limits: Partial<ClientLimits> = {}) {
   const opened = await openServer({ limits });
   const user = { name: "root", password: "secret" };
@@ -216,7 +216,7 @@ it.each([
   expect((await stream.next()).events).toHaveLength(1);
 });
 
-it("clients without a sign-in give way at the limit of connections, also with open calls", async () => {
+it("clients without a sign-in give way at the connection limit, also with open calls", async () => {
   const opened = await closedServer({ connectionsMax: 4 });
   await opened.root.put("a");
   for (let count = 1; count <= 2; count++) {

@@ -9,7 +9,10 @@ import { TestClient } from "../client.ts";
 
 type Options = EtcdSettings & Partial<Pick<ServerHost, "tls">> & Pick<SoloOptions, "config">;
 
-/** A server on one replica in memory, with one client. Both end with the test, which fails if the server has logged an error. */
+/**
+ * Starts an etcd server on one in-memory replica, and connects one client. Both close when the test ends, and the test fails if
+ * the server has logged an error.
+ */
 export async function openServer({ config = {}, tls, ...settings }: Options = {}) {
   const replica = createSoloReplica({ modules: [etcdModule], config });
   const { instruments } = createMetrics();

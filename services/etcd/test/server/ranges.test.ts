@@ -17,7 +17,7 @@ import { openServer } from "./open-server.ts";
 const LIMIT_BYTES = 4_000_000;
 const nameOf = (at: number): string => `k${String(at).padStart(5, "0")}`;
 
-/** Its values have 6 MB together. */
+/** Starts a server with 60 keys whose values total 6 MB. */
 async function withLongList() {
   const opened = await openServer({ limits: { heldBytesMax: LIMIT_BYTES } });
   for (let at = 0; at < 60; at++) await opened.run(["ETCD.PUT", nameOf(at), String(at % 10).repeat(100_000)]);

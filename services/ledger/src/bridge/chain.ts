@@ -16,7 +16,7 @@ export interface Receipt {
   readonly revertReason?: Hex;
 }
 
-/** The error of a call that reverts has the field `data`. */
+/** A JSON-RPC connection to a ledger. If a call reverts, its error has the revert data in the field `data`. */
 export interface Chain {
   request<Result>(method: string, ...parameters: readonly unknown[]): Promise<Result>;
   /** Sends a signed transaction, and waits for its receipt. */
@@ -34,7 +34,7 @@ export class BridgeError extends Error {
   }
 }
 
-/** The transaction has run, so its gas is paid. */
+/** The error for a transaction that has run and failed. Its sender has still paid for the gas. */
 export class FailedTransaction extends BridgeError {}
 
 export const revertOf = (error: unknown): Hex | undefined => (error as { readonly data?: Hex } | undefined)?.data;
@@ -55,18 +55,21 @@ export async function view<Value>(
 
 export interface Payer {
   readonly signer: Signer;
-  /** In wei. It bounds the loss if a replica reports a false price. */
+  /** The highest gas price to pay, in wei. It bounds the loss if a replica reports a false price. */
   readonly gasPriceMax: bigint;
 }
 
 export interface Sender {
-  /** Of the next transaction. */
+  /** The nonce of the next transaction. */
   readonly nonce: bigint;
-  /** Rejects if the transaction fails. Several transactions may be under way. */
+  /** Sends a transaction and waits for its receipt. Rejects if the transaction fails. Several transactions may be in progress. */
   send(to: Address | undefined, data: Uint8Array, gas: number): Promise<void>;
 }
 
-/** Reads the nonce and the price. Open another sender after an error, because a nonce may be unused. */
+/**
+ * Reads the payer's nonce and the gas price, and creates a `Sender` that numbers its transactions from that nonce. After an
+ * error, open a new sender: the failed transaction may not have used its nonce, and the gap would block all later transactions.
+ */
 export async function openSender(chain: Chain, chainId: number, { gasPriceMax, signer }: Payer): Promise<Sender> {
   const number = async (method: string, ...parameters: unknown[]) =>
     BigInt(await chain.request<Hex>(method, ...parameters));

@@ -7,7 +7,10 @@ import { GATEWAY_ARGUMENTS, type Trust } from "./gateway.ts";
 
 const DEPLOY_GAS = 8_000_000;
 
-/** Trusts the replica that answers. */
+/**
+ * Returns the initial state for a light client of this chain, which makes the light client trust the chain's current committee.
+ * The function does not verify the answers of the replica that it asks.
+ */
 export async function presentCheckpoint(chain: Chain, nowMs: number): Promise<Trust> {
   const { chainId, cluster, committee } = await chain.request<TermReport>("quorate_getTerm");
   const unbonding = await view<bigint>(chain, VALIDATORS, "unbondingSeconds()", "uint32");
@@ -15,7 +18,10 @@ export async function presentCheckpoint(chain: Chain, nowMs: number): Promise<Tr
   return { cluster, chainId, term: committee.term, committee: hashCommittee({ cluster }, committee), ...times };
 }
 
-/** Each checkpoint is that of its own chain. Returns the addresses of the gateways. */
+/**
+ * Deploys a gateway (the contract at one end of a bridge) on each of two chains, and returns their addresses. `checkpoints[i]`
+ * names the committee of `chains[i]` that the gateway on the other chain trusts at first.
+ */
 export async function deployGateways(
   chains: readonly [Chain, Chain],
   checkpoints: readonly [Trust, Trust],

@@ -28,11 +28,11 @@ export function certifiedValue({ certificate, header }: CertifiedHeader): AbiVal
   return [[committeeValue(committee), number, blockHash, signatures], header];
 }
 
-/** The fields of `RecipientFailed`: the recipient, and the data with which it has reverted. */
+/** Decodes the error `RecipientFailed`: the recipient, and the data with which the recipient has reverted. */
 export const recipientFailureIn = (revert: Hex): readonly [Address, Hex] | undefined =>
   unlessRefused(() => decodeAbi<[Address, Hex]>("(address,bytes)", fromHex(revert).subarray(4)));
 
-/** The checkpoint of a light client. Times are Unix seconds. */
+/** The state of a light client: the committee that it trusts, since when, and for how long. Times are Unix seconds. */
 export interface Trust {
   readonly cluster: Hex;
   readonly chainId: number;
@@ -67,7 +67,10 @@ export class Gateway {
     return { cluster, chainId: Number(chainId), term: Number(term), committee, ...times };
   }
 
-  /** The search continues at `next`. */
+  /**
+   * Finds up to `limit` messages that have not been delivered to this gateway, among the sequence numbers from `first` to `last`.
+   * The result's `next` is the sequence number at which a further search should continue.
+   */
   async undelivered(first: number, last: number, limit: number): Promise<{ found: number[]; next: number }> {
     if (first > last) return { found: [], next: first };
     const call = ["undelivered(uint256,uint256,uint256)", "(uint256[],uint256)", first, last, limit] as const;
@@ -75,7 +78,10 @@ export class Gateway {
     return { found: found.slice(0, limit).map(Number), next: Math.min(Number(next), last + 1) };
   }
 
-  /** The transaction with the newest event of a message that this gateway has sent. */
+  /**
+   * Returns the hash of the transaction that most recently emitted the event for a message that this gateway has sent. `sequence`
+   * is the number of the message.
+   */
   async transactionOf(sequence: number): Promise<Hex> {
     const { address, chain } = this;
     const [, number] = await view<[Hex, bigint]>(chain, address, "sent(uint256)", "(bytes32,uint256)", sequence);
@@ -89,7 +95,10 @@ export class Gateway {
   }
 }
 
-/** Throws unless the gateways are the two ends of one bridge. */
+/**
+ * Creates the objects for accessing the gateway contracts at the given addresses, one on each chain. Throws unless the contracts
+ * are the two ends of one bridge.
+ */
 export async function openGateways(
   chains: readonly [Chain, Chain],
   addresses: readonly [Address, Address],
@@ -97,7 +106,7 @@ export async function openGateways(
   const open = async (at: 0 | 1): Promise<Gateway> => {
     const [chain, address, other] = [chains[at], addresses[at], addresses[1 - at]!];
     const chainId = Number(await chain.request("eth_chainId"));
-    const remedy = "give the gateways in the order of the clusters, as quorate bridge has printed them";
+    const remedy = "give the gateways in the order of the clusters, as quorate bridge deploy has printed them";
     if ((await chain.request("eth_getCode", address, "latest")) === "0x")
       throw new BridgeError(`chain ${chainId} has no contract at ${address}; ${remedy}`);
     if ((await view(chain, address, "remoteGateway()", "address")) !== other)

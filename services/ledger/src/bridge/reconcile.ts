@@ -20,7 +20,7 @@ const READS_AT_ONCE = 32;
 const RESEND_GAS = 500_000;
 
 export interface TokenTransfer {
-  /** Of its sender. */
+  /** The ID of the chain from which the transfer was sent. */
   readonly chainId: number;
   readonly index: number;
   readonly from: Address;
@@ -31,11 +31,22 @@ export interface TokenTransfer {
 export interface Reconciliation {
   readonly locked: bigint;
   readonly minted: bigint;
-  /** Neither paid nor refunded. `isFormer`: its end has moved to a new bridge since, so it needs `resend`. */
+  /**
+   * The token transfers that one end of the bridge has sent and not refunded, and that the other end has not paid out. `isFormer`
+   * means that the sending contract has switched to a new bridge since it sent the transfer, so the transfer must be sent again
+   * with `resend`.
+   */
   readonly unsettled: readonly (TokenTransfer & { readonly isFormer: boolean })[];
-  /** Paid, although the ledger of the sender has no such transfer, or has refunded it. Only as far as the history reaches. */
+  /**
+   * The transfers that the receiving ledger has paid, although the sending ledger has no such transfer or has refunded it. They
+   * are found only in the blocks that the receiving ledger still keeps.
+   */
   readonly lost: readonly TokenTransfer[];
-  /** What the vault lacks for the minted tokens and the unsettled transfers. It does not depend on the history. */
+  /**
+   * The number of tokens that are missing in the vault, the contract that locks the original tokens. The vault must hold enough
+   * to cover both the tokens that were minted on the other ledger, and the transfers that are neither paid nor refunded. Unlike
+   * `lost`, this value is correct even if the ledgers have deleted old blocks.
+   */
   readonly shortfall: bigint;
 }
 
@@ -59,7 +70,10 @@ async function endsOf([home, away]: readonly [Chain, Chain], vault: Address): Pr
   return await Promise.all([endOf(home, vault), endOf(away, token)]);
 }
 
-/** The vault is on the first chain. */
+/**
+ * Compares the accounts at the two ends of a token's bridge, to find open transfers, lost transfers and missing funds. `vault` is
+ * the contract that locks the original tokens, and must be on the first chain.
+ */
 export async function reconcile(chains: readonly [Chain, Chain], vault: Address): Promise<Reconciliation> {
   const [home, away] = await endsOf(chains, vault);
   const token = await view<Address>(home.chain, vault, "token()", "address");
@@ -98,7 +112,10 @@ async function compare(source: End, target: End): Promise<Pick<Reconciliation, "
   return { lost, unsettled: unsettled.sort((a, b) => a.index - b.index) };
 }
 
-/** A replica refuses a range with too many events. */
+/**
+ * Returns the transfers that one end of the bridge has paid out in the ledger blocks from `first` to `last`. If the request
+ * fails, it asks for each half of the range separately, because a replica refuses a range with too many events.
+ */
 async function paidIn(end: End, first: number, last: number): Promise<readonly TransferFields[]> {
   const topics = [hashSignature(`TransferPaid(bytes32,${TRANSFER})`)];
   const filter = { address: end.address, topics, fromBlock: quantity(first), toBlock: quantity(last) };
@@ -112,7 +129,10 @@ async function paidIn(end: End, first: number, last: number): Promise<readonly T
   }
 }
 
-/** Sends the unsettled transfers of former bridges over the present one. Returns their number. */
+/**
+ * Finds the token transfers that were sent over an earlier bridge and are neither paid nor refunded, and sends them again over
+ * the current bridge. Returns the number of these transfers.
+ */
 export async function resendFormer(
   chains: readonly [Chain, Chain],
   vault: Address,

@@ -16,20 +16,37 @@ import {
 } from "./gateway.ts";
 
 const POLL_MS = 100;
-/** Of an idle relayer, between two checks of the committee. */
+/**
+ * The interval at which a relayer that has no messages to deliver checks whether the committee of the source chain has changed,
+ * so that it can update the light client on the target chain.
+ */
 const FOLLOW_MS = 2000;
-/** In one round. A replica collects at most 64 certificates at once. */
+/**
+ * The maximum numbers of new messages and of retried messages that the relayer delivers in one batch. The limits are needed
+ * because the proof of each message requires a certificate: the members' signatures for the ledger block with that message. A
+ * replica collects the signatures for at most 64 such certificates at the same time.
+ */
 const [NEW_MAX, OLD_MAX] = [32, 16];
-/** Between two searches from the first message on. They also find the messages that a replica has concealed. */
+/**
+ * The interval between two full searches for undelivered messages, which start again at the first message. They also find
+ * messages that the relayer has skipped because a replica falsely reported them as delivered.
+ */
 const SWEEP_MS = 60_000;
 const [PAUSE_MS_MIN, ROUND_PAUSE_MS_MAX, MESSAGE_PAUSE_MS_MAX] = [250, 30_000, 600_000];
-/** After a delivery that has failed at the relayer's cost. The pause doubles without a limit, which bounds that cost. */
+/**
+ * The pause before the first retry of a message whose delivery transaction has failed, and so has cost the relayer gas. The pause
+ * doubles after each such failure, without a limit, which bounds the gas that one message can waste.
+ */
 const LOSS_PAUSE_MS = 60_000;
-/** Further messages that fail at no cost are tried in each search. */
+/**
+ * The maximum number of failed messages for which the relayer remembers the time of the next retry. Beyond this number, it
+ * remembers a message only if the failed delivery has cost gas. A message that it does not remember is retried whenever the
+ * relayer searches all messages for undelivered ones.
+ */
 const FAILURES_MAX = 10_000;
-/** A handover with 100 members needs less. */
+/** The gas limit of a transaction that updates the light client. A handover with 100 members needs less. */
 const FOLLOW_GAS = 2_000_000;
-/** The other fields of a transaction need less than 256 bytes. */
+/** The maximum size of the call data of a delivery. The other fields of a transaction need less than 256 bytes. */
 const DATA_BYTES_MAX = TRANSACTION_BYTES_MAX - 256;
 
 const REMEDIES: Readonly<Record<string, string>> = {
@@ -40,26 +57,29 @@ const REMEDIES: Readonly<Record<string, string>> = {
 };
 
 export interface RelayerOptions extends Payer {
-  /** For one delivery. */
+  /** The gas limit of a transaction that delivers a message to the other ledger. */
   readonly gas: number;
-  /** Says what has failed, and when the relayer tries again. */
+  /** Reports what has failed, and when the relayer tries again. */
   warn(text: string): void;
-  /** Unix time in milliseconds. */
+  /** Returns the current Unix time in milliseconds. */
   now(): number;
 }
 
 export interface Progress {
-  /** The chain ids. */
+  /** The ID of the source chain. `to` is the ID of the target chain. */
   readonly from: number;
   readonly to: number;
-  /** These two count the messages of all relayers. */
+  /**
+   * The number of messages that the gateway on the source chain has sent. Both this and `delivered` are totals of the bridge,
+   * whichever relayer has carried the messages.
+   */
   sent: number;
   delivered: number;
-  /** Of the committee that the light client trusts. */
+  /** The term of the committee that the light client trusts. */
   term: number;
-  /** Of that trust, in Unix seconds. */
+  /** When the light client stops trusting its current committee, in Unix seconds. */
   expiresAt: number;
-  /** The deliveries of this relayer. `duplicate`: another relayer was first. */
+  /** The outcomes of this relayer's delivery attempts. `duplicate` counts the messages that another relayer delivered first. */
   readonly attempts: { delivered: number; duplicate: number; failed: number };
   failedRounds: number;
 }
@@ -81,9 +101,12 @@ export class Relayer {
     (name) => readArtifact(name).abi,
   );
   readonly #failures = new Map<number, Failure>();
-  /** The first message that this relayer has not looked at. */
+  /** The sequence number of the first message that this relayer has not yet examined. */
   #next = 1;
-  /** Where the search among the earlier messages continues, and when the next one begins. */
+  /**
+   * The state of the periodic search for earlier messages that are still undelivered. `next` is the sequence number at which the
+   * running search continues, or undefined if none is running. `dueAt` is the time at which the next search begins.
+   */
   #sweep: { next: number | undefined; dueAt: number } = { next: undefined, dueAt: 0 };
   #followAt = 0;
 
@@ -96,7 +119,7 @@ export class Relayer {
     this.progress = { from: source.chainId, to: target.chainId, ...counts, attempts };
   }
 
-  /** Resolves after the signal. Never rejects. */
+  /** Relays messages until `signal` is aborted. Never rejects. */
   async run(signal: AbortSignal): Promise<void> {
     for (let failedMs = 0; !signal.aborted; ) {
       let waitMs: number;
@@ -112,7 +135,10 @@ export class Relayer {
     }
   }
 
-  /** Resolves to whether more new messages may wait. */
+  /**
+   * Runs one iteration of the relayer's loop: updates the light client if necessary, and delivers a batch of messages. Resolves
+   * to whether more new messages may be waiting.
+   */
   async round(): Promise<boolean> {
     const [{ progress }, target] = [this, this.#target];
     const sent = await this.#source.count("sent");
@@ -130,7 +156,10 @@ export class Relayer {
     return hasAdvanced;
   }
 
-  /** Brings the light client to the present committee. Renews its trust when a quarter of that has passed. */
+  /**
+   * Updates the light client on the target chain until it trusts the current committee of the source chain. That trust lasts only
+   * for a limited period, so the method also renews it once a quarter of the period has passed.
+   */
   async #follow(): Promise<void> {
     const [{ chain }, target, { now }] = [this.#source, this.#target, this.#options];
     for (let seen = ""; ; ) {
@@ -159,12 +188,12 @@ export class Relayer {
       await chain.request("eth_call", { to: lightClient, data: toHex(data) }, "latest");
       await (await openSender(chain, chainId, this.#options)).send(lightClient, data, FOLLOW_GAS);
     } catch (error) {
-      // Another relayer can be first.
+      // Another relayer may have made the update first.
       if ((await this.#target.trust()).term === term) throw error;
     }
   }
 
-  /** The next undelivered messages up to `last` whose pause is over. */
+  /** Returns the sequence numbers of the next undelivered messages, up to `last`, that are due for another delivery attempt. */
   async #dueAgain(last: number): Promise<readonly number[]> {
     const now = this.#options.now();
     if (this.#sweep.next === undefined && now < this.#sweep.dueAt) return [];
@@ -174,7 +203,7 @@ export class Relayer {
     sweep.next = next > last ? undefined : next;
     for (const [sequence, { dueAt }] of this.#failures) {
       if (sequence < first || sequence >= next) continue;
-      // Also for a message that is due now, because this round can fail before its attempt.
+      // Schedule the next search even for a message that is due now, because this round can fail before it attempts the message.
       if (found.includes(sequence)) sweep.dueAt = Math.min(sweep.dueAt, dueAt);
       else this.#failures.delete(sequence);
     }
@@ -188,7 +217,7 @@ export class Relayer {
     const deliver = async (sequence: number): Promise<void> => {
       try {
         const data = await this.#prove(sequence);
-        // A delivery that would fail costs no fee.
+        // Simulate first, so that a delivery that would fail costs no fee.
         const call = { from: signer.address, to: address, data: toHex(data), gas: quantity(gas) };
         await chain.request("eth_call", call, "latest");
         await sender.send(address, data, gas);
@@ -198,7 +227,7 @@ export class Relayer {
         const isDuplicate = refusal === "AlreadyDelivered";
         attempts[isDuplicate ? "duplicate" : "failed"]++;
         if (isDuplicate) return;
-        // A recipient can tell a simulation from a transaction.
+        // A recipient can distinguish a simulation from a transaction, so a delivery can still fail at the relayer's cost.
         const pauseMs = this.#postpone(sequence, error instanceof FailedTransaction && refusal !== "UnknownCommittee");
         problems.push(`message ${sequence}: ${this.#explain(error)}; trying again in ${pauseMs / 1000} s`);
       }
@@ -213,7 +242,8 @@ export class Relayer {
     const proof = await this.#source.chain.request<ReceiptProof | null>("quorate_getReceiptProof", hash);
     if (proof === null) throw new BridgeError(`the transaction ${hash} has no receipt`);
     const data = encodeCall(DELIVER, [sequence, certifiedValue(proof), proof.index, proof.receiptPath]);
-    // `eth_call` accepts more. A refused transaction would leave a gap in the nonces, and stop the later deliveries.
+    // Check the size here, because `eth_call` accepts more data than a transaction. A refused transaction would leave a gap in
+    // the nonces, and stop the later deliveries.
     if (data.length > DATA_BYTES_MAX)
       throw new BridgeError(`its proof has ${data.length} bytes, too many for a transaction; call repeatMessage`);
     return data;

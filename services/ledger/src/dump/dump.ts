@@ -8,16 +8,25 @@ import { readState } from "./formats.ts";
 import { DumpError, JsonReader } from "./json-reader.ts";
 import { SortedLines } from "./sorted-lines.ts";
 
-/** A change of the chunks changes the `importHash` of each dump. */
+/**
+ * The approximate size of the chunks in which ETH.IMPORT receives a dump of a state. The `importHash` of a dump is computed from
+ * its chunks, so changing how chunks are formed changes that hash for every dump.
+ */
 const CHUNK_BYTES = 128 * 1024;
-/** Sorts after the hash of each slot. */
+/**
+ * The marker for a line that describes an account, in the sorted lines of a state dump. The line of a storage slot has the slot's
+ * hash in this position. The marker sorts after every such hash, so an account's line follows the lines of its storage slots.
+ */
 const ACCOUNT = "x";
 const NO_ROOT = "-";
 const PREIMAGES = "the file has changed, or the node lacks the preimages of some keys";
 
 export type Progress = (task: string, done: number, total: number) => void;
 
-/** The line of a slot is `owner slotHash address slot value`, and that of an account `owner x address nonce balance code root`. */
+/**
+ * The fields of a line in the sorted dump. The line of a storage slot is `owner slotHash address slot value`. The line of an
+ * account is `owner x address nonce balance code root`. In both, `owner` is the hash of the account's address.
+ */
 type Fields = readonly [owner: string, key: string, address: Address, ...values: string[]];
 
 const digitsOfHash = (bytes: Uint8Array): string => toHex(keccak(bytes)).slice(2);
@@ -25,9 +34,12 @@ const fieldsOf = (line: string): Fields => line.split(" ") as unknown as Fields;
 
 export class Dump {
   readonly stateRoot: Hex;
-  /** Whether the file names its root. That is then `stateRoot`. */
+  /** Whether the dump file names its Ethereum state root. If so, that root equals the computed `stateRoot`. */
   readonly hasRoot: boolean;
-  /** Each one is the hash of a chunk and all later ones. The last one follows the last chunk. */
+  /**
+   * The hash chain over the chunks of the dump. Entry i is the hash of chunk i together with entry i + 1, so it covers all chunks
+   * from i on. The final entry is a constant that marks the end.
+   */
   readonly links: readonly Hex[];
   readonly counts: { accounts: number; slots: number; codeBytesMax: number } = {
     accounts: 0,
@@ -36,7 +48,10 @@ export class Dump {
   };
   readonly #lines = new SortedLines();
 
-  /** Throws a `DumpError` if the file is invalid, or differs from a root in it. Call `close` afterwards. */
+  /**
+   * Reads and verifies a dump file. Throws a `DumpError` if the file is invalid, or does not match a root that it states. Call
+   * `close` afterwards.
+   */
   constructor(path: string, progress: Progress) {
     try {
       const named = this.#read(path, progress);

@@ -13,7 +13,7 @@ const ADDRESSES = 2 ** 160;
 type Source = Pick<Chain, "request">;
 type Write = (text: string) => void;
 
-/** Never overwrites a file. */
+/** Creates a file, and lets `fill` write its content. Fails instead of overwriting an existing file. */
 async function inFile(path: string, fill: (write: Write) => Promise<void>): Promise<void> {
   const file = openSync(path, "wx");
   try {
@@ -25,7 +25,7 @@ async function inFile(path: string, fill: (write: Write) => Promise<void>): Prom
 
 const linesOf = (values: readonly unknown[]): string => values.map((value) => `${JSON.stringify(value)}\n`).join("");
 
-/** Each account is one line, as in `geth dump`. */
+/** Writes the state after a block, with one line for each account, as in `geth dump`. */
 async function writeState(source: Source, block: number, write: Write, progress: Progress): Promise<void> {
   let [end, comma] = ["", ""];
   for (let page: StatePage | undefined; page?.next !== null; ) {
@@ -45,7 +45,10 @@ async function writeState(source: Source, block: number, write: Write, progress:
   write(end);
 }
 
-/** The state is that after the block `to`. Returns its root and its counts. */
+/**
+ * Exports the blocks and receipts from `from` to `to`, and the state after block `to`, into a folder. Returns the state's root
+ * and its numbers of accounts and slots.
+ */
 export async function exportLedger(
   source: Source,
   folder: string,
@@ -73,7 +76,7 @@ export async function exportLedger(
     });
   const dump = new Dump(state, progress);
   dump.close();
-  // It comes last, so an export that has ended early has none.
+  // The root comes last, so an export that has ended early has no root.
   appendFileSync(state, linesOf([{ root: dump.stateRoot }]));
   return { stateRoot: dump.stateRoot, accounts: dump.counts.accounts, slots: dump.counts.slots };
 }

@@ -9,14 +9,14 @@ export interface DumpedAccount {
   readonly nonce: bigint;
   readonly balance: bigint;
   readonly code: Hex;
-  /** The root of its storage, if the file has one. */
+  /** The root of the account's storage, if the file states one. */
   readonly root: Hex | undefined;
 }
 
 export interface DumpSink {
   account(account: DumpedAccount): void;
   slot(address: Address, slot: bigint, value: bigint): void;
-  /** The file names its own state root. */
+  /** Called with the state root if the file states one. */
   root(root: Hex): void;
 }
 
@@ -29,7 +29,7 @@ function hexIn(json: JsonReader, text: string, name: string, fits: (digits: numb
   return `0x${digits}`;
 }
 
-/** Slots and their values are hexadecimal, also without `0x`. */
+/** Parses a storage slot or its value. Both are hexadecimal, even without `0x`. */
 const wordIn = (json: JsonReader, text: string): bigint =>
   BigInt(`0x0${hexIn(json, text, "slot or value", (digits) => digits <= 64).slice(2)}`);
 
@@ -38,7 +38,10 @@ function numberIn(json: JsonReader, text: string, name: string, bits: bigint): b
   throw json.error(`invalid ${name}: ${text.slice(0, 80)}`);
 }
 
-/** Reads an object that is an account, or that contains accounts. `name` is its key in such an object. */
+/**
+ * Reads one JSON object of a dump, and passes its accounts to `sink`. The object is either one account, or has accounts in its
+ * field `alloc` or `accounts`. For such a nested account, `name` is its key, which is its address.
+ */
 function readObject(json: JsonReader, sink: DumpSink, name?: string): void {
   const fields: Record<string, string | undefined> = {};
   let storageAt: number | undefined;

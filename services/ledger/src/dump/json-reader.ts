@@ -2,7 +2,7 @@
 import { readSync } from "node:fs";
 
 const PIECE_BYTES = 1024 * 1024;
-/** Of one string or number. */
+/** The maximum size of one JSON string or number. */
 const TOKEN_BYTES_MAX = 64 * 1024 * 1024;
 const SPACE = /\s*/y;
 const WORD = /[\w.+-]*/y;
@@ -14,7 +14,7 @@ export class DumpError extends Error {
 export class JsonReader {
   readonly #file: number;
   #text = "";
-  /** Of `#text` in the file. */
+  /** The offset of `#text` in the file. */
   #start = 0;
   #at = 0;
 
@@ -22,7 +22,7 @@ export class JsonReader {
     this.#file = file;
   }
 
-  /** In bytes. */
+  /** The read position in the file, in bytes. */
   get position(): number {
     return this.#start + this.#at;
   }
@@ -37,7 +37,10 @@ export class JsonReader {
     return this.#peek() === undefined;
   }
 
-  /** Yields each name of an object. The caller then reads or skips its value. Null counts as an empty object. */
+  /**
+   * Reads a JSON object, and yields the name of each field. The caller must read or skip the field's value before it continues.
+   * `null` counts as an empty object.
+   */
   *members(): Generator<string> {
     if (this.#peek() === "n" && this.scalar() === "null") return;
     this.#expect("{");
@@ -50,7 +53,7 @@ export class JsonReader {
     this.#at++;
   }
 
-  /** A string without its quotes and with its escapes, a number, or a word. */
+  /** Reads a string, a number, or a word such as `null`, as text. A string loses its quotes, but its escapes are not decoded. */
   scalar(): string {
     const isString = this.#peek() === '"';
     let end: number;
@@ -105,7 +108,7 @@ export class JsonReader {
     this.#at++;
   }
 
-  /** Returns false at the end of the file. */
+  /** Reads the next piece of the file into `#text`. Returns false at the end of the file. */
   #readMore(): boolean {
     if (this.#text.length - this.#at > TOKEN_BYTES_MAX) throw this.error("a value is too long");
     const piece = Buffer.allocUnsafe(PIECE_BYTES);

@@ -1,4 +1,4 @@
-// Sorts more lines than fit into the memory. Its temporary file has no name, so it also ends with a killed process.
+// Sorts more lines than fit into memory. Its temporary file is unlinked, so the file disappears even if the process is killed.
 import { closeSync, mkdtempSync, openSync, readSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -11,11 +11,11 @@ interface Head {
   readonly rest: Iterator<string>;
 }
 
-/** Lines have only ASCII. */
+/** An external merge sort of lines, which uses a temporary file. Lines must contain only ASCII. */
 export class SortedLines {
   readonly #file: number;
   readonly #runBytes: number;
-  /** Where each sorted run of the file ends. */
+  /** The offset in the temporary file at which each run (a batch of sorted lines) ends. */
   readonly #ends: number[] = [];
   #lines: string[] = [];
   #bytes = 0;

@@ -1,7 +1,8 @@
-// Accounts, storage and code in records: now, and before each kept transaction.
+// Stores accounts, storage slots and code in records, both the current state and the state before each transaction of the
+// history.
 //
-// A transaction stores each value that it replaces, under the key and its own place. So the value before a place is in the first
-// such record from that place on. If there is none, the value has not changed since.
+// A transaction stores each value that it replaces, under the value's key and the transaction's place in the chain. So the value
+// before a place is in the first such record from that place on. If there is no such record, the value has not changed since.
 import { type Account, type Address, type Changes, Code, type Hex, type WorldState } from "@quorate/evm";
 import { type ByteString, byteString, bytesOf, cached, sized, Unpacker } from "@quorate/machine";
 import { readBlock, readHead } from "./blocks.ts";
@@ -20,12 +21,21 @@ import {
   slotKey,
 } from "./ledger.ts";
 
-/** Analysed code takes about 16 times its size. A command reads the record and pays the same steps, whether or not the code is here. */
+/**
+ * Returns a contract's bytecode in the analysed form that the EVM runs, from a cache. That form takes about 16 times as much
+ * memory as the bytecode. A command reads the stored bytecode and pays the same steps whether or not the cache has it.
+ */
 const codeOf = cached((record) => new Code(bytesOf(record)), { entries: 32_768, keyBytes: 2 * 1024 * 1024 });
 
-/** Of the record of an old value, besides the key of the value and the value. */
+/**
+ * The bytes that are counted for the record of an old value (a value that a transaction has replaced), in addition to the value
+ * and its key.
+ */
 const OLD_VALUE_BYTES = 40;
-/** A range takes longer than its steps in the kernel, because no cache has its result. */
+/**
+ * The extra steps that are charged for reading an account or a storage slot as of an earlier block. That takes a range read whose
+ * result is in no cache, so it is slower than the kernel's usual charge assumes.
+ */
 const OLD_READ_STEPS = 8;
 
 export function packAccount(account: Account | undefined): ByteString {
@@ -37,7 +47,11 @@ export class Accounts implements WorldState {
   readonly #ledger: Ledger;
   readonly #before: ByteString | undefined;
 
-  /** The state before the transaction at a place. Its block and all later ones must be kept. Default: the present state. */
+  /**
+   * Opens the current state of the accounts or, with `before`, their state just before a past transaction. `before` is that
+   * transaction's position in the chain, as `placeOf` returns it. The ledger must still keep that transaction's block and all
+   * later blocks.
+   */
   constructor(ledger: Ledger, before?: ByteString) {
     if (ledger.definition.settings.importHash !== undefined && ledger.get(NEXT_LINK) !== "") throw errors.importing();
     this.#ledger = ledger;
@@ -83,7 +97,11 @@ export class Accounts implements WorldState {
   }
 }
 
-/** Returns the keys with their new values, and the size of the records of the old values. */
+/**
+ * Writes the changes that a transaction has made to the accounts and their storage. `place` is the transaction's position in the
+ * chain. The replaced values are stored too, for reads of earlier states. In the result, `redo` has the changed keys and their
+ * new values in one encoded string, and `oldBytes` is the size of the records of the replaced values.
+ */
 export function applyChanges(
   ledger: Ledger,
   changes: Changes,
@@ -107,7 +125,11 @@ export function applyChanges(
   return { redo, oldBytes: oldBytes + keys.length };
 }
 
-/** Only a ledger with `historyBytes` can do this. */
+/**
+ * Removes the old values of the ledger's state that were saved when the transaction at the position `place` in the chain
+ * overwrote them. This works only if the setting `historyBytes` is used, because otherwise the ledger does not record which keys
+ * a transaction has changed.
+ */
 export function removeOldValues(ledger: Ledger, place: ByteString): void {
   for (const keys = new Unpacker(ledger.get(changedKeysKey(place))); !keys.done; )
     ledger.set(oldValueKey(keys.sized(), place), "");

@@ -4,23 +4,29 @@ import { type ByteString, byteString, sized, Unpacker, varint } from "@quorate/m
 import { packHex, packWord } from "./encoding.ts";
 import { blockKey, HEAD, type Ledger, OPEN_BLOCK, transactionKey } from "./ledger.ts";
 
-/** The last finished block, and the extent of the history. */
+/**
+ * The last finished block of the ledger, together with the number of the oldest block that is kept and the total size of the kept
+ * blocks.
+ */
 export interface Head {
   readonly number: number;
   readonly timestamp: number;
-  /** The oldest block that is kept. */
+  /** The number of the oldest ledger block that has not been pruned. */
   readonly firstBlock: number;
   readonly historyBytes: number;
   readonly hash: ByteString;
   readonly stateRoot: ByteString;
 }
 
-/** The sums of the transactions of the current commit. */
+/** The block that the current commit is building, with the totals of its transactions so far. */
 export interface OpenBlock {
   readonly count: number;
   readonly gasUsed: number;
   readonly logCount: number;
-  /** Of the records of the values that the transactions have replaced. */
+  /**
+   * The size of the records that keep the old values of the accounts and storage slots that this block's transactions have
+   * changed.
+   */
   readonly oldBytes: number;
   readonly stateRoot: ByteString;
 }
@@ -29,12 +35,12 @@ export interface StoredBlock {
   readonly number: number;
   readonly timestamp: number;
   readonly count: number;
-  /** Of the header and the transactions. */
+  /** The size of the header and the raw transactions, in bytes. */
   readonly size: number;
-  /** Of all records of the block. */
+  /** The size of all records of the block. */
   readonly storedBytes: number;
   readonly hash: ByteString;
-  /** In RLP. */
+  /** The block header, encoded in RLP. */
   readonly header: ByteString;
 }
 
@@ -48,21 +54,21 @@ export interface StoredTransaction {
   readonly status: number;
   readonly gasUsed: number;
   readonly cumulativeGas: number;
-  /** The index of its first log in the block. */
+  /** The index of the transaction's first log among the logs of the block. */
   readonly firstLog: number;
   readonly hash: ByteString;
   readonly from: ByteString;
   readonly raw: ByteString;
-  /** Why it failed: `revert`, `out-of-gas`, … Empty after a success. */
+  /** The reason why the transaction failed, such as `revert` or `out-of-gas`. Empty if it succeeded. */
   readonly failure: ByteString;
-  /** The start of the output of a revert. */
+  /** The first bytes of the output, if the transaction reverted. */
   readonly revertData: ByteString;
   readonly logs: readonly StoredLog[];
 }
 
 type Fields<T, Value> = readonly { [Name in keyof T]: T[Name] extends Value ? Name : never }[keyof T][];
 
-/** Packs the numbers and then the byte strings of an object. */
+/** A binary record format for objects of type `T`: first the listed number fields, then the listed byte-string fields. */
 class Layout<T> {
   readonly #numbers: Fields<T, number>;
   readonly #strings: Fields<T, ByteString>;
@@ -126,7 +132,7 @@ export function emptyBlock({ stateRoot }: Head): OpenBlock {
   return { count: 0, gasUsed: 0, logCount: 0, oldBytes: 0, stateRoot };
 }
 
-/** Undefined if the block is not finished, or no longer kept. */
+/** Returns the ledger block with this number, or undefined if the block is not finished or has been pruned. */
 export function readBlock(ledger: Ledger, number: number): StoredBlock | undefined {
   const record = ledger.get(blockKey(number));
   return record === "" ? undefined : BLOCK_LAYOUT.unpack(new Unpacker(record));

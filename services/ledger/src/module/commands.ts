@@ -12,9 +12,11 @@ import { errors } from "./errors.ts";
 
 export const MODULE: Pick<Module, "name"> = { name: "ledger" };
 
-/** A transaction that needs more steps fails as out of gas. */
+/** The step limit for the execution of one transaction. A transaction that needs more steps fails as out of gas. */
 export const EXECUTION_STEPS_MAX = 1_500_000;
-/** A higher limit of code raises it by as much. */
+/**
+ * The maximum size of a raw transaction. If the setting `codeBytesMax` is above its default, this limit rises by the same amount.
+ */
 export const TRANSACTION_BYTES_MAX: number = 128 * 1024;
 
 export type Verb =
@@ -33,13 +35,19 @@ export type Verb =
 
 const FIRST = "0xf39fd6e51aad88f6f4ce6ab8827279cfffb92266";
 const SECOND = "0x70997970c51812dc3a010c7d01b50e0d17dc79c8";
-/** FIRST pays 5 wei to SECOND, with the nonce 0 on the chain 1337. */
+/**
+ * A signed transaction for the documented examples, in hex. The account `FIRST` pays 5 wei to the account `SECOND`. The nonce is
+ * 0, and the chain id is 1337.
+ */
 const PAYMENT =
   "0xf86180808252089470997970c51812dc3a010c7d01b50e0d17dc79c80580820a96a0d0708801f82104f084c0b1a0fc4ce8c4f58e3bc76b8a27446829c21911f336c9a045f025e3e710235cdddde2367bde6eb80f2b85abdb13c4940302deb97e30d543";
 const PAYMENT_HASH = "0x552c09b6da639f810d613d3ab2d61f0edbd19e9d866143f7ec4967b51959eea9";
 const FOLLOW = { run: `ETH.FOLLOW ${SECOND} * events`, reply: "OK" };
 
-/** Replicas write these commands for themselves. Each is valid by its signature alone, whichever member or user carries it. */
+/**
+ * The common fields in the definitions of the commands that replicas submit themselves. Such a command is authorized by the
+ * replica's signature in it, no matter which member or user submits it.
+ */
 const OF_REPLICAS = {
   flags: ["write", "changes-no-keys", "no-multi", "overtakes", "self-signed"],
   keys: NO_KEYS,
@@ -54,7 +62,7 @@ const DEFINITIONS: Readonly<Record<Verb, Omit<CommandDefinition, "run">>> = {
     // Any member can set `maxmemory`, and no member may stop the ledger.
     ignoresMemoryLimit: () => true,
     keys: NO_KEYS,
-    // Besides the execution, for the records.
+    // The steps beyond the execution pay for the records.
     stepsMax: EXECUTION_STEPS_MAX + 500_000,
     summary:
       "Runs a signed transaction, given as bytes or in hexadecimal. Returns its hash, its status (`success` or `failed`), sender, recipient and value. A transaction that has run before is an error. With `PARK`, its status is `known` instead, and a transaction with a later nonce waits with the status `parked`. With `NOFAIL`, a transaction that fails is an error, and uses neither gas nor its nonce.",
@@ -169,6 +177,7 @@ const DEFINITIONS: Readonly<Record<Verb, Omit<CommandDefinition, "run">>> = {
     arity: 7,
     summary:
       "Answers a call of the selection by stake: the replica runs and has caught up. It reveals its secret for the lottery, and commits to the next one. A replica writes and signs the command by itself.",
+    isInternal: true,
     syntax: "ETH.READY replica call directory secret commitment signature",
     examples: [{ run: 'ETH.READY 0 1 "" 0x00 0x00 00', reply: NO_STAKE }],
   },
@@ -178,6 +187,7 @@ const DEFINITIONS: Readonly<Record<Verb, Omit<CommandDefinition, "run">>> = {
     arity: 3,
     summary:
       "Attests the block that names the next committee. With more than two thirds of the stake, the next epoch begins. A member writes and signs the command by itself.",
+    isInternal: true,
     syntax: "ETH.ATTEST replica signature",
     examples: [{ run: "ETH.ATTEST 0 0x00", reply: NO_STAKE }],
   },
@@ -190,7 +200,7 @@ export function moduleWith(run: (verb: Verb, context: CommandContext, args: Argu
   return { ...MODULE, families: [{ name: "eth", title: "Ledger", commands }] };
 }
 
-/** For clusters without a ledger. */
+/** The module for clusters without a ledger. Each of its commands fails with an error. */
 export const absentLedger: Module = moduleWith(() => {
   throw errors.noLedger();
 });

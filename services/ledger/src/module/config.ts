@@ -3,7 +3,10 @@ import type { ByteString } from "@quorate/machine";
 import { quantity } from "./encoding.ts";
 import { type Definition, recentHashKey } from "./ledger.ts";
 
-/** From the address 1 on. The KZG precompile always fails, so it has no name here. */
+/**
+ * The names of the precompiles, in the order of their addresses from 1 on. The KZG precompile always fails, so it has no name
+ * here.
+ */
 // biome-ignore format: a table
 const NAMES = [
   "ECREC", "SHA256", "RIPEMD160", "ID", "MODEXP", "BN254_ADD", "BN254_MUL", "BN254_PAIRING", "BLAKE2F", undefined,

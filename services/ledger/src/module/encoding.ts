@@ -2,10 +2,13 @@
 import { type Hex, keccak, toHex } from "@quorate/evm";
 import { type ByteString, byteString, bytesOf, writeBytes } from "@quorate/machine";
 
-/** To allocate a typed array takes longer than to convert a short text. */
+/** A reusable buffer for conversions, because allocating a typed array takes longer than converting a short string. */
 const SCRATCH = new Uint8Array(4096);
 
-/** The next conversion overwrites the result. */
+/**
+ * Converts a byte string to a typed array. The result may be a view of a shared buffer, which the next conversion in this file
+ * overwrites.
+ */
 function viewOf(bytes: ByteString): Uint8Array {
   if (bytes.length > SCRATCH.length) return bytesOf(bytes);
   writeBytes(bytes, SCRATCH);
@@ -17,7 +20,7 @@ const digitAt = (hex: string, at: number): number => {
   return (code & 15) + (code > 57 ? 9 : 0);
 };
 
-/** `hex` has the prefix `0x` and an even number of digits. */
+/** Converts hexadecimal text to bytes. `hex` must have the prefix `0x` and an even number of digits. */
 export function packHex(hex: string): ByteString {
   const length = hex.length / 2 - 1;
   const bytes = length > SCRATCH.length ? new Uint8Array(length) : SCRATCH;
@@ -27,7 +30,7 @@ export function packHex(hex: string): ByteString {
 
 export const hexOf = (bytes: ByteString): Hex => toHex(viewOf(bytes));
 
-/** Big-endian, without leading zeros. */
+/** Encodes a number as big-endian bytes without leading zeros. */
 export function packNumber(value: bigint): ByteString {
   if (value === 0n) return "";
   const digits = value.toString(16);

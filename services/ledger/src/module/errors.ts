@@ -1,4 +1,4 @@
-// The errors of the ledger. Ethereum's tools recognize the words of geth.
+// The errors of the ledger. They use the wording of geth, because Ethereum's tools recognize it.
 import { type DeclaredErrors, declareErrors } from "@quorate/machine";
 
 const WORDS = {

@@ -12,10 +12,13 @@ import { rulesOf } from "./stake/rules.ts";
 const BLOCKS_MAX = 1024;
 const PERCENTILES_MAX = 100;
 const BLOCK_STEPS = 100;
-/** Beyond these steps, the result has fewer blocks. */
+/** The steps after which `eth_feeHistory` stops reading, and returns fewer blocks than requested. */
 const STEPS_MAX = 500_000;
 
-/** The tip at each percentile of the gas. A wallet offers it, so it is never below the tip that the ledger requires. */
+/**
+ * Returns the priority fee (tip) that was paid at each given percentile of the gas used in a block. Wallets choose their tips
+ * from these values, so each one is raised to at least `least`, the lowest tip that the ledger accepts.
+ */
 function rewardsOf(
   ledger: Ledger,
   block: StoredBlock,

@@ -30,22 +30,35 @@ import { addressParameter, hashParameter } from "./parameters.ts";
 
 const FOLLOWS_MAX = 1024;
 const PER_ADDRESS_MAX = 16;
-/** A user that is no administrator gets one of so many parts of both limits. */
+/**
+ * The divisor for the limits on the subscriptions (`ETH.FOLLOW`) of a user that is not an administrator. Such a user may have
+ * 1/`SHARES` of the maximum number of all subscriptions, and 1/`SHARES` of the maximum number for one contract address.
+ */
 const SHARES = 4;
 const LENGTH_DEFAULT = 100_000;
-/** The entries of one block. An entry counts as its data and `ENTRY_BYTES`. */
+/**
+ * The maximum total size of the entries that `ETH.FOLLOW` appends to streams for the events of one ledger block. The size of an
+ * entry is that of the event's data in hexadecimal, plus `ENTRY_BYTES`.
+ */
 const BLOCK_BYTES_MAX = 8 * 1024 * 1024;
 const USER_BLOCK_BYTES_MAX = BLOCK_BYTES_MAX / 2;
 const ENTRY_BYTES = 512;
-/** To compare the streams of one user with its key patterns, in one block. No limit of a unit counts these steps. */
+/**
+ * The step limit, per user and ledger block, for checking that the user may write to the streams of its `ETH.FOLLOW`
+ * subscriptions. The check matches the stream names against the user's key patterns. These steps do not count toward the other
+ * step limits of the hook that ends the commit.
+ */
 const USER_BLOCK_STEPS_MAX = 20_000;
 
 interface Follow {
-  /** Empty: all events. */
+  /** The first topic that an event must have. Empty matches all events. */
   readonly topic: ByteString;
   readonly stream: ByteString;
   readonly length: number;
-  /** The number of matching events so far. */
+  /**
+   * The number of contract events that have matched this subscription so far. The entries of the stream carry this count, so that
+   * a reader can detect a lost entry.
+   */
   sequence: number;
   readonly owner: Owner;
 }
@@ -85,7 +98,11 @@ function write(ledger: Ledger, key: ByteString, before: readonly Follow[], after
   ledger.set(FOLLOW_COUNT, count === 0 ? "" : String(count));
 }
 
-/** The follow that the arguments name, and the other ones of its address. */
+/**
+ * Parses the contract address, event topic and stream name in the arguments, and looks up the subscription (`ETH.FOLLOW`) that
+ * copies those events to that stream. In the result, `old` is that subscription, if it exists, and `others` are the other
+ * subscriptions to the same contract.
+ */
 function find(ledger: Ledger, [address, name, stream = ""]: Arguments) {
   const key = FOLLOWS + packHex(addressParameter(address, "address"));
   const topic = name === "*" ? "" : hashParameter(name, "topic");
@@ -108,7 +125,13 @@ export function follow(ledger: Ledger, args: Arguments): Reply {
   return OK;
 }
 
-/** A follow can lose its user without `USER.DROP`, when the cluster gets users or is guarded. It stays until its room is needed. */
+/**
+ * Enforces `limit` on the number of subscriptions (`ETH.FOLLOW`) in `records`. It throws if the current user is not an
+ * administrator and has more than its share of the limit. If the total is above the limit, it removes the subscriptions whose
+ * user no longer exists, or throws if there are none.
+ *
+ * A subscription can lose its user without `USER.DROP`, when the cluster gets its first users or enters signed-command mode.
+ */
 function keepLimit(ledger: Ledger, records: ReturnType<typeof readAll>, limit: number): void {
   const { access } = ledger.context;
   const { id, name } = access.owner;
@@ -125,7 +148,12 @@ function keepLimit(ledger: Ledger, records: ReturnType<typeof readAll>, limit: n
 
 const appendTo = (stream: ByteString): Arguments => ["XADD", stream, "*", "field", "value"];
 
-/** The hook has all permissions. So it checks those of the owner, by the rules for timers. The function is for one block. */
+/**
+ * Returns a function that checks whether the user that created a subscription to contract events (`ETH.FOLLOW`) may append to the
+ * stream that receives these events. The check is needed because the hook that appends the events runs with all permissions. The
+ * rules are the same as for the commands of timers. Use the returned function for one ledger block only, because it limits the
+ * steps of each user's checks per block.
+ */
 function permissionTest(context: CommandContext, unpaid: UnpaidWork): (follow: Follow) => boolean {
   const usedByUser = new Map<string, number>();
   return ({ owner, stream }) => {
@@ -171,7 +199,11 @@ export function listFollows(ledger: Ledger): Reply {
   );
 }
 
-/** A transaction has paid for one copy of each event. Further copies use the rate limit that the timers use too. */
+/**
+ * Appends the contract events of a ledger block to the streams that subscribe to them with `ETH.FOLLOW`. The transaction that
+ * emitted an event has paid the steps for one copy of it. Copies to further streams are charged to the cluster's shared rate
+ * limit, which also pays for timers.
+ */
 export function copyEvents(
   ledger: Ledger,
   block: number,
@@ -205,7 +237,10 @@ export function copyEvents(
     if (follows.length > 0) ledger.set(FOLLOWS + address, packFollows(follows));
 }
 
-/** Counts the entries of one block. The function returns whether an entry has room. */
+/**
+ * Returns a function that enforces the size limits on the stream entries that `ETH.FOLLOW` appends for one ledger block: one
+ * limit for all entries, and one for those of each user. If an entry fits, the function counts its bytes and returns true.
+ */
 function blockBytes(): (owner: Owner, bytes: number) => boolean {
   const byUser = new Map<string, number>();
   let total = 0;

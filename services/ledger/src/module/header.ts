@@ -5,13 +5,13 @@ import type { Head, StoredBlock, StoredLog, StoredTransaction } from "./blocks.t
 import { hashOf, numberOf, packHex } from "./encoding.ts";
 import type { LedgerSettings } from "./settings.ts";
 
-/** It limits nothing: steps limit a block. */
+/** The gas limit that block headers show. It is not enforced: the ledger limits the work of a block in steps instead of gas. */
 const BLOCK_GAS_LIMIT = 2n ** 30n;
 const BLOOM_BYTES = 256;
 const BLOOM = new Uint8Array(BLOOM_BYTES);
 const ZEROS = "\0".repeat(32);
 const NO_OMMERS = keccak(rlpView([]));
-/** The SHA-256 hash of no bytes (EIP-7685). */
+/** The value of the header field `requestsHash` for a block without requests (EIP-7685). It is the SHA-256 hash of no bytes. */
 const NO_REQUESTS = fromHex("0xe3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855");
 const EMPTY_ROOT = listRoot([]);
 
@@ -25,7 +25,7 @@ export const HEADER_FIELDS = [
 
 type Parent = Pick<Head, "number" | "timestamp" | "hash">;
 
-/** What contracts see of the block after `parent`. `time` is in milliseconds. */
+/** Returns the block after `parent`, as contracts see it. `time` is in milliseconds. */
 export function blockAfter(parent: Parent, time: number, settings: LedgerSettings): Block {
   const { chainId, codeBytesMax, feeRecipient, transactionGasMax } = settings;
   return {
@@ -43,7 +43,7 @@ export function blockAfter(parent: Parent, time: number, settings: LedgerSetting
 
 export const typeOf = (raw: ByteString): number => (raw.charCodeAt(0) < 0x80 ? raw.charCodeAt(0) : 0);
 
-/** Remembers the hashes, because addresses and topics repeat. */
+/** Computes the bloom filters of logs. It caches the hashes, because addresses and topics repeat. */
 export class Blooms {
   readonly #hashes = new ByteMap<ByteString>();
 

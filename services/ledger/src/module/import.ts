@@ -9,9 +9,15 @@ import { accountKey, codeKey, type Ledger, NEXT_LINK, slotKey } from "./ledger.t
 import { readOverrides } from "./overlay.ts";
 import { hashParameter, jsonParameter } from "./parameters.ts";
 
-/** It follows the last chunk. */
+/**
+ * The value that ends the hash chain over the chunks of an import. Each chunk comes with a hash that covers all later chunks. The
+ * last chunk comes with this value instead.
+ */
 export const LAST_LINK: ByteString = "\0".repeat(32);
-/** A chunk is hashed and parsed, and its code is hashed again. */
+/**
+ * How many times an import is charged for the bytes of a chunk. The chunk is hashed and parsed, and the contract code in it is
+ * hashed again.
+ */
 const PASSES = 4;
 
 export const linkOf = (chunkHash: ByteString, next: ByteString): ByteString => hashOf(chunkHash + next);
@@ -19,7 +25,10 @@ export const linkOf = (chunkHash: ByteString, next: ByteString): ByteString => h
 /** The result of `quorate_getImport`. */
 export interface ImportReport {
   readonly hash: Hex;
-  /** The link of the chunk that the ledger waits for; null if it has all. */
+  /**
+   * The hash that the next chunk of the import must match, or null if the import is complete. The chunks form a hash chain in
+   * which each hash covers one chunk and all later ones, so the ledger accepts only the right chunk.
+   */
   readonly next: Hex | null;
 }
 
@@ -28,7 +37,10 @@ export function importReport(ledger: Ledger): ImportReport | undefined {
   return hash && { hash, next: next === "" ? null : hexOf(next) };
 }
 
-/** A chunk has the form of state overrides, with `nonce`, `balance` and `code` in the last chunk that names an account. */
+/**
+ * Runs `ETH.IMPORT`, which adds one chunk of a dump to the ledger's initial state. A chunk is JSON in the format of geth's state
+ * overrides. If an account spans several chunks, its `nonce`, `balance` and `code` must be in the last of them.
+ */
 export function importChunk(ledger: Ledger, [chunk = "", link]: Arguments): Reply {
   const awaited = ledger.get(NEXT_LINK);
   if (awaited === "") throw errors.noImport();

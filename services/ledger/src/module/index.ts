@@ -35,7 +35,10 @@ import { type StakeRule, stakesOf } from "./stake/selection.ts";
 
 export type { LedgerSettings };
 
-/** ETH.CALL and ETH.BALANCE see the earlier transactions of their own commit. */
+/**
+ * The implementations of the ledger's commands. The reads ETH.CALL and ETH.BALANCE see the effects of the transactions that have
+ * run before them in the same commit.
+ */
 const COMMANDS: Readonly<Record<Verb, (ledger: Ledger, args: Arguments) => Reply>> = {
   send,
   decode,
@@ -57,7 +60,10 @@ const COMMANDS: Readonly<Record<Verb, (ledger: Ledger, args: Arguments) => Reply
   attest: (ledger, args) => attest(withStake(ledger), args),
 };
 
-/** A canary of the economic simulator replaces `rule`. */
+/**
+ * Creates the module of the ledger. `rule` computes the stakes of the members from the weights of the candidates. It is a
+ * parameter so that a canary can replace it with a faulty rule.
+ */
 export function createLedgerModule(
   settings: LedgerSettings,
   recover: RecoverKey = recoverKey,

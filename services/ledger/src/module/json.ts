@@ -9,10 +9,10 @@ import type { Ledger } from "./ledger.ts";
 
 const IS_QUANTITY = HEADER_FIELDS.map((name) => /^(difficulty|number|timestamp|gas.*|.*Gas(Used)?)$/.test(name));
 const OBJECT_STEPS = 40;
-/** For the hash of an address or a topic. */
+/** The steps for hashing one address or topic for a bloom filter. */
 const BLOOM_STEPS = 7;
 
-/** An executed transaction and its place. */
+/** An executed transaction, with its block and its index in that block. */
 export interface Included {
   readonly block: StoredBlock;
   readonly index: number;
@@ -32,7 +32,7 @@ export function headerJson({ header, hash }: Pick<StoredBlock, "header" | "hash"
   return fields;
 }
 
-/** Without its transactions. */
+/** Returns a block in the form of JSON-RPC, with an empty list of transactions. */
 export function blockJson(block: Omit<StoredBlock, "storedBytes">): object {
   return { ...headerJson(block), size: quantity(block.size), uncles: [], withdrawals: [], transactions: [] };
 }

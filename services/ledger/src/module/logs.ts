@@ -14,7 +14,7 @@ const BLOCKS_MAX = 20_000;
 const STEPS_MAX = 800_000;
 const CHOICES_MAX = 1000;
 
-/** An empty set matches everything. */
+/** Parses one condition of a log filter into the set of accepted values. An empty set matches everything. */
 function choices(value: unknown, name: string, read: (value: unknown, name: string) => ByteString): ByteSet {
   const list = isAbsent(value) ? [] : Array.isArray(value) ? listParameter(value, name, CHOICES_MAX) : [value];
   return new ByteSet(list.some(isAbsent) ? [] : list.map((item) => read(item, name)));

@@ -29,7 +29,10 @@ import {
 const CHANGE_STEPS = 10;
 const UINT64_MAX = 2n ** 64n - 1n;
 
-/** Reads state overrides in the form of geth. `cleared` are the accounts whose other slots become 0. */
+/**
+ * Parses state overrides in geth's format, and returns them as changes to `state`. `cleared` lists the accounts whose whole
+ * storage is replaced, so that the slots that the override does not name become 0.
+ */
 export function readOverrides(
   ledger: Ledger,
   state: Pick<WorldState, "account">,
@@ -80,7 +83,7 @@ export function overrideBlock(block: Block, given: unknown): Block {
 }
 
 export class Overlay implements WorldState {
-  /** Of simulated blocks. */
+  /** The hashes of the simulated blocks, by block number. */
   readonly hashes: Map<number, bigint> = new Map();
   readonly #ledger: Ledger;
   readonly #base: WorldState;
@@ -88,10 +91,16 @@ export class Overlay implements WorldState {
   readonly #accounts = new Map<Address, Account | undefined>();
   readonly #slots = new Map<Address, Map<Hex, bigint>>();
   readonly #cleared = new Set<Address>();
-  /** Only the bytes, because analysed code is 16 times larger. */
+  /**
+   * The contract code that was overridden or deployed in this simulation of calls, by its hash. Only the raw bytes are kept,
+   * because the analysed form that the EVM runs is 16 times larger.
+   */
   readonly #codes = new Map<Hex, Uint8Array>();
 
-  /** `base` is the state after `lastBlock`. */
+  /**
+   * Creates a temporary state for a simulation, which keeps its changes in memory and reads all other values from `base`. `base`
+   * must be the state after the ledger block `lastBlock`.
+   */
   constructor(ledger: Ledger, base: WorldState, lastBlock: number) {
     this.#ledger = ledger;
     this.#base = base;
@@ -132,7 +141,7 @@ export class Overlay implements WorldState {
 
   blockHash(number: number): bigint {
     if (number > this.#lastBlock) return this.hashes.get(number) ?? 0n;
-    // An override of the number can reach older hashes than the present state has.
+    // With an overridden block number, a contract can ask for older hashes than the current state has.
     return new Accounts(this.#ledger, placeOf(this.#lastBlock + 1, 0)).blockHash(number);
   }
 }

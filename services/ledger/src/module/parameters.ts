@@ -1,4 +1,4 @@
-// Reads the parameters of JSON-RPC. `name` is for the error.
+// Reads the parameters of JSON-RPC. `name` appears in the error message.
 import type { Address, Hex } from "@quorate/evm";
 import { type ByteString, shown } from "@quorate/machine";
 import { packHex } from "./encoding.ts";
@@ -47,7 +47,9 @@ export function objectParameter(value: unknown, name: string): Readonly<Record<s
   return value as Record<string, unknown>;
 }
 
-/** An object without other fields than these. A field with the value null counts as absent. */
+/**
+ * Reads an object parameter, and throws if it has a field that is not in `fields`. A field with the value null counts as absent.
+ */
 export function fieldsParameter<const Field extends string>(
   value: unknown,
   name: string,
@@ -65,8 +67,9 @@ export function flagParameter(value: unknown, name: string): boolean {
 }
 
 /**
- * Undefined if the text is not JSON. Its strings are bytes, so an error may quote them. It can nest deeper than any stack, so
- * never give an unchecked part of it to a recursive function such as `JSON.stringify`.
+ * Parses JSON, and returns undefined if the text is invalid. No string in the result has a character above U+00FF, so an error
+ * reply, which consists of bytes, may quote these strings. The result can be nested deeply enough to overflow the stack, so never
+ * pass an unchecked part of it to a recursive function such as `JSON.stringify`.
  */
 export function jsonParameter(text: string): unknown {
   if (/\\u(?!00)/.test(text)) throw errors.invalidArgument("no parameter has a character above U+00FF");

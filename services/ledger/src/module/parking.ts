@@ -17,21 +17,24 @@ import { hexOf, packHex } from "./encoding.ts";
 import { errors } from "./errors.ts";
 import { addressIn, type Ledger, locationKey, parkedBytesKey, parkedKey, repeatersKey } from "./ledger.ts";
 
-/** How far the nonce of a parked transaction may be ahead. */
+/** The maximum distance between the nonce of a parked transaction and the next nonce of its sender. */
 export const NONCES_AHEAD_MAX = 1024n;
-/** The kind of the deadline that runs the parked transactions of a sender. */
+/** The name of the kind of deadline with which the ledger schedules the running of a sender's parked transactions. */
 export const READY = "ledger.ready";
-/** The kind of the deadline that drops a parked transaction. Its id is the key. */
+/** The kind of the deadline that drops a parked transaction. The deadline's id is the key of the transaction. */
 export const PARKED = "ledger.parked";
 const PARKED_MS = 60_000;
 const MEMBER_BYTES_MAX = 4 * 1024 * 1024;
 const OVERHEAD_BYTES = 256;
 
-/** The member whose block contained the transaction, and the user that has sent it. */
+/** The origin of a parked transaction: the member that proposed its command, and the Quorate user that submitted it. */
 interface Sender {
-  /** Hooks have the author -1, so the record has one more. */
+  /**
+   * The member whose block contained the command that submitted the transaction, or -1 if a hook submitted it. It is stored as
+   * this number plus 1, so that the stored number is not negative.
+   */
   readonly author: number;
-  /** The transaction runs with its permissions and limits. */
+  /** The user that submitted the parked transaction. The transaction later runs with this user's permissions and limits. */
   readonly owner: Owner;
 }
 
@@ -54,12 +57,16 @@ export function readParked(ledger: Ledger, key: ByteString): Parked | undefined 
   };
 }
 
-/** Replaces a parked transaction with the same key. */
+/**
+ * Parks a transaction until its sender's earlier nonces have run. It replaces a parked transaction with the same key, that is,
+ * the same sender and nonce. The parked bytes count against a limit of the member that proposed the command, and the function
+ * throws if too little of that limit is left.
+ */
 export function park(ledger: Ledger, key: ByteString, hash: ByteString, raw: ByteString): void {
   unpark(ledger, key);
   const parked = { ...senderOf(ledger), expiresAt: ledger.context.time + PARKED_MS, hash, raw };
   store(ledger, key, parked, []);
-  // An account and a user each leave as much room to the others as they take.
+  // An account or a user must leave at least as many of the member's bytes free as it uses.
   const [ofMember = 0, ...shares] = countersOf(key, parked).map((counter) => Number(ledger.get(counter)));
   if (Math.max(...shares) > MEMBER_BYTES_MAX - ofMember) throw errors.parkingFull();
 }
@@ -90,7 +97,7 @@ export function unpark(ledger: Ledger, key: ByteString): void {
   ledger.records.clearDeadline(PARKED, key, parked.expiresAt, parked.owner.id);
 }
 
-/** The later senders of a parked transaction. */
+/** Returns the members and users that have sent a parked transaction again after it was parked. */
 function repeatersOf(ledger: Ledger, key: ByteString): readonly Sender[] {
   const repeaters: Sender[] = [];
   for (const from = new Unpacker(ledger.get(repeatersKey(key))); !from.done; )
@@ -98,14 +105,22 @@ function repeatersOf(ledger: Ledger, key: ByteString): readonly Sender[] {
   return repeaters;
 }
 
-/** Otherwise a member or a user without steps could park the transactions of others first, and they would never run. */
+/**
+ * Records the current member and user as further submitters of a transaction that is already parked. When a parked transaction
+ * runs, it is charged to a member and a user that submitted it. If only the first submitters could be charged, a member or a user
+ * that has used up its steps could block other people's transactions by submitting them first.
+ */
 export function addRepeater(ledger: Ledger, key: ByteString): void {
   const [sender, known] = [senderOf(ledger), [readParked(ledger, key)!, ...repeatersOf(ledger, key)]];
   if (known.some(({ author }) => author === sender.author) && known.some((each) => isSame(each, sender))) return;
   ledger.set(repeatersKey(key), ledger.get(repeatersKey(key)) + packSender(sender));
 }
 
-/** Parks a transaction again for the next user that has sent it. It keeps its place in the bytes of its member. */
+/**
+ * Parks a transaction under another user, when it can no longer stay parked under its current one. `repeaters` are the members
+ * and users that have submitted the same transaction again, and the first other user among them takes it over. If there is none,
+ * nothing happens. The transaction's bytes still count against the parking limit of the member that first submitted it.
+ */
 function passOn(ledger: Ledger, key: ByteString, parked: Parked, repeaters: readonly Sender[]): void {
   const next = repeaters.find((each) => !isSame(each, parked));
   if (next === undefined) return;
@@ -120,14 +135,20 @@ function passOn(ledger: Ledger, key: ByteString, parked: Parked, repeaters: read
   if (isNext(ledger, key)) wake(ledger, sender, new Accounts(ledger).nonce(sender));
 }
 
-/** The user of the parked transaction was dropped. */
+/**
+ * Removes a parked transaction because the user that submitted it was deleted. If another user has also submitted the
+ * transaction, it is parked again for that user.
+ */
 export function withdraw(ledger: Ledger, key: ByteString): void {
   const [parked, repeaters] = [readParked(ledger, key), repeatersOf(ledger, key)];
   unpark(ledger, key);
   if (parked !== undefined) passOn(ledger, key, parked, repeaters);
 }
 
-/** The keys of the bytes that are parked at the member: all of them, those of the account, and those of the user. */
+/**
+ * Returns the keys of the counters to which a parked transaction adds its size. All belong to the member that proposed the
+ * transaction: one counts all its parked bytes, one those of the sending account, and one those of the user, if there is a user.
+ */
 function countersOf(key: ByteString, { author, owner }: Sender): readonly ByteString[] {
   const holders = ["", addressIn(key), ...(owner.id === NO_USER ? [] : [String(owner.id)])];
   return holders.map((holder) => parkedBytesKey(author, holder));
@@ -146,15 +167,18 @@ export function isNext(ledger: Ledger, key: ByteString): boolean {
   return key === parkedKey(sender, new Accounts(ledger).nonce(sender));
 }
 
-/** If a transaction with this nonce is parked, it runs in the turn of its user. */
+/**
+ * Schedules the sender's parked transaction with this nonce to run, if there is one. It runs as a deadline that belongs to the
+ * user that submitted it.
+ */
 export function wake(ledger: Ledger, sender: Address, nonce: bigint): void {
   const parked = readParked(ledger, parkedKey(sender, nonce));
   if (parked !== undefined) ledger.records.setDeadline(READY, packHex(sender), ledger.context.time, parked.owner.id);
 }
 
 /**
- * The members that have sent the next parked transaction of a sender. None if the deadline belongs to another user than the
- * transaction.
+ * Returns the members whose rate limits may be charged for a deadline that runs a sender's next parked transaction. These are the
+ * members that have submitted the transaction. The list is empty if the deadline and the transaction belong to different users.
  */
 export function payersOfParked(ledger: Ledger, { id, owner }: Deadline): readonly number[] {
   const sender = hexOf(id);
@@ -163,7 +187,10 @@ export function payersOfParked(ledger: Ledger, { id, owner }: Deadline): readonl
   return parked?.owner.id === owner ? [parked, ...repeatersOf(ledger, key)].map(({ author }) => author) : [];
 }
 
-/** Runs the next parked transaction of a sender, as its user. If that fails, the next user that has sent it gets a turn. */
+/**
+ * Runs the next parked transaction of a sender, with the permissions of the Quorate user that submitted it. If the command fails,
+ * and another user has submitted the same transaction, the transaction is parked again under that other user.
+ */
 export function runParked(ledger: Ledger, { id, owner }: Deadline): { readonly hasMore: boolean } | undefined {
   const { context, records } = ledger;
   const sender = hexOf(id);
@@ -181,14 +208,14 @@ export function runParked(ledger: Ledger, { id, owner }: Deadline): { readonly h
     passOn(ledger, key, parked, repeaters);
     return undefined;
   }
-  // The transaction has woken its successor for the next commit. This deadline runs it sooner.
+  // The transaction has scheduled its successor for the next commit. This deadline runs the successor sooner.
   const next = readParked(ledger, parkedKey(sender, nonce + 1n));
   if (next?.owner.id !== owner) return undefined;
   records.clearDeadline(READY, id, context.time, owner);
   return { hasMore: true };
 }
 
-/** The nonce after the parked transactions that are about to run. */
+/** Returns the next nonce of a sender, counting the parked transactions that are about to run. */
 export function pendingNonce(ledger: Ledger, sender: Address): bigint {
   let nonce = new Accounts(ledger).nonce(sender);
   while (ledger.get(parkedKey(sender, nonce)) !== "") nonce++;

@@ -10,7 +10,10 @@ import type { Methods } from "./reader.ts";
 
 type Pool<Item> = Record<"pending" | "queued", Record<Address, Record<string, Item>>>;
 
-/** The room of the members bounds the parked transactions. */
+/**
+ * Lists the parked transactions by status, sender and nonce. The result is bounded, because each member can park only a limited
+ * number of bytes.
+ */
 function poolOf<Item>(ledger: Ledger, show: (key: ByteString) => Item, only?: Address): Pool<Item> {
   const pool: Pool<Item> = { pending: {}, queued: {} };
   const from = only === undefined ? "p" : parkedKey(only, 0n);

@@ -36,7 +36,7 @@ import { TRACE_METHODS } from "./traces/methods.ts";
 const PARAMETERS_BYTES_MAX = 1024 * 1024;
 const PARAMETERS_MAX = 8;
 
-/** The result of `quorate_getHistory`. */
+/** The result of `quorate_getHistory`: the range of blocks that the ledger keeps, and their total size. */
 export interface HistoryReport {
   readonly firstBlock: number;
   readonly lastBlock: number;
@@ -74,7 +74,7 @@ const METHODS: Methods = {
   web3_sha3: (_, data) => hexOf(hashOf(packHex(dataParameter(data, "the data")))),
   eth_config: ({ ledger }) => configOf(ledger.definition),
   eth_coinbase: ({ ledger }) => ledger.definition.settings.feeRecipient,
-  // What the opcode BLOBBASEFEE gives.
+  // The value that the opcode BLOBBASEFEE returns.
   eth_blobBaseFee: (_) => "0x1",
   debug_getRawTransaction(reader, hash) {
     const included = reader.find(hash);

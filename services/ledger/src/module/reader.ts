@@ -1,4 +1,4 @@
-// What the reading methods share: they find blocks, transactions and states. They see only finished blocks, also during a commit.
+// Finds blocks, transactions and states for the reading methods. These methods see only finished blocks, even during a commit.
 import { readU48 } from "@quorate/machine";
 import { Accounts } from "./accounts.ts";
 import { type Head, readBlock, readHead, readOpenBlock, readTransaction, type StoredBlock } from "./blocks.ts";
@@ -7,12 +7,15 @@ import type { Included } from "./json.ts";
 import { blockNumberKey, type Ledger, locationKey, placeOf } from "./ledger.ts";
 import { BLOCK_NUMBER_MAX, fieldsParameter, hashParameter, quantityParameter } from "./parameters.ts";
 
-/** Every block is final. */
+/** The block tags that mean the newest block. They include `safe` and `finalized`, because every block is final. */
 const NEWEST = new Set<unknown>([undefined, null, "latest", "pending", "safe", "finalized"]);
 
 export const isNewest = (block: unknown): boolean => NEWEST.has(block);
 
-/** A method declares each parameter that it implements, without a default value. Further parameters are an error. */
+/**
+ * The implementation of a read-only JSON-RPC method. The function's `length` determines how many parameters a request may have.
+ * So the function must declare each parameter that it supports, and without a default value.
+ */
 export type Method = (reader: Reader, ...parameters: readonly unknown[]) => unknown;
 export type Methods = Readonly<Record<string, Method>>;
 
@@ -21,14 +24,20 @@ export class Reader {
   readonly head: Head;
   readonly #pinned: number | undefined;
 
-  /** `pinned` replaces each block of the parameters, so that all parts of a result are of the same block. */
+  /**
+   * Creates the object through which a JSON-RPC method reads the ledger. If `pinned` is given, every block parameter of the
+   * request resolves to that block number. So all parts of a result that takes several queries come from the same block.
+   */
   constructor(ledger: Ledger, pinned?: number) {
     this.ledger = ledger;
     this.head = readHead(ledger);
     this.#pinned = pinned;
   }
 
-  /** For a tag, a number, a hash, or an object with one of them (EIP-1898). An unknown hash gives a block that does not exist. */
+  /**
+   * Resolves a block parameter to a block number. The parameter is a tag, a number, a hash, or an object with one of these
+   * (EIP-1898). An unknown hash gives the number of a block that does not exist.
+   */
   number(given: unknown): number {
     if (this.#pinned !== undefined) return this.#pinned;
     const isHash = typeof given === "string" && given.length === 66;
@@ -48,13 +57,13 @@ export class Reader {
     return Number(number < BLOCK_NUMBER_MAX ? number : BLOCK_NUMBER_MAX);
   }
 
-  /** Null if there is no such block. */
+  /** Returns the result of `show` for a block, or null if there is no such block. */
   withBlock(block: unknown, show: (block: StoredBlock) => unknown): unknown {
     const found = readBlock(this.ledger, this.number(block));
     return found === undefined ? null : show(found);
   }
 
-  /** Throws if there is no such block. */
+  /** Resolves a block parameter of JSON-RPC to a block number, and throws if the block does not exist yet or has been pruned. */
   keptNumber(block: unknown): number {
     const number = this.number(block);
     if (number > this.head.number) throw errors.unknownBlock();
@@ -66,7 +75,7 @@ export class Reader {
     return readBlock(this.ledger, this.keptNumber(block))!;
   }
 
-  /** The state after a block. */
+  /** Returns the state of all accounts after the given ledger block. */
   accounts(block: unknown): Accounts {
     const { head, ledger } = this;
     const number = this.keptNumber(block);

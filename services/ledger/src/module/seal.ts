@@ -31,13 +31,23 @@ import {
 } from "./ledger.ts";
 import { NAMED } from "./stake/records.ts";
 
-/** The kind of the deadline for a block without transactions. */
+/**
+ * The name of the kind of deadline that makes a ledger block without transactions, when no block was made for
+ * `emptyBlockSeconds`.
+ */
 export const EMPTY_BLOCK = "ledger.block";
-/** Keys and fixed fields of the records of a block, a transaction or a log. */
+/** The estimated size of the keys and fixed fields in the records of one block, transaction or log. */
 const OVERHEAD_BYTES = 200;
-/** A commit removes twice as many old transactions as it adds, and so many more. It removes whole blocks. */
+/**
+ * The number of old transactions that a commit may prune from the ledger, in addition to twice the number of transactions that it
+ * adds. Only whole blocks are pruned.
+ */
 const REMOVED_MIN = 16;
-/** A block with larger records counts as more transactions. */
+/**
+ * The number of stored bytes of a ledger block that count as one transaction when old blocks are pruned. One commit may prune
+ * only a limited number of transactions. A block counts toward that limit with its number of transactions, or with its size
+ * divided by this value if that is more.
+ */
 const TRANSACTION_BYTES = 4096;
 
 export function openEmptyBlock(ledger: Ledger): void {

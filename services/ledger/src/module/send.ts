@@ -39,10 +39,16 @@ import { CODE_BYTES_DEFAULT } from "./settings.ts";
 import { noteEvents } from "./stake/changes.ts";
 import { rulesOf } from "./stake/rules.ts";
 
-/** Recovers the sender, and later makes the roots of the block. */
+/**
+ * The steps that every transaction is charged, whatever it does. They pay for recovering the sender from the signature, and for
+ * the transaction's share in computing the trie roots of its block.
+ */
 const TRANSACTION_STEPS = 300;
 const LOOK_UP_STEPS = 20;
-/** The bytes of a transaction are decoded, and hashed for its id, its signature and its block. */
+/**
+ * How many times a transaction is charged for its bytes. The bytes are decoded, and are hashed for the transaction's ID, for its
+ * signature and for its block.
+ */
 const PASSES = 8;
 const REVERT_BYTES_MAX = 1024;
 
@@ -85,7 +91,10 @@ interface Checked {
   readonly transaction: Transaction;
 }
 
-/** The bytes of a transaction that is given as bytes or in hexadecimal. */
+/**
+ * Returns the bytes of a raw transaction from a command argument, which holds them either directly or in hexadecimal with the
+ * prefix `0x`. Throws if the transaction is too large.
+ */
 function rawArgument(ledger: Ledger, given: ByteString): ByteString {
   const isHex = given.startsWith("0x");
   const size = isHex ? (given.length >> 1) - 1 : given.length;
@@ -130,7 +139,10 @@ export function send(ledger: Ledger, [given = "", ...options]: Arguments): Reply
   return array([hexOf(hash), status, from, transaction.to, String(transaction.value)].map(bulkOrNull));
 }
 
-/** The checks that do not depend on the state. */
+/**
+ * Decodes a transaction and recovers its sender. Runs the checks that do not depend on the state of accounts, and throws if one
+ * fails.
+ */
 function check(ledger: Ledger, raw: ByteString, hash: ByteString, block: Block): Checked {
   ledger.charge(TRANSACTION_STEPS);
   const transaction = decodeTransaction(bytesOf(raw));
@@ -160,7 +172,10 @@ function checkFunds(ledger: Ledger, { from, transaction }: Checked): void {
   if (balance < costOf(transaction)) throw errors.insufficientFunds(balance, costOf(transaction));
 }
 
-/** Adds an executed transaction to the open block. */
+/**
+ * Writes the changes and the receipt of an executed transaction, and adds the transaction to the ledger block that the current
+ * commit is building.
+ */
 export function record(ledger: Ledger, head: Head, { raw, hash, from, transaction }: Checked, result: Executed): void {
   const open = readOpenBlock(ledger) ?? emptyBlock(head);
   const { gasUsed, changes, status } = result;

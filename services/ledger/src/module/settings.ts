@@ -2,13 +2,13 @@
 import type { Address, Hex } from "@quorate/evm";
 import type { StakeSettings } from "./stake/settings.ts";
 
-/** The limit of Ethereum, and the highest that a genesis may set. */
+/** The default limit of a contract's code size, which is Ethereum's, and the highest limit that a genesis may set. */
 export const [CODE_BYTES_DEFAULT, CODE_BYTES_MAX]: readonly [number, number] = [24_576, 256 * 1024];
 
 /** The state of an account before the first block. */
 export interface Allocation {
   readonly balance: bigint;
-  /** Default: 1 with code, otherwise 0. */
+  /** The initial nonce. The default is 1 for an account with code, otherwise 0. */
   readonly nonce?: bigint | undefined;
   readonly code?: Hex | undefined;
   readonly storage?: Readonly<Record<Hex, bigint>> | undefined;
@@ -17,23 +17,32 @@ export interface Allocation {
 export interface LedgerSettings {
   readonly chainId: number;
   readonly allocations: Readonly<Record<Address, Allocation>>;
-  /** The number of the block that has the first state. */
+  /** The number of the ledger's first block, which holds the initial state. */
   readonly firstBlock: number;
-  /** The first link of the chunks that ETH.IMPORT adds to the first state. */
+  /**
+   * The hash of the state dump that `ETH.IMPORT` loads as the ledger's initial state. The dump arrives in chunks. This hash is
+   * the first link of a hash chain over these chunks, so each chunk can be verified when it arrives.
+   */
   readonly importHash?: Hex | undefined;
   readonly codeBytesMax: number;
   readonly transactionGasMax: number;
-  /** A transaction without a chain id is valid on every chain. */
+  /** Whether the ledger rejects transactions without a chain id. Such a transaction is valid on every chain. */
   readonly requiresChainId: boolean;
   readonly minGasPrice: bigint;
   readonly feeRecipient: Address;
-  /** Undefined: all accounts. */
+  /** The accounts that may send transactions. Undefined allows all accounts. */
   readonly senders?: readonly Address[] | undefined;
   readonly deployers?: readonly Address[] | undefined;
-  /** Size of the blocks, receipts and old values that the ledger keeps. Undefined: all. */
+  /**
+   * The maximum total size of the blocks, receipts and earlier account states that the ledger keeps. Beyond it, the oldest blocks
+   * are pruned. If undefined, the ledger keeps everything.
+   */
   readonly historyBytes?: number | undefined;
-  /** Undefined: an idle ledger makes no blocks. */
+  /** The time without a block after which the ledger makes an empty block. If undefined, an idle ledger makes no blocks. */
   readonly emptyBlockSeconds?: number | undefined;
-  /** With stake, the price and the allow-lists above are only the first ones. */
+  /**
+   * The settings for selecting the members by stake. If they are given, the settings `minGasPrice`, `senders` and `deployers` are
+   * only initial values, which the owner of the staking contract can change.
+   */
   readonly stake?: StakeSettings | undefined;
 }

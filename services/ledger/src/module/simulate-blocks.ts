@@ -17,20 +17,20 @@ import { type Failure, gethWords } from "./traces/failures.ts";
 
 const BLOCKS_MAX = 256;
 const CALLS_MAX = 1000;
-/** Between two blocks without a given time. The specification has this value. */
+/** The default time between two simulated blocks. The value comes from the specification of `eth_simulateV1`. */
 const BLOCK_SECONDS = 12;
-/** For the hashes of a block or a transaction. */
+/** The steps for computing the hashes of one block or transaction. */
 const HASH_STEPS = 300;
-/** About the JSON of a log without its data. */
+/** The approximate size of a log in JSON, without its data. */
 const LOG_BYTES = 600;
-/** ERC-7528. */
+/** The address that stands for ether in the logs of transfers (ERC-7528). */
 const ETHER = `0x${"e".repeat(40)}` as const;
 const TRANSFER = BigInt(hashSignature("Transfer(address,address,uint256)"));
 const NO_STATE_ROOT = "\0".repeat(32);
 
 type Parent = Pick<StoredBlock, "number" | "timestamp" | "hash">;
 
-/** Collects the logs, and one more for each transfer of ether. */
+/** Returns a tracer that collects the logs in `logs`, and adds a log for each transfer of ether. */
 function transferTracer(logs: Log[]): Tracer {
   const starts: number[] = [];
   return {
@@ -59,7 +59,7 @@ class SimulatedChain {
   readonly #options: Readonly<Record<"traceTransfers" | "validation" | "returnFullTransactions", boolean>>;
   readonly #blocks: string[] = [];
   #parent: Parent;
-  /** Of the next block, unless it has a given time. */
+  /** The timestamp of the next block, unless the request overrides it. */
   #seconds: number;
   #callCount = 0;
 
@@ -83,7 +83,7 @@ class SimulatedChain {
     return new Json(`[${this.#blocks.join()}]`);
   }
 
-  /** Empty blocks fill a gap in the numbers. */
+  /** Simulates one entry of `blockStateCalls` as a block. If the entry skips block numbers, empty blocks fill the gap. */
   add(given: unknown): void {
     const fields = fieldsParameter(given, "blockStateCalls", ["blockOverrides", "stateOverrides", "calls"]);
     const next = (): Block => blockAfter(this.#parent, 1000 * this.#seconds, this.#ledger.definition.settings);
@@ -98,7 +98,10 @@ class SimulatedChain {
     this.#seal(block, transactions);
   }
 
-  /** `revertData` has the whole output, also after a success. */
+  /**
+   * Runs one simulated call, applies its changes to the simulated state, and returns it as a transaction. The field `revertData`
+   * of that transaction holds the call's whole output, even if the call succeeded.
+   */
   #run(block: Block, call: unknown, previous: StoredTransaction | undefined): StoredTransaction {
     const [ledger, state] = [this.#ledger, this.#state];
     if (++this.#callCount > CALLS_MAX) throw errors.simulationTooLong(BLOCKS_MAX, CALLS_MAX);

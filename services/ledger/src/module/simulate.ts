@@ -41,7 +41,7 @@ const NO_SENDER = `0x${"0".repeat(40)}`;
 const ITEMS_MAX = 8192;
 const RUN_STEPS = 50;
 const HEADER_STEPS = 100;
-/** The estimate is at most this share above the least gas that suffices. */
+/** The relative error of a gas estimate: the estimate is at most this fraction above the least gas that suffices. */
 const ESTIMATE_ERROR = 0.015;
 // biome-ignore format: a table
 const CALL_FIELDS = [
@@ -51,20 +51,27 @@ const CALL_FIELDS = [
 
 type CallFields = Readonly<Partial<Record<(typeof CALL_FIELDS)[number], unknown>>>;
 
-/** The state and the block in which a call runs. */
+/** The context in which a simulated contract call runs: the state of the accounts, and the ledger block that the call sees. */
 export interface Scene {
   readonly state: WorldState;
   readonly block: Block;
 }
 
-/** What the transactions of a finished block have seen of it. */
+/**
+ * Returns the EVM's block environment (number, timestamp and so on) for a finished ledger block, as the transactions of that
+ * block saw it.
+ */
 export function blockOf(ledger: Ledger, stored: StoredBlock): Block {
   ledger.charge(HEADER_STEPS);
   const parent = { ...stored, number: stored.number - 1, hash: packHex(headerJson(stored)["parentHash"]!) };
   return blockAfter(parent, 0, ledger.definition.settings);
 }
 
-/** A call on the newest state runs in the next block, at the current time. Otherwise no timelock would open on an idle ledger. */
+/**
+ * Returns the state and the ledger block in which a simulated call runs, with the request's overrides applied. A call on the
+ * newest state runs in the next block, at the current time. An idle ledger makes no blocks, so with the timestamp of its last
+ * block, a timelock in a contract would never appear to expire.
+ */
 export function sceneAt(reader: Reader, block: unknown, stateOverrides: unknown, blockOverrides?: unknown): Scene {
   const { head, ledger } = reader;
   const state = new Overlay(ledger, reader.accounts(block), reader.number(block)).override(stateOverrides);
@@ -76,7 +83,7 @@ export function sceneAt(reader: Reader, block: unknown, stateOverrides: unknown,
 
 export class Simulation {
   readonly from: Address;
-  /** With the most gas that the call may have. */
+  /** The simulated transaction, with the highest gas limit that the call may have. */
   readonly transaction: Transaction;
   readonly #ledger: Ledger;
   readonly #scene: Scene;
@@ -95,7 +102,10 @@ export class Simulation {
     this.transaction = { ...given, gas };
   }
 
-  /** Throws if the transaction is invalid. */
+  /**
+   * Runs the simulated transaction, with the fields in `replaced` overriding its own, and returns the result. Throws if the
+   * transaction is invalid.
+   */
   run(replaced: Partial<Transaction>, state: WorldState = this.#scene.state, tracer?: Tracer): Executed {
     const result = this.#attempt(replaced, state, tracer);
     if (result.kind === "invalid") throw errorOf(result);
@@ -108,7 +118,10 @@ export class Simulation {
     return toHex(output);
   }
 
-  /** A transaction can need more gas than it uses, because of refunds and because each caller keeps a 64th. */
+  /**
+   * Searches for the lowest gas limit with which the transaction succeeds. That can be more than the gas that it uses, because
+   * refunds are paid only at the end, and because a contract can pass only 63/64 of its gas to a call.
+   */
   estimateGas(): number {
     let high = this.transaction.gas;
     const first = this.run({});
@@ -125,7 +138,10 @@ export class Simulation {
     return high;
   }
 
-  /** A list changes the gas, and so perhaps the path of the call. So the call runs until its list no longer grows. */
+  /**
+   * Computes the access list of the call. An access list changes the gas costs, and so may change the path of the call. Therefore
+   * the call is repeated until its list no longer grows.
+   */
   accessList(): object {
     const sizeOf = (list: Transaction["accessList"]) => list.reduce((sum, { slots }) => sum + 1 + slots.length, 0);
     const { block, state } = this.#scene;

@@ -11,10 +11,13 @@ import { dataParameter, isAbsent } from "./parameters.ts";
 const PAGE_STEPS = 300_000;
 const KEY_STEPS = 30;
 const ACCOUNTS = "a";
-/** A cursor is the last key of a page. */
+/** The form of a valid cursor. A cursor is the last key of a page: the key of an account or of a slot. */
 const CURSOR = /^(a.{20}|s.{21,53})$/s;
 
-/** An account whose storage continues on the next page has only `address` and `storage` there. */
+/**
+ * One account in a page of the state. If the account's storage continues on the next page, the entry there has only `address` and
+ * `storage`.
+ */
 export interface StateEntry {
   readonly address: Address;
   readonly nonce?: Hex;
@@ -25,11 +28,14 @@ export interface StateEntry {
 
 export interface StatePage {
   readonly accounts: readonly StateEntry[];
-  /** Null after the last page. */
+  /** The cursor of the next page, or null if this is the last page. */
   readonly next: Hex | null;
 }
 
-/** The first key with a prefix above `after` that has a value or had one. No such key begins with another one. */
+/**
+ * Returns the next key of an account or a storage slot after `after`, among the keys with the prefix. It includes keys that had a
+ * value only in earlier blocks. It relies on the fact that no such key is a prefix of another.
+ */
 function nextKey(ledger: Ledger, prefix: ByteString, after: ByteString): ByteString | undefined {
   ledger.charge(KEY_STEPS);
   const [from, to] = [after === prefix ? prefix : after + AFTER_PLACES, prefix + "\xff".repeat(34)];
@@ -50,7 +56,10 @@ function firstFrom(sorted: readonly ByteString[], from: ByteString): ByteString 
   return sorted[low];
 }
 
-/** Each account, followed by its slots. */
+/**
+ * Returns the key after `key` in the order in which `quorate_getState` lists the state: each account, followed by its storage
+ * slots.
+ */
 function following(ledger: Ledger, key: ByteString): ByteString | undefined {
   if (key === ACCOUNTS) return nextKey(ledger, ACCOUNTS, key);
   const slots = slotsKey(addressIn(key));
@@ -78,7 +87,10 @@ export function statePage(ledger: Ledger, state: Accounts, cursor: unknown): Sta
   return { accounts, next: null };
 }
 
-/** Empty if the account did not exist. */
+/**
+ * Returns a list with the entry of an account, without its storage. The list is empty if the account does not exist in this
+ * state.
+ */
 function entriesOf(ledger: Ledger, state: Accounts, address: Address): readonly StateEntry[] {
   const account = state.account(address);
   if (account === undefined) return [];

@@ -14,7 +14,7 @@ const [SEND, PARK, QUERY] = ["ETH.SEND", "PARK", "ETH.QUERY"].map((word) => Buff
 
 const CLOSED = new RpcError(SERVER_ERROR, "the connection is closed");
 
-/** Their first parameter is a block or a transaction. */
+/** The methods whose first parameter identifies a block or a transaction. */
 const OF_BLOCKS = new Set([
   "eth_getBlockByNumber",
   "eth_getBlockByHash",
@@ -23,8 +23,11 @@ const OF_BLOCKS = new Set([
 ]);
 
 /**
- * Whether a result other than null never changes, so that no other member has a newer one. A client that asked a quorum for each
- * block would read only one block in a round, and a round can make one for each member.
+ * Whether a request asks for a specific ledger block or receipt, which never changes once it exists. If this replica has it, the
+ * replica can answer without a read barrier.
+ *
+ * This matters for a client that reads every ledger block in turn. Each read barrier takes one round of the protocol, but the
+ * ledger can grow by one block per member in a round. So with barriers, that client would fall behind.
  */
 const isFinal = (method: string, [first]: readonly unknown[]): boolean =>
   OF_BLOCKS.has(method) && typeof first === "string" && first.startsWith("0x");
@@ -34,10 +37,16 @@ function nullIfRefused(error: unknown): string {
   throw error;
 }
 
-/** Of the results of all clients that are being read in parts. The HTTP server sends no larger answer. */
+/**
+ * The limit on the total size of the long results, of all clients, that are being assembled from several queries. A larger result
+ * would be useless, because the HTTP server does not send so large an answer.
+ */
 const PARTS_BYTES_MAX = 120 * 1024 * 1024;
 
-/** What the callers of a replica share. */
+/**
+ * The state that all JSON-RPC clients of a replica share: how much time each user may still spend on reads, and the total size of
+ * the long results that are being assembled from several queries.
+ */
 export interface Readers {
   readonly shares: ReadShares;
   partsBytes: number;
@@ -47,11 +56,15 @@ export class Caller {
   readonly #host: RouteHost;
   readonly #readers: Readers;
   readonly #signIn: SignIn;
-  /** Made when a read must wait: it takes longer than most reads, and each HTTP request has its own caller. */
+  /**
+   * Aborts this client's waiting reads when the client disconnects. The controller is created only when a read must wait.
+   * Creating it takes longer than most reads, and would otherwise happen for every HTTP request, because each request has its own
+   * `Caller`.
+   */
   #left: AbortController | undefined;
   #isClosed = false;
   readonly user: string | undefined;
-  /** The time that its reads have run. */
+  /** The total running time of this caller's reads. */
   readMs = 0;
 
   constructor(host: RouteHost, readers: Readers, signIn: SignIn) {
@@ -61,20 +74,23 @@ export class Caller {
     this.user = signIn.user;
   }
 
-  /** The client has left. Its reads no longer wait for their turn. */
+  /** Marks the client as disconnected, and aborts its waiting reads. */
   close(): void {
     this.#isClosed = true;
     this.#left?.abort(CLOSED);
   }
 
-  /** Resolves after the commit. `status` is as in ETH.SEND. */
+  /** Submits a raw transaction, and resolves after its commit. `status` is the status that ETH.SEND returns. */
   async send(raw: Uint8Array): Promise<{ readonly hash: string; readonly status: string }> {
     const reply = await this.#run([SEND, raw, PARK], false);
     const [hash = "", status = ""] = reply.kind === "array" ? reply.items.map(textIn) : [];
     return { hash, status };
   }
 
-  /** Returns JSON. The result includes all transactions that any replica has acknowledged. */
+  /**
+   * Runs a reading method, and returns its result as JSON. The result reflects all transactions that any replica has
+   * acknowledged.
+   */
   async query(method: string, parameters: readonly unknown[]): Promise<string> {
     if (isFinal(method, parameters) && this.#host.replica.ready().ready) {
       const found = await this.#read(method, parameters, true).catch(nullIfRefused);
@@ -83,7 +99,10 @@ export class Caller {
     return await this.#read(method, parameters, false);
   }
 
-  /** As `query`, but from the blocks that this replica has. They are final, so the result is old at worst. */
+  /**
+   * Runs a reading method like `query`, but only on the blocks that this replica has. Blocks are final, so the result is stale at
+   * worst.
+   */
   async queryLocally(method: string, parameters: readonly unknown[]): Promise<string> {
     return await this.#read(method, parameters, true);
   }
@@ -94,7 +113,10 @@ export class Caller {
     return reply.kind === "array" ? await this.#readParts(words, reply) : textIn(reply);
   }
 
-  /** The replica applies commits between two parts. */
+  /**
+   * Reads the remaining parts of a long result, and returns the whole text. It yields between two parts, so that the replica can
+   * apply commits.
+   */
   async #readParts(words: readonly Uint8Array[], first: Reply): Promise<string> {
     const readers = this.#readers;
     let text = "";
@@ -136,7 +158,10 @@ export class Caller {
     return this.#readers.shares.begin(this.user, this.#left.signal);
   }
 
-  /** Each command has its own connection. In a shared one, a read behind a write would enter the log and run on all replicas. */
+  /**
+   * Runs one command on a new in-process `Connection` to the replica. Commands do not share a connection, because a connection
+   * keeps its commands in order: a read that follows a write would go through the log, and so run on all replicas.
+   */
   #run(words: readonly Uint8Array[], stale: boolean, count?: (ms: number) => void): Promise<Reply> {
     const { replica, access } = this.#host;
     return new Promise((resolve, reject) => {

@@ -2,7 +2,7 @@
 import type { Caller } from "./caller.ts";
 import { LIMIT_EXCEEDED, RpcError } from "./rpc-error.ts";
 
-/** Of one call of `advance`. */
+/** The maximum number of blocks whose headers or transaction hashes one call of `advance` returns. */
 const BLOCKS_MAX = 1024;
 const HASHES_MAX = 10_000;
 
@@ -22,7 +22,7 @@ export class Cursor {
     this.position = position;
   }
 
-  /** Starts after the newest block. Throws if the filter is invalid. */
+  /** Creates a cursor that starts after the newest block. Throws if the filter is invalid. */
   static async open(caller: Caller, interest: Interest): Promise<Cursor> {
     const head = Number(JSON.parse(await caller.query("eth_blockNumber", [])));
     const cursor = new Cursor(interest, head);
@@ -30,7 +30,10 @@ export class Cursor {
     return cursor;
   }
 
-  /** Returns the headers, hashes of transactions or logs of the next blocks, up to `head`. If they are many, it stops earlier. */
+  /**
+   * Moves the cursor forward, at most to the block `head`, and returns the headers, transaction hashes or logs of the blocks that
+   * it passes. It stops earlier if there are too many results.
+   */
   async advance(caller: Caller, head: number): Promise<readonly unknown[]> {
     const { interest, position } = this;
     if (position >= head) return [];

@@ -1,5 +1,5 @@
-// The filters of one replica. Clients poll them over any connection, so a filter ends only when it is not used, or
-// when the replica is full and its user has more filters than another user that needs one.
+// The filters of one replica. Clients poll a filter over any connection, so it is removed only when it goes unused, or when the
+// replica is at its limit and the filter's user has more filters than another user that needs one.
 import { randomBytes } from "node:crypto";
 import type { Cursor } from "./cursor.ts";
 import { LIMIT_EXCEEDED, RpcError, SERVER_ERROR } from "./rpc-error.ts";
@@ -16,7 +16,7 @@ interface Filter {
 }
 
 export class Filters {
-  /** In the order of their last use. */
+  /** The filters by id, least recently used first. */
   readonly #filters = new Map<unknown, Filter>();
 
   add(cursor: Cursor, user: string | undefined): string {
@@ -31,7 +31,10 @@ export class Filters {
     return id;
   }
 
-  /** Removes the least recently used filter of the user with the most, unless that user would then have fewer than `user`. */
+  /**
+   * Makes space for a filter of `user` by removing the least recently used filter of the user with the most filters. Returns
+   * false instead if that user would then have fewer filters than `user`.
+   */
   #displaceFor(user: string | undefined): boolean {
     const counts = new Map<string | undefined, number>();
     for (const { user: owner } of this.#filters.values()) counts.set(owner, (counts.get(owner) ?? 0) + 1);

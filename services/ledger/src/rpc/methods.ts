@@ -9,7 +9,7 @@ import { INVALID_PARAMETERS, METHOD_NOT_FOUND, RECEIPT_TIMEOUT, RpcError, SERVER
 import type { Subscriptions } from "./subscriptions.ts";
 
 const RECEIPT_WAIT_MS = 20_000;
-/** A filter stays in memory. */
+/** The maximum size of a log filter in JSON. It is limited because a filter stays in memory. */
 const FILTER_BYTES_MAX = 16 * 1024;
 
 export interface MethodContext {
@@ -18,23 +18,29 @@ export interface MethodContext {
   readonly blocks: NewBlocks;
   readonly filters: Filters;
   readonly certificates: CertificateCollector;
-  /** Undefined over HTTP. */
+  /** The subscriptions of the client's WebSocket, or undefined if the client uses HTTP. */
   readonly subscriptions: Subscriptions | undefined;
-  /** Counts a transaction by the status of ETH.SEND, or as `rejected`. */
+  /** Increments the metric for submitted transactions. `status` is the status that `ETH.SEND` has returned, or `rejected`. */
   count(status: string): void;
 }
 
-/** A method declares each parameter that it implements, without a default value. Further parameters are an error. */
+/**
+ * The implementation of a JSON-RPC method in the server. The function's `length` determines how many parameters a request may
+ * have. So the function must declare each parameter that it supports, and without a default value.
+ */
 type Method = (context: MethodContext, ...parameters: readonly unknown[]) => Promise<string> | string;
 
-/** Runs a read after the earlier reads of the client, and counts the size of its result. */
+/**
+ * A function that queues a read behind the earlier reads of the same client, and counts the size of its result against the memory
+ * limits.
+ */
 export type InTurn = (read: () => Promise<string> | string) => Promise<string>;
 
 type Send = (context: MethodContext, inTurn: InTurn, ...parameters: readonly unknown[]) => Promise<string>;
 
 const json = JSON.stringify;
 
-/** They run at the same time as the other requests of a client. */
+/** The methods that send a transaction, by name. Unlike reads, they run concurrently with the other requests of a client. */
 export const SENDS: ReadonlyMap<string, Send> = new Map<string, Send>([
   ["eth_sendRawTransaction", async (context, _, raw) => json(await send(context, raw))],
   ["eth_sendRawTransactionSync", sendAndWait],
@@ -78,7 +84,10 @@ export const OTHERS: ReadonlyMap<string, Method> = new Map(
   }),
 );
 
-/** No transaction is pending for long, so clients get the hashes of the transactions of new blocks. */
+/**
+ * Parses the kind and the option of a subscription. For `newPendingTransactions`, clients get the transaction hashes of new
+ * blocks, because no transaction is pending for long.
+ */
 function interestIn(kind: unknown, option: unknown): Interest {
   if (kind === "logs") return logsOf(option ?? {});
   if (kind !== "newHeads" && kind !== "newPendingTransactions")

@@ -1,4 +1,4 @@
-// Tells waiting clients that this replica has a new block. It reads the ledger only while a client waits.
+// Notifies waiting clients when this replica has a new block. It reads the ledger only while a client waits.
 import type { RunningReplica } from "@quorate/server";
 import type { HistoryReport } from "../module/queries.ts";
 
@@ -19,7 +19,7 @@ export class NewBlocks {
     });
   }
 
-  /** Of this replica; undefined while it has no state. */
+  /** The range and the total size of the ledger blocks that this replica keeps, or undefined while the replica has no state. */
   get history(): HistoryReport | undefined {
     const outcome = this.#replica.readStale(HISTORY);
     return outcome.kind === "reply" && outcome.reply.kind === "bulk" ? JSON.parse(outcome.reply.value) : undefined;
@@ -29,13 +29,13 @@ export class NewBlocks {
     return this.history?.lastBlock;
   }
 
-  /** Returns a function that removes the listener. */
+  /** Calls the listener when this replica has a new block. Returns a function that removes the listener. */
   listen(listener: () => void): () => void {
     this.#listeners.add(listener);
     return () => this.#listeners.delete(listener);
   }
 
-  /** Resolves at the next block, or after the time. */
+  /** Resolves at the next block, or after `timeoutMs`. */
   next(timeoutMs: number): Promise<void> {
     return new Promise((resolve) => {
       const end = (): void => {

@@ -2,32 +2,48 @@
 //
 // The time of a read is counted after it has run. A user without time left waits, and then reads one call after the other.
 
-/** Of the time of a replica, for all users together. */
+/** The fraction of a replica's time that the reads of all users together may use. */
 const SHARE = 1 / 2;
-/** A user can save the share of so much time. */
+/**
+ * The burst allowance for reads. While a user is idle, its unused share of the replica's time accumulates, but for at most this
+ * long.
+ */
 const SAVED_MS = 4000;
-/** The reads of one user that may have started before the first of them is counted. */
+/**
+ * The maximum number of reads that one user may have in progress. A limit is needed because the time of a read is charged to the
+ * user only after the read has finished.
+ */
 const OPEN_MAX = 32;
 
 interface Reader {
-  /** The time at which the user has saved all that it can. */
+  /**
+   * The time, by `performance.now()`, at which the user's budget of time for reads is full again. Each read moves it further into
+   * the future.
+   */
   fullAt: number;
   open: number;
-  /** Oldest first. */
+  /** The callbacks that start the user's waiting reads, oldest first. */
   readonly waiting: Set<() => void>;
   timer: NodeJS.Timeout | undefined;
 }
 
-/** Negative if the user has time left. */
+/** Returns how long the user must wait before its next read. The result is negative if the user has read time left. */
 const waitMsOf = ({ fullAt }: Reader): number => fullAt - SAVED_MS - performance.now();
 
-/** Each further read could be a long one, until the user has saved half of its time again. */
+/**
+ * Returns how many reads a user may have in progress at once. Each user has a budget of time for reads, which refills
+ * continuously. `waitMs` is the time until that budget allows the next read, and is negative if some of it is left. Any read
+ * could be a long one, so the user gets only one at a time while the budget is at most half full.
+ */
 const openMaxAt = (waitMs: number): number => (waitMs > 0 ? 0 : waitMs > -SAVED_MS / 2 ? 1 : OPEN_MAX);
 
 export class ReadShares {
   readonly #readers = new Map<string | undefined, Reader>();
 
-  /** As `begin`, if the read need not wait. Otherwise it returns false. */
+  /**
+   * Starts a read for the user if it can start without waiting, and returns whether it has started. After true, call `end` when
+   * the read has finished. After false, call `begin` to wait for the user's turn.
+   */
   beginNow(user: string | undefined): boolean {
     const reader = this.#readerOf(user);
     if (reader.waiting.size > 0 || reader.open >= openMaxAt(waitMsOf(reader))) return false;
@@ -35,7 +51,7 @@ export class ReadShares {
     return true;
   }
 
-  /** Resolves when the user may start a read; call `end` after that read. Rejects if the client leaves before. */
+  /** Resolves when the user may start a read; call `end` after that read. Rejects if the client disconnects first. */
   begin(user: string | undefined, left: AbortSignal): Promise<void> {
     left.throwIfAborted();
     const reader = this.#readerOf(user);

@@ -18,21 +18,36 @@ import {
 import { Subscriptions } from "./subscriptions.ts";
 
 const BATCH_MAX = 1000;
-/** If the results of a batch exceed it, the remaining reads fail. */
+/** The limit on the size of the results of one batch. Once they exceed it, the remaining reads of the batch fail. */
 const BATCH_BYTES_MAX = 25 * 1024 * 1024;
-/** The same for the time that its reads have run. */
+/**
+ * The limit on the total running time of the reads in one batch of JSON-RPC requests. Once they exceed it, the remaining reads of
+ * the batch fail.
+ */
 const BATCH_MS_MAX = 5000;
-/** As `BATCH_BYTES_MAX`, for the unfinished batches of all clients. The HTTP server counts only finished answers. */
+/**
+ * The limit on the total size of the results in unfinished JSON-RPC batches, over all clients. It is needed because the memory
+ * limit of the HTTP server covers only finished answers.
+ */
 const TOTAL_BYTES_MAX = HELD_BYTES_MAX / 4;
-/** A batch may always have this many bytes of results. */
+/**
+ * The size of the results that each JSON-RPC batch may have even if the limit for all batches together (`TOTAL_BYTES_MAX`) is
+ * exceeded.
+ */
 const OWN_RESULT_BYTES = 16 * 1024;
-/** Memory of the unanswered messages of all clients. The HTTP server counts only their text, which can be 60 times smaller. */
+/**
+ * The memory limit for the parsed, unanswered JSON-RPC messages of all clients. It is needed because the HTTP server counts only
+ * the size of their text, and a parsed message can take 60 times as much memory.
+ */
 const WAITING_BYTES_MAX = 32 * 1024 * 1024;
-/** Beyond that limit, each client may still have one message of this size. */
+/**
+ * The memory that each client's unanswered messages may use even if the limit for all clients together (`WAITING_BYTES_MAX`) is
+ * exceeded.
+ */
 const OWN_BYTES = 16 * 1024;
 const REQUEST_BYTES = 1024;
 const VALUE_BYTES = 64;
-/** Of objects and arrays in the parameters. `JSON.stringify` is recursive. */
+/** The maximum nesting depth of objects and arrays in the parameters. It is limited because `JSON.stringify` is recursive. */
 const DEPTH_MAX = 8;
 
 export function createRpcRoute(host: RouteHost): Route {
@@ -65,15 +80,15 @@ export function createRpcRoute(host: RouteHost): Route {
   };
 }
 
-/** The size of the results of one message, and the time of its reads. */
+/** What one JSON-RPC message (a request or a batch) has used so far: the size of its results, and the running time of its reads. */
 interface Results {
-  /** The results of a batch stay in the heap until its last request is answered. */
+  /** Whether the message is a batch, whose results stay in the heap until its last request is answered. */
   readonly isBatch: boolean;
   bytes: number;
   ms: number;
 }
 
-/** Of all unfinished messages. */
+/** The memory of the unfinished messages of all clients: `bytes` for their results, and `waitingBytes` for the parsed requests. */
 interface Totals {
   bytes: number;
   waitingBytes: number;
@@ -82,7 +97,10 @@ interface Totals {
 class RpcSession implements RouteSession {
   readonly #context: MethodContext;
   readonly #total: Totals;
-  /** Reads run one after the other, so that one client cannot keep the replica busy with many slow calls at once. */
+  /**
+   * The end of this client's queue of reads. Reads run one after the other, so that one client cannot keep the replica busy with
+   * many slow calls at the same time.
+   */
   #reads: Promise<unknown> = Promise.resolve();
   #waitingBytes = 0;
   #isClosed = false;
@@ -134,7 +152,7 @@ class RpcSession implements RouteSession {
     this.#context.subscriptions?.close();
   }
 
-  /** A request without an id gets no answer. */
+  /** Runs one request, and returns its response as JSON. A request without an id gets no response. */
   async #answerOne(request: unknown, results: Results): Promise<string | undefined> {
     const { id, method, params } = (request ?? {}) as Readonly<Record<string, unknown>>;
     if (typeof method !== "string" || (typeof id === "object" && id !== null))
@@ -176,19 +194,39 @@ class RpcSession implements RouteSession {
         throw new RpcError(LIMIT_EXCEEDED, `the reads of a batch may run for ${BATCH_MS_MAX} ms; send smaller batches`);
       const { caller } = this.#context;
       const { readMs } = caller;
-      const result = await Promise.resolve(read()).finally(() => (results.ms += caller.readMs - readMs));
-      if (results.isBatch && results.bytes + result.length > OWN_RESULT_BYTES && this.#total.bytes > TOTAL_BYTES_MAX)
-        throw new RpcError(LIMIT_EXCEEDED, "too many large batches at once; try again in a moment");
-      results.bytes += result.length;
-      this.#total.bytes += result.length;
+      let result: string;
+      try {
+        result = await read();
+      } catch (error) {
+        // The error of a reverted call contains the call's data, so it can be as large as a result.
+        if (error instanceof RpcError) this.#count(results, failure(null, error).length);
+        throw error;
+      } finally {
+        results.ms += caller.readMs - readMs;
+      }
+      this.#count(results, result.length);
       return result;
     });
     this.#reads = done.catch(() => undefined);
     return done;
   }
+
+  /**
+   * Adds the size of one answer to two totals: that of the JSON-RPC message to which the answer belongs (`results`), and that of
+   * all clients. Throws if the message is a large batch, and the batches of all clients already use too much memory.
+   */
+  #count(results: Results, bytes: number): void {
+    if (results.isBatch && results.bytes + bytes > OWN_RESULT_BYTES && this.#total.bytes > TOTAL_BYTES_MAX)
+      throw new RpcError(LIMIT_EXCEEDED, "too many large batches at once; try again in a moment");
+    results.bytes += bytes;
+    this.#total.bytes += bytes;
+  }
 }
 
-/** Of a parsed message, besides its strings. Each value follows a comma or a bracket. */
+/**
+ * Estimates the memory of a parsed message, without its strings. It counts the values by the comma or opening bracket that
+ * precedes each one.
+ */
 function memoryOf(text: string, requests: number): number {
   let values = 0;
   for (const marks = /[,[{]/g; marks.test(text); ) values++;

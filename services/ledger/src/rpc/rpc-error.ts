@@ -10,7 +10,7 @@ export const INTERNAL_ERROR = -32603;
 export const SERVER_ERROR = -32000;
 export const RESPONSE_TOO_LARGE = -32003;
 export const LIMIT_EXCEEDED = -32005;
-/** EIP-7966. */
+/** The error code for a transaction that has no receipt before the timeout (EIP-7966). */
 export const RECEIPT_TIMEOUT = 4;
 const REVERTED = 3;
 
@@ -36,7 +36,10 @@ const CODES: Readonly<Record<string, number>> = {
   ETHLIMIT: LIMIT_EXCEEDED,
 };
 
-/** Clients repeat a request after an internal error. That is safe, because a transaction runs at most once. */
+/**
+ * The codes of transient errors. They become internal errors of JSON-RPC, after which clients retry the request. A retry is safe,
+ * because a transaction runs at most once.
+ */
 const PASSING = new Set(["NOQUORUM", "INDETERMINATE", "OVERLOADED", "LOADING", "REJECTED"]);
 
 export function rpcErrorOf(reply: ErrorReply): RpcError {

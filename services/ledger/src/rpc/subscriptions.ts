@@ -30,7 +30,7 @@ export class Subscriptions {
         `this WebSocket has ${SUBSCRIPTIONS_MAX} subscriptions; end one, or open another WebSocket`,
       );
     const id = newId();
-    // In a later turn, so that the client gets the id before the first notification.
+    // Send in a later step of the event loop, so that the client gets the id before the first notification.
     const send = (): void => void setImmediate(() => void this.#send());
     if (this.#isClosed) return id;
     this.#cursors.set(id, cursor);
@@ -60,7 +60,10 @@ export class Subscriptions {
     this.#isSending = false;
   }
 
-  /** Returns false if no subscription was behind. */
+  /**
+   * Sends the next notifications of each subscription that is behind the newest block. Returns false if no subscription was
+   * behind.
+   */
   async #sendNext(): Promise<boolean> {
     const head = this.#blocks.number ?? 0;
     const behind = [...this.#cursors].filter(([, { position }]) => position < head);

@@ -1,4 +1,4 @@
-// Collects certificates from the members, on request. A lagging member is asked again, and a false signature counts as none.
+// Collects certificates from the members, on request. A lagging member is asked again, and an invalid signature is ignored.
 import { setTimeout } from "node:timers/promises";
 import {
   type Certificate,
@@ -19,7 +19,10 @@ import { attestOwn, PEER_SERVICE } from "./validator.ts";
 
 const COLLECT_MS = 5000;
 const AGAIN_MS = 50;
-/** Each collection queues one request on each link. */
+/**
+ * The maximum number of ledger blocks for which a replica collects the members' signatures at the same time. It is limited
+ * because each such collection queues one request on the link to every other member.
+ */
 const COLLECTIONS_MAX = 64;
 
 type Block = Pick<Certificate, "blockHash" | "number">;
@@ -33,7 +36,7 @@ export class CertificateCollector {
     this.#replica = replica;
   }
 
-  /** Null if there is no such block. */
+  /** Returns the header of a block with a certificate from the members, or null if there is no such block. */
   async certificate(caller: Caller, block: unknown): Promise<CertifiedHeader | null> {
     const found: RawHeader | null = JSON.parse(await caller.query("quorate_getRawHeader", [block]));
     return found && { certificate: await this.#certify(caller, found), header: found.header };
@@ -49,7 +52,10 @@ export class CertificateCollector {
     return await collection.finally(() => this.#collections.delete(number));
   }
 
-  /** Without `fromTerm`, the proof has no handovers. Null if the transaction has no receipt. */
+  /**
+   * Returns the proof of a transaction's receipt, or null if the transaction has no receipt. If `fromTerm` is given, the proof
+   * includes the handovers from that term on, which a light client needs to trust the committee that has signed the proof.
+   */
   async receiptProof(caller: Caller, hash: unknown, fromTerm: unknown): Promise<ReceiptProof | null> {
     const found: ReceiptPath | null = JSON.parse(await caller.query("quorate_getReceiptPath", [hash]));
     if (found === null) return null;
@@ -74,7 +80,11 @@ export class CertificateCollector {
     throw new RpcError(INTERNAL_ERROR, "NOQUORUM too few members have attested the block; try again");
   }
 
-  /** Fills in the missing signatures. Resolves when they suffice, or when all members have answered. */
+  /**
+   * Asks the members for the attestations of a ledger block that are still missing in `signatures`, and fills them in. Resolves
+   * to true as soon as members with more than two thirds of the stake have attested. Resolves to false if all requests have ended
+   * without reaching that.
+   */
   #ask(report: TermReport, block: Block, signatures: Hex[]): Promise<boolean> {
     const { attesters, stakes, term } = report.committee;
     const replica = this.#replica;

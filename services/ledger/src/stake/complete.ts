@@ -1,16 +1,28 @@
-// Adds to the stake of a new genesis what its author cannot know: the code of the contract, and the keys of the replicas.
+// Adds to the stake settings of a new genesis the values that its author cannot know: the code of the contract, and the keys of
+// the replicas.
 import { type Hex, toHex } from "@quorate/evm";
-import type { Founder } from "@quorate/server";
+import type { InitialMember } from "@quorate/server";
 import { readArtifact } from "../artifacts.ts";
 import { Attester } from "../module/stake/index.ts";
 
-/** The data of a restored cluster have their code and their candidates already. */
-export function completeStake(stake: Readonly<Record<string, unknown>>, founders: readonly Founder[]): object {
-  const attesterOf = ({ secret }: Founder): Hex => new Attester(secret).address;
+/**
+ * Returns the stake settings of a genesis with the initial members' keys and the staking contract's bytecode filled in. Bytecode
+ * and candidate keys that the settings already contain are kept, because a cluster that is restored from a backup must keep those
+ * of the original cluster.
+ */
+export function completeStake(
+  stake: Readonly<Record<string, unknown>>,
+  initialMembers: readonly InitialMember[],
+): object {
+  const attesterOf = ({ secret }: InitialMember): Hex => new Attester(secret).address;
   const withKeys = (candidate: { readonly name?: unknown } | null): unknown => {
-    const founder = founders.find(({ name }) => name === candidate?.name);
+    const initialMember = initialMembers.find(({ name }) => name === candidate?.name);
     return {
-      ...(founder && { key: toHex(founder.publicKey), attester: attesterOf(founder), address: founder.address }),
+      ...(initialMember && {
+        key: toHex(initialMember.publicKey),
+        attester: attesterOf(initialMember),
+        address: initialMember.address,
+      }),
       ...candidate,
     };
   };
@@ -18,7 +30,7 @@ export function completeStake(stake: Readonly<Record<string, unknown>>, founders
   return {
     ...stake,
     candidates: Array.isArray(candidates) ? candidates.map(withKeys) : candidates,
-    attesters: founders.filter(({ isMember }) => isMember).map(attesterOf),
+    attesters: initialMembers.filter(({ isMember }) => isMember).map(attesterOf),
     createdAt: Math.floor(Date.now() / 1000),
     code: stake["code"] ?? readArtifact("Validators").deployedBytecode,
   };

@@ -1,7 +1,10 @@
-// Reads the own state of a replica, with all permissions.
+// Reads a replica's local state, with all permissions.
 import type { RunningReplica } from "@quorate/server";
 
-/** Undefined if the result is null, or if the replica has no state yet. */
+/**
+ * Runs a reading method of JSON-RPC on the replica's local state. Returns undefined if the result is null, or if the replica has
+ * no state yet.
+ */
 export function queryOwn<Result>(
   replica: RunningReplica,
   method: string,

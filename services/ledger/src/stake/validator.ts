@@ -5,10 +5,10 @@ import type { Identity, RouteHost, RunningReplica } from "@quorate/server";
 import { Attester, type Duty, type RawHeader, type TermReport } from "../module/stake/index.ts";
 import { queryOwn } from "./query-own.ts";
 
-/** The name of the service for requests between members. */
+/** The name under which members send each other requests for attestations of ledger blocks. */
 export const PEER_SERVICE = "ledger";
 const POLL_MS = 50;
-/** After a command that had no effect. */
+/** The delay before a replica submits its `ETH.READY` or `ETH.ATTEST` command again, after the command has failed. */
 const RETRY_MS = 250;
 const COMMAND_MS = 5000;
 const SIGNATURES_KEPT = 256;
@@ -22,7 +22,10 @@ function attesterOf({ secret }: Identity): Attester {
 
 const signatures = new WeakMap<RunningReplica, Map<string, Hex>>();
 
-/** Undefined unless this replica has a seat in this term, and knows the hash of the block. */
+/**
+ * Returns this replica's attestation of the ledger block `number`. Returns undefined unless the replica is ready, `term` is the
+ * current term, the replica has a seat in that term, and it knows the hash of the block.
+ */
 export function attestOwn(replica: RunningReplica, term: unknown, number: unknown): Hex | undefined {
   const { identity } = replica;
   if (identity === undefined || !Number.isSafeInteger(number) || !replica.ready().ready) return undefined;
@@ -61,7 +64,7 @@ export function startValidator({ instruments, logger, replica }: RouteHost): voi
     replica.submit(submission, (outcome) => {
       const isTaken = outcome.kind === "reply" && outcome.reply.kind !== "error";
       duties.inc({ kind, outcome: isTaken ? "taken" : "lost" });
-      if (!isTaken) logger.debug({ kind, outcome }, "duty not fulfilled");
+      if (!isTaken) logger.debug({ kind, outcome }, "validator duty failed");
       dueAt = performance.now() + (isTaken ? 0 : RETRY_MS);
     });
   };
@@ -79,7 +82,7 @@ function addGauges({ instruments, replica }: Pick<RouteHost, "instruments" | "re
       const report = queryOwn<TermReport>(replica, "quorate_getTerm");
       if (report !== undefined) set(read(report));
     });
-  gauge("stake_term", "The number of the present term.", ({ committee }) => committee.term);
+  gauge("stake_term", "The number of the current term.", ({ committee }) => committee.term);
   gauge("stake_candidates", "Active candidates, with or without a seat.", ({ candidateCount }) => candidateCount);
   gauge(
     "stake_selection_age_seconds",

@@ -18,21 +18,24 @@ export class LedgerDriver extends Driver {
     super({ ...options, modules: [moduleFor([new Wallet(1), new Wallet(2)], settings)] });
   }
 
-  /** Sends the transactions in one commit, as JSON-RPC does. Returns the status or the error of each. */
+  /**
+   * Sends the transactions in one commit, with the command that the JSON-RPC server uses. Returns the status or the error of
+   * each.
+   */
   send(...transactions: readonly Pick<Signed, "raw">[]): readonly string[] {
     return this.commit(transactions.map(({ raw }) => ["ETH.SEND", raw, "PARK"])).map((reply) =>
       reply.kind === "array" ? JSON.parse(printReply(reply.items[1]!)) : printReply(reply),
     );
   }
 
-  /** Applies empty commits while deadlines are due. */
+  /** Advances the time by `ms`, and applies empty commits for as long as deadlines are due. */
   idle(ms = 0): void {
     this.time += ms;
     do this.commit([]);
     while (this.nextDeadline === this.time + 1);
   }
 
-  /** Throws the text of an error. */
+  /** Runs a JSON-RPC method as a query, and returns its result. Throws the text of an error reply. */
   // biome-ignore lint/suspicious/noExplicitAny: JSON
   rpc(method: string, ...parameters: readonly unknown[]): any {
     const words = ["ETH.QUERY", method, JSON.stringify(parameters)];

@@ -8,7 +8,10 @@ import { LedgerDriver } from "./driver.ts";
 const HASH = "scrypt$15$8$1$c2FsdA$U0VDUkVU";
 const USERS = [`USER.SET root HASH ${HASH} +@all`, "USER.RULES ann on +@all ~ann:*"];
 
-/** Returns the length of the stream after one more event. */
+/**
+ * Sends a transaction as this user that makes a contract emit one event. Returns the reply to `XLEN` for `stream`, which shows
+ * whether the event was appended to that stream.
+ */
 function emit(ledger: LedgerDriver, stream: string, user = ""): string {
   ledger.user = user;
   expect(ledger.send(ledger.alice.sign({ to: LOGGER, data: word(1) }))).toEqual(["success"]);
@@ -59,7 +62,7 @@ it("the entries of a block, which feeds multiply, stay near the bytes of a commi
   expect(ledger.cli(`XLEN ${streams.at(-1)}`)).toBe("(integer) 0");
 });
 
-it("a follow without a user writes nothing in a guarded cluster", () => {
+it("a follow without a user writes nothing in signed-command mode", () => {
   const cluster = clusterOf(4, 1);
   const open = new LedgerDriver({}, { cluster });
   open.cli(`ETH.FOLLOW ${LOGGER} * planted`);
@@ -67,9 +70,9 @@ it("a follow without a user writes nothing in a guarded cluster", () => {
   const store = new MemoryStore();
   restoreAsNew(store, fastDigester, open.snapshot().pieces);
   const users = [`admin KEY ${"65".repeat(32)} +@all`, "eve MEMBER r1 +@all"].map(splitLine);
-  const guarded = new LedgerDriver({}, { cluster: { ...cluster, users }, store });
-  guarded.alice.sign({ to: LOGGER });
-  expect(emit(guarded, "planted", "eve")).toBe("(integer) 1");
+  const secured = new LedgerDriver({}, { cluster: { ...cluster, users }, store });
+  secured.alice.sign({ to: LOGGER });
+  expect(emit(secured, "planted", "eve")).toBe("(integer) 1");
 });
 
 class Users extends LedgerDriver {
@@ -84,7 +87,10 @@ class Users extends LedgerDriver {
     return this.cli(line);
   }
 
-  /** Returns the number of follows that the user gets. */
+  /**
+   * Runs `ETH.FOLLOW`, which copies a contract's events into a stream, as this user with one new stream after another, until the
+   * command is refused. Returns how many calls succeeded.
+   */
   takeAll(user: string, addressAt: (at: number) => string): number {
     let count = 0;
     while (this.by(user, `ETH.FOLLOW ${addressAt(count)} * ${user}:${count}`) === "OK") count++;

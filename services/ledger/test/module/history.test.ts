@@ -8,7 +8,10 @@ import { COUNTER, LOGGER, STORE, Wallet, word } from "../wallet.ts";
 import { LedgerDriver } from "./driver.ts";
 
 const CAROL = new Wallet(3).address;
-/** The bytes of each slot begin with those of another one. */
+/**
+ * The keys of the contract storage slots that the test writes. They are chosen so that the bytes of one key are often a prefix of
+ * the bytes of another.
+ */
 const SLOTS = [0n, 1n, 0x100n, 0x1ffn, 0x10000n, 2n ** 248n, 2n ** 256n - 1n];
 
 function stateAt(ledger: LedgerDriver, block: unknown): Readonly<Record<string, string>> {
@@ -21,7 +24,10 @@ function stateAt(ledger: LedgerDriver, block: unknown): Readonly<Record<string, 
   return values;
 }
 
-/** Returns the state that each block had as the newest one. */
+/**
+ * Adds blocks of random transactions until the ledger has this height. Returns, for each block, the state as it was read while
+ * that block was the newest.
+ */
 function grow(ledger: LedgerDriver, chance: Chance, blocks: number): readonly Readonly<Record<string, string>>[] {
   const states = [stateAt(ledger, "latest")];
   const write = () => ({ to: STORE, data: word(chance.pick(SLOTS)) + word(chance.below(3)).slice(2) });

@@ -10,7 +10,10 @@ import { LedgerDriver } from "./driver.ts";
 const [CAROL, DAVE] = [3, 4].map((secret) => new Wallet(secret).address) as [Hex, Hex];
 const WORD_MAX = 2n ** 256n - 1n;
 const DEEP = `${"[".repeat(20_000)}${"]".repeat(20_000)}`;
-/** Both accounts have the highest balance, and DAVE runs the code. */
+/**
+ * Returns the state overrides for a simulated call, such as `eth_call`. They give the test accounts CAROL and DAVE the highest
+ * possible balance, and DAVE this code.
+ */
 const richWith = (code: string) => ({
   [CAROL]: { balance: word(WORD_MAX) },
   [DAVE]: { balance: word(WORD_MAX), code },
@@ -59,7 +62,10 @@ const CALL = {
   accessList: [{ address: COUNTER, storageKeys: ["0x0"] }],
   authorizationList: [{ address: COUNTER, chainId: "0x0", nonce: "0x0", yParity: "0x0", r: "0x1", s: "0x1" }],
 };
-/** The code uses its balance as a salt, and the numbers of the block as topics. */
+/**
+ * The state overrides of a sample JSON-RPC query. They install code that feeds values which a caller can override into the EVM:
+ * it uses the account's balance as the salt of a contract creation, and fields of the block as log topics.
+ */
 const stateOverrides = {
   ...richWith("0x475f5f5ff5434248455f5fa400"),
   [COUNTER]: { nonce: "0x1", state: { "0x0": "0x1" } },
@@ -84,7 +90,10 @@ const QUERIES: readonly (readonly [method: string, ...parameters: readonly unkno
 const WIDE = '"\\u1234"';
 const VALUES = [WIDE, "null", "true", "-1", "1.5", "1e400", "[]", "{}", '"0x"', `"${DAVE}"`];
 
-/** `replace` gets the JSON of each part of the value, and at last that of the whole value. */
+/**
+ * Serializes a value as JSON, and lets a test corrupt any part of the text. `replace` is called with the text of each nested
+ * value, innermost first and the whole value last, and returns the text to use instead.
+ */
 function jsonOf(value: unknown, replace: (text: string) => string): string {
   if (typeof value !== "object" || value === null) return replace(JSON.stringify(value));
   if (Array.isArray(value)) return replace(`[${value.map((item) => jsonOf(item, replace))}]`);

@@ -15,7 +15,10 @@ const OPTIONS = { cluster: clusterOf(4, 1), config: { stepsPerSecond: 20_000, st
 
 type Words = readonly string[];
 
-/** It uses steps although its author has none left. */
+/**
+ * A command with which a Byzantine member wastes steps. `RESUME` runs even if its author has used up its rate limit, and the many
+ * empty arguments make it expensive.
+ */
 const WASTE: Words = ["RESUME", ...new Array<string>(3500).fill("")];
 
 function attack(chance: Chance, raw: string): Words {
@@ -29,7 +32,7 @@ function attack(chance: Chance, raw: string): Words {
     ["EVAL", "redis.pcall(unpack(ARGV)) error('late')", "0", ...send],
     ["TIMER.SET", `t${chance.below(4)}`, String(1 + chance.below(500)), ...send],
     ["ETH.FOLLOW", chance.pick([COUNTER, LOGGER]), "*", chance.pick(["text", "one", "two"])],
-    ["EVICTION.SET", chance.pick(["0", "1"]), chance.pick(["noeviction", "allkeys-random"])],
+    ["SETTING.SET", "memory-limit", chance.pick(["0", "1"]), chance.pick(["noeviction", "allkeys-random"])],
     chance.pick([["FLUSHALL"], ["SET", "text", "a"], ["SWAPDB", "0", "1"]]),
   ]);
 }

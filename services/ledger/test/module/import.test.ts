@@ -23,7 +23,10 @@ function dumpOf(text: string): Dump {
   return dump;
 }
 
-/** One state, as a genesis of Besu and as lines of geth. */
+/**
+ * Builds the state of a chain to import, with this number of storage slots. Returns its state root, and the state both as a Besu
+ * genesis and as the lines of a geth dump.
+ */
 function oldChain(slots: number) {
   const state = new MemoryState();
   const storage = Array.from({ length: slots }, (_, at) => [word(at), word(at + 1)] as const);

@@ -167,7 +167,7 @@ describe("transactions", () => {
     expect(ledger.rpc("eth_getStorageAt", to, "0x0")).toBe(word(1));
   });
 
-  it.runIf(atScale("all"))("the slowest transaction fails at the limit of steps, and uses its nonce", () => {
+  it.runIf(atScale("all"))("the slowest transaction fails at the step limit, and uses its nonce", () => {
     const ledger = new LedgerDriver();
     const sent = ledger.alice.sign({ to: SLOWEST, gas: 2 ** 24 });
     expect(ledger.send(sent)).toEqual(["failed"]);
@@ -187,7 +187,7 @@ describe("transactions", () => {
   it("FLUSHALL and maxmemory do not affect the ledger", () => {
     const ledger = new LedgerDriver();
     ledger.send(ledger.alice.sign({ to: CAROL, value: 5 }));
-    for (const line of ["FLUSHALL", "SET a 1", "EVICTION.SET 1 noeviction", "SET a 2"]) ledger.cli(line);
+    for (const line of ["FLUSHALL", "SET a 1", "SETTING.SET memory-limit 1 noeviction", "SET a 2"]) ledger.cli(line);
     expect(ledger.machine.isFull).toBe(true);
     expect(ledger.send(ledger.alice.sign({ to: CAROL, value: 5 }))).toEqual(["success"]);
     expect(ledger.balance(CAROL)).toBe(10n);

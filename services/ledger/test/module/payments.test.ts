@@ -9,7 +9,7 @@ import { LedgerDriver } from "./driver.ts";
 const PAGE = readFileSync(new URL("../../../../docs/payments.md", import.meta.url), "utf8");
 const SCRIPT = /```lua\n(.*?)```/s.exec(PAGE)![1]!;
 const SHOP = new Wallet(3).address;
-/** Gas has a price, so that a failed transaction would cost money too. */
+/** The fields of a payment to the shop. The gas price is not zero, so that a failed transaction would cost money too. */
 const PAYMENT = { to: SHOP, value: 5, price: 1 } as const;
 const COST = 21_005n;
 
@@ -64,7 +64,7 @@ describe("the payment script", () => {
 
   it.each([
     ["SET orders text", "WRONGTYPE"],
-    ["EVICTION.SET 1 noeviction", "OOM"],
+    ["SETTING.SET memory-limit 1 noeviction", "OOM"],
   ])("takes nothing if it cannot write the order, after %s", (line, error) => {
     const shop = new Shop();
     shop.cli("SET other text");

@@ -19,7 +19,10 @@ function start(settings: object, byzantine = 1) {
     driver,
     alice,
     send: (nonce: number, to: string = COUNTER) => driver.cli(`ETH.SEND ${alice.sign({ nonce, to }).raw} PARK`),
-    /** Returns the state of the vote. */
+    /**
+     * Opens a vote of the operators on an `ETH.PERMIT` command, which admits or blocks the account of Alice, and casts `ballots`
+     * ballots in favor. Returns the state of the vote.
+     */
     vote(words: string, ballots = 2): string | undefined {
       driver.cli(`VOTE.OPEN ${OPERATORS_PANEL} s 60000 THEN 4 ETH.PERMIT ${alice.address} ${words}`);
       votes++;

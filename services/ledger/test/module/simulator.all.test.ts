@@ -8,10 +8,13 @@ import { payments, wallets } from "./exercise.ts";
 
 const SEEDS = scaled({ small: 3, all: 3, long: 500 });
 const ROUNDS = 30;
-/** With the second rate, members use up their rate limits. */
+/** The rate limits to simulate, in steps per second. The second one is low enough that members reach it. */
 const STEPS_PER_SECOND = [2_000_000, 20_000];
 
-/** The members change in every third seed. One large cluster would take as long as fifty small ones. */
+/**
+ * Returns the scenario of a seed. The members change in every third seed. Clusters have at most seven replicas, because one large
+ * cluster would take as long as fifty small ones.
+ */
 const scenarioOf = (seed: number) =>
   (seed % 3 === 0 ? randomMemberScenario : randomScenario)(seed, {
     rounds: ROUNDS,
@@ -58,7 +61,11 @@ it.each(FIRST_SEEDS)(
   },
 );
 
-/** A Byzantine member of the simulator may write this key in each commit. That takes steps, and so can change its blocks. */
+/**
+ * Whether this state machine belongs to a Byzantine member that falsifies its state. In the simulator, such a member writes the
+ * key `false` in each commit. That extra write takes steps, so the member's ledger blocks can differ from those of the honest
+ * members, and must not be compared with them.
+ */
 function isFalsified(machine: Machine): boolean {
   const answer = query(machine, "GET", "false");
   return "reply" in answer && answer.reply.kind === "bulk";

@@ -8,14 +8,17 @@ import { rpc } from "../rpc.ts";
 const MODULE = "github.com/ethereum/go-ethereum/cmd/geth@v1.17.10";
 const PROGRAMS = fileURLToPath(new URL("node_modules/.cache/go", import.meta.url));
 
-/** Puts geth on the path of this process. The first build takes minutes. */
+/** Builds geth if it is missing, and adds it to the PATH of this process. The first build takes minutes. */
 function install(): void {
   process.env["PATH"] = `${PROGRAMS}:${process.env["PATH"]}`;
   if (spawnSync("geth", ["version"]).status !== 0)
     execFileSync("go", ["install", MODULE], { env: { ...process.env, GOBIN: PROGRAMS }, stdio: "pipe" });
 }
 
-/** A chain that makes a block for each transaction, with `alloc` beside the contracts of the system. */
+/**
+ * Starts a geth development chain that makes a block for each transaction. Its genesis has the accounts of `alloc` in addition to
+ * the system contracts.
+ */
 export async function startGeth(folder: string, chainId: number, alloc: object) {
   install();
   const genesis = JSON.parse(execFileSync("geth", ["--dev", "dumpgenesis"], { encoding: "utf8", stdio: "pipe" }));

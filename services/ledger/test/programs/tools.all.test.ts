@@ -18,7 +18,7 @@ import { rpc } from "../rpc.ts";
 import { COUNTER, ledgerOf, word } from "../wallet.ts";
 
 const MODULES = fileURLToPath(new URL("node_modules", import.meta.url));
-/** Foundry and Hardhat. Only `test:long` installs them. */
+/** The folder with the packages of Foundry and Hardhat. Only `test:long` installs them. */
 const LONG_MODULES = fileURLToPath(new URL("long/node_modules", import.meta.url));
 const PAGES = ["ledger", "traces"].map((name) =>
   readFileSync(new URL(`../../../../docs/${name}.md`, import.meta.url), "utf8"),
@@ -27,7 +27,10 @@ const BLOCKS = [...PAGES.join("").matchAll(/```\w+\n([\s\S]*?)```/g)].map(([, bl
 const PAGE_URL = "http://127.0.0.1:8001/eth";
 const FRIEND = mnemonicToAccount(DEVELOPMENT_MNEMONIC, { addressIndex: 1 }).address;
 
-/** Foundry and Hardhat would download a compiler. These files give them the installed one. */
+/**
+ * The source of a wrapper script that gives Foundry the installed Solidity compiler. `HARDHAT_SOLC` does the same for Hardhat.
+ * Both tools would otherwise download a compiler.
+ */
 const SOLC = `#!/usr/bin/env node
 const solc = require("solc");
 if (process.argv.includes("--version")) console.log("solc\\nVersion: " + solc.version().replace(/\\.Emscripten.*/, ".Linux.g++"));
@@ -48,7 +51,7 @@ contract Deploy {
   }
 }`;
 
-/** A folder with the files of the page. */
+/** A temporary project folder with the files that the documentation pages show. */
 class Project {
   readonly folder = join(temporaryDirectory("ledger-tools"), "project");
   url = "";
@@ -84,7 +87,10 @@ class Project {
     appendFileSync(join(this.folder, "hardhat.config.cjs"), HARDHAT_SOLC);
   }
 
-  /** Runs the shell block that contains these words, without its installation. Returns the last line of the output. */
+  /**
+   * Runs the shell code block of the documentation that contains `words`, without its `npm install` line. Returns the last line
+   * of the output.
+   */
   async runBlock(words: string, more = ""): Promise<string> {
     const script = BLOCKS.find((block) => block.includes(words))!
       .replace(/^npm install.*$/m, "")

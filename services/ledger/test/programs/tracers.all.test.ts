@@ -13,13 +13,19 @@ import { startGeth } from "./geth.ts";
 
 const TRANSACTIONS = scaled({ small: 500, all: 500, long: 10_000 });
 const PER_WORLD = 20;
-/** No contract asks for the hash of such a late block, which would differ. */
+/**
+ * The number of the test ledger's first block. The random contracts run on both the ledger and geth, whose recent blocks have
+ * different hashes. This number is so high that no random contract asks for the hash of a recent block.
+ */
 const FIRST_BLOCK = 1_000_000;
 
 // biome-ignore lint/suspicious/noExplicitAny: JSON
 type Json = any;
 
-/** The differences that docs/traces.md lists. */
+/**
+ * Matches the EVM errors that count as "out of gas" when the ledger's traces are compared with those of geth. The two report
+ * these errors differently, as docs/traces.md describes.
+ */
 const AS_OUT_OF_GAS = /^(write protection|return data out of bounds|gas uint64 overflow|contract creation code).*/;
 const errorOf = (error: string | undefined) =>
   error?.replace(AS_OUT_OF_GAS, "out of gas").replace(/(: | \(| \d).*/, "");
@@ -38,7 +44,11 @@ function plainOpcodes({ structLogs, ...result }: Json, own: Json): Json {
   return { ...result, structLogs: structLogs.map(plain) };
 }
 
-/** Each side may show more of what was only named. All that it shows must be true, and it must have all that the other has changed. */
+/**
+ * Compares the ledger's prestate trace of a transaction, which lists the accounts and storage that it touched, with geth's. The
+ * traces may differ for the addresses in `listed`, which the transaction names without necessarily using them. They may also
+ * differ if the execution has halted with an error. In any case, each storage value in the ledger's trace must match `state`.
+ */
 function comparePrestate(own: Json, theirs: Json, state: Json, hasHalted: boolean, listed: readonly string[]): void {
   for (const [address, { storage = {}, ...account }] of Object.entries<Json>(own)) {
     const { storage: other = {}, ...expected } = theirs[address] ?? {};

@@ -19,7 +19,7 @@ import {
   type Words,
 } from "@quorate/server";
 
-/** The longest time that a timer can take. */
+/** The longest delay that `setTimeout` supports. */
 const TIMER_MS_MAX = 2 ** 31 - 1;
 
 const TOO_MANY_WAITING = "ERR the clients of this replica wait for too many keys; use fewer keys or another replica";
@@ -28,7 +28,7 @@ export class BlockingCommands {
   readonly #replica: RunningReplica;
   readonly #waiters: KeyWaiters;
   readonly #context: HandlerContext;
-  /** The blocking command that has started and has no answer. */
+  /** The blocking command that has started and is not yet answered. */
   #waiter: KeyWaiter | undefined;
   #isLeaving = false;
 
@@ -43,12 +43,19 @@ export class BlockingCommands {
     return this.#waiter?.isBlocked === true;
   }
 
-  /** A write of this connection may have woken a command of another one. Later reads must see what that command took. */
+  /**
+   * Whether any connection has a blocking command, such as BLPOP, that has been woken and is still running. If so, this
+   * connection's later reads must wait for that command. A write of this connection may have woken it, and the reads must see
+   * which elements it has removed.
+   */
   get hasOpenWrites(): boolean {
     return this.#waiters.running > 0;
   }
 
-  /** Returns false if the command does not wait. */
+  /**
+   * If the command may block, such as BLPOP, takes over its execution, starts it after all earlier commands of the connection are
+   * answered, and returns true. Returns false for any other command.
+   */
   take(pending: PendingCommand, command: TableEntry): boolean {
     if (command.blocks === undefined) return false;
     const words = pending.words.map(byteString);
@@ -62,14 +69,20 @@ export class BlockingCommands {
     if (this.#waiter === undefined) this.#waiters.popAfter(command, words, this.#context.connection.database);
   }
 
-  /** Ends the wait of a command for a key, with its reply for nothing found or with an error. Returns false if none waits. */
+  /**
+   * Ends the wait of the connection's blocked command. The command replies with `error`, or, if no error is given, as it does
+   * when it finds nothing. Returns false if no command waits.
+   */
   unblock(error?: string): boolean {
     const waiter = this.#waiter;
     waiter?.unblock(error === undefined ? undefined : errorReply(error));
     return waiter !== undefined;
   }
 
-  /** The client has closed its side, and is probably gone. It must not get what others wait for. */
+  /**
+   * Ends the wait of the connection's blocked command, and keeps its later commands from waiting. It is called when the client
+   * has closed its side of the connection and is probably gone. Such a client must not take elements that other clients wait for.
+   */
   leave(): void {
     this.#isLeaving = true;
     this.unblock();
@@ -105,7 +118,7 @@ export class BlockingCommands {
     const stopObservingUser = access.onRevoked(pending.user, () => this.unblock(ACCESS_REVOKED));
     const timer = timeoutMs > 0 ? setTimeout(() => waiter.unblock(), Math.min(timeoutMs, TIMER_MS_MAX)) : undefined;
     pending.onReply = (reply) => {
-      // First, because `receive` may resume the command.
+      // Suspend first, because `receive` may resume the command.
       pipeline.suspend(pending);
       const last = waiter.receive(reply);
       if (last !== undefined) pipeline.answer(pending, last);

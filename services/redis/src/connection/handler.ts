@@ -46,7 +46,10 @@ export class RedisHandler implements ConnectionHandler {
     return this.blocking.hasOpenWrites;
   }
 
-  /** In a transaction, a blocking command is queued and never waits. */
+  /**
+   * Takes over the execution of a command, and returns true, if it belongs to a transaction, is `KEYS` with a prefix pattern, or
+   * is a blocking command. Returns false for other commands. In a transaction, a blocking command is queued and never waits.
+   */
   take(pending: PendingCommand, command: TableEntry): boolean {
     if (this.transactions.take(pending, command)) return true;
     return command.name === "KEYS" ? this.#takeKeys(pending) : this.blocking.take(pending, command);

@@ -18,20 +18,29 @@ import {
 } from "@quorate/machine";
 import type { HandlerContext, PendingCommand, RunningReplica } from "@quorate/server";
 
-/** A page of short keys fits the lowest step limit. */
+/**
+ * The COUNT argument of the SCAN commands into which `KEYS prefix*` is split. It is small enough that one SCAN of short keys
+ * stays within the lowest step limit that a cluster can have.
+ */
 const PAGE_KEYS = "2000";
-/** Memory of a found key besides its name, roughly. */
+/**
+ * The approximate bytes of memory that a running `KEYS` command holds for each key that it has found, in addition to the key's
+ * name.
+ */
 const KEY_BYTES = 48;
 const PREFIX_PATTERN = /^([^*?[\\]*)\*$/;
 const FLUSHES: ReadonlySet<ByteString> = new Set(["flushall", "flushdb"]);
 const TOO_MANY = "OVERLOADED other clients of this replica list many keys; try again in a moment, or use SCAN";
 
-/** The memory of the unfinished commands of all connections. */
+/** The total memory that the unfinished `KEYS` commands of all connections hold. */
 export interface ListedBytes {
   total: number;
 }
 
-/** Returns false if the machine runs the command in one piece. */
+/**
+ * Takes over the execution of `KEYS prefix*`, runs it as a series of SCAN commands, and returns true. Returns false if the
+ * command cannot be split in this way, so that the state machine must run it as a whole.
+ */
 export function takePrefixKeys(
   pending: PendingCommand,
   replica: RunningReplica,
@@ -61,10 +70,16 @@ class Listing {
   readonly #parts: ListingParts;
   readonly #database: number;
   readonly #keys = new ByteSet();
-  /** Those that have arrived since the last page. */
+  /**
+   * The creations and removals of keys with the prefix, and the flushes of the database, that the change log has reported since
+   * the last page of SCAN was processed. They are applied to `#keys` together with the next page.
+   */
   readonly #changes: KeyChange[] = [];
   #bytes = 0;
-  /** The changes do not tell which keys exist now, so the scan begins again. */
+  /**
+   * Whether the listing of keys must restart from the beginning. The listing uses the change log to learn which of the keys that
+   * it has found still exist. That is no longer possible if it has missed changes, or after SWAPDB.
+   */
   #isLost = false;
   #hasEnded = false;
 
@@ -84,7 +99,7 @@ class Listing {
     };
     pending.onReply = (reply) => {
       context.pipeline.suspend(pending);
-      // By then, the changes of the page's own commit have arrived.
+      // Wait until the changes of the page's own commit have arrived.
       setImmediate(() => this.#receivePage(reply));
     };
     this.#ask("0");
@@ -116,7 +131,8 @@ class Listing {
       return;
     }
     for (const key of found.items) if (key.kind === "bulk") this.#add(key.value);
-    // The page may already reflect some of them. The last change of a key still gives its present state.
+    // The page may already reflect some of the changes. That is harmless, because the last change of a key gives its current
+    // state.
     this.#applyChanges();
     const { replyBytesMax } = replica.machineConfig;
     if (this.#bytes - KEY_BYTES * this.#keys.size > replyBytesMax)

@@ -23,21 +23,34 @@ import {
 
 type Words = readonly ByteString[];
 
-/** Work of the server for the reply of EXEC. `at` is the position among all queued commands. */
+/**
+ * Work that the server, not the state machine, must do to build one item of the reply to EXEC. `at` is the index of that item,
+ * which is the position of its command in the transaction.
+ */
 export interface Placed<Work> {
   readonly at: number;
   readonly work: Work;
 }
 
-/** What the caller must do with a command. */
+/**
+ * The action that the caller must take for a client's command, as decided from the state of the connection's transaction (MULTI,
+ * EXEC and WATCH).
+ */
 export type TransactionStep<Work> =
-  /** Return this reply. */
+  /** The caller must send `reply` to the client, and does not run the command. */
   | { readonly kind: "reply"; readonly reply: Reply }
   /** Run the command; it is not part of a transaction. */
   | { readonly kind: "run" }
-  /** Read the last revision, after all earlier commands of the connection. Then call `watch` and reply OK. */
+  /**
+   * Watch `keys`: after all earlier commands of the connection, read the latest revision of the store, pass it to
+   * `Transaction.watch`, and reply OK.
+   */
   | { readonly kind: "watch"; readonly keys: Words }
-  /** Run this command. With the work applied, its reply is the reply of EXEC. */
+  /**
+   * The caller must run the command `words`, which contains the whole transaction, and send the result as the reply to EXEC.
+   * Before sending it, the caller must complete the items of that reply that are listed in `placed`: those that the server, not
+   * the state machine, builds or converts.
+   */
   | {
       readonly kind: "submit";
       readonly words: Words;
@@ -48,27 +61,39 @@ export type TransactionStep<Work> =
 export const NOT_IN_TRANSACTION = "ERR Command not allowed inside a transaction";
 export const DISCARDED_BECAUSE = "EXECABORT Transaction discarded because of: ";
 
-/** Further keys of one WATCH count as existing, without a read. The only effect is that FLUSHALL counts as their change. */
+/**
+ * The maximum number of keys for which one WATCH command checks whether they exist. Further keys are assumed to exist. The only
+ * effect is that FLUSHALL aborts a transaction that watches such a key, even if the key was missing.
+ */
 const LOOKUPS_MAX = 4096;
-/** Each command and each watched key has a number beside it. */
+/**
+ * The estimated bytes that each queued command and each watched key add to the single command that EXEC submits, in addition to
+ * their own text. The extra bytes hold a number: the command's word count, or the key's revision.
+ */
 const NUMBER_BYTES = 2;
-/** Memory that a command of the server counts besides its words. */
+/**
+ * The bytes that are added to a transaction's size for each queued command that the server runs itself instead of the state
+ * machine, in addition to the size of the command's words.
+ */
 const LOCAL_BYTES = 1024;
 
 const QUEUED = simple("QUEUED");
 
 export class Transaction<Work = never> {
-  /** Queued commands, including those of the server. */
+  /** The number of queued commands, including those that the server runs itself. */
   queuedCount = 0;
-  /** Memory of the queued commands and watched keys. */
+  /** The memory that the queued commands and the watched keys take. */
   bytes = 0;
-  /** Approximate size of the command that EXEC sends. */
+  /** The approximate size, in bytes, of the single command in which EXEC submits the queued commands and the watched keys. */
   #payloadBytes = 0;
   readonly #commands: Pick<CommandTable, "get">;
   readonly #bytesMax: number;
-  /** The revision at which each key was watched; negative if the key was missing. */
+  /**
+   * For each key that WATCH has named, the revision of the store at the time of that WATCH. The number is negated if the key was
+   * missing then.
+   */
   readonly #watched = new ByteMap<number>();
-  /** The machine's commands since MULTI; undefined outside a transaction. */
+  /** The commands for the state machine that were queued since MULTI. Undefined outside a transaction. */
   #queue: Words[] | undefined;
   #placed: Placed<Work>[] = [];
   #mustFail = false;
@@ -86,7 +111,11 @@ export class Transaction<Work = never> {
     return this.#watched.size > 0;
   }
 
-  /** Processes a command of the machine. If the command is queued, EXEC returns `work` with its position. */
+  /**
+   * Processes a client's command according to the connection's transaction state, and returns what the caller must do next. It is
+   * for commands of the state machine, including MULTI and EXEC. If the command is queued for EXEC, `work` is stored with it, and
+   * the result for EXEC contains `work` together with the command's position in the transaction.
+   */
   take(words: Words, work?: Work): TransactionStep<Work> {
     const command = this.#commands.get((words[0] ?? "").toLowerCase());
     if (command === undefined) return this.isOpen ? answer(this.#refuse(unknownCommand(words).reply)) : { kind: "run" };
@@ -120,7 +149,10 @@ export class Transaction<Work = never> {
     return this.#place(work);
   }
 
-  /** Keys that are already watched keep their revision. `query` runs a read on the state of that revision. */
+  /**
+   * Starts to watch keys at `revision`. Keys that are already watched keep their earlier revision. `query` must run a read on the
+   * state of `revision`.
+   */
   watch(keys: Words, revision: number, query: (words: Words) => Reply | undefined): void {
     for (const [at, key] of keys.entries()) {
       if (this.#watched.has(key)) continue;
@@ -130,7 +162,7 @@ export class Transaction<Work = never> {
     }
   }
 
-  /** A command was refused. If a transaction is open, EXEC will discard it. */
+  /** Records that a command was refused. If a transaction is open, EXEC will discard the transaction. */
   fail(): void {
     if (this.isOpen) this.#mustFail = true;
   }
@@ -192,7 +224,7 @@ export class Transaction<Work = never> {
     return { kind: "submit", words, isWatching: watched.length > 0, placed };
   }
 
-  /** EXEC with arguments also ends the transaction. */
+  /** Returns the error for a wrong number of arguments. For EXEC, it also discards the transaction. */
   #wrongArity(name: string): Reply {
     const text = wrongArity(name).reply;
     if (name !== "EXEC") return this.#refuse(text);

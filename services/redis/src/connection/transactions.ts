@@ -34,18 +34,25 @@ import {
   type TransactionStep,
 } from "./transaction.ts";
 
-/** To join more commands takes as long as a large command. */
+/**
+ * The number of queued commands above which EXEC counts as long work. EXEC joins all queued commands into one command, and with
+ * more commands than this, the joining takes as long as running a large command. The replica then first tells its peers that it
+ * will be blocked for a while, so that timeouts allow for the delay.
+ */
 const LONG_COMMANDS = 10_000;
 
-/** A queued command whose reply the server makes or converts. */
+/**
+ * What the server must do for a queued command after the transaction was applied: either produce the reply itself (`make`), or
+ * convert the state machine's reply (`finish`).
+ */
 type Work = { readonly kind: "make"; readonly make: Make } | { readonly kind: "finish"; readonly finish: Finish };
 
-/** Replies to the commands of the server in one transaction. */
+/** The limit on the total size of the replies that the server makes itself within one transaction. */
 const LOCAL_REPLY_BYTES_MAX = 2 * 1024 * 1024;
 const LOCAL_REPLIES_TOO_LARGE =
   "ERR the replies about the server are too large; run this command outside of the transaction";
 
-/** Runs for every command, so it compares only the name. */
+/** Whether a command controls a transaction. This runs for every command, so it compares only the name. */
 const controlsTransaction = ({ name }: TableEntry): boolean =>
   name === "MULTI" || name === "EXEC" || name === "DISCARD" || name === "WATCH" || name === "UNWATCH";
 
@@ -53,7 +60,10 @@ export class TransactionCommands {
   readonly current: Transaction<Work>;
   readonly #replica: RunningReplica;
   readonly #context: HandlerContext;
-  /** The database of the watched keys. EXEC can check them only in its own database. */
+  /**
+   * The number of the database that contains the watched keys, or `several` if they are in more than one. EXEC can check watched
+   * keys only in the database in which it runs.
+   */
   #watchedDatabase: number | "several" = 0;
 
   constructor(replica: RunningReplica, context: HandlerContext) {
@@ -89,7 +99,11 @@ export class TransactionCommands {
     return true;
   }
 
-  /** EXEC and DISCARD always end the transaction. EXEC is checked as the command that it submits. */
+  /**
+   * Returns the error message if the user's ACL rules forbid this MULTI or WATCH command with its arguments, and otherwise
+   * undefined. EXEC and DISCARD are not refused here, because they must always end the transaction. The permissions for EXEC are
+   * checked later, on the combined command that it submits.
+   */
   #permissionRefusal({ user, words }: PendingCommand, command: TableEntry): string | undefined {
     const { access } = this.#context;
     const hasRules = access.permissionsOf(user)?.dependsOnArguments === true;
@@ -136,7 +150,10 @@ export class TransactionCommands {
     pipeline.send(pending, command);
   }
 
-  /** Runs the server's commands of an applied transaction, and inserts their replies. */
+  /**
+   * Completes the reply to EXEC after the state machine has applied the transaction. It runs the queued commands that the server
+   * answers itself, inserts their replies at their positions, and converts the replies that need it.
+   */
   #complete(pending: PendingCommand, reply: Reply, placed: readonly Placed<Work>[]): void {
     const { pipeline } = this.#context;
     if (reply.kind !== "array") {
@@ -167,7 +184,11 @@ export class TransactionCommands {
     }
   }
 
-  /** The machine would refuse only this command, and apply the others of the transaction. */
+  /**
+   * Returns the error message if the replica lacks the memory or disk space for a command of a transaction, and otherwise
+   * undefined. The server checks this before it submits the transaction, because the state machine would refuse only this
+   * command, and apply the rest of the transaction.
+   */
   #roomRefusal(command: TableEntry, words: Words): string | undefined {
     const { commands, isFull } = this.#replica;
     if (isFull) {

@@ -22,48 +22,70 @@ import { FeedSource, StreamSource } from "./stream-source.ts";
 export interface ForwardOptions {
   readonly source: Endpoint;
   readonly target: Endpoint;
-  /** Default: that of the feed, the stream or the topic. */
+  /**
+   * The name under which the target stores how far this run of `quorate forward` has copied. Default: the name of the feed,
+   * stream or topic that is copied.
+   */
   readonly name: string | undefined;
-  /** Remove forwarded entries from the source. */
+  /** Whether to remove entries from the stream or feed that is being copied, once the target has stored them. */
   readonly trim: boolean;
-  /** Begin anew if the target has keys or a position from elsewhere. */
+  /**
+   * Whether to start copying from the beginning if the target already has other data. That is the case if the target has keys
+   * with the feed's prefix, or has stored the position of a copy from a different feed, stream or topic. The target's keys with
+   * the feed's prefix are then deleted.
+   */
   readonly replace: boolean;
   readonly acceptGaps: boolean;
-  /** The transactions that begin with these IDs are left out. */
+  /** The transactions that are not copied to the target, each given by the ID of its first stream entry. */
   readonly skip: readonly string[];
-  /** End when the source has nothing more. */
+  /** Whether to stop once all existing entries have been copied, instead of waiting for new ones. */
   readonly catchUp: boolean;
-  /** End after failures for so long. */
+  /** How long, in milliseconds, `quorate forward` keeps retrying after consecutive failures before it gives up. */
   readonly retryMs: number;
   readonly signal: AbortSignal;
   report(message: string): void;
 }
 
-/** Of this process. */
+/** The statistics of `quorate forward`, which copies a feed, stream or Kafka topic to a target, since this process started. */
 export interface ForwardCounts {
   entries: number;
   bytes: number;
-  /** Entries that the target lacks, as of the last read. */
+  /** The number of entries that the target lacks, as of the last read. */
   behind: number;
-  /** Unix time of the oldest of them that was read; 0: none. */
+  /**
+   * The Unix time in milliseconds of the oldest entry that has been read from the source but is not yet written to the target, or
+   * 0 if there is none.
+   */
   oldestAt: number;
   isConnected: boolean;
   retries: number;
   gaps: number;
-  /** Writes that ended inside a transaction. */
+  /**
+   * The number of writes to the target that contained only a part of a transaction, without its end, because the transaction was
+   * too large for one write.
+   */
   splits: number;
 }
 
-/** A write has whole transactions up to this size. */
+/**
+ * The maximum number of stream entries or Kafka records in one write to the target, when the write combines several whole
+ * transactions. `BATCH_BYTES` limits the size of such a write.
+ */
 const BATCH_ITEMS = 4000;
 const BATCH_BYTES = 1024 * 1024;
-/** A larger transaction is split. */
+/**
+ * The maximum number of stream entries of one transaction in a single write to the target. A transaction that exceeds this or
+ * `TRANSACTION_BYTES` is split into several writes.
+ */
 const TRANSACTION_ITEMS = 100_000;
 const TRANSACTION_BYTES = 12 * 1024 * 1024;
 const PAUSE_MS = 50;
 const PAUSE_MS_MAX = 5000;
 
-/** Returns after `signal`, or with `catchUp`. `counts` changes meanwhile. */
+/**
+ * Copies a feed, stream or Kafka topic to a target, until `signal` is aborted or, with the option `catchUp`, until the target has
+ * caught up. Updates `counts` while it runs.
+ */
 export const forward = (options: ForwardOptions, counts: ForwardCounts): Promise<void> =>
   new Connector(options, counts).run();
 
@@ -73,7 +95,11 @@ class Connector {
   readonly #name: string;
   readonly #source: Source;
   readonly #target: Target;
-  /** Both shrink when the target refuses a write, and grow again with each success. */
+  /**
+   * The current maximum number of entries in one write to the target: `#batchItems` for a write of several transactions, and
+   * `#transactionItems` for a write of a single one. They shrink when the target refuses a write, and grow again after successful
+   * writes.
+   */
   #batchItems = BATCH_ITEMS;
   #transactionItems = TRANSACTION_ITEMS;
   #failures = 0;
@@ -137,22 +163,28 @@ class Connector {
 
   #resume(identity: string, stored: Stored | undefined): string | undefined {
     if (stored === undefined || stored.source === identity) return stored?.position;
-    // A name that the user gives makes the addresses unimportant.
+    // If the user has named the connector, the addresses of the source do not matter.
     if (stored.source.startsWith(`${identity} at `)) return stored.position;
     if (this.#options.replace) return undefined;
     throw new ForwardError(
-      `the target's position for '${this.#name}' belongs to the ${stored.source}, not to the ${identity}; give another source its own --name, confirm new addresses with --name ${this.#name}, or begin anew with --replace`,
+      `the target's position for '${this.#name}' belongs to the ${stored.source}, not to the ${identity}; give another source its own --name, confirm new addresses with --name ${this.#name}, or start over with --replace`,
       "configuration",
     );
   }
 
-  /** Returns false if it has to start again with smaller writes. */
+  /**
+   * Connects to the source and the target, and copies entries. Returns true when copying should end. Returns false if the target
+   * has refused a write, so that copying must restart with smaller writes.
+   */
   async #copy(): Promise<boolean> {
     const [{ catchUp, signal }, counts, source] = [this.#options, this.#counts, this.#source];
     const identity = await source.open();
     await source.seek(await this.#target.open(identity, (stored) => this.#resume(identity, stored)));
     const pending: Item[] = [];
-    /** Runs during a write. */
+    /**
+     * The read of the source's next page, which was started early so that it runs while a batch is written to the target.
+     * Undefined if there is no such read.
+     */
     let reading: Promise<Page> | undefined;
     while (!signal.aborted) {
       const batch = pending.splice(0, this.#batchLength(pending));
@@ -175,7 +207,10 @@ class Connector {
     return true;
   }
 
-  /** The number of items for the next write; 0 if the first transaction is not complete. */
+  /**
+   * Returns how many of the `pending` entries the next write to the target takes. Returns 0 if the last entry of the first
+   * pending transaction has not been read yet.
+   */
   #batchLength(pending: readonly Item[]): number {
     const { skip } = this.#options;
     let [length, partLength, bytes] = [0, 0, 0];
@@ -221,7 +256,11 @@ class Connector {
     return true;
   }
 
-  /** Smaller writes deliver everything before the transaction that the target refuses. */
+  /**
+   * Lowers the number of entries per write after the target has refused to write `batch`. That helps in two cases. If the batch
+   * has several transactions, smaller writes can deliver the transactions that precede the one that the target refuses. If the
+   * batch is a single transaction that is too large, smaller writes can deliver it in parts. Throws in any other case.
+   */
   #shrink(batch: readonly Item[], { isTooLarge, message }: Refused): void {
     const half = Math.floor(batch.length / 2);
     if (batch.slice(0, -1).some(({ isLast }) => isLast)) this.#batchItems = half;

@@ -6,18 +6,25 @@ import { ForwardError, type Item, type KafkaEndpoint, type Page, type SideOption
 
 const WAIT_MS = 1000;
 const POLL_MS = 10;
-/** The consumer waits while so many records or bytes are not taken. */
+/** The number of queued records above which the consumer pauses. `QUEUED_BYTES` is the same limit in bytes. */
 const QUEUED_RECORDS = 8000;
 const QUEUED_BYTES = 8 * 1024 * 1024;
 
-/** Records, or without them the end of a batch: markers and aborted records also have offsets. */
+/**
+ * An event from the Kafka consumer for one partition: either fetched records, or no records and the offset at which a fetched
+ * batch ends. That offset cannot be derived from the records, because transaction markers and aborted records also occupy
+ * offsets.
+ */
 interface Arrival {
   readonly partition: number;
   readonly records: readonly KafkaRecord[];
   readonly end: number;
 }
 
-/** Of one connection, so that a closed consumer cannot disturb the next one. */
+/**
+ * The records that the Kafka consumer has fetched and `read` has not yet taken. Each connection to Kafka has its own queue, so
+ * that a closed consumer cannot add records to the queue of the next one.
+ */
 interface Queue {
   readonly arrivals: Arrival[];
   records: number;
@@ -82,12 +89,16 @@ export class KafkaSource implements Source {
           await pause(POLL_MS).then(heartbeat);
       };
       await consumer.run({ autoCommit: false, eachBatch });
-      // Records that arrive before this are dropped by their offsets.
+      // Records that arrive before the seek takes effect are dropped by their offsets.
       for (const [partition, offset] of next) consumer.seek({ topic, partition, offset: String(offset) });
     });
   }
 
-  /** The library skips removed records without a word. Returns the end of all partitions together. */
+  /**
+   * Compares the next offset to read in each partition with the offsets that Kafka still has, and reports a gap if records are
+   * missing. The check is needed because kafkajs silently skips removed records. Returns the sum of the end offsets of all
+   * partitions.
+   */
   async #checkOffsets(): Promise<number> {
     let end = 0;
     for (const offsets of await this.#admin!.fetchTopicOffsets(this.#topic)) {
@@ -113,7 +124,7 @@ export class KafkaSource implements Source {
       if (queue.isClosed) return { items: [], left: 0, isCopying: false };
       const arrivals = queue.arrivals.splice(0);
       queue.records = queue.bytes = 0;
-      // After the records have arrived, so that each removal before them is seen.
+      // Check after the records have arrived, so that every removal of earlier records is noticed.
       const end = await this.#checkOffsets();
       const items: Item[] = [];
       for (const arrival of arrivals) {
@@ -125,7 +136,7 @@ export class KafkaSource implements Source {
         }
         if (arrival.end > next.get(partition)!) next.set(partition, arrival.end);
       }
-      // Otherwise the removal of a last marker would later look like a gap.
+      // Move the position past trailing transaction markers. Otherwise their removal would later look like a gap.
       if (items.length > 0) items.push({ ...items.pop()!, position: this.#position });
       return { items, left: [...next.values()].reduce((left, offset) => left - offset, end), isCopying: false };
     });
@@ -148,7 +159,10 @@ export class KafkaSource implements Source {
     };
   }
 
-  /** The target has the position, so the consumer group has none. */
+  /**
+   * Does nothing. Kafka need not learn how far the topic has been copied, because the target stores that position, and the
+   * consumer group commits no offsets.
+   */
   confirm(): void {}
 
   close(): Promise<void> {

@@ -16,10 +16,13 @@ import {
   type Target,
 } from "./sides.ts";
 
-/** Below Kafka's default limit for a batch of records. */
+/** The maximum size of the records in one produce request. It is below Kafka's default limit for a batch of records. */
 const REQUEST_BYTES = 512 * 1024;
 const READ_MS = 90_000;
-/** Small segments are compacted early, so a start reads few positions. */
+/**
+ * The configuration of the Kafka topic in which `quorate forward` stores how far it has copied. Kafka compacts small log segments
+ * early, so a starting process has to read only a few outdated positions.
+ */
 const POSITION_TOPIC = { "cleanup.policy": "compact", "segment.bytes": String(2 ** 20) };
 
 const jsonOf = (word: ByteString): unknown =>
@@ -37,7 +40,7 @@ export class KafkaTarget implements Target {
   readonly #clients: KafkaClients;
   readonly #topic: string;
   readonly #name: string;
-  /** Also the ID of the transactions. */
+  /** The name of the Kafka topic that stores how far the source has been copied. It is also the producer's transactional ID. */
   readonly #positions: string;
   readonly #token = randomUUID();
   #isOwner = false;
@@ -78,7 +81,13 @@ export class KafkaTarget implements Target {
     await this.#clients.close([admin]);
   }
 
-  /** The first transaction of a producer ends those of earlier ones. So all their positions come before its record. */
+  /**
+   * Reads the Kafka topic that stores how far the source has been copied, and returns the latest value of each key in it.
+   *
+   * To know where to stop reading, the method first commits a marker record with a random value, and then reads up to that
+   * marker. No record of an earlier producer can follow the marker, because Kafka ends the open transactions of earlier producers
+   * when a new producer begins its first transaction.
+   */
   async #readValues(): Promise<ReadonlyMap<string, string>> {
     const probe = randomUUID();
     await this.#commit([], "probe", probe);
@@ -111,7 +120,10 @@ export class KafkaTarget implements Target {
     return this.#clients.guard(() => this.#commit(items.map(messageOf), "position", JSON.stringify(stored)));
   }
 
-  /** After a failure, the next producer aborts the transaction. */
+  /**
+   * Writes, in a single Kafka transaction, the messages to the target topic, and a record with `key` and `value` to the topic
+   * that stores the copy position. If this fails, the next producer that connects aborts the transaction.
+   */
   async #commit(messages: readonly Message[], key: string, value: string): Promise<void> {
     const transaction = await this.#producer!.transaction();
     const sizes = messages.map((message) => Buffer.byteLength(message.value) + (message.key?.length ?? 0) + 32);
@@ -124,7 +136,10 @@ export class KafkaTarget implements Target {
     await transaction.commit();
   }
 
-  /** The next write notices a new connector. */
+  /**
+   * Does nothing. With Kafka as the target, only the next write can notice that another `quorate forward` process with the same
+   * name has taken over.
+   */
   async check(): Promise<void> {}
 
   close(): Promise<void> {

@@ -79,12 +79,19 @@ function load(): Library {
 }
 
 const LIBRARY = "kafkajs";
-/** The connector repeats everything itself. These attempts cover a new topic or coordinator. */
+/**
+ * The retry settings for the Kafka client library kafkajs. They allow only a few quick retries, which are enough to wait until
+ * Kafka has created a new topic or chosen a coordinator. More are not needed, because `quorate forward` retries all other
+ * failures itself.
+ */
 const RETRY = { retries: 5, initialRetryTime: 100, maxRetryTime: 1000, restartOnFailure: async () => false };
-/** Readers of a topic wait so long for the open transaction of a connector that was killed and not started again. */
+/**
+ * The timeout of a Kafka transaction. If `quorate forward` is killed and not restarted, its open transaction blocks readers of
+ * the topic for this long.
+ */
 const TRANSACTION_MS = 60_000;
 
-/** The clients of one side. */
+/** The Kafka clients (admin, producer, consumer) with which `quorate forward` reads from or writes to one Kafka cluster. */
 export class KafkaClients {
   readonly #library = load();
   readonly #kafka: InstanceType<Library["Kafka"]>;
@@ -116,7 +123,9 @@ export class KafkaClients {
     );
   }
 
-  /** Reads committed records. It is alone in its group, and commits no offsets. */
+  /**
+   * Connects a consumer that reads the committed records of a topic. The consumer is alone in its group, and commits no offsets.
+   */
   async consumer(topic: string, onCrash: (error: Error) => void): Promise<Consumer> {
     const options = { readUncommitted: false, maxWaitTimeInMs: 250, allowAutoTopicCreation: false, retry: RETRY };
     const consumer = await this.#connect(
@@ -138,7 +147,10 @@ export class KafkaClients {
     await Promise.allSettled(clients.map((client) => client.disconnect()));
   }
 
-  /** Turns the errors of the library into those of the connector. */
+  /**
+   * Calls `run`, and converts the errors of kafkajs into those of `quorate forward`: `Interrupted` for a temporary failure,
+   * `Refused` for a refused write, and `ForwardError` for a failure that the user must repair.
+   */
   async guard<Result>(run: () => Promise<Result>): Promise<Result> {
     try {
       return await run();

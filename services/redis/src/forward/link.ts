@@ -1,11 +1,12 @@
-// The connection to one of the Redis ports of a side. It sorts errors into those that may pass and those that the user must repair.
+// The connection to one of the Redis ports of a source or target. It distinguishes temporary errors from errors that the user
+// must repair.
 
 import { type ByteString, textOf } from "@quorate/machine";
 import { printAddress } from "@quorate/server";
 import { ConnectionLost, RespClient, RespError, type RespReply } from "../import/resp-client.ts";
 import { ForwardError, Interrupted, type RedisEndpoint } from "./sides.ts";
 
-/** A broken network can leave a connection open. */
+/** The reply timeout. It is needed because a broken network can leave a connection open. */
 const REPLY_MS = 30_000;
 
 const NESTED = "^(ABORTED '[^']*': |EXECABORT [^:]*: )?";
@@ -47,7 +48,10 @@ export class Link {
     if (database !== 0) await this.run("SELECT", String(database));
   }
 
-  /** Sends commands together. Errors that concern only their command are replies. */
+  /**
+   * Sends commands as a pipeline and returns their replies. An error that concerns only its own command is returned as a reply;
+   * other errors are thrown.
+   */
   async send(commands: readonly (readonly ByteString[])[]): Promise<readonly RespReply[]> {
     const client = this.#client;
     if (client === undefined) throw new Interrupted(`the connection to the ${this.#side} is closed`);
@@ -72,7 +76,10 @@ export class Link {
     return reply;
   }
 
-  /** Throws if the reply is an error that does not depend on the data. */
+  /**
+   * Returns the reply, unless it is an error that does not depend on the data: a temporary failure or denied access. Such an
+   * error is thrown.
+   */
   check(reply: RespReply): RespReply {
     if (!(reply instanceof RespError)) return reply;
     if (TEMPORARY.test(reply.message)) throw this.#interrupted(`${this.#server} answered: ${wordsOf(reply)}`);

@@ -19,8 +19,12 @@ import {
 } from "./sides.ts";
 
 /**
- * Redis undoes neither a transaction nor a script. So if a command fails, the script stores the position before that command.
- * Arguments: the old value, the start of the new one, the final position; then for each command its position, its length and its words.
+ * The Lua script that applies a batch of commands to a Redis server, and updates the key that stores the position up to which the
+ * source has been copied. Redis rolls back neither a transaction nor a script. So if a command fails, the earlier commands stay
+ * applied, and the script stores the position after the last of them.
+ *
+ * Arguments: the expected old value of that key, the prefix of its new value, and the position after the whole batch; then for
+ * each command the position after it, its number of words, and its words.
  */
 const SCRIPT = `if (redis.call('GET', KEYS[1]) or '') ~= ARGV[1] then return 0 end
 local at, reached = 4, nil
@@ -35,7 +39,10 @@ while at <= #ARGV do
 end
 redis.call('SET', KEYS[1], ARGV[2] .. ARGV[3])
 return 1`;
-/** `unpack` of Lua takes no more. */
+/**
+ * The maximum number of words in a command that is written to a Redis server. A Lua script runs these commands, and Lua's
+ * `unpack` cannot return many more values.
+ */
 const SCRIPT_WORDS_MAX = 7900;
 const SCAN_COUNT = 1000;
 const TOO_LARGE = /exceeds the limit of|is larger than|may have at most|Protocol error/;
@@ -53,11 +60,21 @@ export class RedisTarget implements Target {
   readonly #token = randomUUID();
   #isOwner = false;
   #isCluster = false;
-  /** The value of the key; empty if it is missing. */
+  /**
+   * The last known value of the Redis key in which the target stores the position up to which the source has been copied. Empty
+   * if that key is missing.
+   */
   #value = "";
-  /** Its start for this connector, before the position. */
+  /**
+   * The first part of the value of the position key, the key in the target Redis server that stores how far the source has been
+   * copied. This part consists of the random token of this process and the identity of the source. The position itself follows
+   * it.
+   */
   #head = "";
-  /** Empty before the first item. */
+  /**
+   * The position up to which the source has been copied, as last stored in the target. It is empty before the first entry is
+   * copied.
+   */
   #position = "";
 
   constructor(endpoint: RedisEndpoint, options: SideOptions) {
@@ -76,7 +93,7 @@ export class RedisTarget implements Target {
     const [, from, position] = /^\S+ (\S+) (.*)$/s.exec(this.#value) ?? [];
     if (this.#value !== "" && from === undefined)
       throw new ForwardError(
-        `the key ${quote(this.#key)} of the target is no position; give the connector another --name`,
+        `the key ${quote(this.#key)} of the target is not a position; give the connector another --name`,
       );
     const start = resume(position ? { source: Buffer.from(from!, "base64url").toString(), position } : undefined);
     this.#head = `${this.#token} ${Buffer.from(source).toString("base64url")} `;
@@ -114,7 +131,11 @@ export class RedisTarget implements Target {
     await this.#apply(steps, end);
   }
 
-  /** It can be repeated, so the position stays. Locks belong to the target. */
+  /**
+   * Deletes the keys that have the feed's prefix from the target server, before the feed sends all keys again. It does not
+   * advance the position in the feed that is stored in the target, because it is harmless to repeat the deletion after a failure.
+   * Locks are not deleted, because they were taken on the target and are not copies from the feed.
+   */
   async #removeKeys(prefix: ByteString): Promise<void> {
     const pattern = `${prefix.replace(/[*?[\]\\]/g, "\\$&")}*`;
     let cursor = "0";

@@ -4,7 +4,7 @@ import type { Address } from "@quorate/server";
 import type { FeedChange } from "../module/feeds/format.ts";
 
 export interface Servers {
-  /** The connector uses one at a time, and the next one after a failure. */
+  /** The addresses of the servers. `quorate forward` uses one at a time, and switches to the next one after a failure. */
   readonly addresses: readonly Address[];
   readonly tls: boolean;
   readonly user: string;
@@ -12,16 +12,19 @@ export interface Servers {
 }
 
 export interface RedisEndpoint extends Servers {
-  /** `keys`: the keys of the database, to which a feed is applied. */
+  /**
+   * What is read or written on the server: a `feed`, a `stream`, or the `keys` of the database. `keys` is only for a target, to
+   * which the changes that a feed records are applied.
+   */
   readonly kind: "feed" | "stream" | "keys";
   readonly database: number;
-  /** Of the feed or the stream. */
+  /** The name of the feed or the stream. */
   readonly name: ByteString;
 }
 
 export interface KafkaEndpoint extends Servers {
   readonly kind: "kafka";
-  /** Of the topic. */
+  /** The name of the Kafka topic. */
   readonly name: string;
   readonly sasl: string;
 }
@@ -31,39 +34,51 @@ export type Endpoint = RedisEndpoint | KafkaEndpoint;
 /** An entry of a stream, or a record of Kafka. */
 export interface Item {
   readonly id: string;
-  /** Where the source continues after this item. */
+  /** The position at which reading the source resumes after this item. */
   readonly position: string;
-  /** Names and values. */
+  /** The fields of the entry, as alternating names and values. */
   readonly fields: readonly ByteString[];
   readonly bytes: number;
-  /** Unix time in milliseconds. */
+  /** The time of the entry or record, as Unix time in milliseconds. */
   readonly time: number;
-  /** Ends a transaction. */
+  /** Whether this is the last item of a transaction. */
   readonly isLast: boolean;
-  /** From DEFER to READY, all items are one transaction. If that is too large, it is best split after such an item. */
+  /**
+   * Whether this item ends one of several transactions of a feed that were joined into one. If the joined transaction is too
+   * large for one write, this is a good place to split it.
+   *
+   * Transactions are joined if a change was too large for its commit. The feed then writes a DEFER entry, sends the key's value
+   * later, and then writes READY. All items from DEFER to READY form one transaction.
+   */
   readonly endsPart?: boolean;
-  /** Only from a feed. */
+  /** The change of a key that this item describes. It is set only if the item was read from a feed. */
   readonly change?: FeedChange | undefined;
-  /** Why the item is malformed. */
+  /**
+   * The reason why this entry is malformed, or undefined if it is valid. `quorate forward` refuses to write a malformed entry to
+   * the target.
+   */
   readonly problem?: string | undefined;
 }
 
 export interface Page {
   readonly items: readonly Item[];
-  /** The number of items after these. */
+  /** The number of items that the source has after this page. */
   readonly left: number;
-  /** A feed has not recorded all existing keys yet. */
+  /** Whether the source is a feed that has not yet recorded all existing keys. */
   readonly isCopying: boolean;
 }
 
 export interface Source {
-  /** Returns what tells this source from others. */
+  /**
+   * Connects to the feed, stream or topic that is copied. Returns a string that identifies it, so that a position that the target
+   * has stored for a different one is recognized.
+   */
   open(): Promise<string>;
-  /** Undefined: from the start. */
+  /** Sets the position at which reading continues. Undefined means the start of the source. */
   seek(position: string | undefined): Promise<void>;
-  /** Waits about a second if there is nothing to read. */
+  /** Reads the next page of items. Waits about a second if there is nothing to read. */
   read(): Promise<Page>;
-  /** The target has stored everything up to this position. */
+  /** Informs the source that the target has stored everything up to this position. */
   confirm(position: string): void;
   close(): Promise<void>;
 }
@@ -75,30 +90,43 @@ export interface Stored {
 
 export interface Target {
   /**
-   * Returns the position that `resume` makes of the stored one. The first call fences all earlier connectors of this name, unless
-   * `resume` throws. Later calls fail if this connector is fenced.
+   * Connects to the target, passes the copy position that the target has stored to `resume`, and returns the result of `resume`.
+   *
+   * Unless `resume` throws, the first call fences all earlier `quorate forward` processes with the same name, so that they can no
+   * longer write. Later calls fail if a newer process has fenced this one.
    */
   open(source: string, resume: (stored: Stored | undefined) => string | undefined): Promise<string | undefined>;
-  /** Stores the items together with the position. */
+  /** Writes the items to the target, together with the position at which reading the source continues after them. */
   write(items: readonly Item[], position: string): Promise<void>;
-  /** Called when there is nothing to write. Throws if the target can tell that the connector is fenced. */
+  /**
+   * Throws if the target shows that a newer `quorate forward` process with the same name has taken over. It is called when there
+   * is nothing to write.
+   */
   check(): Promise<void>;
   close(): Promise<void>;
 }
 
 export interface SideOptions {
-  /** Of the connector. */
+  /** The name under which the target stores how far this run of `quorate forward` has copied. */
   readonly name: string;
-  /** The user has chosen the name, and so guarantees that it stands for one source. */
+  /**
+   * Whether the user has chosen `name` with the flag `--name`. A position that the target has stored is valid only for the source
+   * from which it was read. With `--name`, the user guarantees that the name is used for only one feed, stream or topic, so the
+   * addresses of the server are not needed to identify a Redis stream.
+   */
   readonly isNamed: boolean;
   readonly trims: boolean;
   readonly replaces: boolean;
-  /** Returns if the user accepts gaps, or if `isRepaired`. */
+  /**
+   * Reports that the source has lost entries before they could be copied. `what` describes the loss. Throws, unless the user has
+   * passed `--accept-gaps` or `isRepaired` is true. `isRepaired` means that the source is a feed that sends all keys again, which
+   * makes up for the loss.
+   */
   onGap(what: string, isRepaired?: boolean): void;
   report(message: string): void;
 }
 
-/** The connector cannot continue. The message says what to do. */
+/** An error after which `quorate forward` cannot continue. The message says what to do. */
 export class ForwardError extends Error {
   override readonly name: string = "ForwardError";
   readonly code: string;
@@ -112,12 +140,12 @@ export class ForwardError extends Error {
   }
 }
 
-/** The same attempt may succeed later. */
+/** A temporary failure: the same attempt may succeed later. */
 export class Interrupted extends Error {
   override readonly name: string = "Interrupted";
 }
 
-/** The target does not accept one of the items, or so many of them. */
+/** The error for a write that the target refuses, because of one of its items or because the write is too large. */
 export class Refused extends Error {
   override readonly name: string = "Refused";
   readonly isTooLarge: boolean;

@@ -23,7 +23,10 @@ function isBefore(one: string, other: string): boolean {
   return a < c || (a === c && b < d);
 }
 
-/** A position begins with the ID of the last entry that was read. */
+/**
+ * Returns the ID of the last entry that was read. It is the first word of `position`, the text that records how far a stream has
+ * been copied.
+ */
 const idIn = (position: string): string => position.split(" ")[0]!;
 
 abstract class StreamReader implements Source {
@@ -33,7 +36,11 @@ abstract class StreamReader implements Source {
   protected position: string | undefined;
   readonly #key: ByteString;
   #confirmed: string | undefined;
-  /** The stored position, until a read has shown that it belongs to this stream. Trimming another stream would lose its entries. */
+  /**
+   * The copy position that the target has stored, as long as no read has confirmed that the position belongs to this stream.
+   * Afterwards it is undefined. The stream is not trimmed up to this position before that read, because trimming a different
+   * stream would lose entries.
+   */
   #unchecked: string | undefined;
   #count = 64;
 
@@ -46,7 +53,11 @@ abstract class StreamReader implements Source {
 
   abstract open(): Promise<string>;
   protected abstract get infoCommand(): readonly ByteString[];
-  /** Undefined: the position has moved, so the entries must be read again. */
+  /**
+   * Converts the entries that one read has returned into a page of items to copy. `info` is the server's description of the
+   * stream, from the same transaction. Returns undefined if the method has moved the read position, for example past lost
+   * entries, so that the caller must read again.
+   */
   protected abstract pageOf(info: RespReply, entries: readonly Entry[]): Page | undefined;
 
   async seek(position: string | undefined): Promise<void> {
@@ -65,7 +76,7 @@ abstract class StreamReader implements Source {
   async read(): Promise<Page> {
     const page = await this.#fetch();
     if (page.items.length > 0) return page;
-    // An error appears again in the transaction.
+    // Errors of XREAD are ignored, because the transaction that follows reports them again.
     await this.link.send([
       ["XREAD", "COUNT", "1", "BLOCK", String(WAIT_MS), "STREAMS", this.#key, idIn(this.position ?? START)],
     ]);
@@ -111,11 +122,17 @@ abstract class StreamReader implements Source {
 const numberIn = (id: string): number => Number(id.slice(id.indexOf("-") + 1));
 const timeIn = (id: string): number => Number.parseInt(id, 10);
 
-/** The position is the ID, whose second part numbers the entries. */
+/**
+ * Reads the entries of a feed for `quorate forward`. Its read position is an entry ID. The second part of a feed's IDs numbers
+ * the entries consecutively, which reveals lost entries.
+ */
 export class FeedSource extends StreamReader {
   #id = "";
   #isWaiting = false;
-  /** A key of an earlier transaction has not arrived yet. */
+  /**
+   * Whether the reader has passed a DEFER entry of the feed, but not yet the READY entry after it. In that case the feed has not
+   * yet sent the value of a key that an earlier transaction changed, because the change was too large for its commit.
+   */
   #isDeferring = false;
 
   constructor(endpoint: RedisEndpoint, options: SideOptions) {
@@ -164,10 +181,10 @@ export class FeedSource extends StreamReader {
     const isWaiting = entries.length === 0 && (state === "waiting" || state === "full") && !this.options.trims;
     if (isWaiting && !this.#isWaiting)
       this.options.report(
-        `the feed '${name}' waits for room in its stream; use --trim, or create it with higher limits`,
+        `the feed '${name}' waits for space in its stream; use --trim, or create it with higher limits`,
       );
     this.#isWaiting = isWaiting;
-    // The next read begins with a gap in the middle of these entries.
+    // Stop at the first gap in these entries. The next read begins at that gap and handles it.
     const unbroken = entries.filter(([id], at) => numberIn(id) === next + at && next + at <= total);
     const prefix = String(info.get("prefix"));
     const items = unbroken.map((entry) => this.#joined(changeItem(entry, prefix)));
@@ -180,7 +197,12 @@ export class FeedSource extends StreamReader {
     return this.#isDeferring ? { ...item, isLast: false, endsPart: item.isLast } : item;
   }
 
-  /** `known` is the ID of `next`, or of the last entry if the stream has none after the gap. */
+  /**
+   * Handles a gap in the feed: reports that the entries between the numbers `read` and `next` are lost, and moves the read
+   * position past them. `lastReset` is the ID of the feed's last RESET entry, after which the feed sends all keys again. If that
+   * entry comes after the gap, reading continues there. `known` is the ID of entry `next`, or of the feed's last entry if the
+   * stream has none after the gap.
+   */
   #passGap(read: number, next: number, lastReset: string, known: string): void {
     this.#isDeferring = false;
     const isRepaired = numberIn(lastReset) >= next;
@@ -212,8 +234,15 @@ function changeItem([id, fields]: Entry, prefix: ByteString): Item {
 }
 
 /**
- * The position has the ID, the number of entries that were added up to it, and the highest deleted ID that the connector knows. Entries
- * are missing if more were removed than that number, or if XDEL has removed a later one.
+ * Reads the entries of an ordinary Redis stream for `quorate forward`, and detects entries that were removed before it could read
+ * them. For that purpose, its read position has three parts:
+ *
+ * - the ID of the last entry that was read
+ * - the number of entries that were ever added to the stream up to that ID
+ * - the highest deleted ID seen so far
+ *
+ * Unread entries are lost if the stream has removed more entries than the second part counts, or if XDEL has newly removed an
+ * entry after the last one that was read.
  */
 export class StreamSource extends StreamReader {
   constructor(endpoint: RedisEndpoint, options: SideOptions) {
@@ -224,7 +253,11 @@ export class StreamSource extends StreamReader {
     return ["XINFO", "STREAM", this.endpoint.name];
   }
 
-  /** Many sites have a stream of the same name. A Redis server has no lasting identity. */
+  /**
+   * Connects to the Redis server, and returns a string that identifies the source stream. Unless the user has passed `--name`,
+   * the string includes the server addresses. The stream's name alone is not enough, because many servers can have a stream of
+   * the same name, and a Redis server has no persistent ID.
+   */
   async open(): Promise<string> {
     await this.link.open();
     const { addresses, database, name } = this.endpoint;

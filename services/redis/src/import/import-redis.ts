@@ -9,37 +9,40 @@ import { ConnectionLost, type RespAddress, RespClient, RespError, type RespReply
 export interface ImportOptions {
   readonly source: RespAddress;
   readonly target: RespAddress;
-  /** Only this database. Default: all. */
+  /** The only database to import. Default: all databases. */
   readonly database: number | undefined;
-  /** Replace existing keys. Default: keep them. */
+  /** Whether to replace keys that the cluster already has. By default, they are kept. */
   readonly replace: boolean;
   /** Called for each key that was not copied. */
   readonly report: (problem: string) => void;
 }
 
 export interface ImportCounts {
-  /** Keys of the source when the import began. */
+  /** The number of keys that the Redis server had when the import began. */
   total: number;
   copied: number;
   bytes: number;
-  /** Keys that the cluster already had. */
+  /** The number of keys that were skipped because the cluster already had them. */
   kept: number;
   failed: number;
 }
 
-/** Keys that are copied at the same time. */
+/** The number of keys that are copied concurrently. */
 const CONCURRENCY = 64;
-/** A transaction with more words is split. The machine allows a few times as much work. */
+/**
+ * The number of words (command names and arguments) above which the commands that write one imported key are split into several
+ * transactions. The cluster's limits allow a transaction with a few times as much work.
+ */
 const PART_WORDS = 2000;
 const SCAN_COUNT = 1000;
 const RETRY_MS = 20;
 const RETRY_MS_MAX = 2000;
 const RETRIES = 12;
 
-/** Refusals after which the same command may succeed a little later. It was not applied. */
+/** The pattern of errors that mean that a command was not applied and may succeed if retried a little later. */
 const TEMPORARY = /^(TRYAGAIN|LOADING|WINDOW) |; retry$/;
 
-/** `counts` changes while the import runs. */
+/** Copies the keys of a Redis server into a cluster. Updates `counts` while it runs. */
 export async function importRedis(options: ImportOptions, counts: ImportCounts): Promise<void> {
   const source = await RespClient.connect(options.source);
   try {
@@ -62,14 +65,17 @@ export async function importRedis(options: ImportOptions, counts: ImportCounts):
   }
 }
 
-/** A user that may not read the parameters gets the default limits. */
+/** Reads the size limits of the target cluster. Returns the default limits if the user may not read the parameters. */
 async function findLimits(target: RespClient): Promise<MachineConfig> {
   const reply = await target.send(["CONFIG", "GET", "proto-max-bulk-len"]);
   if (reply instanceof RespError) return DEFAULT_CONFIG;
   return configOf({ ...DEFAULT_CONFIG, valueBytesMax: Number((reply as readonly RespReply[])[1]) });
 }
 
-/** The databases of the source that have keys. Reports those that the cluster does not have. */
+/**
+ * Returns the databases of the Redis server that have keys, with the number of keys in each. A database that the cluster does not
+ * have is reported and left out.
+ */
 async function findDatabases(
   source: RespClient,
   { database: only, report }: ImportOptions,
@@ -97,7 +103,7 @@ interface DatabaseParts {
   readonly counts: ImportCounts;
 }
 
-/** Why a key cannot be copied. */
+/** The error for a key that cannot be copied. The message gives the reason. */
 class NotCopied extends Error {
   override readonly name: string = "NotCopied";
 }
@@ -112,7 +118,7 @@ class DatabaseImport {
   async run(): Promise<void> {
     const { source, target } = this.#parts;
     const names = Array.from({ length: CONCURRENCY }, (_, worker) => partialName(worker));
-    // An import that was interrupted may have left them.
+    // An interrupted import may have left these temporary keys.
     await target.run("DEL", ...names);
     let cursor = "0";
     do {
@@ -136,7 +142,7 @@ class DatabaseImport {
       if (!(error instanceof NotCopied || error instanceof RespError)) throw error;
       counts.failed++;
       this.#report(key, `was not copied: ${error.message}`);
-      await this.#write([() => ["DEL", partial]], partial);
+      await this.#remove(partial);
     }
   }
 
@@ -161,13 +167,17 @@ class DatabaseImport {
     }
     const [ttl, time] = await Promise.all([source.run("PTTL", key), source.run("TIME")]);
     // The key has expired or was deleted while it was read.
-    if (ttl === -2 || (steps.length === 0 && !isPartial)) return;
+    if (ttl === -2 || (steps.length === 0 && !isPartial)) {
+      if (isPartial) await this.#remove(partial);
+      return;
+    }
     if (Number(ttl) >= 0) steps.push((name) => ["PEXPIREAT", name, String(millis(time) + Number(ttl))]);
     if (isPartial) {
       await this.#write(steps, partial);
       steps = [() => ["RENAME", partial, key]];
     } else if (options.replace) steps.unshift((name) => ["DEL", name]);
     const isWritten = await this.#write(steps, key, options.replace ? [] : ["IF", "MISSING", key]);
+    if (!isWritten && isPartial) await this.#remove(partial);
     if (!isWritten) counts.kept++;
     else {
       counts.copied++;
@@ -175,7 +185,15 @@ class DatabaseImport {
     }
   }
 
-  /** Runs the steps as one transaction. Returns whether the condition held. */
+  /** Deletes the temporary key in which the parts of a large value were collected. */
+  async #remove(partial: ByteString): Promise<void> {
+    await this.#write([(name) => ["DEL", name]], partial);
+  }
+
+  /**
+   * Writes to `key` in the cluster with one transaction, whose commands the functions in `steps` build. Returns false if
+   * `condition` did not hold, so that nothing was written.
+   */
   async #write(steps: readonly Step[], key: ByteString, condition: readonly ByteString[] = []): Promise<boolean> {
     const commands = steps.map((step) => step(key)).flatMap((words) => [String(words.length), ...words]);
     for (let attempt = 0; ; attempt++) {
@@ -194,7 +212,7 @@ class DatabaseImport {
   }
 }
 
-/** From the reply of TIME. */
+/** Converts the reply of TIME to Unix time in milliseconds. */
 function millis(time: RespReply): number {
   const [seconds, micros] = time as readonly RespReply[];
   return Number(seconds) * 1000 + Math.floor(Number(micros) / 1000);

@@ -3,14 +3,17 @@
 import { type ByteString, DOCUMENT } from "@quorate/machine";
 import type { RespClient, RespReply } from "./resp-client.ts";
 
-/** Creates a command for a key. */
+/** A function that builds one command for writing a value, given the name of the target key. */
 export type Step = (key: ByteString) => readonly ByteString[];
 
 type Reader = (source: RespClient, key: ByteString) => AsyncGenerator<Step>;
 
-/** Elements that are read at once. */
+/** The number of elements of a collection or stream that one request reads from the Redis server. */
 const PAGE = 500;
-/** Larger commands are split, unless one element is larger. */
+/**
+ * The maximum total bytes of the elements in one command that writes an imported collection. More elements are split into several
+ * commands. A single larger element gets a command of its own.
+ */
 export const PART_BYTES: number = 512 * 1024;
 
 export const READERS: Readonly<Record<string, Reader>> = {
@@ -40,7 +43,7 @@ const readFields = scanned("HSCAN", 2, (name, fields) => ["HSET", name, ...field
 async function* readHash(source: RespClient, key: ByteString): AsyncGenerator<Step> {
   for await (const step of readFields(source, key)) {
     const fields = step(key).filter((_, at) => at > 0 && at % 2 === 0);
-    // Unknown before Redis 7.4.
+    // Redis before 7.4 does not know this command.
     const times = itemsOf(await source.send(["HPEXPIRETIME", key, "FIELDS", String(fields.length), ...fields]));
     yield step;
     for (const [at, time] of times.entries()) {
@@ -99,7 +102,7 @@ async function* readGroup(
   }
 }
 
-/** The entries of a range of stream IDs. */
+/** Yields all entries that XRANGE or XPENDING returns, reading them page by page. */
 async function* pages(source: RespClient, command: readonly ByteString[]): AsyncGenerator<readonly RespReply[]> {
   const count = command[0] === "XRANGE" ? ["COUNT", String(PAGE)] : [String(PAGE)];
   for (let from = "-"; ; ) {
@@ -110,14 +113,18 @@ async function* pages(source: RespClient, command: readonly ByteString[]): Async
   }
 }
 
-/** Redis 5 and 6.0 have no exclusive ranges. */
+/** Returns the smallest stream ID after `id`. It is needed because Redis 5 and 6.0 have no exclusive ranges. */
 export function idAfter(id: string): string {
   const [time = "0", sequence = "0"] = id.split("-");
   const next = BigInt(sequence) + 1n;
   return next < 2n ** 64n ? `${time}-${next}` : `${BigInt(time) + 1n}-0`;
 }
 
-/** A scan may return more elements at once than the count, and elements may be large. */
+/**
+ * Splits the elements that a read has returned into parts of limited count and size, one for each write command. Each group of
+ * `width` elements, such as a field and its value, stays in one part. The limits are needed because a scan may return more
+ * elements than its COUNT, and elements may be large.
+ */
 function* parts(elements: readonly ByteString[], width: number): Generator<readonly ByteString[]> {
   let part: ByteString[] = [];
   let bytes = 0;

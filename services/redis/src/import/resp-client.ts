@@ -11,7 +11,7 @@ export class RespError extends Error {
 
 export type RespReply = ByteString | number | null | RespError | readonly RespReply[];
 
-/** The connection cannot be made, or has ended. */
+/** The error for a connection that could not be opened or has closed. */
 export class ConnectionLost extends Error {
   override readonly name: string = "ConnectionLost";
   readonly code: "unavailable" = "unavailable";
@@ -73,7 +73,7 @@ export class RespClient {
     throw new ConnectionLost(`${name} refused the password: ${reply.message}`);
   }
 
-  /** Sends a command. An error of the server is a reply. */
+  /** Sends a command and returns its reply. An error reply of the server is returned, not thrown. */
   send(words: readonly ByteString[]): Promise<RespReply> {
     if (this.#end !== undefined) return Promise.reject(this.#end);
     this.#socket.write(
@@ -82,7 +82,7 @@ export class RespClient {
     return new Promise((resolve, reject) => this.#waiting.push({ resolve, reject }));
   }
 
-  /** Sends a command. Throws the error of the server. */
+  /** Sends a command and returns its reply. An error reply of the server is thrown. */
   async run(...words: readonly ByteString[]): Promise<Exclude<RespReply, RespError>> {
     const reply = await this.send(words);
     if (reply instanceof RespError) throw reply;
@@ -99,7 +99,7 @@ export class RespClient {
     for (const { reject } of this.#waiting.splice(0)) reject(this.#end);
   }
 
-  /** Continues with each piece of data. */
+  /** Parses replies and resolves the waiting commands in order. The generator is resumed for each chunk of received data. */
   *#read(): Generator<undefined, never> {
     for (;;) {
       const reply = yield* this.#reply();

@@ -1,10 +1,14 @@
-// What the rules of Redis's ACL see of its commands, where that does not follow from the definitions.
-// `test/server/acl.all.test.ts` compares all of it with a real server.
+// The facts about Redis's commands that ACL rules need, where they do not follow from the command definitions.
+// `test/server/acl.all.test.ts` compares all of them with a real server.
 import { type Arguments, type CommandFamily, type KeyAccess, type RuleFacts, word } from "@quorate/machine";
 
 const wordsOf = (text: string): readonly string[] => text.split(" ");
 
-/** For the keys in order. Other reads need `read`, and other writes `both`. */
+/**
+ * The permission that ACL rules must give a user for each key of a command. Each row has command names, and the permissions in
+ * the order of the command's keys. For commands that are not listed, a read command needs `read`, and a write command needs
+ * `both` (read and write).
+ */
 const KEY_ACCESS: readonly (readonly [names: string, access: readonly KeyAccess[]])[] = [
   ["EXISTS HEXISTS HLEN HSTRLEN LLEN MEMORY OBJECT SCARD SISMEMBER STRLEN TOUCH TYPE WATCH XLEN ZCARD", ["any"]],
   ["APPEND DEL EXPIRE EXPIREAT MSET MSETNX PERSIST PEXPIRE PEXPIREAT PSETEX RESTORE SETEX SETNX SETRANGE", ["write"]],
@@ -34,7 +38,10 @@ const ofSort: RuleFacts = {
     args.some((arg, at) => at > 1 && arg.includes("*") && has([args[at - 1]!], "by", "get")) ? "read" : undefined,
 };
 
-/** In Redis, these commands ignore the key patterns of a user. Here they need the permission for all keys. */
+/**
+ * The commands that a user may run only with permission for all keys. This differs from Redis, which allows these commands
+ * regardless of the user's key patterns.
+ */
 const ON_ALL_KEYS: Readonly<Record<string, RuleFacts>> = {
   FLUSHALL: { allKeys: () => "write" },
   FLUSHDB: { allKeys: () => "write" },
@@ -62,7 +69,7 @@ const OTHERS: Readonly<Record<string, RuleFacts>> = {
   SPUBLISH: { channels: "first" },
 };
 
-/** The commands of these families are neither in `read` nor in `write`. */
+/** The command families that belong to neither the `read` nor the `write` ACL category. */
 const NEITHER: ReadonlySet<string> = new Set(["connection", "pubsub", "scripting"]);
 
 function factsOf(name: string, family: string): RuleFacts {
@@ -75,7 +82,11 @@ function factsOf(name: string, family: string): RuleFacts {
   };
 }
 
-/** The commands of Redis use only keys and scripts, so tenants may run them. */
+/**
+ * Returns a copy of a command family in which each command has the properties that ACL checks need, such as its categories and
+ * the permissions for its keys. It also allows the family for tenants. That is safe because the Redis commands access only keys
+ * and scripts.
+ */
 export const withRuleFacts = (family: CommandFamily): CommandFamily => ({
   ...family,
   isForTenants: true,
@@ -87,7 +98,10 @@ const sub = (command: string, subcommands: string): string =>
     .map((each) => `${command}|${each}`)
     .join(" ");
 
-/** The commands that the server answers itself, by their categories. */
+/**
+ * The ACL categories of the commands that the server answers itself. Each row has a set of categories, followed by the names of
+ * the commands that have these categories.
+ */
 const OF_SERVER: readonly (readonly [categories: string, ...names: string[]])[] = [
   ["fast connection", "asking auth echo hello ping quit read.mode readonly readwrite reset select"],
   ["fast", "time"],
@@ -124,7 +138,7 @@ const OF_SERVER: readonly (readonly [categories: string, ...names: string[]])[] 
   ["slow keyspace write dangerous", "migrate"],
 ];
 
-/** By the name of a command, or by `command|subcommand`. */
+/** The ACL categories of the commands that the server answers itself, keyed by `command` or `command|subcommand`. */
 export const SERVER_CATEGORIES: ReadonlyMap<string, readonly string[]> = new Map(
   OF_SERVER.flatMap(([categories, ...names]) =>
     names.flatMap(wordsOf).map((name) => [name, wordsOf(categories)] as const),

@@ -10,12 +10,15 @@ export class ClientPause {
   #endsAt = 0;
   #timer: NodeJS.Timeout | undefined;
 
-  /** `onEnd` lets the clients continue. */
+  /**
+   * Creates the state of CLIENT PAUSE for one server. `onEnd` is called when a pause ends, and must let the waiting clients
+   * continue.
+   */
   constructor(onEnd: () => void) {
     this.#onEnd = onEnd;
   }
 
-  /** A second pause can only extend the first one. */
+  /** Starts a pause. If a pause is already active, this can only make it longer or stricter. */
   begin(milliseconds: number, mode: PauseMode): void {
     this.#endsAt = Math.max(this.#endsAt, performance.now() + milliseconds);
     this.#mode = this.#mode === "all" ? "all" : mode;
@@ -37,7 +40,10 @@ export class ClientPause {
     this.#onEnd();
   }
 
-  /** Whether a client must wait before it runs the command. */
+  /**
+   * Whether the current CLIENT PAUSE makes a client wait before it runs the command that `route` describes. A pause of the mode
+   * `all` holds every command. Any other pause holds writes and EXEC.
+   */
   holds(route: Route | undefined): boolean {
     if (this.#mode === undefined) return false;
     if (this.#mode === "all") return true;

@@ -1,6 +1,7 @@
-// Lists, disconnects and unblocks the clients of all replicas. Behind a proxy, the connections of a program reach different ones.
+// Lists, disconnects and unblocks the clients of all replicas, because behind a proxy the connections of one program reach
+// different replicas.
 //
-// If members may be Byzantine, a replica neither shows its clients to them nor lets them disconnect any.
+// If members may be Byzantine, a replica neither shows its clients to other members nor lets them disconnect its clients.
 import { setImmediate as nextTurn } from "node:timers/promises";
 import type { MemberNumber } from "@quorate/core";
 import { type ByteString, CommandError, utf8 } from "@quorate/machine";
@@ -10,14 +11,20 @@ import { describeClient } from "./describe-client.ts";
 import { SERVICE } from "./name.ts";
 import type { ClientView, CommandCall, ServerView } from "./server-command.ts";
 
-/** JSON can double the size of a line. */
+/**
+ * The size in bytes after which a replica ends one page of its client list (CLIENT LIST). The page may be sent to another
+ * replica. The value is well below the size limit of such a message, because encoding a line as JSON can double its size.
+ */
 const PAGE_BYTES = PEER_BYTES_MAX / 4;
-/** For each member. Its 10,000 clients need about half of this, unless their names are very long. */
+/**
+ * The maximum size in bytes of one member's part of the reply to CLIENT LIST. The lines of 10,000 clients need about half of
+ * this, unless the clients' names are very long.
+ */
 const LIST_BYTES_MAX = 8 * 1024 * 1024;
 const WAITING_MAX = 1024;
 const UNBLOCKED = "UNBLOCKED client unblocked via CLIENT UNBLOCK";
 
-/** A client must match all fields that are set. */
+/** The conditions that select clients for a CLIENT command. A client must match all fields that are set. */
 export interface ClientFilter {
   ids?: readonly number[] | undefined;
   except?: number | undefined;
@@ -25,9 +32,9 @@ export interface ClientFilter {
   localAddress?: ByteString | undefined;
   user?: ByteString | undefined;
   type?: string | undefined;
-  /** The database of a tenant. */
+  /** If set, only the clients of one tenant match. The value is the number of that tenant's database. */
   tenant?: number | undefined;
-  /** Connected for at least so many seconds. */
+  /** The minimum time for which the client has been connected, in seconds. */
   age?: number | undefined;
 }
 
@@ -35,10 +42,10 @@ const ACTIONS = ["list", "kill", "unblock", "unblock-with-error"] as const;
 type Action = (typeof ACTIONS)[number];
 
 interface Result {
-  /** Clients that were disconnected or unblocked. */
+  /** The number of clients that were disconnected or unblocked. */
   count: number;
   lines: ByteString;
-  /** The ID at which the next page begins, if there is one. */
+  /** The client ID at which the next page of the client list begins, or undefined on the last page. */
   next?: number | undefined;
 }
 
@@ -61,7 +68,10 @@ const resultSchema = z.object({ count: z.int(), lines: z.string(), next: z.int()
 
 export class ClusterClients {
   readonly #server: ServerView;
-  /** Commands run one after the other, because a list can have many megabytes. */
+  /**
+   * A promise that resolves when the last queued CLIENT command for all replicas has ended. The next such command waits for it.
+   * They run one after the other, because each may hold a client list of many megabytes.
+   */
   #last: Promise<unknown> = Promise.resolve();
   #waiting = 0;
 
@@ -69,7 +79,10 @@ export class ClusterClients {
     this.#server = server;
   }
 
-  /** Members without a link, and slow ones, are missing in the result. A tenant reaches only its own clients. */
+  /**
+   * Runs an action on the matching clients of all replicas, and combines the results. Members that are not connected or too slow
+   * are missing from the result. A tenant reaches only its own clients.
+   */
   run(action: Action, wanted: ClientFilter, call: CommandCall): Promise<Result> {
     const { tenant } = call.client.connection;
     const filter = tenant === 0 ? wanted : { ...wanted, tenant };
@@ -85,7 +98,10 @@ export class ClusterClients {
     return result;
   }
 
-  /** Undefined if the request of another replica is not about clients, or not allowed. */
+  /**
+   * Answers another replica's request about this replica's clients. Returns undefined if the request is not about clients, or is
+   * not allowed.
+   */
   answer(body: unknown): Result | undefined {
     const request = this.#trustsMembers ? requestSchema.safeParse(body).data : undefined;
     return request && this.#runHere(request.action, request.filter, request.from);

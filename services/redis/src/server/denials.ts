@@ -13,12 +13,15 @@ interface Entry extends Refused {
   readonly id: number;
   readonly count: number;
   readonly client: ByteString;
-  /** Unix times. */
+  /** When the entry was created, as Unix time in milliseconds. `updatedAt` is when it was last updated. */
   readonly createdAt: number;
   readonly updatedAt: number;
 }
 
-/** As in Redis, a refusal counts for one of the newest entries if that is equal and recent. */
+/**
+ * How many of the newest ACL LOG entries are searched for a duplicate when a command or sign-in is refused. As in Redis, if one
+ * of them is recent and describes the same refusal, its count increases and no entry is added.
+ */
 const COMPARED_ENTRIES = 10;
 const RECENT_MS = 60_000;
 const TEXT_BYTES_MAX = 1024;
@@ -27,7 +30,7 @@ export class Denials {
   #entries: Entry[] = [];
   #nextId = 0;
 
-  /** `client` is a line of CLIENT LIST. */
+  /** Records a refused command or sign-in. `client` is the client's line of CLIENT LIST. */
   add(refused: Refused, client: ByteString, now: number, entriesMax: number): void {
     const [object, user] = [refused.object, refused.user].map((text) => copyOf(text.slice(0, TEXT_BYTES_MAX)));
     const entry = { ...refused, object: object!, user: user!, client, updatedAt: now };

@@ -16,14 +16,17 @@ function flagsOf(client: ClientView, { monitors, subscriptions, tracking }: Serv
   return flags === "" ? "N" : flags;
 }
 
-/** The size of the request that runs now. */
+/** Returns the size in bytes that the running CLIENT command had on the wire, in RESP encoding. */
 const requestBytes = ({ args }: CommandCall): number =>
   ["client", ...args].reduce(
     (sum, { length }) => sum + length + `$${length}\r\n\r\n`.length,
     `*${args.length + 1}\r\n`.length,
   );
 
-/** `call` is the running command, unless another replica asks. */
+/**
+ * Formats a client as one line of CLIENT LIST. `call` is the running command that asks for the line. It is undefined if no
+ * command on this replica asks, for example if the line is for another replica.
+ */
 export function describeClient(client: ClientView, server: ServerView, call?: CommandCall): ByteString {
   const now = performance.now();
   const { connection, transaction } = client;
@@ -38,9 +41,9 @@ export function describeClient(client: ClientView, server: ServerView, call?: Co
     idle: Math.floor((now - client.activeAt) / 1000),
     flags: flagsOf(client, server),
     db: connection.tenant === 0 ? connection.database : 0,
-    sub: subscriptions.of(client, "channel").length,
-    psub: subscriptions.of(client, "pattern").length,
-    ssub: subscriptions.of(client, "shard").length,
+    sub: subscriptions.sizeOf(client, "channel"),
+    psub: subscriptions.sizeOf(client, "pattern"),
+    ssub: subscriptions.sizeOf(client, "shard"),
     multi: transaction.isOpen ? transaction.queuedCount : -1,
     qbuf: client.heldBytes + (client === call?.client ? requestBytes(call) : 0),
     "qbuf-free": 0,

@@ -15,12 +15,18 @@ const CLASSES: readonly (readonly [letter: string, events: RegExp])[] = [
   ["e", /^evicted$/],
 ];
 
-/** The change log has them, because consumer groups are part of the key. Redis has no such events. */
+/**
+ * Matches the names of key events that Redis does not emit, and that are therefore not sent as keyspace notifications. The change
+ * log has these events because they change a stream's consumer groups, which are stored as part of the stream's key.
+ */
 const NOT_OF_REDIS = /^x(ack|autoclaim|claim|readgroup)$/;
 
 const classOf = (event: string): string => CLASSES.find(([, events]) => events.test(event))?.[0] ?? "g";
 
-/** The channels and messages of a change. `flags` is the value of `notify-keyspace-events`. */
+/**
+ * Returns the keyspace notifications for a change, as pairs of channel and message. `flags` is the value of
+ * `notify-keyspace-events`.
+ */
 export function keyEventsOf(
   { database, event, isNew, key }: KeyChange,
   flags: string,

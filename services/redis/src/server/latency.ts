@@ -1,8 +1,11 @@
 // Durations of commands, from their arrival to their replies: a histogram for each command, and the latest slow ones.
 
-/** Steps between a duration and its double. The error of a percentile is at most 19 %. */
+/**
+ * The number of buckets of a latency histogram for each doubling of the duration. Each bucket is then 19 % wider than the one
+ * before, which is also the largest error of a percentile.
+ */
 const STEPS = 4;
-/** Up to an hour. */
+/** The number of histogram buckets. They cover durations of up to an hour. */
 const BUCKETS = 32 * STEPS;
 
 export class LatencyHistogram {
@@ -26,7 +29,7 @@ export class LatencyHistogram {
     return 2 ** (Math.max(bucket, 0) / STEPS);
   }
 
-  /** By powers of two, in microseconds: how many calls took at most as long. */
+  /** Returns the cumulative histogram: for powers of two in microseconds, how many calls took at most that long. */
   cumulative(): readonly (readonly [microseconds: number, calls: number])[] {
     const found: (readonly [number, number])[] = [];
     let calls = 0;
@@ -47,7 +50,10 @@ interface Spike {
 
 const SPIKES_MAX = 160;
 
-/** The commands that took longer than the parameter `latency-monitor-threshold`: one event for each second, as in Redis. */
+/**
+ * The history of latency spikes for the LATENCY command. A spike is a command that took longer than the parameter
+ * `latency-monitor-threshold`. As in Redis, only the longest spike of each second is kept.
+ */
 export class LatencySpikes {
   #spikes: Spike[] = [];
   #longest = 0;
@@ -63,7 +69,7 @@ export class LatencySpikes {
     if (this.#spikes.length > SPIKES_MAX) this.#spikes.shift();
   }
 
-  /** Oldest first. */
+  /** The recorded latency spikes, oldest first. */
   get all(): readonly Spike[] {
     return this.#spikes;
   }

@@ -4,26 +4,37 @@ import { DEFAULT_REQUEST_LIMITS, type RequestLimits } from "./request-parser.ts"
 
 export interface RedisLimits extends RequestLimits, ConnectionLimits {
   readonly clientsMax: number;
-  /** Unread replies of a client. Beyond it, the server runs no more of the client's commands. */
+  /** The soft limit on a client's unread replies. Above it, the server runs no more of the client's commands. */
   readonly unsentBytesSoft: number;
-  /** Unread replies of a client. Beyond it, the client is disconnected. Must be more than the largest reply. */
+  /**
+   * The hard limit on a client's unread replies. Above it, the client is disconnected. It must exceed the size of the largest
+   * reply.
+   */
   readonly unsentBytesMax: number;
-  /** Requests and replies of all clients. Beyond it, the client with the largest buffers is disconnected. */
+  /**
+   * The memory limit for the requests and replies of all clients together. Above it, the client with the largest buffers is
+   * disconnected.
+   */
   readonly heldBytesMax: number;
-  /** A client without requests for so long is disconnected; 0 means never, as in Redis. */
+  /** The idle timeout: a client that sends no request for this long is disconnected. 0 means never, as in Redis. */
   readonly idleMs: number;
-  /** A client that reads no replies, or does not finish a request, for so long is disconnected. */
+  /**
+   * The timeout for stalled clients: a client that reads no replies, or does not finish a request, for this long is disconnected.
+   */
   readonly stallMs: number;
-  /** If messages wait for their delivery for so long without interruption, the subscribers are disconnected. */
+  /**
+   * The timeout for delivering pushed messages, such as those of PUBLISH. If the server is behind with their delivery for this
+   * long without interruption, it disconnects the subscribers.
+   */
   readonly deliveryMs: number;
   /**
-   * For so long after its start, the server lets commands wait for a quorum instead of refusing them, so that clients see no
-   * errors when a replica restarts. Must be less than the timeouts of client libraries.
+   * The time after the server's start during which commands wait for a quorum instead of being refused, so that clients see no
+   * errors when a replica restarts. It must be less than the timeouts of client libraries.
    */
   readonly openingMs: number;
-  /** When the server closes, running commands have this long to finish. */
+  /** The time that running commands have to finish when the server closes. */
   readonly drainMs: number;
-  /** Time for a TLS handshake. */
+  /** The timeout for a TLS handshake. */
   readonly handshakeMs: number;
 }
 

@@ -11,13 +11,16 @@ export const isReplicated = (name: string): name is ReplicatedParameter =>
   name === "maxmemory" || name === "maxmemory-policy";
 
 export interface MemoryLimit extends Readonly<Record<ReplicatedParameter, string>> {
-  /** Size of keys and values. */
+  /** The total size of all keys and values. */
   readonly dataBytes: number;
 }
 
-/** Without a limit while the state cannot be read. */
+/**
+ * Reads the memory limit, the eviction policy and the data size from the local state. Reports no limit while the state cannot be
+ * read.
+ */
 export function readLimit(replica: RunningReplica): MemoryLimit {
-  const outcome = replica.readStale([bytesOf("EVICTION.GET")]);
+  const outcome = replica.readStale(["SETTING.GET", "memory-limit"].map(bytesOf));
   const items = outcome.kind === "reply" && outcome.reply.kind === "array" ? outcome.reply.items : [];
   const numberAt = (at: number): number => {
     const item = items[at];
@@ -30,7 +33,10 @@ export function readLimit(replica: RunningReplica): MemoryLimit {
   };
 }
 
-/** Changes the parameters in `values` on all replicas. */
+/**
+ * Sets the Redis parameters `maxmemory` and `maxmemory-policy` on all replicas. A parameter that is missing from `values` keeps
+ * its current value.
+ */
 export function setLimit(
   replica: RunningReplica,
   values: ReadonlyMap<ReplicatedParameter, string>,
@@ -38,5 +44,5 @@ export function setLimit(
 ): Promise<Reply> {
   const present = readLimit(replica);
   const [bytes, policy] = (["maxmemory", "maxmemory-policy"] as const).map((name) => values.get(name) ?? present[name]);
-  return submitFor(replica, connection, ["EVICTION.SET", bytes!, policy!]);
+  return submitFor(replica, connection, ["SETTING.SET", "memory-limit", bytes!, policy!]);
 }

@@ -1,4 +1,4 @@
-// MONITOR: shows some clients the commands of the others, and those that their scripts run.
+// MONITOR: shows monitoring clients the commands of all clients, including the commands that scripts run.
 
 import { type ByteString, byteString, copyOf, quote, type ScriptRun } from "@quorate/machine";
 import type { RunningReplica, Words } from "@quorate/server";
@@ -7,12 +7,15 @@ import type { Route } from "./router.ts";
 import { withoutSecrets } from "./secret-words.ts";
 import type { ClientView } from "./server-command.ts";
 
-/** A line shows so many bytes of a command. */
+/** The maximum number of bytes of a command that a line of MONITOR shows. */
 const SHOWN_BYTES_MAX = 64 * 1024;
-/** Memory of a word besides its bytes. */
+/** The estimated memory overhead, in bytes, of each word of a command that waits to be sent to the MONITOR clients. */
 const WORD_BYTES = 32;
 
-/** Whether the script is a read of this replica, or a command of its own block. */
+/**
+ * Whether a running script was sent by a client of this replica. That is the case if the script runs as a local read, or if it is
+ * a command in one of this replica's blocks.
+ */
 export const isOwnScript = ({ number }: RunningReplica, { author }: ScriptRun): boolean =>
   author === number || author === -1;
 
@@ -44,7 +47,7 @@ export class Monitors {
     this.#stopListening = undefined;
   }
 
-  /** A client has sent a command. */
+  /** Shows a command that a client has sent to all monitoring clients, without its secrets. */
   show(client: ClientView, route: Route, words: Words): void {
     if (this.#clients.size === 0) return;
     this.#show(`${client.connection.database} ${client.address}`, withoutSecrets(route, words).map(byteString));

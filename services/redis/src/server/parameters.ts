@@ -8,7 +8,10 @@ import { isReplicated, type ReplicatedParameter } from "./memory-limit.ts";
 
 interface Parameter {
   readonly value: string;
-  /** Returns the value in the form of CONFIG GET. Throws if it is invalid. */
+  /**
+   * Validates a new value for the parameter, and returns it in the normalized form that CONFIG GET shows. Throws if it is
+   * invalid.
+   */
   parse(value: string): string;
 }
 
@@ -47,7 +50,7 @@ function parseBytes(text: string): string {
 
 const bytes = (value: number): Parameter => ({ value: String(value), parse: parseBytes });
 
-/** Bytes, or a share of the memory. */
+/** Defines a parameter whose value is a number of bytes, or a percentage of the memory. */
 const bytesOrPercent = (value: number): Parameter => ({
   value: String(value),
   parse(text) {
@@ -73,7 +76,7 @@ const yesOrNo = (value: "yes" | "no"): Parameter => ({
 
 const anyText = (value: string): Parameter => ({ value, parse: (text) => text });
 
-/** Can only be set to the value that it has. */
+/** Defines a parameter that can be set only to its current value. `why` is the error for any other value. */
 const fixed = (value: string | number, why: string): Parameter => ({
   value: String(value),
   parse: (text) => (text === String(value) ? text : refusal(why)),
@@ -88,7 +91,10 @@ const SAVE_POINTS: Parameter = {
 
 const EVENT_CLASSES = "g$lshzxetd";
 
-/** Redis writes the classes of events in this order, and all of them as `A`. */
+/**
+ * The parameter `notify-keyspace-events`. Its value is normalized as in Redis: the event classes are in the order of
+ * `EVENT_CLASSES`, and `A` replaces the full set.
+ */
 const KEY_EVENTS: Parameter = {
   value: "AKE",
   parse(text) {
@@ -101,7 +107,7 @@ const KEY_EVENTS: Parameter = {
 
 const POLICY = choice(...(EVICTION_POLICIES as readonly [string, ...string[]]));
 
-/** The values that the server has, from its own configuration. */
+/** The parameter values that come from the server's own configuration. */
 export interface ServerValues {
   readonly port: number;
   readonly clientsMax: number;
@@ -183,7 +189,7 @@ function parametersOf(server: ServerValues): Readonly<Record<string, Parameter>>
   };
 }
 
-/** Other names of parameters. */
+/** The alternative names of parameters, mapped to their main names. */
 const ALIASES: Readonly<Record<string, string>> = {
   "hash-max-ziplist-entries": "hash-max-listpack-entries",
   "hash-max-ziplist-value": "hash-max-listpack-value",
@@ -199,9 +205,12 @@ const ALIASES: Readonly<Record<string, string>> = {
 };
 
 interface ParameterOptions {
-  /** The present value of a replicated parameter. */
+  /**
+   * Returns the current value of `maxmemory` or `maxmemory-policy`, which are stored in the replicated state instead of in this
+   * server.
+   */
   readonly replicated: (name: ReplicatedParameter) => string;
-  /** Called after each change. */
+  /** Called after parameters have been set, as by CONFIG SET. */
   readonly onSet: () => void;
 }
 
@@ -233,7 +242,10 @@ export class Parameters {
     return [...Object.keys(this.#parameters), ...Object.keys(ALIASES)].toSorted();
   }
 
-  /** Sets all parameters, or throws and sets none. Returns the replicated ones, which the caller has to set. */
+  /**
+   * Sets all given parameters, or throws and sets none. The exceptions are `maxmemory` and `maxmemory-policy`, which belong to
+   * the replicated state. They are only validated and returned, and the caller must submit their new values to the cluster.
+   */
   set(pairs: readonly (readonly [name: ByteString, value: ByteString])[]): ReadonlyMap<ReplicatedParameter, string> {
     const values = new Map<string, string>();
     for (const [word, value] of pairs) {

@@ -1,23 +1,35 @@
-// Delivers messages and invalidations in order. Each tenant has its own queue, so a tenant that falls behind delays and disconnects
-// only its own clients. The queues that are behind share the time of a turn, and the memory.
+// Delivers messages and invalidations in order. Each tenant has its own queue, so a tenant that falls behind delays and
+// disconnects only its own clients. The queues that are behind share the time of each event loop iteration, and the memory.
 import { TURN_MS_MAX, WorkQueue } from "@quorate/server";
 
 export interface PushesOptions {
   readonly bytesMax: number;
   readonly behindMsMax: number;
-  /** The waiting work of the tenant was dropped. */
+  /** Called after a tenant's queue of push messages has overflowed, and the undelivered messages were dropped. */
   overflowed(tenant: number): void;
   drained(): void;
 }
 
-/** Each command of another tenant waits for several turns. */
+/**
+ * How long the server may normally spend on delivering one tenant's push messages in one iteration of the event loop. The time is
+ * short because a command of another tenant needs several iterations, and can be delayed by this time in each of them.
+ */
 const TENANT_TURN_MS = 5;
-/** Of the time that other work takes. Otherwise the long commands of one tenant would make the queue of another overflow. */
+/**
+ * The time that the server may spend on delivering tenants' push messages in one iteration of the event loop, as a fraction of
+ * the time that its other work has taken. If that is less than `TENANT_TURN_MS`, that fixed time applies instead.
+ *
+ * A fixed time alone would not suffice. The long commands of one tenant make the iterations long and few, so delivery would slow
+ * down until the message queue of another tenant overflowed.
+ */
 const TENANT_SHARE = 1 / 2;
 
 export class Pushes {
   readonly #options: PushesOptions;
-  /** By the database of the tenant; 0: none. */
+  /**
+   * The queue of undelivered push messages of each tenant, keyed by the number of the tenant's database. 0 is for clients without
+   * a tenant.
+   */
   readonly #queues = new Map<number, WorkQueue>();
   readonly #behind = new Set<number>();
 
@@ -36,7 +48,10 @@ export class Pushes {
     if (queue.isBehind) this.#behind.add(tenant);
   }
 
-  /** Call it every second, so that removed tenants leave nothing. */
+  /**
+   * Removes the tenants' message queues that have no backlog. Call it every second, so that the queues of removed tenants do not
+   * stay in memory.
+   */
   sweep(): void {
     for (const [tenant, queue] of this.#queues) if (!queue.isBehind) this.#queues.delete(tenant);
   }
@@ -68,7 +83,7 @@ export class Pushes {
   }
 }
 
-/** The items of each tenant, in their order. */
+/** Groups items by tenant, and keeps their order within each group. */
 export function byTenant<Item>(
   items: readonly Item[],
   tenantOf: (item: Item) => number,

@@ -1,8 +1,8 @@
-// One Redis client: parses its requests, runs its commands in order, and writes the replies. All replies of one turn of the
-// event loop are written at once.
+// One Redis client: parses its requests, runs its commands in order, and writes the replies. All replies of one iteration of the
+// event loop are written together.
 //
-// The server stops reading from a client that has too many unanswered commands or unread replies. In one turn of the event
-// loop a client may run a limited number of commands, so that it cannot block the others.
+// The server stops reading from a client that has too many unanswered commands or unread replies. In one iteration of the event
+// loop a client may run a limited number of commands, so that it cannot block the other clients.
 
 import type { Socket } from "node:net";
 import { performance } from "node:perf_hooks";
@@ -57,13 +57,16 @@ export interface ClientHost extends ServerView {
   readonly deadlineMs: number | undefined;
   /** Monotonic time, updated every second. */
   readonly coarseNow: number;
-  /** Clients wait until it is over. */
+  /**
+   * The period after the server's start in which it waits for the replica to become ready. Clients' commands are held back until
+   * it is over.
+   */
   readonly opening: Opening;
-  /** The client sends no more commands. May be called twice. */
+  /** Unregisters a client that will send no more commands. May be called twice for the same client. */
   removeClient(client: RedisClient): void;
   closed(client: RedisClient): void;
   recordCall(client: RedisClient, route: Route, call: AnsweredCall): void;
-  /** Called when all clients together exceed the memory limit. */
+  /** Disconnects the client that uses the most memory. It is called when all clients together exceed the memory limit. */
   disconnectLargest(): void;
   /** Counts and logs a client that the server disconnects. */
   logRefusal(reason: string, client: RedisClient): void;
@@ -74,32 +77,46 @@ export interface AnsweredCall {
   readonly reply: Reply;
   /** Monotonic time of the command's arrival. */
   readonly since: number;
-  /** The command was not refused before it ran. */
+  /** Whether the command ran, as opposed to being refused beforehand. */
   readonly hasRun: boolean;
 }
 
-/** Commands that one client may run in one turn of the event loop. */
+/** The maximum number of commands that one client may run in one iteration of the event loop. */
 const TURN_COMMANDS_MAX = 2048;
-/** After so many commands, the client schedules the reset of its counter. Clients with few commands need no timer. */
+/**
+ * The server counts a client's commands in order to enforce `TURN_COMMANDS_MAX`. When that count reaches this number, the server
+ * schedules a reset of the count for the next iteration of the event loop. Waiting for this number saves a timer per iteration
+ * for clients that send few commands.
+ */
 const TURN_COMMANDS_FEW = 256;
 
-/** A command about the server can do much work for each word, and has no limit of steps. */
+/**
+ * The maximum number of words in a command that the server answers itself. Such a command can do much work for each word, and has
+ * no step limit.
+ */
 const SERVER_WORDS_MAX = 2048;
-/** Of each word of a refused command. No key is longer. */
+/** The number of bytes of each word of a refused command that are examined for ACL LOG. No key is longer. */
 const DENIED_BYTES_MAX = 2048;
-/** More bytes of messages go to the socket at once, so that the work queue measures the time to copy them. */
+/**
+ * The size of a client's buffered output at which the server writes a pushed message, such as a published one, to the socket
+ * immediately. Smaller output is written later. Large output takes long to copy. If it is written immediately, that time counts
+ * towards the time limit of the queue that delivers the messages.
+ */
 const PUSHED_BYTES_MAX = 64 * 1024;
 
-/** After the server has closed its side, the client has this long to close the other. */
+/**
+ * How long a client has to close its side of the connection after the server has closed its own side. After that, the server
+ * destroys the socket.
+ */
 const LINGER_MS = 1000;
 
 const PONG = "+PONG\r\n";
 
-/** CLIENT REPLY: which commands are answered. */
+/** The state of CLIENT REPLY, which decides whether a command is answered. */
 class ReplyMode {
   #suppressed: "none" | "next" | "all" = "none";
 
-  /** Call this once per command. */
+  /** Returns whether the next command gets a reply. Call it exactly once per command, because it consumes a pending SKIP. */
   isAnswered(): boolean {
     if (this.#suppressed === "none") return true;
     if (this.#suppressed === "next") this.#suppressed = "none";
@@ -110,7 +127,10 @@ class ReplyMode {
     this.#suppressed = "none";
   }
 
-  /** Applies to the commands that follow. Returns false for an unknown mode. */
+  /**
+   * Applies a mode of CLIENT REPLY to the commands that follow: `on` sends their replies, `off` suppresses all of them, and
+   * `skip` suppresses the next one. Returns false for an unknown mode.
+   */
   set(mode: string): boolean {
     if (mode === "off") this.#suppressed = "all";
     else if (mode === "on") this.reset();
@@ -138,7 +158,7 @@ export class RedisClient implements ClientView {
   readonly #host: ClientHost;
   readonly #audit: Audit;
   readonly #parser: RequestParser;
-  /** The user of a valid client certificate. */
+  /** The user that the client's TLS certificate names, if the certificate is valid. */
   readonly #certified: string | undefined;
   /** Replies that were not written to the socket yet. */
   #out = "";
@@ -146,31 +166,49 @@ export class RedisClient implements ClientView {
   #openWrites = 0;
   /** When the socket last finished a write. */
   #writtenAt: number;
-  /** Received requests wait, and the socket is paused, until `#hasCapacity`. */
+  /**
+   * Whether the server has stopped reading from the socket, for example for backpressure. Requests that have already arrived then
+   * wait until `#hasCapacity` returns true.
+   */
   #isPaused = false;
-  /** The client has sent CLIENT CACHING, and only other CLIENT commands since then. */
+  /** Whether the client has sent CLIENT CACHING, and only other CLIENT commands since then. */
   #hasSentCaching = false;
-  /** A command such as AUTH is running; later requests are not even parsed before it is answered. */
+  /** Whether a command such as AUTH is running. Later requests are not even parsed before that command is answered. */
   #isBlocked = false;
-  /** No more requests run. The connection closes when all replies are written. */
+  /** Whether the connection is closing. No more requests run, and the connection closes when all replies are written. */
   #isEnding = false;
-  /** The client has closed its side, but may still read. */
+  /** Whether the client has closed its side of the connection. It may still read. */
   #isHalfClosed = false;
-  /** `awaited`: the server closes, and reads the first request before it does. */
+  /**
+   * Whether any bytes have arrived from the client yet (`received`) or not (`missing`). `awaited` means that none have arrived
+   * and the server is shutting down, but will still answer the client's first request before it closes the connection.
+   */
   #firstInput: "missing" | "awaited" | "received" = "missing";
   #isFinished = false;
   #isMute = false;
   readonly #replyMode = new ReplyMode();
-  /** A request that waits for the end of CLIENT PAUSE, or until earlier messages are delivered. */
+  /**
+   * A parsed request that must not run yet. It waits for the end of CLIENT PAUSE, or, if it publishes or changes subscriptions,
+   * until the backlog of pushed messages is delivered.
+   */
   #postponed: Words | undefined;
-  /** By the users that the client has signed in as: the function that stops observing the user. */
+  /**
+   * For each user that the client has signed in as, the function that removes the listener for the revocation of that user's
+   * access.
+   */
   readonly #observedUsers = new ByteMap<() => void>();
-  /** The tenant at the last command of the server. */
+  /**
+   * The database number of the client's tenant, or 0 for none. It is updated at each command that the server answers itself, such
+   * as AUTH, to detect that the tenant has changed.
+   */
   #tenant = 0;
   #turnCommands = 0;
   #accountedBytes = 0;
 
-  /** `carrier` is `socket` itself, unless the client uses a tunnel. */
+  /**
+   * Starts to serve a client on `socket`. `carrier` is the underlying network socket, which is `socket` itself unless the client
+   * uses a tunnel.
+   */
   constructor(id: number, socket: Duplex, carrier: Socket, host: ClientHost) {
     this.id = id;
     this.#socket = socket;
@@ -250,12 +288,12 @@ export class RedisClient implements ClientView {
     this.#releaseMemory();
   }
 
-  /** Called when the replica can take commands again. */
+  /** Continues a paused client. Called when the replica can take commands again. */
   resume(): void {
     if (this.#isPaused) this.#scheduleFlush();
   }
 
-  /** Called every second. */
+  /** Disconnects the client if it has stalled or has been idle for too long. Called every second. */
   checkTimeouts(now: number): void {
     const { idleMs, stallMs } = this.#host.limits;
     if (this.#openWrites > 0 && now - this.#writtenAt > stallMs) this.#disconnect("reads-nothing");
@@ -264,13 +302,16 @@ export class RedisClient implements ClientView {
     else if (idleMs > 0 && now - this.activeAt > idleMs && !this.#isWaiting) this.#disconnect("idle");
   }
 
-  /** As in Redis, a client that waits for a reply or for messages is not idle. */
+  /** Whether the client waits for a reply or for messages. As in Redis, such a client is not idle. */
   get #isWaiting(): boolean {
     const { monitors, subscriptions } = this.#host;
     return this.connection.pendingCount > 0 || subscriptions.has(this) || monitors.has(this);
   }
 
-  /** Reads no more requests, and closes the connection when all received ones are answered. A new connection may send its first one. */
+  /**
+   * Begins a graceful shutdown of the connection: stops reading requests, and closes the connection when all received requests
+   * are answered. If the client has not sent anything yet, the server still waits for its first request and answers it.
+   */
   drain(): void {
     if (this.#firstInput !== "received") {
       this.#firstInput = "awaited";
@@ -293,7 +334,10 @@ export class RedisClient implements ClientView {
     this.#accountMemory();
   }
 
-  /** Before each command, because the replica may learn of the user after the handshake, and RESET signs out. */
+  /**
+   * Signs the client in as the user of its certificate, unless it is signed in already. Called before each command, because the
+   * replica may learn of the user only after the handshake, and RESET signs out.
+   */
   #signInByCertificate(user: string): void {
     if (this.connection.user !== undefined || !this.#host.access.acceptsCertificate(user)) return;
     this.connection.user = user;
@@ -383,7 +427,11 @@ export class RedisClient implements ClientView {
     else this.connection.run(words, answer, undefined, command);
   }
 
-  /** An earlier CLIENT CACHING or MULTI may still wait in the pipeline. So tracking decides only when the command starts. */
+  /**
+   * Runs a command of a client that has enabled CLIENT TRACKING. Whether the command's keys are tracked depends on earlier CLIENT
+   * CACHING or MULTI commands, which may still be waiting in the connection's pipeline. So that decision is made only when this
+   * command starts.
+   */
   #runTracked(words: Words, answer: Answer, command: TableEntry, followsCaching: boolean): void {
     let tracked: Answered | undefined;
     const onStart = (): void => {
@@ -414,14 +462,20 @@ export class RedisClient implements ClientView {
     if (denial !== undefined) this.#host.recordDenial(this, { ...denial, user });
   }
 
-  /** In RESP2, a client could not tell a reply from a message. */
+  /**
+   * Whether the client is in the subscribed mode of RESP2. Most commands are then refused, because the client could not
+   * distinguish a reply from a message.
+   */
   get #isSubscribed(): boolean {
     const { subscriptions } = this.#host;
     if (this.protocol === 3 || subscriptions.isEmpty) return false;
     return subscriptions.countOf(this, "channel") + subscriptions.countOf(this, "shard") > 0;
   }
 
-  /** Fills in the number of subscribers, which is not part of the replicated state. */
+  /**
+   * Runs PUBLISH or SPUBLISH, and replaces the reply by the number of subscribers. The state machine cannot return that number,
+   * because subscriptions are not part of the replicated state.
+   */
   #publish(words: Words, answer: Answer, command: TableEntry): void {
     const { subscriptions } = this.#host;
     const finish = (reply: Reply): Reply => {
@@ -506,7 +560,10 @@ export class RedisClient implements ClientView {
     );
   }
 
-  /** Subscriptions and tracking outlast AUTH only within a tenant. */
+  /**
+   * Cancels the client's subscriptions, CLIENT TRACKING and MONITOR if the client now belongs to a different tenant than before.
+   * They stay in effect after AUTH only if the new user has the same tenant.
+   */
   #leaveOtherTenant(): void {
     const { tenant } = this.connection;
     if (tenant === this.#tenant) return;
@@ -517,13 +574,17 @@ export class RedisClient implements ClientView {
     this.#tenant = tenant;
   }
 
-  /** Whether the client gets data without a command for each. */
+  /** Whether the client receives pushed data: messages, MONITOR lines or invalidations. */
   get #isReceiving(): boolean {
     const { monitors, subscriptions, tracking } = this.#host;
     return subscriptions.has(this) || monitors.has(this) || tracking.concerns(this);
   }
 
-  /** Disconnects a receiving client when its user loses access. A subscription outlasts AUTH, so its earlier user counts too. */
+  /**
+   * Registers a listener that is called when the access of the client's current user is revoked. If the client then receives
+   * pushed data, such as the messages of a subscription, the listener disconnects it. A subscription stays in effect when AUTH
+   * changes the user, so a client that has one also keeps the listeners for its earlier users.
+   */
   #observeUser(): void {
     const user = this.connection.user ?? "";
     if (this.#observedUsers.has(user) || this.connection.isClosed) return;
@@ -541,13 +602,16 @@ export class RedisClient implements ClientView {
     this.#observedUsers.clear();
   }
 
-  /** Runs the machine command that stands for a server command. Returns false if there is none. */
+  /**
+   * If a command that the server normally answers has an equivalent in the state machine for these arguments, such as USER.RULES
+   * for ACL SETUSER, runs that equivalent and returns true. Otherwise returns false.
+   */
   #runTranslated(route: Route, command: ServerCommand, args: readonly ByteString[], words: Words): boolean {
     try {
       const translated = command.translate?.(args, this.#host);
       if (translated === undefined) return false;
       const { connection } = this;
-      // As in Redis, the client that gives the user `default` a password can go on.
+      // As in Redis, the client that gives the user `default` a password stays signed in.
       const finish = (reply: Reply): Reply => {
         const isDefault = translated[0] === "USER.RULES" && translated[1] === DEFAULT_USER;
         if (isDefault && reply.kind !== "error") connection.user ??= DEFAULT_USER;
@@ -630,7 +694,10 @@ export class RedisClient implements ClientView {
     else this.#accountMemory();
   };
 
-  /** Closes the server's side, and discards further input. Unread input would reset the connection and lose replies. */
+  /**
+   * Closes the server's side of the connection, and from then on reads and discards the client's input. If input stayed unread,
+   * the operating system would reset the connection, and the client could lose its last replies.
+   */
   #finish(): void {
     if (this.#isFinished) return;
     this.#isFinished = true;
@@ -664,7 +731,7 @@ export class RedisClient implements ClientView {
     this.end();
   }
 
-  /** Closes the connection at once, without the remaining replies. */
+  /** Closes the connection immediately, without the remaining replies. */
   #disconnect(reason: string): void {
     this.#out = "";
     this.#host.logRefusal(reason, this);
@@ -695,7 +762,10 @@ export class RedisClient implements ClientView {
   }
 }
 
-/** Publishers wait for a server that is behind. Subscriptions must not change before earlier messages are delivered. */
+/**
+ * Whether a command publishes or changes subscriptions. Such a command waits while message delivery is behind: publishers are
+ * slowed down, and subscriptions must not change before earlier messages are delivered.
+ */
 const concernsMessages = (route: Route | undefined): boolean => /(publish|subscribe)$/.test(route?.name ?? "");
 
 const subscribedError = (route: Route | undefined): Reply =>
@@ -703,7 +773,10 @@ const subscribedError = (route: Route | undefined): Reply =>
     `ERR Can't execute '${route?.name ?? "unknown"}': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context`,
   );
 
-/** Web pages can make browsers send HTTP to a local port. The lines of such a request would run as commands. */
+/**
+ * Whether the first word of a request shows that it is HTTP. Web pages can make browsers send HTTP to a local port, and the lines
+ * of such a request would run as commands.
+ */
 function isHttp(word: Uint8Array): boolean {
   const name = word.length <= 5 ? byteString(word).toLowerCase() : "";
   return name === "post" || name === "host:";

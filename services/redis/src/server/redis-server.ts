@@ -47,13 +47,16 @@ import { Subscriptions } from "./subscriptions.ts";
 import { Tracking } from "./tracking.ts";
 
 export interface RedisSettings {
-  /** The address that Sentinel clients get for this replica. */
+  /** The address of this replica that it reports to clients which look for a master with Redis's Sentinel protocol. */
   readonly advertise?: Address | undefined;
   readonly maxclients?: number | undefined;
-  /** In seconds. */
+  /** The idle timeout of clients, in seconds. */
   readonly timeout?: number | undefined;
   readonly limits?: Partial<RedisLimits> | undefined;
-  /** A write without an outcome after this time is answered as indeterminate. */
+  /**
+   * How long the server waits for the outcome of a write. After that, it tells the client that the write may or may not have been
+   * applied.
+   */
   readonly deadlineMs?: number | undefined;
 }
 
@@ -64,10 +67,13 @@ const TOO_MANY = "-ERR max number of clients reached\r\n";
 const SWEEP_MS = 1000;
 const BACKLOG = 511;
 const KEEP_ALIVE_MS = 300_000;
-/** Connections beyond `clientsMax`: to refuse with an error, or still in the TLS handshake. */
+/**
+ * The number of TCP connections that the listener accepts beyond the client limit `clientsMax`. They are for clients that must
+ * still be told that the limit is reached, and for clients that are in the TLS handshake.
+ */
 const EXTRA_CONNECTIONS = 256;
 
-/** Resolves when the server listens. Rejects with a `ServerError` if it cannot. */
+/** Starts the Redis server. Resolves when the server listens, and rejects with a `ServerError` if it cannot listen. */
 export async function startRedisServer(options: RedisServerOptions): Promise<ClientServer> {
   const requestBytesMax = options.replica.machineConfig.commandBytesMax;
   const { maxclients: clientsMax = DEFAULT_REDIS_LIMITS.clientsMax, timeout = 0 } = options;
@@ -116,7 +122,7 @@ class RedisServer implements ClientServer, ClientControls {
   readonly #tls: TlsOptions;
   readonly #clients: Clients;
   readonly #limits: RedisLimits;
-  /** All connections, also those in their TLS handshake. */
+  /** All connections, including those that are still in their TLS handshake. */
   readonly #sockets = new Set<Socket>();
   #acceptedCount = 0;
   #closed: Promise<void> | undefined;
@@ -170,7 +176,10 @@ class RedisServer implements ClientServer, ClientControls {
     return this.#closed;
   }
 
-  /** Returns the timer that ends the remaining connections. */
+  /**
+   * Lets all current clients finish their received commands and close. Returns the timer that kills the remaining connections
+   * after `drainMs`.
+   */
   dismiss(): NodeJS.Timeout {
     // Commands that wait for the replica to become ready run now, and are refused.
     this.#clients.opening.end();
@@ -182,12 +191,16 @@ class RedisServer implements ClientServer, ClientControls {
     }, this.#limits.drainMs).unref();
   }
 
-  /** The kernel resets the connections that the server has not accepted. Node.js may accept only one in each turn of the event loop. */
+  /**
+   * Accepts the connections that wait in the listen backlog, because the operating system would reset them when the listener
+   * closes. Node.js may accept only one connection per iteration of the event loop, so this waits until an iteration accepts
+   * none, or until as many as the backlog holds have been accepted.
+   */
   async #acceptBacklog(): Promise<void> {
     const last = this.#acceptedCount + BACKLOG;
     for (let before = -1; before < this.#acceptedCount && this.#acceptedCount < last; ) {
       before = this.#acceptedCount;
-      // The first one may resolve in the present turn.
+      // Wait twice, because the first wait may end in the current iteration of the event loop.
       await setImmediate();
       await setImmediate();
     }
@@ -210,7 +223,10 @@ class RedisServer implements ClientServer, ClientControls {
 
 const TENANT_PARAMETERS_MAX = 1024;
 
-/** The connected clients, and what they share. */
+/**
+ * The connected clients of the Redis server, and the objects that all of them use, such as the replica, the limits and the
+ * statistics.
+ */
 class Clients implements ClientHost {
   readonly replica: RunningReplica;
   readonly access: Access;
@@ -218,9 +234,9 @@ class Clients implements ClientHost {
   readonly deadlineMs: number | undefined;
   readonly limits: RedisLimits;
   readonly statistics = newStatistics();
-  /** Those that may still send commands. */
+  /** The clients that may still send commands, by ID. */
   readonly clients = new Map<number, RedisClient>();
-  /** All whose connection is open. */
+  /** All clients whose connection is still open. */
   readonly open = new Set<RedisClient>();
   #router: ClientHost["router"];
   readonly serverCommands = SERVER_COMMANDS;
@@ -291,7 +307,10 @@ class Clients implements ClientHost {
     );
   }
 
-  /** A higher feature level has other commands. */
+  /**
+   * The table that maps command names to their implementations. It is rebuilt when the replica's set of commands changes, as it
+   * does when the feature level is raised.
+   */
   get router(): ClientHost["router"] {
     const { commands } = this.replica;
     if (this.#router.commands !== commands) this.#router = createRouter(commands, this.#router);
@@ -368,7 +387,7 @@ class Clients implements ClientHost {
     this.#reportCalls();
   }
 
-  /** Returns undefined if there are too many clients. */
+  /** Registers a new client connection. If there are too many clients, refuses the connection and returns undefined. */
   accept(socket: Duplex, carrier: Socket): RedisClient | undefined {
     this.statistics.connectionsReceived++;
     if (this.open.size >= this.limits.clientsMax) {
@@ -411,7 +430,10 @@ class Clients implements ClientHost {
     this.logger.info({ server: SERVICE, client: id, address, reason }, "disconnected a client");
   }
 
-  /** These clients may have missed messages. They learn it from the end of their connection. */
+  /**
+   * Disconnects a tenant's clients that receive pushed messages, after undelivered messages of that tenant were dropped. Closing
+   * the connection is the only way to tell these clients that they may have missed messages.
+   */
   #disconnectSubscribers(tenant: number): void {
     for (const client of this.clients.values()) {
       if (client.connection.tenant !== tenant) continue;
@@ -474,7 +496,7 @@ class Clients implements ClientHost {
     for (const { name, statistics } of this.router.routes.values()) {
       const calls = statistics.calls + statistics.rejected;
       const reported = this.#reportedCalls.get(name) ?? 0;
-      // CONFIG RESETSTAT begins again.
+      // CONFIG RESETSTAT restarts the counts from 0.
       const more = calls < reported ? calls : calls - reported;
       if (more > 0) this.#calls.inc({ cmd: name }, more);
       this.#reportedCalls.set(name, calls);

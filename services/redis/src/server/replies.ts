@@ -12,7 +12,7 @@ export const integer = (value: number): Reply => ({ kind: "integer", value });
 export const array = (items: readonly Reply[]): Reply => ({ kind: "array", items });
 export const set = (items: readonly Reply[]): Reply => ({ kind: "set", items });
 export const error = (text: ByteString): Reply => ({ kind: "error", text });
-/** Any text. The other helpers take byte strings. */
+/** Builds a verbatim reply from any Unicode text. The other helpers take byte strings. */
 export const text = (value: string): Reply => ({ kind: "verbatim", format: "txt", text: utf8(value) });
 
 export function map(entries: Readonly<Record<string, Reply>>): Reply {
@@ -22,12 +22,15 @@ export function map(entries: Readonly<Record<string, Reply>>): Reply {
 export const SYNTAX_ERROR: Reply = error("ERR syntax error");
 export const NOT_AN_INTEGER: Reply = error("ERR value is not an integer or out of range");
 
-/** The command was not applied, and may succeed a moment later. */
+/** The pattern of errors that mean that a command was not applied and may succeed a moment later. */
 const PASSING = /^(NOQUORUM|OVERLOADED|REJECTED) /;
 
 /**
- * Clients such as go-redis repeat a command only after an error word that Redis has. A script can return any text after it has written,
- * so the id decides for errors of the machine.
+ * Adds the prefix TRYAGAIN to a temporary error, and returns any other reply unchanged. The prefix is needed because clients such
+ * as go-redis retry a command only after an error code that Redis itself uses.
+ *
+ * An error of the state machine counts as temporary by its ID, and not by its text. Otherwise a script that has already written
+ * could return the text of a temporary error, and the client would run it again.
  */
 export const markedForRetry = (reply: Reply): Reply =>
   reply.kind === "error" && PASSING.test(reply.id ?? reply.text) ? error(`TRYAGAIN ${reply.text}`) : reply;
@@ -38,7 +41,7 @@ export const unknownSubcommand = (command: string, subcommand: ByteString): Repl
 export const wrongArity = (name: string): Reply =>
   error(`ERR wrong number of arguments for '${name.toLowerCase()}' command`);
 
-/** The reply, or that of the `CommandError` that `run` throws. */
+/** Returns the reply of `run`, or the error reply of a `CommandError` that `run` throws. */
 export function attempt<R extends Reply | Promise<Reply>>(run: () => R): R | Reply {
   try {
     return run();
@@ -48,14 +51,14 @@ export function attempt<R extends Reply | Promise<Reply>>(run: () => R): R | Rep
   }
 }
 
-/** A whole number from 0, in the notation that Redis accepts. */
+/** Parses a non-negative integer in the notation that Redis accepts. Returns undefined for any other word. */
 export function wholeNumber(word: ByteString | undefined): number | undefined {
   if (word === undefined || !/^(0|[1-9]\d{0,15})$/.test(word)) return undefined;
   const value = Number(word);
   return Number.isSafeInteger(value) ? value : undefined;
 }
 
-/** The reply of a HELP subcommand: texts by usage. */
+/** Builds the reply of a HELP subcommand. `lines` maps each usage to its description. */
 export function help(command: string, lines: Readonly<Record<string, string>>): Reply {
   const head = `${command} <subcommand> [<arg> [value] [opt] ...]. Subcommands are:`;
   const listed = Object.entries({ ...lines, HELP: "Print this help." }).flatMap(([usage, description]) => [

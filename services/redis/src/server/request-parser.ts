@@ -7,11 +7,11 @@
 import { WORDS_MAX } from "@quorate/core";
 
 export interface RequestLimits {
-  /** Words of one request. */
+  /** The maximum number of words in one request. */
   readonly wordsMax: number;
-  /** Bytes of the words of one request. */
+  /** The maximum total size of the words of one request. */
   readonly requestBytesMax: number;
-  /** Bytes of a line that is not an array. */
+  /** The maximum size of an inline request: a line that is not a RESP array. */
   readonly inlineBytesMax: number;
 }
 
@@ -21,15 +21,21 @@ export const DEFAULT_REQUEST_LIMITS: RequestLimits = {
   inlineBytesMax: 64 * 1024,
 };
 
-/** Redis's limits for clients that have not signed in. */
+/**
+ * The maximum number of words in a request of a client that has not signed in. This limit and `UNTRUSTED_BULK_BYTES_MAX` are
+ * those of Redis.
+ */
 const UNTRUSTED_WORDS_MAX = 10;
 const UNTRUSTED_BULK_BYTES_MAX = 16_384;
 
-/** Memory of a word besides its bytes. */
+/** The estimated memory overhead, in bytes, of each parsed word of an incomplete request. */
 const WORD_BYTES = 64;
-/** A longer word that arrives in pieces gets its own buffer. Otherwise every piece would copy all bytes before it. */
+/**
+ * The length above which a bulk string that arrives in several pieces is collected in a buffer of its own. Otherwise the parser
+ * would copy all earlier bytes of the string again for every piece.
+ */
 const OWN_BUFFER_BYTES = 16_384;
-/** Digits of a length. Redis reads 64-bit numbers. */
+/** The maximum number of digits in a length. Redis reads lengths as 64-bit numbers. */
 const DIGITS_MAX = 18;
 
 const CR = 0x0d;
@@ -40,29 +46,39 @@ const MINUS = 0x2d;
 
 const NO_BYTES: Uint8Array = new Uint8Array();
 
-/** Results of `#length` besides lengths. Redis treats all negative lengths alike. */
+/**
+ * The value that the parser of a RESP length returns for any negative length, because Redis treats them all alike. It returns
+ * `INCOMPLETE` if the line has not arrived completely, and `INVALID` if the line is malformed.
+ */
 const NEGATIVE = -1;
 const INCOMPLETE = -2;
 const INVALID = -3;
 
 export class RequestParser {
-  /** Whether the client may send large requests: it has signed in, or need not. */
+  /** Whether the client may send large requests. That is the case if it has signed in, or if the server does not require that. */
   isTrusted = true;
-  /** The protocol error, in the words of Redis. */
+  /** The text of the protocol error that has stopped the parser, worded as in Redis. Undefined while the input is valid. */
   error: string | undefined;
   readonly #limits: RequestLimits;
   #bytes: Uint8Array = NO_BYTES;
   #at = 0;
-  /** Missing words of the current request; 0 between requests. */
+  /** The number of words that the current request still lacks; 0 between requests. */
   #left = 0;
   #words: Uint8Array[] = [];
   #requestBytes = 0;
-  /** Length of the next word; negative if unknown. */
+  /** The announced length of the next word; negative if it is not known yet. */
   #bulk = -1;
-  /** The received part of a long word and its line end. */
+  /**
+   * The buffer that collects a long bulk string, including its CRLF, while the string arrives in pieces. Undefined at other
+   * times.
+   */
   #long: Uint8Array | undefined;
   #longFilled = 0;
-  /** The client has sent a line or an empty array. No limit counts their unused bytes, which views would keep in memory. */
+  /**
+   * Whether the parser returns copies of the words, instead of views of the received buffers. It is set once the client has sent
+   * an inline request or an empty array. Such input can contain many bytes that belong to no word. No memory limit counts those
+   * bytes, but a view would keep them in memory with the rest of its buffer.
+   */
   #copiesWords = false;
 
   constructor(limits: RequestLimits) {
@@ -76,7 +92,7 @@ export class RequestParser {
     return begun + this.#bytes.length - this.#at + (this.#long?.length ?? 0);
   }
 
-  /** Adds received bytes. They must not change afterwards. */
+  /** Adds received bytes to the parser's input. The caller must not change the bytes afterwards. */
   push(piece: Uint8Array): void {
     if (this.error !== undefined) return;
     const rest = this.#long === undefined ? piece : piece.subarray(this.#fill(piece));
@@ -85,7 +101,7 @@ export class RequestParser {
     this.#at = 0;
   }
 
-  /** The next complete request, which is never empty. */
+  /** Returns the words of the next complete request, or undefined if there is none. A returned request is never empty. */
   next(): Uint8Array[] | undefined {
     while (this.error === undefined) {
       if (this.#left === 0 && !this.#begin()) return undefined;
@@ -105,7 +121,7 @@ export class RequestParser {
     return undefined;
   }
 
-  /** Parses the head of an array, or a whole line. Returns whether there was one. */
+  /** Parses the header of an array, or a whole inline request. Returns whether it found a complete and valid one. */
   #begin(): boolean {
     if (this.#at >= this.#bytes.length) return false;
     this.#requestBytes = 0;
@@ -157,7 +173,10 @@ export class RequestParser {
     return true;
   }
 
-  /** Parses the length after the current byte. Advances only if the line is complete. */
+  /**
+   * Parses the decimal length that follows the `*` or `$` at the current position. Returns the length, or `NEGATIVE`,
+   * `INCOMPLETE` or `INVALID`. It advances the position only if the line is complete and valid.
+   */
   #length(): number {
     const bytes = this.#bytes;
     let at = this.#at + 1;
@@ -199,7 +218,10 @@ export class RequestParser {
     this.#at = 0;
   }
 
-  /** Adds bytes to the long word, and returns how many. The buffer grows with the received bytes, not with the announced length. */
+  /**
+   * Appends received bytes to the buffer of the long bulk string that is arriving, and returns how many bytes of `piece` it has
+   * taken. The buffer grows with the received bytes, not with the length that the client has announced.
+   */
   #fill(piece: Uint8Array): number {
     const end = this.#bulk + 2;
     const taken = Math.min(end - this.#longFilled, piece.length);
@@ -230,7 +252,10 @@ export class RequestParser {
   }
 }
 
-/** Unlike `Buffer.concat`, this uses no pool, which a short word would keep in memory. */
+/**
+ * Concatenates byte arrays into a new buffer. Unlike `Buffer.concat`, it does not allocate from Node.js's shared buffer pool,
+ * because a view of one short word would keep a whole pool buffer in memory.
+ */
 function concatenated(parts: readonly Uint8Array[]): Uint8Array {
   const whole = Buffer.allocUnsafeSlow(parts.reduce((sum, { length }) => sum + length, 0));
   let at = 0;
@@ -257,8 +282,8 @@ const BACKSLASH = 0x5c;
 const LETTER_X = 0x78;
 
 /**
- * The words of a typed line, in the notation of Redis: separated by blanks, optionally quoted, with escapes in double quotes.
- * Undefined if the quotes do not match. As in Redis, a zero byte ends the line.
+ * Splits an inline request into words, in the notation of Redis: separated by blanks, optionally quoted, with escapes in double
+ * quotes. Returns undefined if the quotes do not match. As in Redis, a zero byte ends the line.
  */
 function splitLine(line: Uint8Array): Uint8Array[] | undefined {
   const zero = line.indexOf(0);
@@ -280,7 +305,7 @@ function splitLine(line: Uint8Array): Uint8Array[] | undefined {
   }
 }
 
-/** A word that contains quotes. A closing quote must end the word. */
+/** Reads a word of an inline request that contains quotes. Returns undefined unless a closing quote ends the word. */
 function readQuoted(text: Uint8Array, start: number): { readonly word: Uint8Array; readonly end: number } | undefined {
   const word: number[] = [];
   let quote = 0;

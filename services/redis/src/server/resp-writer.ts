@@ -3,7 +3,7 @@
 import { unreachable } from "@quorate/core";
 import { type ByteString, formatDouble, type Reply } from "@quorate/machine";
 
-/** RESP2 is used until the client sends HELLO 3. */
+/** The RESP version of a connection. RESP2 is used until the client sends HELLO 3. */
 export type Protocol = 2 | 3;
 
 export function writeReply(reply: Reply, protocol: Protocol): ByteString {
@@ -55,14 +55,20 @@ export function writeReply(reply: Reply, protocol: Protocol): ByteString {
   }
 }
 
-/** A message that answers no command. RESP2 has no form for it: clients know it by its first word. */
+/**
+ * Encodes a push message, which answers no command. RESP2 has no type for push messages, so clients recognize them by their first
+ * word.
+ */
 export function writePush(words: readonly Reply[], protocol: Protocol): ByteString {
   return items(protocol === 3 ? ">" : "*", words, protocol);
 }
 
 const bulk = (value: ByteString): ByteString => `$${value.length}\r\n${value}\r\n`;
 
-/** An error is one line. Quoted input with line ends could otherwise look like another reply. */
+/**
+ * Replaces the line breaks in an error text by spaces. An error may quote the client's input, and the text after a line break in
+ * that input would look like another reply.
+ */
 const oneLine = (text: ByteString): ByteString => (/[\r\n]/.test(text) ? text.replace(/[\r\n]/g, " ") : text);
 
 function items(type: string, replies: readonly Reply[], protocol: Protocol): ByteString {

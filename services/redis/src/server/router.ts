@@ -33,24 +33,27 @@ export const SERVER_COMMANDS: ReadonlyMap<string, ServerCommand> = new Map(
 );
 
 export interface Route {
-  /** In lower case. */
+  /** The name of the command, in lower case. */
   readonly name: string;
-  /** What runs the command: one of the two. */
+  /** The definition of the command if the server runs it. Exactly one of `serverCommand` and `machineCommand` is set. */
   readonly serverCommand: ServerCommand | undefined;
   readonly machineCommand: TableEntry | undefined;
-  /** The command for which the user needs a permission with these arguments. */
+  /** Returns the command definition against which the user's permissions are checked for these arguments. */
   permissionFor(args: readonly ByteString[]): TableEntry;
   readonly statistics: CallStatistics;
 }
 
 export interface Router {
   readonly commands: CommandTable;
-  /** By name in lower case. */
+  /** The implementation and call statistics of each command, keyed by the command's name in lower case. */
   readonly routes: ReadonlyMap<string, Route>;
   find(word: Uint8Array | undefined): Route | undefined;
 }
 
-/** The statistics of `before` continue. */
+/**
+ * Creates the table that finds a command by its name, for the state machine's commands and the server's own commands. Call
+ * statistics carry over from the previous table, `before`.
+ */
 export function createRouter(commands: CommandTable, before?: Router): Router {
   const routes = new Map<string, Route>();
   for (const each of UNSUPPORTED_COMMANDS) routes.set(each.name.toLowerCase(), routeOf(each));

@@ -5,7 +5,11 @@ import type { Route } from "./router.ts";
 
 /** Commands whose arguments may be secrets. */
 const SECRET: ReadonlySet<string> = new Set(["acl", "auth", "hello", "user.rules", "user.set"]);
-/** In a command that contains others, secrets can follow these words. Its syntax may be wrong, so it is not parsed. */
+/**
+ * Matches the words after which a secret can follow in a command that contains other commands, such as a transaction. Everything
+ * after the first match is hidden. Such a command is searched for these words instead of being parsed, because its syntax may be
+ * wrong.
+ */
 const BEFORE_SECRET = /^(?:auth|requirepass|setuser|user\.rules|user\.set)$/i;
 const REDACTED = bytesOf("(redacted)");
 

@@ -13,19 +13,32 @@ import type { ClientView, ServerView } from "./server-command.ts";
 export const DEFAULT_MASTER_NAME = "quorate";
 const NAME_BYTES_MAX = 1024;
 const CHANNEL = "+switch-master";
-/** A replica does not know which address the client used before. */
+/**
+ * The placeholder for the old master's address in a `+switch-master` message. A replica does not know which address the client
+ * used before.
+ */
 const OLD_ADDRESS = "0.0.0.0 0";
 
-/** Shorter interruptions, such as the restart of another replica, end no connections. */
+/**
+ * The number of consecutive checks, one per second, that may find the replica unavailable before a replica that acts as the
+ * Sentinel master disconnects its clients. The delay keeps connections open during short interruptions, such as the restart of
+ * another replica.
+ */
 const UNAVAILABLE_CHECKS_MAX = 3;
 
 export class SentinelEvents {
   readonly #server: ServerView;
   readonly #disconnect: (client: ClientView) => void;
-  /** Copies, because a string can keep its whole request in memory. */
+  /**
+   * The Sentinel master name that each client has asked for. Each name is copied into a buffer, because a string that was sliced
+   * from a request can keep the whole request in memory.
+   */
   readonly #names = new WeakMap<ClientView, Buffer>();
   #isDue = false;
-  /** This replica has named itself as the master since it last disconnected its clients. */
+  /**
+   * Whether this replica has told a Sentinel client that it is the master, since it last disconnected its clients for being
+   * unavailable.
+   */
   #isMaster = false;
   #unavailableChecks = 0;
 
@@ -34,12 +47,15 @@ export class SentinelEvents {
     this.#disconnect = disconnect;
   }
 
-  /** A client ignores messages about other names than the one that it asked for. */
+  /** Remembers the master name that a client has asked for, because the client ignores messages about other names. */
   setName(client: ClientView, name: ByteString): void {
     this.#names.set(client, Buffer.from(name.slice(0, NAME_BYTES_MAX), "latin1"));
   }
 
-  /** The address of the client's master; undefined if this replica cannot serve. */
+  /**
+   * Returns the address of the replica that a Sentinel client should use as its master. Returns undefined if this replica is not
+   * ready to serve clients.
+   */
   async masterFor(client: ClientView, name: ByteString): Promise<Address | undefined> {
     const master = await this.#server.sentinels.masterFor(client, name);
     if (master?.isOwn === true) this.#isMaster = true;
@@ -50,12 +66,15 @@ export class SentinelEvents {
     this.#isDue = this.#subscribers().length > 0;
   }
 
-  /** Call it every second. */
+  /**
+   * Checks whether this replica can still serve as the master, and sends a pending `+switch-master` message. Call it every
+   * second.
+   */
   check(): void {
     if (this.#isMaster) this.#checkAvailability();
     if (!this.#isDue) return;
     this.#isDue = false;
-    // An isolated replica reports a quorum until its other links end too. A read proves the quorum.
+    // An isolated replica reports a quorum until its other links close too. A successful read proves the quorum.
     this.#server.replica.read([bytesOf("DBSIZE")], ({ kind }) => {
       if (kind === "reply") for (const client of this.#subscribers()) this.#announce(client);
       else this.linkLost();

@@ -13,10 +13,17 @@ import { z } from "zod";
 import { SERVICE } from "./name.ts";
 import type { ClientView } from "./server-command.ts";
 
-/** A replica stays the master of a host until no sentinel was asked for so long. */
+/**
+ * How long a replica remembers which replica was named as the master to the Redis Sentinel clients on one host. Any replica can
+ * be the master, but the clients of a host must keep getting the same answer. The time is counted from the last time that a
+ * client on that host asked any replica for the master.
+ */
 const KEPT_MS = 60_000;
 const HOSTS_MAX = 10_000;
-/** Above this number of open requests, a replica answers without the others. */
+/**
+ * The maximum number of client hosts for which this replica at the same time asks the other replicas whether one of them already
+ * acts as the Sentinel master for that host. For further hosts, the replica chooses the master without asking.
+ */
 const REQUESTS_MAX = 256;
 const NAME_BYTES_MAX = 128;
 
@@ -27,7 +34,10 @@ const answerSchema = z.object({ name: z.string(), address: addressSchema, asMast
 interface Answer {
   readonly name: string;
   readonly address: Address;
-  /** Set if the replica is the master of the host in the request. */
+  /**
+   * The address under which the answering replica acts as the Sentinel master for the clients on the requested host. Undefined if
+   * it is not their master.
+   */
   readonly asMaster?: Address | undefined;
 }
 
@@ -38,12 +48,16 @@ export interface Sentinel extends Answer {
 export class Sentinels {
   readonly #replica: RunningReplica;
   readonly #advertised: Address | undefined;
-  /** The hosts whose master this replica is, with the name that they asked for. The one that asked longest ago is first. */
+  /**
+   * The clients for which this replica acts as the Sentinel master, grouped by host. Each key consists of the clients' host and
+   * the master name that they have asked for. The value has the address that this replica has reported to them, and the time of
+   * their last request. The entries are in the order of that time, oldest first.
+   */
   readonly #hosts = new Map<string, { readonly address: Address; readonly askedAt: number }>();
   readonly #requests = new Map<string, Promise<readonly Sentinel[]>>();
-  /** Whether the certificate of the server has a host. Without TLS, clients accept each host. */
+  /** Tests whether the server's certificate covers a host name. Without TLS, every host passes, because clients accept any host. */
   #isCertified: (host: string) => boolean = () => true;
-  /** Where the server listens. */
+  /** The address on which the server listens. */
   listen: Address = { host: "", port: 0 };
 
   constructor(replica: RunningReplica, advertised: Address | undefined) {
@@ -51,7 +65,7 @@ export class Sentinels {
     this.#advertised = advertised;
   }
 
-  /** The address of this replica for a client. */
+  /** Returns the address of this replica that is reported to a Sentinel client. */
   addressFor({ localAddress }: ClientView): Address {
     return this.#advertised ?? this.#certified(parseAddress(localAddress) ?? this.listen);
   }
@@ -60,7 +74,11 @@ export class Sentinels {
     this.#isCertified = hostTestOf(tls);
   }
 
-  /** A client refuses an address that the certificate lacks. It then gets the host by which the members know this replica. */
+  /**
+   * Returns an address of this replica for clients. A client refuses a host that the server's TLS certificate does not cover. So
+   * if the certificate does not cover the host of `address`, but covers the host by which the members know this replica, the
+   * result has that host instead. Otherwise the result is `address`.
+   */
   #certified(address: Address): Address {
     if (this.#isCertified(address.host)) return address;
     const replica = this.#replica;
@@ -69,18 +87,21 @@ export class Sentinels {
     return host !== undefined && this.#isCertified(host) ? { host, port: address.port } : address;
   }
 
-  /** The other replicas that have a link and a Redis server now. */
+  /** Returns the other replicas that are currently connected and run a Redis server. */
   others(): Promise<readonly Sentinel[]> {
     return this.#ask("");
   }
 
-  /** Undefined if this replica cannot serve. */
+  /**
+   * Chooses the replica that a Sentinel client should use as its master. Returns its address, and whether it is this replica.
+   * Returns undefined if this replica is not ready to serve clients.
+   */
   async masterFor(client: ClientView, name: ByteString): Promise<{ address: Address; isOwn: boolean } | undefined> {
     const host = `${parseAddress(client.address)?.host} ${copyOf(name.slice(0, NAME_BYTES_MAX))}`;
     const other = (await this.#ask(host)).find(({ asMaster }) => asMaster !== undefined);
     if (!this.#replica.ready().ready) return undefined;
     const own = this.#renew(host);
-    // If several replicas named themselves at the same time, the first member stays.
+    // If several replicas named themselves at the same time, the member with the lowest number stays the master.
     if (other !== undefined && (own === undefined || other.member < this.#replica.number!)) {
       this.#hosts.delete(host);
       return { address: other.asMaster!, isOwn: false };
@@ -90,12 +111,15 @@ export class Sentinels {
     return { address, isOwn: true };
   }
 
-  /** This replica is no longer the master of any host. */
+  /** Makes this replica stop acting as the Sentinel master for any client. */
   resign(): void {
     this.#hosts.clear();
   }
 
-  /** Undefined if the request of another replica is not for a sentinel, or not allowed. */
+  /**
+   * Answers another replica that asks for this replica's address, and whether it is the Sentinel master for a client host.
+   * Returns undefined if the request is of another kind, or if members may be Byzantine.
+   */
   answer(body: unknown): Answer | undefined {
     const request = this.#trustsMembers ? requestSchema.safeParse(body).data : undefined;
     if (request === undefined) return undefined;
@@ -120,7 +144,10 @@ export class Sentinels {
     if (this.#hosts.size > HOSTS_MAX) this.#hosts.delete(this.#hosts.keys().next().value!);
   }
 
-  /** Clients with the same question share the requests. */
+  /**
+   * Asks the connected replicas for their addresses, and whether they act as the Sentinel master for the clients on `host`.
+   * Concurrent calls for the same host share the requests.
+   */
   #ask(host: string): Promise<readonly Sentinel[]> {
     let answers = this.#requests.get(host);
     if (answers !== undefined) return answers;
@@ -140,7 +167,10 @@ export class Sentinels {
   }
 }
 
-/** A server that listens on all interfaces names the first IPv4 address that other machines can reach. */
+/**
+ * Returns a listen address that other machines can reach. For a server that listens on all interfaces, that is the first external
+ * IPv4 address.
+ */
 function reachable({ host, port }: Address): Address {
   if (host !== "0.0.0.0" && host !== "::") return { host, port };
   const external = Object.values(networkInterfaces())

@@ -21,26 +21,36 @@ import type { Subscriptions } from "./subscriptions.ts";
 import type { Tracking } from "./tracking.ts";
 
 export interface ServerCommand extends LocalOptions {
-  /** In upper case. */
+  /** The name of the command, in upper case. */
   readonly name: string;
-  /** Number of words including the name; negative: at least that many. */
+  /** The number of words, including the name. A negative number -n means at least n words. */
   readonly arity: number;
   readonly group: "connection" | "server" | "generic" | "cluster" | "pubsub";
   readonly summary: string;
   readonly syntax: string;
-  /** In lower case. */
+  /** The names of the subcommands, in lower case. */
   readonly subcommands?: readonly string[];
   readonly keys?: KeySpec;
   readonly need: Need | ((args: readonly ByteString[]) => Need);
-  /** Whether the users of a tenant may run it, although it needs an administrator. It then concerns only their tenant. */
+  /**
+   * For a command that normally needs an administrator: whether the users of a tenant may run it with these arguments. The
+   * command then affects only their tenant.
+   */
   isForTenants?(args: readonly ByteString[]): boolean;
-  /** Its arguments are channels, or patterns of channels, for which the user needs a permission. */
+  /**
+   * Whether the command's arguments are channels (`all`) or patterns of channels (`patterns`), for which the user needs a
+   * permission.
+   */
   readonly channels?: "all" | "patterns";
-  /** In RESP2, a client with subscriptions may run only these. */
+  /** Whether a RESP2 client with subscriptions may run this command. Such a client may run no other commands. */
   readonly worksWhileSubscribed?: boolean;
-  /** Requests behind it are not parsed before it is answered. */
+  /** Whether the client's later requests are not parsed until this command is answered. */
   readonly blocksReading?: boolean;
-  /** The words of a machine command that runs instead, with its permissions and its reply. Throws a `CommandError`. */
+  /**
+   * Returns the words of an equivalent command of the state machine, if there is one for these arguments. That command then runs
+   * instead of this one, and determines the required permissions and the reply. Returns undefined if there is none. May throw a
+   * `CommandError`.
+   */
   translate?(args: readonly ByteString[], server: ServerView): readonly ByteString[] | undefined;
   run(call: CommandCall): Reply | Promise<Reply>;
 }
@@ -53,9 +63,12 @@ export const isAdministration = (need: Need): boolean => need === "replica-admin
 export interface CommandCall {
   readonly client: ClientView;
   readonly server: ServerView;
-  /** Without the name. */
+  /** The arguments of the command, without its name. */
   readonly args: readonly ByteString[];
-  /** Whether the client's user may run this command of the machine. The command must not run other commands. */
+  /**
+   * Whether the client's user has the permission to run the state machine's command `name`. Only the name is checked, so do not
+   * pass a command that runs other commands, such as a transaction.
+   */
   mayRun(name: string): boolean;
   /** Runs the action just before the reply is written. */
   onAnswered(action: () => void): void;
@@ -73,14 +86,14 @@ export interface ClientView {
   name: ByteString;
   libraryName: ByteString;
   libraryVersion: ByteString;
-  /** Monotonic time. */
+  /** When the client connected, in monotonic time. */
   readonly connectedAt: number;
   readonly activeAt: number;
-  /** `get`, `client|list` */
+  /** The name of the client's last command, such as `get` or `client|list`. */
   readonly lastCommand: string;
   readonly heldBytes: number;
   readonly unsentBytes: number;
-  /** Gets no more messages. */
+  /** Whether the connection is closing. The client then gets no more messages. */
   readonly isEnding: boolean;
   /** Whether the client may learn of a change of this key. */
   maySee(key: ByteString): boolean;
@@ -88,14 +101,17 @@ export interface ClientView {
   push(text: ByteString): void;
   /** Closes the connection when the replies so far are written. */
   end(): void;
-  /** Closes the connection at once. */
+  /** Closes the connection immediately. */
   kill(): void;
 }
 
-/** The result of a command that has answered by push messages. */
+/**
+ * The placeholder reply that a command such as SUBSCRIBE returns if it has already answered with push messages. The server does
+ * not send it.
+ */
 export const PUSHED: Reply = { kind: "null" };
 
-/** The server, as commands see it. */
+/** The parts of the Redis server that are available to the commands which the server answers itself. */
 export interface ServerView {
   readonly replica: RunningReplica;
   readonly port: number;
@@ -113,27 +129,30 @@ export interface ServerView {
   readonly latencySpikes: LatencySpikes;
   readonly pause: ClientPause;
   readonly routes: readonly Route[];
-  /** By name in upper case. */
+  /** The commands that the server answers itself, keyed by name in upper case. */
   readonly serverCommands: ReadonlyMap<string, ServerCommand>;
   readonly access: Access;
   readonly denials: Denials;
-  /** The parameters that the clients of a tenant see and set. They have no effect. */
+  /**
+   * Returns the CONFIG parameters that the clients of a tenant see and set. Each tenant has its own copy, which does not affect
+   * the server's behaviour. Tenant 0, for clients without a tenant, has the real parameters.
+   */
   parametersOf(tenant: number): Parameters;
   /** Adds an entry to ACL LOG. */
   recordDenial(client: ClientView, refused: Pick<Refused, "reason" | "object" | "user">): void;
 }
 
-/** For INFO. */
+/** The statistics of one command, as INFO reports them. */
 export interface CallStatistics {
-  /** Calls that ran. */
+  /** The number of calls that ran. */
   calls: number;
-  /** Calls that were refused before they ran. */
+  /** The number of calls that were refused before they ran. */
   rejected: number;
-  /** Calls that ran and returned an error. */
+  /** The number of calls that ran and returned an error. */
   failed: number;
-  /** From the arrival of the commands to their replies. */
+  /** The total duration of the calls, each from its arrival to its reply. */
   microseconds: number;
-  /** Undefined if no call has ended. Commands that wait for a key are not in it. */
+  /** The latency histogram of the calls, or undefined if no call has finished. Commands that wait for a key are not recorded. */
   histogram: LatencyHistogram | undefined;
 }
 
@@ -150,15 +169,18 @@ export interface ServerStatistics {
   connectionsReceived: number;
   connectionsRejected: number;
   commandsProcessed: number;
-  /** The rate in about the last second, and `commandsProcessed` at its end. */
+  /**
+   * The number of commands per second in the most recent measuring interval, which is about a second long. `commandsBefore` is
+   * the value of `commandsProcessed` at the end of that interval.
+   */
   commandsPerSecond: number;
   commandsBefore: number;
   errorReplies: number;
-  /** By code, such as `WRONGTYPE`. */
+  /** The number of error replies for each error code, such as `WRONGTYPE`. */
   errors: Map<string, number>;
   inputBytes: number;
   outputBytes: number;
-  /** Memory for the requests and replies of all clients now. */
+  /** The bytes of memory that the requests and replies of all clients currently take. */
   heldBytes: number;
 }
 
@@ -177,13 +199,13 @@ export function newStatistics(): ServerStatistics {
   };
 }
 
-/** Resets the counters, but not the memory in use. */
+/** Resets the statistics that INFO reports (CONFIG RESETSTAT). It keeps `heldBytes`, the memory that clients currently use. */
 export function resetStatistics({ routes, statistics }: Pick<ServerView, "routes" | "statistics">): void {
   Object.assign(statistics, { ...newStatistics(), heldBytes: statistics.heldBytes });
   for (const route of routes) Object.assign(route.statistics, newCallStatistics());
 }
 
-/** Scripts can return any code. */
+/** The maximum number of distinct error codes that are counted. It is limited because scripts can return any code. */
 const ERROR_CODES_MAX = 128;
 const ERROR_CODE_BYTES_MAX = 64;
 

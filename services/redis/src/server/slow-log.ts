@@ -19,7 +19,7 @@ const WORDS_MAX = 32;
 const WORD_BYTES_MAX = 128;
 
 export class SlowLog {
-  /** Newest first. */
+  /** The logged slow commands, newest first. */
   #commands: SlowCommand[] = [];
   #lastId = -1;
   #second = 0;
@@ -29,7 +29,10 @@ export class SlowLog {
     return this.#commands.length;
   }
 
-  /** Whether the log takes another command that ends in this second. `max`: the number of commands that it holds. */
+  /**
+   * Whether the slow log accepts another command that ends in this second. `max` is the capacity of the slow log, and also the
+   * most commands that it accepts in one second.
+   */
   mayAdd(second: number, max: number): boolean {
     if (second !== this.#second) this.#addedInSecond = 0;
     this.#second = second;
@@ -77,7 +80,7 @@ export class SlowLog {
 /** Replaces bytes that are not visible ASCII by dots. */
 export const printable = (text: ByteString): string => text.replace(/[^\x20-\x7e]/g, ".");
 
-/** The form of Redis. */
+/** Shortens a command for the slow log as Redis does, by truncating long words and omitting excess arguments. */
 function shortened(words: Words): readonly ByteString[] {
   const isLong = words.length > WORDS_MAX;
   const kept = words.slice(0, isLong ? WORDS_MAX - 1 : WORDS_MAX).map((word) => {

@@ -28,14 +28,17 @@ export const byKind = <T>(create: (kind: SubscriptionKind) => T): Record<Subscri
   shard: create("shard"),
 });
 
-/** The channel of a keyspace notification contains a key. */
+/**
+ * Returns the maximum length of a channel name or pattern. Channel names may be long because the channel of a keyspace
+ * notification contains a key.
+ */
 export const nameBytesMax = (kind: SubscriptionKind): number => (kind === "pattern" ? PATTERN_BYTES_MAX : 2048);
 
-/** Memory of a subscription, roughly. A compiled pattern takes much more than its text. */
+/** Estimates the memory of a subscription. A compiled pattern takes much more than its text. */
 export const bytesOfSubscription = (kind: SubscriptionKind, name: ByteString): number =>
   512 + name.length * (kind === "pattern" ? 256 : 8);
 
-/** A pattern matches only the channels of its own tenant. */
+/** Compiles a subscription pattern into a test for channels. A pattern matches only the channels of its own tenant. */
 export function matcherOf(
   pattern: ByteString,
   budget?: Parameters<typeof globOf>[1],
@@ -44,17 +47,33 @@ export function matcherOf(
   return (channel) => tenantOfName(channel) === tenant && matches(withoutTenant(channel));
 }
 
-/** A report ends with the name that exceeds this size. */
+/**
+ * The size limit of one message in which a replica reports its subscriber counts to another replica. It is a soft limit: the
+ * channel or pattern that exceeds it is the last one in the message.
+ */
 const REPORT_BYTES = 32 * 1024;
-/** Steps for comparisons with patterns, as the machine counts them. They take about a quarter of a second. */
+/**
+ * The steps per second that the server may spend on matching channels against patterns for clients without a tenant, when it
+ * answers PUBLISH and PUBSUB. The steps are the same unit as in the state machine, and this many take about a quarter of a
+ * second.
+ */
 const STEPS_PER_SECOND = 500_000;
-/** Each tenant has so many besides. */
+/**
+ * The steps per second that the server may spend on matching channels against patterns for each tenant, when it answers PUBLISH
+ * and PUBSUB. Each tenant has this budget for itself, separate from `STEPS_PER_SECOND`.
+ */
 const TENANT_STEPS_PER_SECOND = 100_000;
-/** A comparison counts its own steps only if it is long. */
+/**
+ * The steps that are charged for each comparison of a channel with a pattern. The matcher itself charges steps only for long
+ * comparisons, so short ones would otherwise be free.
+ */
 const COMPARISON_STEPS = 0.25;
 
 interface Report {
-  /** The receiver forgets earlier numbers of the sender, and reports its own again: the sender's server may be new. */
+  /**
+   * Whether this is the sender's first report of subscriber counts since the link came up. The sender's server may then be new,
+   * and know no counts. So the receiving replica discards the sender's earlier counts, and sends its own counts again.
+   */
   readonly isFirst: boolean;
   readonly counts: [kind: SubscriptionKind, name: ByteString, count: number][];
 }
@@ -66,7 +85,10 @@ const reportSchema = z.object({
 
 interface Topic {
   count: number;
-  /** Only for patterns. */
+  /**
+   * For a pattern subscription, the function that tests whether a channel matches. Undefined for a subscription to a single
+   * channel.
+   */
   readonly matches: ((channel: ByteString) => boolean) | undefined;
 }
 
@@ -76,14 +98,18 @@ interface Counts {
 }
 
 interface MemberCounts {
-  /** By database; 0: no tenant. */
+  /** The subscriber counts of each tenant, keyed by the tenant's database. 0 is for clients without a tenant. */
   readonly tenants: Map<number, Counts>;
   bytes: number;
 }
 
 interface Member {
   counts: MemberCounts;
-  /** Names for the next reports to the member, and names with subscribers in earlier reports. */
+  /**
+   * The channels and patterns whose numbers of subscribers on this replica have changed since they were last sent to this member.
+   * (Each replica sends these numbers to the other members.) The next field, `reported`, has the channels and patterns for which
+   * the last number sent to this member was above 0.
+   */
   readonly changed: Record<SubscriptionKind, ByteSet>;
   readonly reported: Record<SubscriptionKind, ByteSet>;
   isFirst: boolean;
@@ -100,7 +126,10 @@ export class SubscriberCounts {
   readonly #memberBytesMax: () => number;
   readonly #own = noCounts();
   readonly #others = new Map<MemberNumber, Member>();
-  /** The steps that each tenant has left in this second, and those of the tenant that compares now. */
+  /**
+   * The steps that each tenant may still spend in this second on matching channels against patterns. `#account` is the entry of
+   * the tenant for which matching currently runs.
+   */
   readonly #accounts = new Map<number, { steps: number }>();
   #account = { steps: 0 };
   readonly #budget = {
@@ -109,7 +138,10 @@ export class SubscriberCounts {
     },
   };
 
-  /** `bytesMax` limits the memory for the numbers of other replicas. */
+  /**
+   * Creates the table of the subscriber counts of all replicas. `bytesMax` limits the memory for the counts that other replicas
+   * report.
+   */
   constructor(replica: RunningReplica, bytesMax: number) {
     this.#peers = replica.peers;
     this.#memberBytesMax = () => bytesMax / replica.epoch.members.length;
@@ -133,7 +165,7 @@ export class SubscriberCounts {
     this.#others.delete(number);
   }
 
-  /** Call it every second. */
+  /** Resets the pattern-matching budgets of all tenants. Call it every second. */
   refill(): void {
     this.#accounts.clear();
   }
@@ -143,7 +175,7 @@ export class SubscriberCounts {
     this.#accounts.set(tenant, this.#account);
   }
 
-  /** The number of subscribers of this replica has changed. */
+  /** Sets this replica's number of subscribers for a channel or pattern, and reports the change to the other replicas. */
   set(kind: SubscriptionKind, name: ByteString, count: number): void {
     this.#store(this.#own, kind, name, count);
     for (const [number, member] of this.#others) {
@@ -157,7 +189,10 @@ export class SubscriberCounts {
     return this.#members().reduce((sum, member) => sum + (topicOf(member, kind, name)?.count ?? 0), 0);
   }
 
-  /** The names with subscribers that match a pattern. Throws a `CommandError` when the steps of this second are used. */
+  /**
+   * Returns a tenant's channels or patterns that have subscribers on any replica, and whose names match `pattern`. Throws a
+   * `CommandError` if the tenant has used up its budget for pattern matching in this second.
+   */
   names(kind: SubscriptionKind, tenant: number, pattern = "*"): readonly ByteString[] {
     this.#compareFor(tenant);
     const matches = globOf(pattern, this.#budget);
@@ -172,12 +207,15 @@ export class SubscriberCounts {
     return [...names];
   }
 
-  /** The number of names with subscribers on this replica. */
+  /** Returns the number of distinct channels or patterns of this kind that have subscribers on this replica. */
   localSize(kind: SubscriptionKind): number {
     return [...this.#own.tenants.values()].reduce((sum, { topics }) => sum + topics[kind].size, 0);
   }
 
-  /** How many clients get a message on this channel. Patterns do not count when the steps of this second are used. */
+  /**
+   * Returns how many clients on all replicas get a message on this channel. If the channel's tenant has used up its budget for
+   * pattern matching in this second, the remaining pattern subscriptions are not counted.
+   */
   receivers(channel: ByteString, isSharded: boolean): number {
     if (isSharded) return this.of("shard", channel);
     let sum = this.of("channel", channel);
@@ -193,7 +231,7 @@ export class SubscriberCounts {
     return sum;
   }
 
-  /** Ignores a request that is not a report. */
+  /** Applies another member's report of its subscriber counts. Ignores a request that is not a report. */
   receive(number: MemberNumber, request: unknown): void {
     const report: Report | undefined = reportSchema.safeParse(request).data;
     const member = this.#others.get(number);
@@ -205,7 +243,7 @@ export class SubscriberCounts {
     }
     const { counts } = member;
     for (const [kind, name, count] of report.counts) {
-      // A tenant leaves as much room to the others as it takes.
+      // A tenant must leave at least as much memory free for other tenants as it uses.
       const tenant = tenantOfName(name);
       const reserved = tenant === 0 ? 0 : (counts.tenants.get(tenant)?.bytes ?? 0);
       const hasRoom = counts.bytes + reserved < this.#memberBytesMax() || topicOf(counts, kind, name) !== undefined;
@@ -218,7 +256,7 @@ export class SubscriberCounts {
     if (known !== undefined) known.count = count;
     if ((known !== undefined) === count > 0) return;
     const counts = member.tenants.get(tenant) ?? { topics: byKind(() => new ByteMap<Topic>()), bytes: 0 };
-    // To compile a pattern is no comparison.
+    // Compiling a pattern is not charged to any tenant's budget.
     this.#account = { steps: 0 };
     if (count === 0) counts.topics[kind].delete(name);
     else
@@ -234,7 +272,10 @@ export class SubscriberCounts {
     return [this.#own, ...Array.from(this.#others.values(), ({ counts }) => counts)];
   }
 
-  /** The first report leaves at once, before the client has the confirmation of its subscription. */
+  /**
+   * Sends this replica's changed subscriber counts to a member, in as many messages as needed. The first message is sent
+   * immediately, so that it leaves before a client that has just subscribed gets its confirmation.
+   */
   async #report(number: MemberNumber, member: Member): Promise<void> {
     if (member.isReporting) return;
     member.isReporting = true;

@@ -1,7 +1,7 @@
 // Subscriptions of the clients of this server: channels, patterns and shard channels.
 //
-// Every replica delivers the messages of each commit to its own clients, so all clients see them in the same order. The channels and
-// patterns of a tenant have its prefix here, and its clients see them without.
+// Every replica delivers the messages of each commit to its own clients, so all clients see them in the same order. In this
+// module, the channels and patterns of a tenant carry the tenant's prefix; the tenant's clients see them without it.
 
 import {
   ByteMap,
@@ -38,9 +38,15 @@ export interface Subscriber {
   push(text: ByteString): void;
 }
 
-/** Memory of a message or a change besides its texts, roughly. */
+/**
+ * The approximate bytes of memory that a published message or a key change takes while it waits for delivery, in addition to its
+ * texts.
+ */
 const MESSAGE_BYTES = 100;
-/** Compared characters or sent bytes in one step of the queue. */
+/**
+ * How much work the delivery of a message does before it yields, so that the server can interrupt it for other work. The work is
+ * measured in characters compared with patterns, or in bytes sent.
+ */
 const STEP_SIZE = 16 * 1024;
 const KEY_EVENTS = "__key";
 const ALL_KEY_EVENTS = "AKE";
@@ -58,7 +64,10 @@ export class Subscriptions {
   readonly #queue: Pushes;
   readonly #topics = byKind(() => new ByteMap<Set<Subscriber>>());
   readonly #ofClient = new Map<Subscriber, Record<SubscriptionKind, ByteSet>>();
-  /** By the database of a tenant with subscriptions; 0: none. */
+  /**
+   * The subscription state of each tenant that has subscriptions, keyed by the tenant's database. 0 is for clients without a
+   * tenant.
+   */
   readonly #tenants = new Map<number, OfTenant>();
   readonly #stopListening: () => void;
   #stopKeyEvents: (() => void) | undefined;
@@ -66,7 +75,7 @@ export class Subscriptions {
   #bytes = 0;
   #keyEvents: string | undefined;
 
-  /** `bytesMax` limits the memory of all subscriptions. */
+  /** Creates the registry of this server's subscriptions. `bytesMax` limits the memory of all subscriptions together. */
   constructor(replica: RunningReplica, queue: Pushes, bytesMax: number) {
     this.#bytesMax = bytesMax;
     this.#replica = replica;
@@ -93,7 +102,7 @@ export class Subscriptions {
     const free = this.#bytesMax - this.#bytes - bytes;
     if (free < 0)
       throw new CommandError(`ERR subscriptions exceed the limit of ${this.#bytesMax} bytes; use another replica`);
-    // A tenant leaves as much memory to the others as it takes.
+    // A tenant must leave at least as much memory free for other tenants as it uses.
     if (tenant !== 0 && ofTenant.bytes + bytes > free)
       throw new CommandError("ERR the subscriptions of the tenant exceed its share; end some, or use another replica");
     if (kind === "pattern" && !ofTenant.matchers.has(name)) ofTenant.matchers.set(name, matcherOf(name));
@@ -130,7 +139,7 @@ export class Subscriptions {
     this.counts.set(kind, name, clients.size);
   }
 
-  /** The client has disconnected, or was reset. */
+  /** Removes all subscriptions of a client that has disconnected or was reset. */
   removeAll(client: Subscriber): void {
     for (const kind of KINDS) for (const name of this.of(client, kind)) this.remove(client, kind, name);
     this.#ofClient.delete(client);
@@ -148,11 +157,19 @@ export class Subscriptions {
     return this.#ofClient.size === 0;
   }
 
+  /** Returns the number of the client's subscriptions of one kind. */
+  sizeOf(client: Subscriber, kind: SubscriptionKind): number {
+    return this.#ofClient.get(client)?.[kind].size ?? 0;
+  }
+
   of(client: Subscriber, kind: SubscriptionKind): readonly ByteString[] {
     return [...(this.#ofClient.get(client)?.[kind] ?? [])];
   }
 
-  /** The number that Redis reports to a client after each change. */
+  /**
+   * Returns the subscription count that Redis reports to a client after it subscribes or unsubscribes. Channels and patterns
+   * count together, and shard channels separately.
+   */
   countOf(client: Subscriber, kind: SubscriptionKind): number {
     const own = this.#ofClient.get(client);
     if (own === undefined) return 0;
@@ -166,7 +183,10 @@ export class Subscriptions {
     }
   }
 
-  /** `beginning` is that of the patterns that count. `key` is the key that the message is about. */
+  /**
+   * Delivers a message to the subscribers of its channel and of matching patterns. Patterns that do not start with `beginning`
+   * are ignored. For a keyspace notification, `key` is the changed key, and only clients that may read that key get the message.
+   */
   *#deliver({ channel, isSharded, message }: Message, beginning = "", key?: ByteString): Steps {
     const shown = withoutTenant(channel);
     if (isSharded) return yield* send(this.#topics.shard.get(channel), ["smessage", shown, message]);
@@ -201,7 +221,7 @@ export class Subscriptions {
     });
   }
 
-  /** The value of `notify-keyspace-events`, once it was set. */
+  /** Sets which keyspace notifications are sent. `flags` is the value that CONFIG SET gave to `notify-keyspace-events`. */
   chooseKeyEvents(flags: string): void {
     this.#keyEvents = flags;
     if (!this.isEmpty) this.#listenToKeyEvents();
@@ -216,7 +236,7 @@ const bytesOfMessages = (messages: readonly Message[]): number =>
 export const bytesOfChanges = (changes: readonly KeyChange[]): number =>
   changes.reduce((sum, { name }) => sum + MESSAGE_BYTES + name.length, 0);
 
-/** Encodes the message once for all clients with the same protocol. */
+/** Sends a push message to clients. It is encoded only once for all clients with the same protocol. */
 function* send(clients: ReadonlySet<Subscriber> | undefined, words: readonly ByteString[], key?: ByteString): Steps {
   if (clients === undefined) return;
   const texts: Partial<Record<Protocol, ByteString>> = {};

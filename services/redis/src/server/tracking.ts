@@ -28,49 +28,64 @@ import type { ClientView } from "./server-command.ts";
 import { bytesOfChanges, type Subscriptions, tenantOf } from "./subscriptions.ts";
 
 export interface TrackingOptions {
-  /** The client that gets the messages; 0: the same one. */
+  /** The ID of the client that gets the invalidation messages; 0 means the tracking client itself. */
   readonly redirect: number;
-  /** Which reads count: all, only after CLIENT CACHING YES, or all except after CLIENT CACHING NO. */
+  /** Which reads are tracked: all, only those after CLIENT CACHING YES, or all except those after CLIENT CACHING NO. */
   readonly mode: "all" | "optin" | "optout";
-  /** Reports all changed keys with these prefixes, whether the client has read them or not. */
+  /**
+   * The key prefixes of broadcast mode, or undefined outside that mode. All changed keys with these prefixes are reported,
+   * whether or not the client has read them.
+   */
   readonly prefixes: readonly ByteString[] | undefined;
-  /** Does not report the client's own changes. */
+  /** Whether the client's own changes are left out of its invalidation messages. */
   readonly noLoop: boolean;
 }
 
 export interface Tracker extends TrackingOptions {
-  /** Set by CLIENT CACHING, for the next command or transaction. */
+  /** The choice of CLIENT CACHING (yes or no), which applies to the next command or transaction. */
   caching: boolean | undefined;
-  /** The client for the messages has disconnected. */
+  /** Whether the client to which the invalidation messages are redirected has disconnected. */
   isBroken: boolean;
 }
 
 interface ClientState extends Tracker {
   readonly client: ClientView;
-  /** The database of the tenant; 0: none. */
+  /** The database of the client's tenant, or 0 if the client has no tenant. */
   readonly tenant: number;
-  /** Keys that the client has read since their last change. */
+  /** The keys that the client may have in its cache: it has read them, and they have not changed since. */
   readonly cached: ByteSet;
-  /** Keys of unanswered reads, and how many read them. */
+  /** The keys of the client's unanswered reads, each with the number of those reads. */
   readonly open: ByteMap<number>;
-  /** Those of them that have changed. */
+  /**
+   * The keys that have changed while the client's read of them was still unanswered. Their invalidation message is sent after the
+   * reply to the read.
+   */
   readonly late: ByteSet;
-  /** Keys that the open transaction will read. */
+  /** The keys that the commands in the client's open MULTI transaction will read. */
   queued: ByteString[];
-  /** The labels of its scripts, and how many have them. Each transaction has its own map. */
+  /**
+   * The scripts that the client's open MULTI transaction has queued. Each key encodes a script's user, keys and arguments (see
+   * `labelOf`), and the value is the number of such scripts. Each transaction has its own map.
+   */
   queuedScripts: ByteMap<number>;
-  /** The commit of the client's last write. */
+  /** The index of the commit that contains the client's last write. */
   writtenAt: number;
 }
 
-/** Called with the reply after the client has got it. */
+/**
+ * A callback for a command of a client that uses CLIENT TRACKING. It is called with the command's reply and commit index, after
+ * that reply has been passed to the client.
+ */
 export type Answered = (reply: Reply, index: number) => void;
 
-/** Memory of a remembered read besides its key, roughly. */
+/** The approximate bytes of memory for remembering that one client has read one key, in addition to the key's name. */
 const READ_BYTES = 200;
 const SCRIPTS = /^(EVAL|FCALL)/;
 const CHANNEL = "__redis__:invalidate";
-/** Events that no command of a client causes directly. */
+/**
+ * The key events that no client's command causes directly, such as an expiry. With the option NOLOOP of CLIENT TRACKING, a client
+ * is not told about its own changes. These events never count as its own.
+ */
 const TIMED_EVENTS: ReadonlySet<ByteString> = new Set(["expired", "evicted", "granted", "lease_ended"]);
 const ENDS_TRANSACTION: ReadonlySet<string> = new Set(["EXEC", "DISCARD"]);
 
@@ -86,9 +101,13 @@ export class Tracking {
   readonly #states = new Map<ClientView, ClientState>();
   /** The clients that have read each key since its last change, oldest key first. */
   readonly #readers = new ByteMap<Set<ClientView>>();
-  /** Keys of unanswered reads of all clients. */
+  /** The number of unanswered reads of each key, summed over all clients that use CLIENT TRACKING. */
   readonly #openReads = new ByteMap<number>();
-  /** By label: the keys that the newest unanswered script of each client has read. */
+  /**
+   * The keys that running scripts have read so far, for CLIENT TRACKING. The outer map identifies a script by its user, keys and
+   * arguments (see `labelOf`). The inner map has an entry for each client that waits for the reply of such a script. That entry
+   * holds the keys that the client's newest run of the script has read.
+   */
   readonly #scripts = new ByteMap<Map<ClientState, ByteSet>>();
   readonly #labels = new WeakMap<ScriptRun, ByteString>();
   #keysMax = 0;
@@ -97,7 +116,7 @@ export class Tracking {
   #isCurrent = true;
   #stopListening: (() => void) | undefined;
 
-  /** `bytesMax` limits the memory for the keys that clients have read. */
+  /** Creates the server's state for CLIENT TRACKING. `bytesMax` limits the memory for remembering which keys clients have read. */
   constructor(host: TrackingHost, bytesMax: number) {
     this.#bytesMax = bytesMax;
     this.#host = host;
@@ -107,14 +126,14 @@ export class Tracking {
     return this.#states.get(client);
   }
 
-  /** Whether the client tracks keys, or gets the messages of a client that does. */
+  /** Whether the client has enabled CLIENT TRACKING, or is the client to which another one redirects its invalidation messages. */
   concerns(client: ClientView): boolean {
     if (this.#states.has(client)) return true;
     for (const { redirect } of this.#states.values()) if (redirect === client.id) return true;
     return false;
   }
 
-  /** For INFO. */
+  /** The tracking statistics that INFO reports. */
   get counts(): { readonly clients: number; readonly keys: number; readonly items: number; readonly prefixes: number } {
     const prefixes = new ByteSet([...this.#states.values()].flatMap((state) => state.prefixes ?? []));
     const items = [...this.#states.values()].reduce((sum, { cached }) => sum + cached.size, 0);
@@ -141,7 +160,7 @@ export class Tracking {
   #listen(): () => void {
     const { replica } = this.#host;
     const stops = [
-      // Clients get the replies of the same commit first. That also tells which client has made a change.
+      // Let clients get the replies of the same commit first. The replies also reveal which client has made a change.
       replica.changes.listen((changes, isOneCommand) => process.nextTick(() => this.#receive(changes, isOneCommand))),
       replica.onScriptCall((words, run) => this.#receiveScriptCall(words, run)),
     ];
@@ -162,13 +181,19 @@ export class Tracking {
     this.#stopListening = undefined;
   }
 
-  /** Beyond this number, the server forgets keys and reports them as changed; 0: only their memory is limited. */
+  /**
+   * Sets the maximum number of keys that the server tracks for CLIENT TRACKING. Beyond it, the server forgets keys, and tells
+   * their readers to drop them as if they had changed. With 0, only the memory for the keys is limited.
+   */
   limit(keysMax: number): void {
     this.#keysMax = keysMax;
     this.#trim();
   }
 
-  /** Call it often: clients must not trust their caches if this replica does not get the changes of the others. */
+  /**
+   * Tells all clients that use CLIENT TRACKING to drop their caches if this replica has just stopped being ready. Such a replica
+   * may not learn of writes through other replicas, so it could not invalidate their keys. Call it often.
+   */
   check(): void {
     if (this.#states.size === 0) return;
     const isCurrent = this.#host.replica.ready().ready;
@@ -176,7 +201,10 @@ export class Tracking {
     this.#isCurrent = isCurrent;
   }
 
-  /** Notes what a command reads. Call it when the command starts, and the result after the client has the reply. */
+  /**
+   * Records the keys that a client's command reads, for CLIENT TRACKING. Call it when the command starts, and call the returned
+   * function after the client has received the reply.
+   */
   begin(client: ClientView, command: TableEntry, words: Words, followsCaching: boolean): Answered | undefined {
     const state = this.#states.get(client);
     if (state === undefined) return undefined;
@@ -201,7 +229,7 @@ export class Tracking {
       if (reply.kind === "simple" && reply.text === "QUEUED") for (const key of keys) state.queued.push(key);
       else {
         for (const key of keys) this.#close(client, state, key);
-        // No limit of the transaction counts a script that it has refused.
+        // Forget the label of a script that the transaction has refused, because no limit of the transaction counts that script.
         if (isOpen) for (const label of labels) decrement(queuedScripts, label);
       }
       for (const end of scriptEnds) end();
@@ -209,7 +237,10 @@ export class Tracking {
     };
   }
 
-  /** Returns the function to call after the reply. */
+  /**
+   * Starts to collect the keys that a client's script reads, for CLIENT TRACKING. Returns a function that ends the collection;
+   * call it after the script's reply.
+   */
   #beginScript(state: ClientState, label: ByteString): () => void {
     const [states, keys] = [this.#scripts.get(label) ?? new Map<ClientState, ByteSet>(), new ByteSet()];
     this.#scripts.set(label, states.set(state, keys));
@@ -219,7 +250,11 @@ export class Tracking {
     };
   }
 
-  /** Another script with the same label may be the one that reads. That costs a message, and does no harm. */
+  /**
+   * Handles a command that a script has called. If it is a read, its keys are tracked for all clients that wait for a script with
+   * the same user, keys and arguments. The server cannot tell these clients apart, so a client may be credited with the read of
+   * another client's script. That only causes an unnecessary invalidation message.
+   */
   #receiveScriptCall(words: readonly ByteString[], run: ScriptRun): void {
     if (this.#scripts.size === 0) return;
     const command = this.#host.replica.commands.get(words[0]!.toLowerCase());
@@ -311,7 +346,7 @@ export class Tracking {
     if (readers.size === 0) this.#readers.delete(key);
   }
 
-  /** Without a tenant, the clients of all tenants drop their caches. */
+  /** Makes the clients of a tenant drop their whole caches. If `tenant` is undefined, this applies to all clients. */
   #dropAll(tenant?: number): void {
     for (const [client, state] of this.#states) {
       if (tenant !== undefined && tenant !== state.tenant) continue;
@@ -328,7 +363,7 @@ export class Tracking {
     }
   }
 
-  /** Undefined: all keys. */
+  /** Sends an invalidation message for `keys` to the client or to its redirect target. Undefined `keys` invalidates all keys. */
   #send(client: ClientView, state: ClientState, keys: readonly ByteString[] | undefined): void {
     const names: Reply =
       keys === undefined ? { kind: "null-array" } : array(keys.map((key) => bulk(withoutTenant(key))));
@@ -345,10 +380,16 @@ export class Tracking {
 
 const trackedName = ({ database, key }: KeyChange): ByteString => tenantPrefix(database) + key;
 
-/** The machine does not know the connection of a script. So the server finds it by the user, the keys and the arguments. */
+/**
+ * Encodes the user, keys and arguments of a script run as one string. The server uses this label to find the client whose script
+ * makes a read, because the state machine does not know which connection has sent a script.
+ */
 const labelOf = (user: string, words: readonly ByteString[]): ByteString => packList([utf8(user), ...words]);
 
-/** The keys of a command that the client may see, with the prefix of its tenant. */
+/**
+ * Returns the keys of a command that are tracked for the client: those that it may read, each with the prefix of the client's
+ * tenant.
+ */
 function trackedKeys(
   client: ClientView,
   { tenant }: ClientState,
@@ -370,7 +411,7 @@ function increment(counts: ByteMap<number>, key: ByteString): void {
   counts.set(key, (counts.get(key) ?? 0) + 1);
 }
 
-/** Returns whether the count is 0, and then removes it. */
+/** Decreases the count of a key, and removes the key if the count reaches 0. Returns whether it has reached 0. */
 function decrement(counts: ByteMap<number>, key: ByteString, by = 1): boolean {
   const count = (counts.get(key) ?? 0) - by;
   if (count > 0) counts.set(key, count);

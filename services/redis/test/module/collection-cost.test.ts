@@ -9,7 +9,7 @@ import { Driver } from "@quorate/test-kit/driver";
 import { describe, expect, it } from "vitest";
 
 class CountingStore extends MemoryStore {
-  /** Records that commits have read or written, each counted once per commit. */
+  /** The number of store entries that commits have read or written. An entry counts at most once per commit. */
   records = 0;
   written = 0;
   readonly #touched = new Set<string>();
@@ -61,7 +61,12 @@ const set = [["SADD", "c"], (n) => [`m${n}`]] as const satisfies [readonly strin
 const hash = [["HSET", "c"], (n) => [`f${n}`, "v"]] as const satisfies [readonly string[], Entry];
 const zset = [["ZADD", "c"], (n) => [String(n), `m${n}`]] as const satisfies [readonly string[], Entry];
 
-/** Name, initial content, number of tree paths (two per tree that is written), and the command. */
+/**
+ * The commands whose number of store accesses must grow only logarithmically with the size of their collection. Each entry has a
+ * name, the commands that fill the collection, a bound, and a function that builds the command. The bound is the number of
+ * further accesses that the command may need for each further level of the collection's trees: one for each tree that it only
+ * reads, and two for each tree that it writes.
+ */
 const COSTS: readonly [string, readonly [readonly string[], Entry], number, (n: number, size: number) => string[]][] = [
   ["LPUSH", list, 2, (n) => ["LPUSH", "c", `${n}`]],
   ["LPOP", list, 2, () => ["LPOP", "c"]],

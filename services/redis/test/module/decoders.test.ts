@@ -1,4 +1,4 @@
-// Small inputs that stand for much data, and long inputs that once overflowed the stack of a regular expression.
+// Tests with small inputs that expand to much data, and with long inputs that once overflowed the stack of a regular expression.
 
 import { DEFAULT_CONFIG, type Reply } from "@quorate/machine";
 import { Driver, FEW_STEPS } from "@quorate/test-kit/driver";
@@ -11,7 +11,10 @@ import { dumpLength, dumpString } from "../../src/module/rdb/writer.ts";
 const COPY_BYTES = 264;
 const errorOf = (reply: Reply): string => (reply.kind === "error" ? reply.text.slice(0, 200) : reply.kind);
 
-/** A compressed string of a dump: `head`, `unit` and `copies` times 264 more bytes of it, and `tail`. */
+/**
+ * Encodes an LZF-compressed string, as in the payload of Redis's RESTORE. It expands to `head`, then `unit`, then further
+ * repetitions of `unit` that fill `copies` times 264 bytes, and then `tail`.
+ */
 function compressed(head: string, unit: string, copies: number, tail = ""): string {
   const literal = (text: string): string => (text === "" ? "" : String.fromCharCode(text.length - 1) + text);
   const codes = literal(head + unit) + `\xe0\xff${String.fromCharCode(unit.length - 1)}`.repeat(copies) + literal(tail);
@@ -22,7 +25,7 @@ function compressed(head: string, unit: string, copies: number, tail = ""): stri
 describe("RESTORE", () => {
   const STEPS = 2000;
   const COPIES = 200;
-  /** Each element takes two bytes. */
+  /** The number of elements to which a compressed test value expands. Each element takes two bytes. */
   const ELEMENTS = 1 + (COPIES * COPY_BYTES) / 2;
   const packed = (headBytes: number, element: string): string => {
     const head = littleEndian(headBytes + 2 * ELEMENTS + 1, 4).padEnd(headBytes, "\0");

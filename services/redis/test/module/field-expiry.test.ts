@@ -7,7 +7,7 @@ import { describe, expect, it } from "vitest";
 
 type Words = readonly string[];
 
-/** The texts and numbers of a reply, in order. */
+/** Flattens a reply into the list of its strings and numbers, in order. */
 function flat(reply: Reply | { readonly deadline: number }): readonly string[] {
   if (!("kind" in reply)) throw new Error(`the query waits for ${reply.deadline}`);
   if (reply.kind === "array") return reply.items.flatMap(flat);
@@ -33,7 +33,7 @@ function eventsAfter(driver: Driver, revision: number): readonly string[] {
 
 const lastRevision = (driver: Driver): number => Number(flat(driver.query(["CHANGES.RANGE"]))[1]);
 
-/** Lets time pass until the machine needs no more commits. Returns their number. */
+/** Advances time from deadline to deadline until the machine has none left. Returns the number of commits that this took. */
 function drain(driver: Driver): number {
   let commits = 0;
   for (; driver.nextDeadline !== undefined; commits++) {
@@ -43,7 +43,7 @@ function drain(driver: Driver): number {
   return commits;
 }
 
-/** Removes expired fields at once. */
+/** A reference model of hashes with expiring fields. It removes expired fields immediately. */
 class Model {
   readonly hashes = new Map<string, Map<string, { value: number; at: number }>>();
 
@@ -54,7 +54,7 @@ class Model {
     return hash;
   }
 
-  /** Returns the command for the machine, and its reply. */
+  /** Applies one command to the model. Returns the words of that command for the machine, and the expected reply. */
   step(time: number, name: string, key: string, fields: Words, ms: number): readonly [Words, readonly number[]] {
     const hash = this.hash(key, time);
     const [first = ""] = fields;
@@ -125,7 +125,7 @@ describe("fields with an expiry", () => {
       driver.run("DEL", "a", "b");
       drain(driver);
       expect(driver.entries().filter(([key]) => /^[knx]/.test(key))).toEqual([]);
-      expect(flat(driver.run("EVICTION.GET"))[2]).toBe("0");
+      expect(flat(driver.run("SETTING.GET", "memory-limit"))[2]).toBe("0");
     });
     fc.assert(property, { numRuns: scaled({ small: 15, all: 30, long: 200 }) });
   });

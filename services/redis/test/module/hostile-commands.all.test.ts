@@ -15,7 +15,10 @@ const COMMANDS = [...commandTable([redisModule]).values()];
 const shown = (words: Words): string =>
   JSON.stringify(words.map((word) => (word.length > 40 ? `${word.slice(0, 10)}… (${word.length} bytes)` : word)));
 
-/** Throws if a reply stands for an exception that the command did not expect. */
+/**
+ * Throws if a reply is the error that the state machine returns after an unexpected exception in a command or a query. Such an
+ * error shows a defect.
+ */
 function checkReply(reply: Reply | { readonly deadline: number }): void {
   if (!("kind" in reply)) return;
   if (reply.kind === "array") reply.items.forEach(checkReply);
@@ -23,13 +26,20 @@ function checkReply(reply: Reply | { readonly deadline: number }): void {
     throw new Error(reply.text.slice(0, 200));
 }
 
-/** The example with one word replaced, or with an option added. */
+/**
+ * Returns the variants of a command's documented example that contain the hostile argument `word`: one variant for each argument
+ * that `word` replaces, and one for each option of the command, appended with `word` as its value.
+ */
 const variantsOf = (command: CommandDefinition, example: Words, word: string): readonly Words[] => [
   ...example.slice(1).map((_, place) => example.with(place + 1, word)),
   ...optionsOf(command).map((option) => [...example, option, word]),
 ];
 
-/** Runs the variants of the first `examplesMax` examples of each command, in the state of the example. Returns the failures. */
+/**
+ * Tries hostile arguments on all commands, and returns the failures. For each command, it takes the first `examplesMax`
+ * documented examples, puts each word of `hostile` into them in every position, and passes each variant to `run`. A variant runs
+ * on the state that the command's preceding examples have built.
+ */
 function sweep(hostile: Words, examplesMax: number, run: (driver: Driver, words: Words) => void): readonly string[] {
   const failures: string[] = [];
   for (const command of COMMANDS) {

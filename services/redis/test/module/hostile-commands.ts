@@ -6,7 +6,11 @@ import { encoded, splitLine } from "@quorate/test-kit/driver";
 import type { Chance } from "./compare/chance.ts";
 import type { Words } from "./legal-commands.ts";
 
-/** Longer than a key of the store and than the strings that V8 hashes; hashed as an integer. */
+/**
+ * The two hostile arguments that are tried in every documented example of every command. The first is longer than a key of the
+ * store may be, and so long that V8 no longer hashes its content. The second looks like an integer, so V8 hashes it as one. With
+ * both kinds of string, a client could cause collisions in a `Map`.
+ */
 export const TELLING_WORDS: Words = ["k".repeat(17_000), "65536"];
 
 const WORDS: Words = [
@@ -18,7 +22,7 @@ const WORDS: Words = [
   ...["__proto__", "constructor", "9".repeat(400)],
 ];
 
-/** Words of a given size that take regular expressions and parsers of numbers as far as possible. */
+/** Returns arguments of about `bytes` bytes that keep regular expressions and number parsers busy for as long as possible. */
 export function longWords(bytes: number): Words {
   const forms = [
     ["", "1", ""],
@@ -39,7 +43,7 @@ export function longWords(bytes: number): Words {
 export const examplesOf = ({ examples }: CommandDefinition): readonly Words[] =>
   examples.map(({ run }) => splitLine(run));
 
-/** The keywords in the syntax of a command. */
+/** Returns the keywords of the options in a command's syntax. */
 export const optionsOf = ({ syntax }: CommandDefinition): Words =>
   syntax.match(/(?<![\w.-])[A-Z][A-Z_]+\b/g)?.slice(1) ?? [];
 
@@ -54,7 +58,10 @@ export class HostileCommands {
     this.#commands = [...commands];
   }
 
-  /** The examples of a command, which build its state, with hostile variants between them. */
+  /**
+   * Returns a sequence of commands to run: the documented examples of a randomly chosen command, each preceded by up to two
+   * variants of it with hostile arguments. The unchanged examples create the keys and other data that the command needs.
+   */
   series(): readonly Words[] {
     const chance = this.#chance;
     const command = chance.pick(this.#commands);
@@ -64,7 +71,11 @@ export class HostileCommands {
     ]);
   }
 
-  /** The entries of the log for a command: usually one, sometimes its parts. */
+  /**
+   * Encodes a command for the log. The result is usually one encoded command, but sometimes the command is split into several
+   * `PART` commands. Occasionally the command gets hostile values in the fields that accompany its words, or one of its bytes is
+   * corrupted.
+   */
   logged(words: Words): readonly Uint8Array[] {
     const chance = this.#chance;
     const bytes = encoded(words, chance.once(4) ? this.#fields() : {});

@@ -105,7 +105,10 @@ export const HOSTILE_SCRIPTS: readonly string[] = [
   `return ${"9".repeat(1_000_000)}`,
 ];
 
-/** One of the scripts above, sometimes in a function that ignores errors, sometimes after a write. */
+/**
+ * Returns a random script of `HOSTILE_SCRIPTS`. Sometimes the script is wrapped in a loop that ignores its errors, and sometimes
+ * it follows a write.
+ */
 export function hostileScript(chance: Chance): string {
   const script = chance.pick(HOSTILE_SCRIPTS);
   if (chance.once(4)) return `while true do pcall(function(...) ${script}\n end) end`;

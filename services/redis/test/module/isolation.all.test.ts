@@ -19,12 +19,21 @@ import type { Words } from "./legal-commands.ts";
 import { COMMANDS, forward, HASH, LIBRARY, NAMES, SCRIPT, send, wrapped } from "./paths.ts";
 
 interface Case {
-  /** The tenants of the two users. */
+  /**
+   * The tenant of the user whose data is attacked. `intruder` is the tenant of the attacking user. If a field is absent, that
+   * user belongs to no tenant.
+   */
   readonly victim?: string;
   readonly intruder?: string;
-  /** Further rules of the intruder. */
+  /**
+   * Returns the additional ACL rules of the intruder, the user that tries to reach another user's data, while `command` is
+   * tested.
+   */
   rules?(command: TableEntry): string;
-  /** These commands concern state that both users share by design. */
+  /**
+   * Matches the commands that the test exempts, because they concern data which the attacking user and its victim share by
+   * design.
+   */
   readonly shared?: RegExp;
 }
 
@@ -32,11 +41,11 @@ const CASES: Readonly<Record<string, Case>> = {
   "a user without the command": { rules: ({ name }) => `-${name}` },
   "a user without the keys and channels": {
     rules: () => "resetkeys ~lock resetchannels -@admin",
-    shared: /^(DBSIZE|EVICTION\.GET|SCRIPT|FUNCTION|FCALL|EVALSHA|TIMER\.(LIST|SET|AT|CANCEL|GET)|VOTE|PANEL|RECEIPT)/,
+    shared: /^(DBSIZE|SETTING\.GET|SCRIPT|FUNCTION|FCALL|EVALSHA|TIMER\.(LIST|SET|AT|CANCEL|GET)|VOTE|PANEL|RECEIPT)/,
   },
   "another tenant": { victim: "shop", intruder: "blog" },
   "a tenant, beside a user without one": { intruder: "blog" },
-  "a user without a tenant": { victim: "shop", rules: () => "-@admin", shared: /^EVICTION\.GET/ },
+  "a user without a tenant": { victim: "shop", rules: () => "-@admin", shared: /^SETTING\.GET/ },
 };
 
 function prepare({ intruder, rules, victim }: Case, command: TableEntry, modules: readonly Module[]): Driver {
@@ -57,10 +66,17 @@ function prepare({ intruder, rules, victim }: Case, command: TableEntry, modules
   return driver;
 }
 
-/** All tenants count revisions, fencing tokens and sessions together. */
+/**
+ * Matches the command families whose replies contain counters that all tenants share: revisions, fencing tokens and session ids.
+ * Another user's activity changes these numbers by design, so the test for information leaks ignores the numbers in these
+ * replies.
+ */
 const COUNTERS = /^(lease|changes|session)$/;
 
-/** What the victim can read. Where it shares scripts, timers and votes with the intruder, only the keys count. */
+/**
+ * Returns, as text, all data that the user `victim` can read. The test compares it before and after an attack by another user.
+ * With `ofKeysOnly`, it includes only the keys, for the cases in which both users share their scripts, timers and votes.
+ */
 function viewOfVictim(driver: Driver, ofKeysOnly: boolean, examples: readonly Words[]): string {
   const { user } = driver;
   driver.user = "victim";
@@ -82,7 +98,10 @@ function viewOfVictim(driver: Driver, ofKeysOnly: boolean, examples: readonly Wo
   return replies.join("\n");
 }
 
-/** The paths on which the intruder has read or changed something. */
+/**
+ * Lets the user `intruder` run a command in every possible way: directly, and inside other commands such as scripts and
+ * transactions. Returns descriptions of up to two ways in which the command has read or changed the data of the user `victim`.
+ */
 function intrusions(chosen: Case, command: TableEntry, modules: readonly Module[] = [forward]): readonly string[] {
   const examples = examplesOf(command);
   const [busy, idle] = [prepare(chosen, command, modules), prepare(chosen, command, modules)];

@@ -1,4 +1,4 @@
-// Rules see only the keys that a command names. So it must use no other key.
+// ACL rules see only the keys that a command names, so a command must not use any other key.
 import { keysOf, OPEN_USER, Permissions, type TableEntry } from "@quorate/machine";
 import type { Keyspace } from "@quorate/machine/internals";
 import { Driver, FEW_STEPS, moduleOf } from "@quorate/test-kit/driver";
@@ -7,7 +7,10 @@ import { examplesOf, optionsOf } from "./hostile-commands.ts";
 import type { Words } from "./legal-commands.ts";
 import { COMMANDS } from "./paths.ts";
 
-/** The example, with each option as one of its words, and with each option twice at its end. */
+/**
+ * Returns variants of a command's documented example that might make the command access keys which it does not declare. In the
+ * variants, each option of the command replaces each argument, or a pair of options is appended.
+ */
 function variantsOf(example: Words, command: TableEntry): readonly Words[] {
   if (typeof command.keys !== "function" && command.rules?.allKeys === undefined) return [example];
   const options = [...new Set(optionsOf(command))];
@@ -19,7 +22,10 @@ function variantsOf(example: Words, command: TableEntry): readonly Words[] {
   return [example, ...replaced, ...(command.syntax.includes("STORE ") ? [...appended, ...repeated] : [])];
 }
 
-/** The keys that the variants of a command use, although a user without them may run it. */
+/**
+ * Searches for holes in the ACL check of a command. It runs variants of the command's examples, and reports each variant that
+ * accesses a key which it does not declare, although a user with access to only the declared keys may run it.
+ */
 function unchecked(command: TableEntry): readonly string[] {
   let probed: Keyspace | undefined;
   const probe: TableEntry = { ...COMMANDS.find(({ name }) => name === "DBSIZE")!, name: "PROBE" };

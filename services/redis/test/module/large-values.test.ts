@@ -31,7 +31,10 @@ class MeasuredStore extends MemoryStore {
   }
 }
 
-/** A machine that has nothing in its caches. */
+/**
+ * Runs the commands on a state machine, and then returns a new state machine on the same store, as after a restart, so that its
+ * caches are empty.
+ */
 function restarted(commands: readonly Words[]): { readonly driver: Driver; readonly store: MeasuredStore } {
   const store = new MeasuredStore();
   const before = new Driver({ store, config: CONFIG });
@@ -192,7 +195,7 @@ describe("values around the size from which they get their own record", () => {
     words("LTRIM", key, "1", "-2"),
     words("ZADD", key, "1", value),
     words("XADD", key, "MAXLEN", "2", "*", field, value),
-    // The limit of steps undoes the script.
+    // The step limit undoes the script.
     words("EVAL", "redis.call('SET', KEYS[1], ARGV[1]) while true do end", "1", key, value),
   );
 

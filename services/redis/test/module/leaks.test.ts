@@ -10,7 +10,7 @@ const ELEMENTS = 1500;
 const numbers = (from: number, count: number): string[] => Array.from({ length: count }, (_, at) => String(from + at));
 const padded = (number: string): string => number.padEnd(60, "x");
 
-/** The records of the nodes of collections, and of large values. */
+/** Returns the stored records that hold the nodes of collections and large values. */
 const nodesOf = (driver: Driver) => driver.entries().filter(([key]) => key.startsWith("n"));
 
 function nodesAfterFlush(driver: Driver): number {
@@ -32,7 +32,10 @@ it.each([1, 500])("COPY in the commit of an LTRIM copies only the %i elements th
   expect(nodesAfterFlush(driver)).toBe(0);
 });
 
-/** For each type: the commands that fill a key, and those that remove all but about `kept` elements. */
+/**
+ * One function for each type of collection. It returns the commands that fill a key, and the commands that remove all but about
+ * `kept` elements.
+ */
 const TYPES: readonly ((key: string, all: Words, kept: number) => readonly [Words[], Words[]])[] = [
   (key, all, kept) => [[["RPUSH", key, ...all.map(padded)]], [["LTRIM", key, "1", `${kept}`]]],
   (key, all, kept) => [[["SADD", key, ...all.map(padded)]], [["SPOP", key, `${ELEMENTS - kept}`]]],

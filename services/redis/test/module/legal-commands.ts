@@ -33,10 +33,13 @@ const OPTIONS = [
   "MAXLEN",
 ];
 
-/** A transaction has room for 200 of these. */
+/**
+ * The Lua scripts with the worst-case use of time, memory or stack, limited to those that are short enough for 200 copies to fit
+ * into one transaction.
+ */
 const SHORT_SCRIPTS = Object.values(WORST_SCRIPTS).filter(({ length }) => length < 20_000);
 
-/** Attacks that once stopped replicas. */
+/** Valid commands with extreme arguments that once stopped replicas. */
 export const KNOWN_ATTACKS: readonly Words[] = [
   ["SETRANGE", "target", "7000000", "x"],
   ["SCAN", "0", "COUNT", "100000000"],
@@ -52,7 +55,10 @@ export const KNOWN_ATTACKS: readonly Words[] = [
   ["SMEMBERS", "set"],
 ];
 
-/** Repeats the last `tail` words of a command, until it is about as long as a command may be, or has `count` words. */
+/**
+ * Returns the command with its last `tail` words repeated until it has about `count` words. By default, `count` is the most that
+ * a command may have.
+ */
 export function lengthen(words: Words, tail: number, count = DEFAULT_CONFIG.argumentsMax): Words {
   const last = words.slice(-tail);
   const long = [...words];
@@ -60,7 +66,10 @@ export function lengthen(words: Words, tail: number, count = DEFAULT_CONFIG.argu
   return long;
 }
 
-/** Commands that make the collections under attack, with this number of members. */
+/**
+ * Yields the commands that create the large collections on which the worst-case commands work. Each collection gets `members`
+ * elements.
+ */
 export function* filling(members: number): Generator<Words> {
   const entries: Readonly<Record<string, (n: number) => Words>> = {
     "SADD/set": (n) => [`member ${n}`],
@@ -87,7 +96,10 @@ export class LegalCommands {
   readonly #chance: Chance;
   readonly #examples: readonly Words[];
 
-  /** `isAllowed` leaves commands out, by their lower-case names. */
+  /**
+   * Creates a generator of worst-case commands from the examples in the command table. `isAllowed` can exclude commands by their
+   * lower-case names.
+   */
   constructor(chance: Chance, commands: CommandTable, isAllowed: (name: string) => boolean = () => true) {
     this.#chance = chance;
     this.#examples = [...commands.values()]
@@ -105,7 +117,7 @@ export class LegalCommands {
     return this.#worsen(chance.pick(this.#examples));
   }
 
-  /** One command, or those of a transaction. */
+  /** Returns either one random command, or up to 200 commands for one transaction. */
   some(): readonly Words[] {
     const chance = this.#chance;
     const command = this.one();
@@ -113,7 +125,10 @@ export class LegalCommands {
     return Array.from({ length: copies }, (_, n) => (n > 0 && chance.once(3) ? this.one() : command));
   }
 
-  /** Replaces some arguments of an example by worse ones. */
+  /**
+   * Turns a documented example of a command into a worst-case command. It replaces some of the numbers by huge ones, and some of
+   * the other arguments by the keys of the test's large values.
+   */
   #worsen(words: Words): Words {
     const chance = this.#chance;
     const worse = words.map((word, at) => {

@@ -19,7 +19,7 @@ const transaction = (count: number, words: Words): Words => [
 ];
 const errorOf = (reply: Reply): string => (reply.kind === "error" ? reply.text : `no error but ${reply.kind}`);
 
-/** More than fit on the stack. */
+/** A number of arguments that is too large to fit on the JavaScript stack. */
 const MANY_WORDS = 128 * 1024;
 const CONFIG = { ...FEW_STEPS, recordBytesPerCommand: 16 * 1024 * 1024 };
 
@@ -32,7 +32,7 @@ function filled(options = {}): Driver {
   return driver;
 }
 
-/** Each of these once ended the processes of all replicas. */
+/** Attacks that once crashed all replicas. Each entry has a description, the limit that now stops the attack, and the command. */
 const ATTACKS: readonly (readonly [what: string, limit: string, Words])[] = [
   ["long strings", "bytes of records", transaction(40, ["SETRANGE", "k", "7000000", "x"])],
   ["many changes of a long string", "bytes of records", transaction(100, ["APPEND", "text", "x"])],

@@ -19,7 +19,10 @@ export const COMMANDS: readonly TableEntry[] = [...commandTable([redisModule]).v
 
 let requests = 0;
 
-/** The words before those of the inner command, which has `count` words. */
+/**
+ * The commands that run another command, by name. Each function returns the arguments that come between the name of the outer
+ * command and the inner command. `count` is the number of words of the inner command.
+ */
 const WRAPPERS: Readonly<Record<string, (count: string) => Words>> = {
   FENCE: () => ["lock", "1"],
   ONCE: () => [`id${++requests}`],
@@ -52,7 +55,10 @@ function commitInSession(driver: Driver, words: Words): void {
   driver.apply([encoded(words, { user: driver.user, session }), encoded(["SESSION.CLOSE", session.id])]);
 }
 
-/** The ways in which a command reaches the machine. */
+/**
+ * The ways in which a command can reach the state machine, such as in a commit, as a query, or in a session. Each function sends
+ * a command in that way.
+ */
 export const ENTRANCES: Readonly<Record<string, (driver: Driver, words: Words) => unknown>> = {
   log: (driver, words) => driver.commit([words]),
   query: (driver, words) => driver.query(words),
@@ -63,7 +69,10 @@ export const ENTRANCES: Readonly<Record<string, (driver: Driver, words: Words) =
   multi: (driver, words) => [["MULTI"], words, ["EXEC"]].map((each) => driver.connection(each)),
 };
 
-/** Sends a command, and lets its timers run. */
+/**
+ * Sends a command to the state machine in the way that `entrance` names, such as "log" or "query", and returns the result. It
+ * then advances log time as long as a deadline is due within a millisecond, so that a timer which the command has set runs too.
+ */
 export function send(driver: Driver, entrance: string, words: Words): unknown {
   const result = ENTRANCES[entrance]!(driver, words);
   while (driver.nextDeadline !== undefined && driver.nextDeadline <= driver.time + 1) {

@@ -8,7 +8,10 @@ import { describe, expect, it } from "vitest";
 import { examplesOf } from "./hostile-commands.ts";
 import { COMMANDS, ENTRANCES, forward, HASH, LIBRARY, NAMES, SCRIPT, send, wrapped } from "./paths.ts";
 
-/** A machine whose commands come from the user `ann` with these rules. */
+/**
+ * Returns a test driver for a state machine that sends its commands as the user `ann`, who has these ACL rules. `probes` are
+ * additional commands for the test.
+ */
 function withUser(rules: string, ...probes: readonly CommandDefinition[]): Driver {
   const driver = new Driver({ modules: [forward, moduleOf({ name: "probe", title: "", commands: probes })] });
   for (const words of [

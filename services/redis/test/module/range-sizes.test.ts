@@ -8,7 +8,7 @@ const LARGE = "x".repeat(50_000);
 const SMALL = Array.from({ length: 3000 }, (_, at) => String(at));
 
 describe.each([
-  ["maxmemory", "", [`EVICTION.SET ${LIMIT} noeviction`]],
+  ["maxmemory", "", [`SETTING.SET memory-limit ${LIMIT} noeviction`]],
   ["a tenant", "ann", [`TENANT.SET shop BYTES ${LIMIT}`, "USER.RULES root", "USER.SET ann +@all TENANT shop"]],
 ])("the limit of %s", (_, user, lines) => {
   function limited(): Driver {
@@ -60,10 +60,10 @@ it("a feed keeps the entries that fit, and no size is negative, after trims and 
     driver.cli("FEED.CREATE f PREFIX k");
     for (const step of steps) {
       const length = numberOf("XLEN quorate:feed:f");
-      if ("limit" in step) driver.cli(`EVICTION.SET ${step.limit} noeviction`);
+      if ("limit" in step) driver.cli(`SETTING.SET memory-limit ${step.limit} noeviction`);
       else if ("trimmed" in step) driver.cli(`XTRIM quorate:feed:f MAXLEN ${Math.max(0, length - step.trimmed)}`);
       else driver.commit(Array.from({ length: step.count }, () => ["SET", "k", "x".repeat(step.bytes)]));
-      expect(driver.cli("EVICTION.GET")).not.toMatch(/ -\d/);
+      expect(driver.cli("SETTING.GET memory-limit")).not.toMatch(/ -\d/);
       if ("count" in step) expect(numberOf("XLEN quorate:feed:f")).toBeGreaterThan(0);
     }
     driver.machine.flush();

@@ -11,7 +11,10 @@ const longs = numbers.map((number) => number.padStart(16_384, "k"));
 const isUnseeded = (key: unknown): boolean =>
   typeof key === "number" || (typeof key === "string" && (key.length > 16_383 || /^\d{1,16}$/.test(key)));
 
-/** The most keys without a seed that one `Map` or `Set` has after `run`. */
+/**
+ * Calls `run`, and watches all `Map` and `Set` objects that it fills. Returns the largest number of keys in any one of them that
+ * V8 hashes without its random seed, and that an attacker could therefore choose to collide.
+ */
 function mostUnseeded(run: () => void): number {
   const [{ set }, { add }] = [Map.prototype, Set.prototype];
   const filled = new Set<Map<unknown, unknown> | Set<unknown>>();

@@ -6,7 +6,11 @@ import { Driver } from "@quorate/test-kit/driver";
 import { expect, it } from "vitest";
 
 const SOURCE_BYTES = 50_000;
-/** The cache has a size of 2 MiB. The heap has 192 MiB besides the memory of a command. */
+/**
+ * The most heap memory that a compiled Lua script may keep, in bytes for each byte that the script cache counts as its size. The
+ * cache is limited to 2 MiB by that count, so it then takes at most 80 MiB. That fits into the 192 MiB that a replica's heap has
+ * in addition to the memory of a command.
+ */
 const HEAP_PER_BYTE_MAX = 40;
 
 setFlagsFromString("--expose-gc");

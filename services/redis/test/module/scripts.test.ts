@@ -10,7 +10,7 @@ const errorOf = (driver: Driver, ...words: string[]): string => {
 };
 
 describe("a script", () => {
-  it("shows its commands to the observer, also if it only reads", () => {
+  it("shows its commands to the observer, even if it only reads", () => {
     const driver = new Driver();
     const seen: string[] = [];
     driver.machine.observeScripts((words, { author }) => seen.push(`${author}: ${words.join(" ")}`));
@@ -107,4 +107,14 @@ it.each(["1", "1e+"])("SCRIPT LOAD refuses a numeral of 8 MiB that repeats %s an
   expect(new Driver().run("SCRIPT", "LOAD", source)).toMatchObject({
     text: expect.stringContaining("malformed number"),
   });
+});
+
+it("FUNCTION LIST and FUNCTION FLUSH reach every library, even if there are more than a thousand", () => {
+  const driver = new Driver();
+  const listed = (): unknown => (driver.run("FUNCTION", "LIST") as { readonly items?: unknown }).items;
+  for (let nth = 0; nth < 1001; nth++)
+    driver.run("FUNCTION", "LOAD", `#!lua name=l${nth}\nredis.register_function('f${nth}', function() end)`);
+  expect(listed()).toHaveLength(1001);
+  driver.run("FUNCTION", "FLUSH");
+  expect(listed()).toHaveLength(0);
 });

@@ -1,4 +1,4 @@
-// One record can contain very many values. A command that unpacks them pays for them, also if its reply is refused.
+// One record can contain very many values. A command that unpacks them pays for them, even if its reply is refused.
 
 import { Unpacker } from "@quorate/machine";
 import { Driver, encoded } from "@quorate/test-kit/driver";
@@ -6,7 +6,7 @@ import { describe, expect, it, vi } from "vitest";
 
 const WORDS = Array<string>(2000).fill("w");
 
-/** The number of strings that `run` takes from records. */
+/** Calls `run`, and returns the number of strings that were decoded from entries of the store meanwhile. */
 function unpackedBy(run: () => void): number {
   const sized = vi.spyOn(Unpacker.prototype, "sized");
   try {
@@ -17,7 +17,7 @@ function unpackedBy(run: () => void): number {
   }
 }
 
-describe("the limit of steps counts the values in", () => {
+describe("the step limit counts the values in", () => {
   const config = { stepsPerQuery: 100 };
   const query = (driver: Driver, words: readonly string[]): number => unpackedBy(() => driver.query(words));
 

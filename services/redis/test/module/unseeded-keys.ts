@@ -2,7 +2,10 @@
 
 const HASHED_LENGTH_MAX = 16_383;
 
-/** Starts to observe all maps and sets. The result stops that, and returns the beginnings of the keys that it found. */
+/**
+ * Starts to watch all `Map` and `Set` objects for string keys that V8 hashes without its random seed, and that a client could
+ * therefore choose to collide. Returns a function that stops watching, and returns the first characters of each such key.
+ */
 export function observeUnseededKeys(): () => readonly string[] {
   const [{ set }, { add }] = [Map.prototype, Set.prototype];
   const found: string[] = [];

@@ -6,10 +6,16 @@ import { Driver, FEW_STEPS } from "@quorate/test-kit/driver";
 import { describe, expect, it } from "vitest";
 import { DEEP_SCRIPTS, EXPENSIVE_STATEMENTS, repeated, WORST_SCRIPTS } from "./worst-scripts.ts";
 
-/** A loop that only calls this command makes about 13,000 passes. */
+/**
+ * A Lua call that the tests put into the loops of scripts, so that they can count the iterations from outside. A loop that makes
+ * only this call runs about 13,000 times before it reaches the step limit.
+ */
 const COUNTED = "redis.call('DBSIZE')";
 
-/** Applies the scripts in one commit. Returns the last reply, and how often the scripts ran `COUNTED`. */
+/**
+ * Runs the Lua scripts in one commit. Returns the reply of the last script, and how often the scripts called `DBSIZE`, which
+ * tells how many iterations their loops made.
+ */
 function count(scripts: readonly string[]): { readonly reply: string; readonly passes: number } {
   const driver = new Driver({ config: FEW_STEPS });
   let passes = 0;
@@ -20,7 +26,7 @@ function count(scripts: readonly string[]): { readonly reply: string; readonly p
   return { reply, passes };
 }
 
-describe("the limit of steps", () => {
+describe("the step limit", () => {
   it.runIf(atScale("all")).each(Object.entries(EXPENSIVE_STATEMENTS))(
     "counts the work of %s",
     (_, [statement, setup]) => {

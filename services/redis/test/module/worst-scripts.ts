@@ -3,7 +3,10 @@
 const SETUP = "local s, digits, blanks = ('a'):rep(5e5), ('1'):rep(5e5), (' '):rep(5e5) local t, x = {}, 1";
 const LONG_MEMBER = "redis.call('DEL', 'target') redis.call('SADD', 'target', s)";
 
-/** Statements that are expensive although they look like one step, each with what it needs besides `SETUP`. */
+/**
+ * Lua statements that look like a single cheap operation but take much time, by name. Each comes with any setup code that it
+ * needs in addition to the common `SETUP`.
+ */
 export const EXPENSIVE_STATEMENTS: Readonly<Record<string, readonly [statement: string, setup?: string]>> = {
   "a long block": ["x = t.a ".repeat(5000)],
   "a long condition": [`while not {${"a = x == t,".repeat(3000)}} do end`],
@@ -44,10 +47,10 @@ export const EXPENSIVE_STATEMENTS: Readonly<Record<string, readonly [statement: 
   "a long argument of a command": ["redis.pcall('ZADD', 'target', digits, 'member')"],
 };
 
-/** Repeats a statement until the script reaches a limit. */
+/** Returns a script that repeats a statement until it reaches a limit. */
 export const repeated = (statement: string, setup = ""): string => `${SETUP} ${setup} while true do ${statement} end`;
 
-/** Runs a statement in the deepest call that the script can make. */
+/** Returns a script that recurses as deeply as it can, and runs the statement in the deepest call. */
 const atDepth = (statement: string): string =>
   `local function f() ${"do local a, b, c, d end ".repeat(100)} if not pcall(f) then ${statement} end end f()`;
 

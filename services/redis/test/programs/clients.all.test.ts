@@ -10,7 +10,7 @@ import { describe, expect, it } from "vitest";
 import { openTestServer } from "../server/open-server.ts";
 import { has } from "./tools.ts";
 
-/** Returns the output of a program. */
+/** Runs a program, and resolves with its standard output. Rejects if the program fails. */
 function run(program: string, args: readonly string[], input = ""): Promise<string> {
   return new Promise((resolve, reject) => {
     const child = execFile(program, args, { timeout: 60_000, maxBuffer: 1e8 }, (failure, stdout, stderr) => {

@@ -17,9 +17,15 @@ interface Language {
   readonly name: string;
   readonly clients: readonly string[];
   readonly isLarge?: true;
-  /** The first word must be an installed program. */
+  /**
+   * Returns the command line that installs this language's Redis clients into `directory`. If the program that the command line
+   * starts is not installed, the tests of these clients are skipped.
+   */
   install(directory: string): readonly string[];
-  /** The command before the URL. It trusts the authority in the file `ca`. */
+  /**
+   * Returns the command line that runs a client, without the server's URL, which follows it. The client trusts the certificate
+   * authority in the file `ca`.
+   */
   command(directory: string, client: string, ca: string): Promise<readonly string[]> | readonly string[];
 }
 
@@ -66,7 +72,10 @@ const LANGUAGES: readonly Language[] = [
   },
 ];
 
-/** Starts a replica and a Redis server with the same certificate and the same secrets. */
+/**
+ * Starts a Quorate replica and a real Redis 8 server with the same TLS certificate and the same credentials, so that a client can
+ * be run against both.
+ */
 async function startBoth() {
   const { admin, dir, redis, token } = await startSecure(["a"]);
   await admin("USER.SET", "web", "PASSWORD", "another-secret", ...RULES);

@@ -14,12 +14,15 @@ interface Client {
   readonly name: string;
   readonly installer: string;
   readonly isLarge?: true;
-  /** The arguments of the installer. */
+  /** Returns the arguments with which `installer` installs the client into `directory`. */
   install(directory: string): readonly string[];
   command(directory: string): readonly string[];
-  /** Default: all. */
+  /**
+   * The ways in which this client is tested to find another replica after a failure: through Redis's Sentinel protocol
+   * ("sentinel"), through HAProxy ("proxy"), or by default both.
+   */
   readonly modes?: readonly string[];
-  /** Defines further tests. */
+  /** Defines additional tests for this client. `directory` returns the folder in which the client is installed. */
   more?(directory: () => string): void;
 }
 

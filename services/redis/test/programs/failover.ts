@@ -16,7 +16,11 @@ const REPLICAS = [0, 1, 2];
 const HANGS_MS = 60_000;
 const KILLS = scaled({ small: 1, all: 1, long: 3 });
 
-/** Defines a test for each mode. */
+/**
+ * Defines tests which check that a Redis client continues on another replica after its own has been killed. `command` returns the
+ * command line of the client. There is one test for each way of finding a replica in `modes`: through the Sentinel protocol, or
+ * through HAProxy.
+ */
 export function testFailover(command: () => readonly string[], modes: readonly string[] = ["sentinel", "proxy"]): void {
   for (const mode of modes)
     it.runIf(mode !== "proxy" || hasHaproxy)(`finds a live replica through a ${mode}`, () =>

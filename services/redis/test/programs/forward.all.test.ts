@@ -24,7 +24,10 @@ import { openShell, readPage } from "../../../../packages/node/test/cli/page-she
 
 const HERE = fileURLToPath(new URL(".", import.meta.url));
 const ROUNDS = scaled({ small: 2, all: 2, long: 10 });
-/** In each round. A transaction has two changes. */
+/**
+ * The number of Redis transactions that the test writes in each repetition of its cycle of writes and faults. Each transaction
+ * makes two changes.
+ */
 const TRANSACTIONS = 5000;
 const TOTAL = ROUNDS * TRANSACTIONS;
 const WAIT_MS = 180_000;

@@ -1,14 +1,14 @@
 // The tests of ioredis 6 for the expiry of fields. Its npm package does not contain them, so they come from a clone of
 // its repository, after `npm install`:
 //
-//   QUORATE_IOREDIS_CLONE=/path/to/ioredis npm run test:long -- programs/ioredis
+//   TEST_IOREDIS_CLONE=/path/to/ioredis npm run test:long -- programs/ioredis
 import { isFree } from "@quorate/test-kit";
 import { startProcessCluster } from "@quorate/test-kit/process-cluster";
 import { expect, it } from "vitest";
 import { begin } from "./tools.ts";
 
-const CLONE = process.env["QUORATE_IOREDIS_CLONE"];
-/** The tests cannot use another port. */
+const CLONE = process.env["TEST_IOREDIS_CLONE"];
+/** The port for ioredis's tests. It is the default port of Redis, because the tests cannot use another port. */
 const PORT = 6379;
 const FIELD_EXPIRY = "hexpire hexpireat hexpiretime hpersist hpexpire hpexpireat hpexpiretime hpttl httl".split(" ");
 

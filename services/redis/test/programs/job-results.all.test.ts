@@ -6,7 +6,7 @@ import { expect, it } from "vitest";
 
 const numbers = Array.from({ length: 100 }, (_, number) => number + 1);
 const doubled = numbers.map((number) => 2 * number);
-/** Without a listener, a lost connection would end the process. */
+/** A listener for `error` events that does nothing. Without a listener, a lost connection would crash the process. */
 const ignore = (): void => undefined;
 
 it("bull and bee-queue report the results of jobs", async () => {

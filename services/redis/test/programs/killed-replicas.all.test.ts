@@ -9,7 +9,10 @@ import { expect, it } from "vitest";
 const JOBS = scaled({ small: 500, all: 500, long: 10_000 });
 const TIMEOUT_MS = 1_800_000;
 const BATCH = 100;
-/** With `CONCURRENCY`, it bounds the rate of jobs, so that several replicas are killed before the end. */
+/**
+ * The duration of one job. Together with `CONCURRENCY`, it limits the rate of jobs, so that the test lasts long enough for
+ * several replicas to be killed.
+ */
 const WORK_MS = 100;
 const CONCURRENCY = 20;
 const QUEUE = "jobs";
@@ -22,7 +25,10 @@ it("bullmq completes every job, and repeats only stalled ones, while replicas ar
   const connection = { sentinels, name: "any", maxRetriesPerRequest: null, sentinelRetryStrategy: () => 100 };
   const ignore = (): void => undefined;
   const runs = new Map<string, number>();
-  /** Jobs that ran more often than BullMQ's rule for stalled jobs allows. */
+  /**
+   * The ids of the jobs that ran too often. BullMQ may run a job once, and once more for each time that it has found the job
+   * stalled.
+   */
   const repeated: string[] = [];
   const worker = new Worker(
     QUEUE,

@@ -1,8 +1,8 @@
 // Redis programs and libraries, unmodified, with a cluster of processes whose replicas are killed and started again. A program
 // must not notice when another replica dies, must reconnect when its own dies, and no acknowledged write may be lost.
 //
-//   QUORATE_PROGRAM_ROUNDS=20 npm run test:all -- libraries     kills each replica twenty times under load
-//   QUORATE_PROGRAM_BYZANTINE=1 npm run test:all -- libraries   runs a cluster that tolerates a Byzantine member
+//   TEST_PROGRAM_ROUNDS=20 npm run test:all -- libraries     kills each replica twenty times under load
+//   TEST_PROGRAM_BYZANTINE=1 npm run test:all -- libraries   runs a cluster that tolerates a Byzantine member
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { createServer } from "node:http";
@@ -25,21 +25,24 @@ import { LIBRARIES } from "./libraries.ts";
 import { errorsOf, Load, type Tally } from "./load.ts";
 import { begin, has, packageVersion, run, versionOf } from "./tools.ts";
 
-const ROUNDS = Number(process.env["QUORATE_PROGRAM_ROUNDS"] ?? "1");
-const BYZANTINE = Number(process.env["QUORATE_PROGRAM_BYZANTINE"] ?? "0");
-/** The replica that most programs are connected to. */
+const ROUNDS = Number(process.env["TEST_PROGRAM_ROUNDS"] ?? "1");
+const BYZANTINE = Number(process.env["TEST_PROGRAM_BYZANTINE"] ?? "0");
+/** The index of the replica to which most of the Redis libraries and programs under test connect. */
 const HOME = 0;
 const OTHERS = [1, 2, 3, 4];
 
 let cluster: ProcessCluster;
-/** Versions of the programs that ran. */
+/** The version of each program that has run, keyed by its name. */
 const ran = new Map<string, string>();
 
 beforeAll(async () => {
   cluster = await startProcessCluster({ replicas: 5, byzantine: BYZANTINE });
 });
 
-/** Kills replicas in turn while the tests of a group run. Begins without keys, because libraries scan all keys to clear theirs. */
+/**
+ * Makes the replicas in `victims` be killed and restarted in turn while the tests of the current `describe` block run. Before
+ * these tests, it deletes all keys, because some libraries scan all keys to clear their own, which is slow with many keys.
+ */
 function killMeanwhile(victims: readonly number[] = OTHERS): void {
   let kills: RollingKills;
   beforeAll(async () => {
@@ -54,7 +57,7 @@ function killMeanwhile(victims: readonly number[] = OTHERS): void {
 
 const urlOf = (index: number): string => `redis://127.0.0.1:${cluster.redisPort(index)}`;
 
-/** Resolves when each load has completed more operations. */
+/** Waits until each of these load generators has completed six more operations. */
 async function progress(loads: readonly Load[]): Promise<void> {
   const before = loads.map(({ tally }) => tally.done);
   const behind = () => loads.filter(({ tally }, at) => tally.done < before[at]! + 6).map(({ program }) => program.name);
@@ -211,11 +214,14 @@ describe.skipIf(!has("redis-benchmark"))("redis-benchmark", () => {
   });
 });
 
-/** The lifetime of a value in keyv's tests, which read it before it expires. */
+/** The time to live of a value in the test suite of the library keyv. Those tests expect to read the value before it expires. */
 const KEYV_TTL_MS = 1_000;
 const KEYV_TRIES = 3;
 
-/** Vitest for keyv's tests. It repeats a test whose value expired because the machine was too slow to read it in time. */
+/**
+ * Returns a wrapper of Vitest with which the test suite of the library keyv runs. The wrapper retries a test if the host was so
+ * slow that a value expired before the test could read it.
+ */
 function repeatingLateTests(): typeof vitest {
   const it = (name: string, test: vitest.TestFunction) =>
     vitest.it(name, async (context) => {

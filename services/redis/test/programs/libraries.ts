@@ -10,7 +10,10 @@ import type { Program, Session } from "./load.ts";
 
 const HOST = "127.0.0.1";
 
-/** Libraries emit lost connections as `error` events, which end the process without a listener. */
+/**
+ * A listener for `error` events that does nothing. Libraries emit lost connections as such events, which crash the process if
+ * there is no listener.
+ */
 const ignore = (): void => {};
 
 const ioredis: Program = {

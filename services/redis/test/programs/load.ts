@@ -1,8 +1,8 @@
 // Load through a Redis library, and a record of its answers. Afterwards every acknowledged write must be on every replica,
 // and a failed write must be applied once at most. Libraries that send commands again may apply them twice; this is counted.
-import { pause } from "@quorate/test-kit";
+import { pause, yieldToStarts } from "@quorate/test-kit";
 
-/** A library that is connected to one replica. */
+/** A connection to one replica through a Redis client library. This interface is the same for all libraries under test. */
 export interface Session {
   write(key: string, value: string): Promise<void>;
   read(key: string): Promise<string | null>;
@@ -12,15 +12,15 @@ export interface Session {
 
 export interface Program {
   readonly name: string;
-  /** Whether it sends a command again by default when the reply was lost. */
+  /** Whether the library by default sends a command again if its reply was lost. */
   readonly resends: boolean;
   open(port: number): Promise<Session>;
 }
 
-/** Operations and errors since the last `cut`. */
+/** The numbers of completed operations and of errors of a load generator in one period. `Load.cut` starts a new period. */
 export interface Tally {
   done: number;
-  /** By error code. */
+  /** The number of errors, keyed by error code. */
   readonly errors: Map<string, number>;
 }
 
@@ -30,7 +30,7 @@ export const errorsOf = ({ errors }: Tally): number => [...errors.values()].redu
 
 const WORKERS = 3;
 const READS_AT_ONCE = 64;
-/** Keeps a library that fails at once from using all CPU time. */
+/** The pause after a failed operation. It keeps a library that fails immediately from using all CPU time. */
 const AFTER_ERROR_MS = 20;
 
 export class Load {
@@ -58,7 +58,7 @@ export class Load {
     return new Load(program, await program.open(port), name);
   }
 
-  /** Writes that were acknowledged. */
+  /** The number of acknowledged writes, including increments. */
   get acknowledged(): number {
     return this.#written.size + this.#counted;
   }
@@ -68,21 +68,24 @@ export class Load {
     this.#workers = Promise.all(Array.from({ length: WORKERS }, (_, index) => this.#work(index)));
   }
 
-  /** Starts a new tally and returns the previous one. */
+  /** Resets the counts of completed operations and of errors, and returns their values up to now. */
   cut(): Tally {
     const { tally } = this;
     this.tally = newTally();
     return tally;
   }
 
-  /** Resolves when the last operation has ended. */
+  /** Stops the load, waits for the operations in progress, and closes the connection. */
   async end(): Promise<void> {
     this.#isEnding = true;
     await this.#workers;
     await this.#session.close();
   }
 
-  /** Reads everything through another replica; returns lost keys and the number of increments that were applied twice. */
+  /**
+   * Reads all acknowledged writes back through the replica at `port`. Returns the lost keys, and the number of increments that
+   * were applied twice.
+   */
   async check(port: number): Promise<{ readonly lost: readonly string[]; readonly twice: number }> {
     const session = await this.program.open(port);
     const lost: string[] = [];
@@ -112,6 +115,7 @@ export class Load {
           if (found !== value) this.wrong.push(`${key} is ${found}`);
         });
       await this.#increment();
+      await yieldToStarts();
     }
   }
 
@@ -139,7 +143,7 @@ export class Load {
   }
 }
 
-/** The code of an error reply; for other errors, class and message. */
+/** Returns a label for an error: the code of a Redis error reply, or otherwise the error's class and message. */
 function kindOf(error: unknown): string {
   if (!(error instanceof Error)) return String(error);
   const [word = ""] = error.message.split(" ");

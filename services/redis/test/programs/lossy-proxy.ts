@@ -12,7 +12,7 @@ export class LossyProxy {
     this.port = port;
   }
 
-  /** Loses the reply to the first command that matches. */
+  /** Starts a proxy to the port `target` that drops the reply to the first command which matches `command`. */
   static async open(target: number, command: RegExp): Promise<LossyProxy> {
     let isArmed = true;
     const server = createServer((client) => {

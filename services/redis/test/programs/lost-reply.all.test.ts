@@ -13,7 +13,10 @@ import { has, run } from "./tools.ts";
 
 const SET = /\r\nset\r\n/i;
 
-/** A replica behind a proxy that loses the answer to the first SET; `applied` counts how often one was carried out. */
+/**
+ * Starts a replica behind a proxy that drops the reply to the first SET. The returned `applied` counts the SET commands that the
+ * replica has run.
+ */
 async function open() {
   const { port, replica } = await openTestServer();
   const proxy = await LossyProxy.open(port, SET);
@@ -25,7 +28,10 @@ async function open() {
 
 const page = readFileSync(new URL("../../../../docs/reference/redis.md", import.meta.url), "utf8");
 
-/** What the page says of a program: whether it sends again. */
+/**
+ * Returns whether, according to docs/reference/redis.md, this program sends a command again after a lost reply: "yes", "no", or
+ * undefined if it is not listed.
+ */
 function documented(name: string): string | undefined {
   return new RegExp(`^\\| \`${name.replace("/", "\\/")}\` \\| (yes|no)\\b`, "m").exec(page)?.[1];
 }

@@ -19,12 +19,18 @@ import type { Program, Run } from "./program.ts";
 const HOST = "127.0.0.1";
 const CONCURRENCY = 4;
 const POLL = { timeout: 60_000 };
-/** A connection with a waiting command answers nothing else. */
+/**
+ * How long the clean-up after a test waits for the outstanding replies of a Redis connection. The wait is limited because a
+ * connection that waits in a blocking command, such as BLPOP, gets no further replies.
+ */
 const ANSWERS_MS = 2000;
-/** Without a listener, a lost connection would end the process. */
+/** A listener for `error` events that does nothing. Without a listener, a lost connection would crash the process. */
 const ignore = (): void => undefined;
 
-/** How long a job takes if a program works on as many at the same time. */
+/**
+ * Returns the duration of one job in ms, chosen so that all `count` jobs together take `workMs` if `concurrency` jobs run at a
+ * time.
+ */
 const durationOf = ({ count, workMs }: Run, concurrency: number): number => (workMs * concurrency) / count;
 
 const numbersOf = ({ count }: Run): readonly number[] => Array.from({ length: count }, (_, number) => number + 1);
@@ -40,7 +46,7 @@ function connect({ url }: Run): Redis {
   return redis;
 }
 
-/** Repeats an action that can be applied twice, until it succeeds. */
+/** Retries an action until it succeeds or the timeout passes. The action must be safe to apply twice. */
 async function insist<T>(action: () => Promise<T>): Promise<T> {
   for (const end = performance.now() + POLL.timeout; ; ) {
     try {
@@ -64,7 +70,10 @@ const bullmq: Program = {
     events.setMaxListeners(0);
     queue.setMaxListeners(0);
     const runs = new Map<string, number>();
-    /** Jobs that ran more often than BullMQ's rules allow. */
+    /**
+     * The ids of the jobs that ran too often. BullMQ may run a job once, and once more for each failed attempt and for each time
+     * that it has found the job stalled.
+     */
     const repeated: string[] = [];
     const worker = new Worker<number>(
       name,
@@ -94,7 +103,9 @@ const bullmq: Program = {
     const results = await Promise.all(jobs.map((job) => job.waitUntilFinished(events)));
     expect(results).toEqual([...numbers, 1000, 1001, 1002].map((number) => 2 * number));
     expect(repeated).toEqual([]);
-    await Promise.all([worker, events, queue].map((part) => part.close()));
+    const closed = Promise.all([worker, events, queue].map((part) => part.close()));
+    // `QueueEvents.close` never resolves if its connection is waiting to reconnect. The same happens with Redis.
+    await (run.isQuiet ? closed : Promise.race([closed, pause(ANSWERS_MS)]));
   },
 };
 
@@ -108,7 +119,10 @@ async function openSocketServer(run: Run, adapterOf: (run: Run) => Promise<Retur
   return { server, client };
 }
 
-/** Each message must reach the client of the other server. The adapters do not repeat lost messages. */
+/**
+ * Returns a test program for a Redis adapter of socket.io. It starts two socket.io servers, and checks that each message which
+ * one server broadcasts reaches a client of the other. The program sends lost messages again, because the adapters do not.
+ */
 const socketIo = (name: string, adapterOf: (run: Run) => Promise<ReturnType<typeof createAdapter>>): Program => ({
   name,
   async run(run) {
@@ -140,7 +154,7 @@ const streamsAdapter = socketIo(
   async (run) => createStreamsAdapter(connect(run), { streamName: run.prefix, heartbeatInterval: 100 }) as never,
 );
 
-/** Counts what two limiters allow together. */
+/** A test program for rate-limiter-flexible, which counts the requests that two limiters allow together. */
 const rateLimiterFlexible: Program = {
   name: "rate-limiter-flexible",
   async run(run) {
@@ -188,7 +202,10 @@ const rateLimitRedis: Program = {
   },
 };
 
-/** Holders of the lock increment a number by reading and writing it, so each increment needs the lock. */
+/**
+ * A test program for Redlock. Holders of the lock increment a number by reading and then writing it, so an increment is lost
+ * unless the lock is exclusive.
+ */
 const redlock: Program = {
   name: "redlock",
   async run(run) {
@@ -211,7 +228,10 @@ const redlock: Program = {
   },
 };
 
-/** Clients and stores write and read values. No acknowledged write may be lost. */
+/**
+ * One test program for each library that is a Redis client or a key-value store on top of Redis. Each program writes and reads
+ * values, and checks that no acknowledged write is lost.
+ */
 const stores = LIBRARIES.map(
   (library): Program => ({
     name: library.name,

@@ -1,6 +1,6 @@
 import { Redis } from "ioredis";
 
-/** One connection that repeats no command, so that the caller sees each outcome. The caller must connect it. */
+/** Creates an ioredis connection that never repeats a command, so that the caller sees each outcome. The caller must connect it. */
 export function plainIoredis(port: number): Redis {
   const options = { lazyConnect: true, enableReadyCheck: false, disableClientInfo: true, retryStrategy: () => null };
   // Without a listener, ioredis prints each lost connection.

@@ -9,16 +9,19 @@ import { begin } from "./tools.ts";
 const SOURCES = fileURLToPath(new URL("processes/", import.meta.url));
 const PYTHON = "/usr/bin/python3";
 const EXPORTER = "prometheus-redis-exporter";
-/** Seconds until a program sends jobs without a result again. */
+/**
+ * The number of seconds after which a test program sends again the jobs that have no result yet. `quiet` applies to a cluster
+ * without faults, and `killed` while replicas are being killed.
+ */
 const PATIENCE = { quiet: 60, killed: 10 };
 
 interface Sources {
   readonly name: string;
-  /** Succeeds if the program is installed. */
+  /** A command line that succeeds if the program is installed. */
   readonly probe: readonly string[];
   readonly worker?: readonly string[];
   readonly client: readonly string[];
-  /** Number of jobs that it works on at the same time. */
+  /** The number of jobs that the program runs at the same time. */
   readonly concurrency: number;
   output(run: Run): object;
 }
@@ -75,7 +78,10 @@ const environmentOf = ({ url }: Run): NodeJS.ProcessEnv => ({
   PYTHONDONTWRITEBYTECODE: "1",
 });
 
-/** Runs the client of a program until all jobs have results. */
+/**
+ * Returns a test for a third-party program that runs in its own processes. The test starts the program's worker process, if it
+ * has one, and runs its client process until all jobs have results.
+ */
 const processProgram = ({ client, concurrency, name, output, worker }: Sources): Program => ({
   name,
   async run(run) {
@@ -95,7 +101,10 @@ const processProgram = ({ client, concurrency, name, output, worker }: Sources):
   },
 });
 
-/** Runs a worker until the end of the test. Some workers end when they lose their connection. */
+/**
+ * Runs a worker process until the end of the test, and restarts it whenever it exits, because some workers exit when they lose
+ * their connection.
+ */
 function supervise(command: readonly string[], env: NodeJS.ProcessEnv): void {
   let isEnding = false;
   let restart: NodeJS.Timeout | undefined;

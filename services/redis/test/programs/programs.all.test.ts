@@ -10,7 +10,7 @@ import { processPrograms } from "./process-programs.ts";
 import type { Program } from "./program.ts";
 
 const COUNT = 20;
-/** Long enough for several kills. */
+/** The duration of a program's work while replicas are killed. It is long enough for several kills. */
 const WORK_MS = 10_000;
 const LIMIT_MS = 180_000;
 

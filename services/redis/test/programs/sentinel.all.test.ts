@@ -11,7 +11,7 @@ beforeAll(async () => {
 });
 
 const at = (index: number) => ({ host: "127.0.0.1", port: cluster.redisPort(index) });
-/** Without a listener, a lost connection would end the process. */
+/** A listener for `error` events that does nothing. Without a listener, a lost connection would crash the process. */
 const ignore = (): void => undefined;
 
 describe("clients that are configured for Sentinel", () => {

@@ -1,4 +1,4 @@
-// Rules beside a real Redis, the user `default`, and what tenants and restricted users learn without a command.
+// Tests ACL rules compared with a real Redis, the user `default`, and what tenants and restricted users learn without a command.
 import { tenantPrefix } from "@quorate/machine";
 import { tokenHash } from "@quorate/server";
 import { RespClient, SEED, waitUntil } from "@quorate/test-kit";
@@ -26,10 +26,13 @@ async function open(lines: readonly string[], required = false) {
   return { as, connect, replica, root };
 }
 
-describe.skipIf(!hasReference())("ACL DRYRUN beside Redis 7.4", () => {
-  /** They need the permission for all keys here; SORT with patterns fails in Redis only when it runs. */
+describe.skipIf(!hasReference())("ACL DRYRUN compared with Redis 7.4", () => {
+  /**
+   * Matches the commands for which the ACL check is not compared with Redis, because Quorate is stricter: it requires the
+   * permission for all keys. For SORT with patterns, Redis requires that too, but only when the command runs, not in ACL DRYRUN.
+   */
   const STRICTER = /^(FLUSHALL|FLUSHDB|RANDOMKEY|SWAPDB|SORT .* (BY|GET) )/;
-  /** Redis 7.4 lacks them. */
+  /** Matches the commands that are not compared because Redis 7.4 does not have them. */
   const NEWER = /^(DELEX|DELIFEQ|HGETDEL|HGETEX|HSETEX|MSETEX|SET .* IFEQ )/;
 
   async function differences(
@@ -125,7 +128,7 @@ describe("rules", () => {
         "USER.RULES eve +@all",
         "USER.DROP default",
         "USER.GET default",
-        "EVICTION.SET 1 noeviction",
+        "SETTING.SET memory-limit 1 noeviction",
       ])
         expect(await say(client, line)).toMatch(/^-NOPERM/);
   });
@@ -206,11 +209,11 @@ describe("the user default", () => {
     const { connect, replica, root } = await open(["ACL SETUSER ann on >secret ~* +get"]);
     const [old, subscriber] = [await connect(), await connect()];
     await say(subscriber, "SUBSCRIBE news");
-    expect([await say(old, "SET a 1"), replica.stats()?.isOpenBesideUsers]).toEqual(["OK", true]);
+    expect([await say(old, "SET a 1"), replica.stats()?.isOpenDespiteUsers]).toEqual(["OK", true]);
     expect(await say(root, "ACL SETUSER default >secret")).toBe("OK");
     expect(await say(old, "GET a")).toMatch(/^-NOAUTH/);
     await subscriber.end();
-    expect(replica.stats()?.isOpenBesideUsers).toBe(false);
+    expect(replica.stats()?.isOpenDespiteUsers).toBe(false);
     expect(await say(root, "ACL SETUSER default nopass -set")).toBe("OK");
     expect([await say(old, "EXISTS a"), await say(old, "SET a 2")]).toEqual([":1", expect.stringMatching(/^-NOPERM/)]);
   });

@@ -26,7 +26,10 @@ interface Sent {
   readonly words: readonly string[];
 }
 
-/** Each APPEND adds its id to a key of its client. That key shows which writes were applied, and in which order. */
+/**
+ * What the test remembers about one APPEND command that it has sent. Each APPEND adds its id to a key of its client, so the value
+ * of that key shows which of these commands were applied, and in which order.
+ */
 interface Mark {
   readonly id: number;
   readonly database: number;
@@ -36,7 +39,11 @@ interface Mark {
 const wordsOf = (line: string, database = 0) => locatedWords(database, line.split(" ")).map(bytesOf);
 const idsIn = (reply: Reply): number[] => (reply.kind === "bulk" ? reply.value.split(",").slice(1).map(Number) : []);
 
-/** Runs one history. `problems` lists the violated guarantees, and `trace` all commands and answers. */
+/**
+ * Runs one random test, determined by the seed, in which several connections send pipelines of commands to a replica that delays,
+ * refuses and loses commands. In the result, `problems` lists the violated guarantees, and `trace` lists all commands and
+ * answers.
+ */
 export async function runModel(seed: number): Promise<Pick<World, "problems" | "trace">> {
   const world = new World(seed);
   const { now } = performance;
@@ -54,15 +61,24 @@ class World {
   readonly problems: string[] = [];
   readonly trace: string[] = [];
   readonly rng: Rng;
-  /** Races need many commands of one kind, so most histories use only some commands. */
+  /**
+   * The kinds of commands that the clients send in this random run. Most runs are limited to a few kinds, because a race
+   * condition shows only among many commands of the same kind.
+   */
   readonly focus: "all" | "types" | "lists" | "transactions";
   readonly replica = createSoloReplica({ clock: () => NOW });
   readonly access: ReturnType<typeof createTestAccess>;
-  /** The commits in which another replica changed the watched key. */
+  /**
+   * The commits in which a command from another replica changed the key that the test's clients WATCH, each with the database of
+   * that key.
+   */
   readonly conflicts: { readonly database: number; readonly index: number }[] = [];
-  /** Elements that the machine has popped, minus answers that have an element or an unknown outcome. */
+  /**
+   * The number of elements that the state machine has popped from collections, minus the number of answers to clients that
+   * contain such an element or report an unknown outcome. If it is positive at the end, a popped element has reached no client.
+   */
   lostElements = 0;
-  /** Time that the commands of the server have used. */
+  /** The simulated time that slow commands have spent in the server. It is added to `performance.now`. */
   busyMs = 0;
   nextId = 1;
   readonly #jobs: Job[] = [];
@@ -95,14 +111,14 @@ class World {
     return this.#read({ words: wordsOf(line, database), user: "", notAfter: NOW });
   }
 
-  /** Commits a command of another replica. */
+  /** Commits a command as if a client of another replica had sent it, and returns its reply. */
   foreign(line: string, database = 0, user = ""): Reply {
     this.trace.push(`foreign ${database}: ${line}`);
     const submission = { words: wordsOf(line, database), user, notAfter: NOW };
     return this.#commit([{ submission, isRead: false, answer() {} }], false)[0]!;
   }
 
-  /** A write that changes the keys for which clients wait. */
+  /** Returns a random write command that changes the keys on which clients are blocked. */
   change(): string {
     const [key, id] = [this.rng.pick(["x", "y"]), this.nextId++];
     const push = `RPUSH ${key} ${id}`;
@@ -146,7 +162,10 @@ class World {
     return client;
   }
 
-  /** All clients start commands on missing keys, and a change of another replica precedes those commands in the log. */
+  /**
+   * Provokes a race condition. It deletes the test's keys, and lets each client send a command while they are missing. It then
+   * commits a write to these keys from another replica, before the clients' commands reach the log.
+   */
   async #race(clients: readonly Client[]): Promise<void> {
     this.foreign("DEL x y");
     for (const client of clients) client.act();
@@ -211,7 +230,11 @@ class World {
     return { kind: "reply", reply, index: this.replica.appliedIndex, block: undefined };
   }
 
-  /** As in a real replica, the replies precede the listeners. */
+  /**
+   * Applies the submitted commands in `jobs` as one commit, and returns their replies. As in a real replica, the commands are
+   * answered before the listeners for commits are called. With `isBlurred`, each command is answered as having an unknown
+   * outcome, although it was applied.
+   */
   #commit(jobs: readonly Job[], isBlurred: boolean): readonly Reply[] {
     const { machine } = this.replica;
     const payload = jobs.map(({ submission }) =>
@@ -237,7 +260,10 @@ class Client {
   readonly #user: string;
   readonly #unanswered: Sent[] = [];
   readonly #marks: Mark[] = [];
-  /** The state of the connection that follows from its answers. */
+  /**
+   * The database that this connection must have selected. This field and the following ones are the test's model of the
+   * connection's state, which it derives from the answers to the commands.
+   */
   #database = 0;
   #queued: Mark[] | undefined;
   #watches: World["conflicts"] = [];
@@ -261,7 +287,10 @@ class Client {
     this.#session = opened?.kind === "bulk" ? opened.value : undefined;
   }
 
-  /** Whether the oldest unanswered command waits for a command of the server. */
+  /**
+   * Whether this client's oldest unanswered command is, or may contain, one that the server runs itself instead of sending it to
+   * the state machine: the test's `LOCAL`, or `EXEC`.
+   */
   get isInServer(): boolean {
     return ["LOCAL", "EXEC"].includes(this.#unanswered[0]?.words[0] ?? "");
   }
@@ -306,7 +335,10 @@ class Client {
     }
   }
 
-  /** The replica has answered everything. Only a blocking command without elements may be open. */
+  /**
+   * Checks this client once the replica has answered all commands that it was sent. The client may then wait only for a blocking
+   * command, such as BLPOP, that has no element to pop.
+   */
   checkIdle(): void {
     const world = this.#world;
     const [name, ...args] = this.#unanswered[0]?.words ?? [];

@@ -125,7 +125,7 @@ describe("a connection with transactions", () => {
     expect((await texts(4)).map((text) => text.split(" ")[0])).toEqual(["OOM", "OOM", "OOM", "0"]);
   });
 
-  it("starts no command before a numbered WATCH is answered, also if that follows an unanswered read", async () => {
+  it("starts no command before a numbered WATCH is answered, even if that follows an unanswered read", async () => {
     const { answer, connection, send, texts } = connect(createSoloReplica());
     send("SESSION.OPEN");
     const [id] = await texts(1);

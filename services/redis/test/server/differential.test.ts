@@ -8,7 +8,7 @@ import { openTestServer } from "./open-server.ts";
 const isRedisInstalled = hasReference();
 if (atScale("all") && !isRedisInstalled) console.warn("redis-server 7.4 is not installed; its comparison is skipped");
 
-/** The types of a reply and its items, and the keys of maps. */
+/** Returns the shape of a reply without its values: the types of the reply and of its items, and the keys of maps. */
 function shape(wire: Wire): unknown {
   if (wire.value === null || typeof wire.value === "string") return wire.type;
   if (wire.type === "%") return wire.value.map((item, at) => (at % 2 === 0 ? item.value : shape(item)));

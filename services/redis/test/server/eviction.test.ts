@@ -2,7 +2,10 @@ import { pause, RespClient, waitUntil } from "@quorate/test-kit";
 import { startCluster } from "@quorate/test-kit/cluster";
 import { expect, it } from "vitest";
 
-/** Longer than the pause between two reports of reads. */
+/**
+ * How long the cluster must make no commit for the test to consider it idle. Replicas periodically report in a commit which keys
+ * were read, for the eviction policy, and this time is longer than the pause between two such reports.
+ */
 const QUIET_MS = 600;
 
 it("a replica reports reads to the others, and then the cluster is silent", async () => {

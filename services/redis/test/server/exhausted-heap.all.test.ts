@@ -1,4 +1,5 @@
-// Each of these inputs once exhausted the heap of a replica. They need the default limits, so the kernel's check in a small heap lacks them.
+// Each of these inputs once exhausted the heap of a replica. They need the default limits, so the kernel's test with a small heap
+// does not include them.
 import { RespClient } from "@quorate/test-kit";
 import { startProcessCluster } from "@quorate/test-kit/process-cluster";
 import { expect, it } from "vitest";
@@ -12,7 +13,7 @@ const numbers = (count: number): Words => Array.from({ length: count }, (_, at) 
 const script = (source: string): readonly Words[] => [["EVAL", source, "0"]];
 const withList = (length: number, rest: string) => script(`local t = {} for i = 1, ${length} do t[i] = 1 end ${rest}`);
 
-/** In LZF: one literal byte, and 2,000 copies of 264 bytes. */
+/** LZF-compressed data that expands to 528,001 bytes: one literal byte, followed by 2,000 copies of 264 bytes. */
 const LZF = `\0x${"\xe0\xff\0".repeat(2000)}`;
 const COMPRESSED = `\xc3${dumpLength(LZF.length)}${dumpLength(1 + 2000 * 264)}${LZF}`;
 

@@ -2,7 +2,10 @@ import { expect, it } from "vitest";
 import { type ForwardOptions, forward } from "../../src/forward/forward.ts";
 import { openTestServer } from "./open-server.ts";
 
-/** `copy` forwards a source to the stream `copy` of the same server. It returns the error, if there is one. */
+/**
+ * Starts a Redis server for the tests of `quorate forward`. The returned function `copy` forwards the feed or stream `s` to the
+ * stream `copy` on the same server. It resolves with the text of the error if that fails, and otherwise with an empty string.
+ */
 async function openSides(kind: "feed" | "stream") {
   const { connect, port } = await openTestServer();
   const client = await connect();

@@ -18,7 +18,7 @@ const ARGUMENTS = [
   ["-1", "9".repeat(30)],
   ["on", "x", "["],
 ];
-/** These end the connection or change its replies. */
+/** Matches the commands that the test skips, because they close the connection or change its replies. */
 const SKIPPED = /^(QUIT|MONITOR|[PS]?SUBSCRIBE)$/;
 
 it("no command of the server fails internally, alone or in a transaction", async () => {
@@ -73,6 +73,7 @@ it("a server limits client names, the words of its commands, and the lines of MO
   await monitor.run("MONITOR");
   expect(await client.run("CLIENT", "SETNAME", "x".repeat(200_000))).toContain("more than 1024 bytes");
   expect((await monitor.reply()).length).toBeLessThan(70_000);
+  expect(await client.run("COMMAND", "DOCS", "set", "SET")).toEqual(await client.run("COMMAND", "DOCS", "set"));
   expect(await client.run("COMMAND", "DOCS", ...times(3000, () => "set"))).toContain("at most 2048 words");
 });
 

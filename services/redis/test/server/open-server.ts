@@ -21,7 +21,7 @@ export interface TestServerOptions extends Partial<Omit<RedisServerOptions, "rep
   readonly makeAccess?: (replica: SoloReplica) => Access;
 }
 
-/** Every client may do everything. */
+/** An access policy that lets every client run every command without signing in. */
 export const OPEN: Access = {
   open: true,
   anonymous: "",

@@ -25,7 +25,10 @@ async function withAnn(rules: string) {
   return { connect, root, ann: await signedIn(connect(), "ann") };
 }
 
-/** Expects that the server has closed the connection without a word of the data. */
+/**
+ * Asserts that the server has closed this client's connection, and has not sent it the text "classified", which the test puts
+ * into data that the client may not see.
+ */
 async function expectDisconnected(client: RespClient): Promise<void> {
   client.send(["QUIT"]);
   expect(await client.end()).not.toMatch(/classified|\+OK|NOAUTH/);

@@ -5,14 +5,17 @@ import { openTestServer } from "./open-server.ts";
 const KEYS = 9000;
 const namesIn = (reply: string): string[] => (JSON.parse(reply.replaceAll('" "', '","')) as string[]).sort();
 
-/** The database exceeds the step limit of `KEYS`. Each hundredth key begins with `hit:`. */
+/** Starts a server whose database is too large for `KEYS` to scan within the step limit. Every hundredth key begins with `hit:`. */
 async function openFilled() {
   const { connect, replica } = await openTestServer({ makeAccess: createTestAccess });
   const [reader, writer] = [await connect(), await connect()];
   const names = Array.from({ length: KEYS }, (_, at) => `${at % 100 === 0 ? "hit" : "other"}:${at}`);
   await writer.run("MSET", ...names.flatMap((name) => [name, "1"]));
-  await writer.run("STEPS.SET", "20000");
-  /** Runs the commands between the second and the third page. */
+  await writer.run("SETTING.SET", "step-limit", "20000");
+  /**
+   * The server answers a large `KEYS` by reading the keys in several pages. This function makes another client's `commands` run
+   * between the second and the third page.
+   */
   const meanwhile = (...commands: readonly (readonly string[])[]): void => {
     const read = replica.read.bind(replica);
     let pages = 0;

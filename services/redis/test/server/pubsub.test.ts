@@ -103,7 +103,10 @@ describe("the numbers of subscribers", () => {
 });
 
 describe("a replica with expensive patterns", () => {
-  /** Each pattern takes 250,000 comparisons for this channel. */
+  /**
+   * A long channel name. Matching it against one of the test's expensive subscription patterns takes 250,000 comparisons of
+   * characters.
+   */
   const CHANNEL = "a".repeat(1000);
   const FLOOD = "for n = 1, ARGV[2] do redis.call('PUBLISH', ARGV[1], n) end";
 

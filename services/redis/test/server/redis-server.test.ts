@@ -11,7 +11,7 @@ import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { OPEN, openTestServer } from "./open-server.ts";
 
-/** The memory of all clients, as INFO returns it to this one. */
+/** Returns the memory that all clients hold, in bytes, as `INFO` reports it to this client. */
 async function heldBy(client: RespClient): Promise<number> {
   return Number(/mem_clients_normal:(\d+)/.exec(await client.run("INFO", "memory"))![1]);
 }
@@ -338,7 +338,7 @@ describe("Redis server", () => {
     replica.status = () => {
       throw new TypeError("a defect");
     };
-    expect(await client.run("INFO", "all")).toMatch(/^-ERR an internal error/);
+    expect(await client.run("INFO", "all")).toMatch(/^-ERR internal error/);
     expect(await client.run("SET", "a", "1")).toBe("OK");
   });
 
@@ -555,7 +555,7 @@ describe("Redis server", () => {
     expect(await client.run("CONFIG", "SET", "maxmemory-policy", "allkeys-lfu")).toBe("OK");
     expect(await client.run("CONFIG", "SET", "maxmemory", "10kb", "maxmemory-policy", "allkeys-lru")).toBe("OK");
     expect(await client.run("CONFIG", "SET", "hz", "20", "maxmemory", "20kb")).toBe("OK");
-    expect(await client.run("EVICTION.GET")).toBe('[:20480 "allkeys-lru" :0 :0]');
+    expect(await client.run("SETTING.GET", "memory-limit")).toBe('[:20480 "allkeys-lru" :0 :0]');
     for (let at = 0; at < 300; at++) client.send(["SET", `key ${at}`, "x".repeat(100)]);
     expect(new Set(await client.replies(300))).toEqual(new Set(["OK"]));
     expect(await client.run("CONFIG", "GET", "maxmemory")).toContain('"maxmemory" "20480"');

@@ -5,7 +5,7 @@ import { DEFAULT_REQUEST_LIMITS, type RequestLimits, RequestParser } from "../..
 
 const text = (word: Uint8Array): string => Buffer.from(word).toString("latin1");
 
-/** The requests in these pieces, and the error if there is one. */
+/** Feeds the pieces of a byte stream to a request parser. Returns the parsed requests, and the protocol error if there is one. */
 function parse(pieces: readonly string[], limits: Partial<RequestLimits> = {}, isTrusted = true) {
   const parser = new RequestParser({ ...DEFAULT_REQUEST_LIMITS, ...limits });
   parser.isTrusted = isTrusted;

@@ -39,7 +39,7 @@ const { reply } = fc.letrec<{ reply: Reply }>((tie) => ({
   ),
 }));
 
-/** The reply as specified for the protocol. */
+/** Returns the wire form that the specification of this RESP version prescribes for a reply. */
 function expected(value: Reply, protocol: Protocol): Wire {
   const three = protocol === 3;
   const many = (items: readonly Reply[]): Wire[] => items.map((item) => expected(item, protocol));

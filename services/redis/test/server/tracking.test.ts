@@ -12,7 +12,10 @@ const TRACKING = ["CLIENT", "TRACKING", "ON"];
 setFlagsFromString("--expose-gc");
 const collectGarbage = runInNewContext("gc") as () => void;
 
-/** Long strings can lie outside of the heap. The second collection frees them. */
+/**
+ * Returns the bytes of memory in use after garbage collection. It includes memory outside the heap, because V8 can store long
+ * strings there. It collects twice, because only the second collection frees that memory.
+ */
 function usedBytes(): number {
   collectGarbage();
   collectGarbage();
@@ -24,7 +27,7 @@ async function openClients(options?: TestServerOptions) {
   const { connect, replica } = await openTestServer(options);
   const [cache, writer] = [await connect(), await connect()];
   await cache.run("HELLO", "3");
-  /** The messages that came before the reply to PING. */
+  /** Sends a PING, and returns the push messages that arrive before its reply. */
   const messages = async (client: RespClient = cache): Promise<readonly string[]> => {
     client.send(["PING", "end"]);
     const found: string[] = [];

@@ -6,7 +6,10 @@ type Definition = Pick<CommandDefinition, "arity" | "run" | "summary" | "syntax"
     readonly examples: readonly (readonly [run: string, reply: string])[];
   };
 
-/** The name is the first word of the syntax. Default: a read of the first key. */
+/**
+ * Builds a command definition. The command's name is the first word of `syntax`. By default, the command only reads, and its
+ * first argument is its key.
+ */
 export function define({ examples, ...rest }: Definition): CommandDefinition {
   return {
     name: rest.syntax.split(" ")[0]!,
@@ -17,5 +20,9 @@ export function define({ examples, ...rest }: Definition): CommandDefinition {
   };
 }
 
-/** A query indexes hashes again that have lost fields. In the log, that would add data without the check of a quota. */
+/**
+ * The common fields in the definitions of the search commands that only read. Before it searches, such a command updates the
+ * index for hashes whose fields have expired. These updates are discarded when the command ends. If they were kept, a search that
+ * runs in a commit, for example inside a transaction, would add data without a quota check.
+ */
 export const QUERY: Pick<CommandDefinition, "discardsChanges" | "keys"> = { keys: NO_KEYS, discardsChanges: true };

@@ -2,7 +2,7 @@
 import { type Arguments, type ByteString, parseDouble, parseInt64 } from "@quorate/machine";
 import { errors, excerpt } from "./errors.ts";
 
-/** Longer than each keyword. */
+/** The number of bytes of an argument that are compared with keywords. It must exceed the length of every keyword. */
 const KEYWORD_BYTES_MAX = 32;
 const NAME_BYTES_MAX = 1024;
 
@@ -26,7 +26,10 @@ export class Options {
     return this.at + skipped < this.#end ? this.#args[this.at + skipped]! : "";
   }
 
-  /** The next argument, or a later one, in upper case; empty at the end. */
+  /**
+   * Returns the next argument in upper case without consuming it, after skipping `skipped` arguments. Returns an empty string at
+   * the end.
+   */
   peek(skipped = 0): string {
     const next = this.#next(skipped).slice(0, KEYWORD_BYTES_MAX);
     return next.replace(/[a-z]+/g, (letters) => letters.toUpperCase());
@@ -47,7 +50,7 @@ export class Options {
     return this.takeOne(keywords) ?? this.fail(keywords.join(" | "));
   }
 
-  /** Throws if the next argument is one of these options of Redis. */
+  /** Throws if the next argument is one of `keywords`, which are options of Redis that are not supported here. */
   refuse(keywords: readonly string[]): void {
     const found = this.takeOne(keywords);
     if (found !== undefined) throw errors.unsupported(this.at, found);
@@ -57,7 +60,10 @@ export class Options {
     return this.isDone ? this.fail(expected) : this.#args[this.at++]!;
   }
 
-  /** Each row of a result looks a name up, and that counts no steps for its length. */
+  /**
+   * Reads a name of at most `NAME_BYTES_MAX` bytes. The name is looked up once for each row of a result, and the steps for that
+   * do not depend on its length. The limit keeps those lookups cheap.
+   */
   name(): ByteString {
     return this.#next().length > NAME_BYTES_MAX ? this.fail("<shorter name>") : this.text("<name>");
   }
@@ -76,14 +82,17 @@ export class Options {
     return value;
   }
 
-  /** A count, and as many arguments. */
+  /** Reads a count and then that many arguments, and returns those arguments. */
   list(): Arguments {
     const count = this.integer(0, Math.max(0, this.#end - this.at - 1));
     this.at += count;
     return this.#args.slice(this.at - count, this.at);
   }
 
-  /** As `list`, for arguments with a grammar of their own. */
+  /**
+   * Reads a count and then that many arguments, like `list`, and returns a reader for them. Use it for arguments with a grammar
+   * of their own.
+   */
   group(): Options {
     const { length } = this.list();
     return new Options(this.#args, this.at - length, this.at);

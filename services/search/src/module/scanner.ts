@@ -3,10 +3,13 @@ import type { ByteString, DeclaredError } from "@quorate/machine";
 import { errors, excerpt } from "./errors.ts";
 
 export interface Grammar {
-  /** `expected` names tokens of the grammar: `"]"`, `<number>`. */
+  /** Creates the syntax error for an offset. `expected` names tokens of the grammar, such as `"]"` or `<number>`. */
   error(offset: number, near: ByteString, expected: string): DeclaredError;
   readonly bytesMax: number;
-  /** Scripts leave a command about 20 kB of stack. */
+  /**
+   * The maximum nesting depth of the text that is parsed. It is limited because the parsers can be recursive, and a command that
+   * a script calls has only about 20 kB of stack.
+   */
   readonly depthMax: number;
 }
 
@@ -22,7 +25,7 @@ export class Scanner {
     this.#grammar = grammar;
   }
 
-  /** The next character after white space; empty at the end. */
+  /** Skips white space, and returns the next character without consuming it. Returns an empty string at the end. */
   peek(): string {
     for (let code = this.text.charCodeAt(this.at); code === 32 || code === 9 || code === 10 || code === 13; )
       code = this.text.charCodeAt(++this.at);
@@ -51,7 +54,10 @@ export class Scanner {
     return tokens.find((token) => this.take(token));
   }
 
-  /** Reads a sticky pattern at the present offset. The pattern must not repeat a group, because that uses the stack. */
+  /**
+   * Consumes and returns a match of a sticky regular expression at the current offset, or returns undefined. The expression must
+   * not contain a repeated group such as `(ab)*`, because the engine uses stack for each repetition.
+   */
   match(pattern: RegExp): string | undefined {
     pattern.lastIndex = this.at;
     if (!pattern.test(this.text)) return undefined;
@@ -60,7 +66,10 @@ export class Scanner {
     return found;
   }
 
-  /** Reads these sticky patterns in order. If one of them is not next, it reads nothing. */
+  /**
+   * Consumes one match of each sticky regular expression, one after the other, and returns true. If one of them does not match,
+   * it consumes nothing and returns false.
+   */
   takeAll(patterns: readonly RegExp[]): boolean {
     const { at } = this;
     const isFound = patterns.every((pattern) => this.match(pattern) !== undefined);
@@ -68,7 +77,7 @@ export class Scanner {
     return isFound;
   }
 
-  /** As `match`, after white space. Throws if the pattern is not next. */
+  /** Skips white space, and reads a match of a sticky pattern. Throws if the pattern does not match there. */
   need(pattern: RegExp, expected: string): string {
     this.peek();
     return this.match(pattern) ?? this.fail(expected);
@@ -100,7 +109,7 @@ export class Scanner {
     if (this.peek() !== "") this.fail("<end>");
   }
 
-  /** Begins a level of nesting. */
+  /** Increases the nesting depth by one, and throws if it exceeds the grammar's limit. */
   enter(): void {
     if (++this.#depth > this.#grammar.depthMax) throw errors.nesting(this.at, this.#grammar.depthMax);
   }

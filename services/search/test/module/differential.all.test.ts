@@ -1,4 +1,4 @@
-// No result depends on the process, or on the Node.js of QUORATE_OTHER_NODE.
+// No result depends on the process, or on the Node.js of TEST_OTHER_NODE.
 import { SEED, scaled } from "@quorate/test-kit";
 import { expect, it } from "vitest";
 import { Chance } from "../../../redis/test/module/compare/chance.ts";
@@ -12,7 +12,7 @@ const nested = (open: string, inner: string, close: string, levels: number): str
 const AGGREGATE =
   "* APPLY log(@n+6)^1.3+exp(@n)/geodistance(@n,1,2,3) AS x GROUPBY 1 @tags REDUCE STDDEV 1 @x REDUCE RANDOM_SAMPLE 2 @x 2";
 
-/** Each has the most levels that its grammar allows. */
+/** Commands whose arguments are nested as deeply as their grammar allows. */
 const DEEPEST = [
   ["JSON.SET", "deep", "$", nested('{"a":', '"a"', "}", 128)],
   ["JSON.MERGE", "deep", "$", nested('{"a":', '"aa"', "}", 128)],

@@ -8,17 +8,20 @@ export class SearchDriver extends Driver {
     super({ ...options, modules: [searchModule] });
   }
 
-  /** Runs a command line. Further words may contain spaces and quotes. */
+  /**
+   * Runs a command line, and returns the reply as plain values. The additional `words` are not split, so they may contain spaces
+   * and quotes.
+   */
   do(line: string, ...words: readonly string[]): Plain {
     return plain(this.run(...splitLine(line), ...words.map(utf8)));
   }
 
-  /** Reads without a commit. */
+  /** Runs a read-only command without a commit, and returns the reply as plain values. */
   read(words: readonly string[]): Plain {
     return plain(this.query(words) as Reply);
   }
 
-  /** The keys that a query finds, in the order of the reply; or its error. */
+  /** Runs a search, and returns the keys that it finds in the order of the reply, or its error. */
   find(index: string, query: string, options = ""): Plain {
     const reply = this.read(["FT.SEARCH", index, utf8(query), "NOCONTENT", ...splitLine(options)]);
     return Array.isArray(reply) ? reply.slice(1) : reply;
@@ -29,7 +32,10 @@ export class SearchDriver extends Driver {
     return fields[fields.indexOf(name) + 1]!;
   }
 
-  /** Applies empty commits until the index covers all keys. Returns their number. */
+  /**
+   * Applies empty commits until the search index has finished indexing the existing keys in the background. Returns the number of
+   * commits.
+   */
   build(index: string): number {
     let commits = 0;
     for (; this.info(index, "indexing") === 1; commits++) this.commit([]);
@@ -37,6 +43,6 @@ export class SearchDriver extends Driver {
   }
 
   get dataBytes(): number {
-    return (this.read(["EVICTION.GET"]) as number[])[2]!;
+    return (this.read(["SETTING.GET", "memory-limit"]) as number[])[2]!;
   }
 }

@@ -24,7 +24,7 @@ for at, key in ipairs(KEYS) do
 end
 return result`;
 const ENLARGE = "return redis.call('HSET', KEYS[1], 'other', string.rep('x', 9000))";
-/** Writes meet keys of other types, and missing keys and indexes. */
+/** The error codes that the clients expect, because their writes hit keys of other types, missing keys and missing indexes. */
 const EXPECTED = { expects: ["ERR", "WRONGTYPE", "LIMIT"] };
 
 export function searches(context: ExerciseContext): Exercise {

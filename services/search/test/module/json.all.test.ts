@@ -126,6 +126,34 @@ describe("documents", () => {
   });
 });
 
+it("a document stays valid JSON after any writes whose paths select both a container and its content", () => {
+  const write = fc.constantFrom(
+    "CLEAR",
+    "DEL",
+    "TOGGLE",
+    "ARRPOP",
+    "NUMINCRBY 1",
+    "SET [1]",
+    'MERGE {"n":1}',
+    "ARRTRIM 1 1",
+  );
+  const path = fc.constantFrom("$..*", "$..a", "$..[0]", "$..[1]", "$..*..*", "$.a[0,0,1]");
+  const driver = new SearchDriver();
+  const start = '{"s":"v","a":["x",2,{"a":[true,3]}],"o":{"n":5,"a":1}}';
+  const property = fc.property(fc.array(fc.tuple(write, path), { minLength: 1, maxLength: 3 }), (writes) => {
+    driver.run("JSON.SET", "k", "$", start);
+    for (const [write, path] of writes) {
+      const [verb, ...args] = write.split(" ");
+      driver.run(`JSON.${verb}`, "k", path, ...args);
+      JSON.parse(driver.do("JSON.GET k") as string);
+    }
+  });
+  fc.assert(property, { numRuns });
+  driver.run("JSON.SET", "k", "$", start);
+  driver.run("JSON.CLEAR", "k", "$..*");
+  expect(driver.do("JSON.GET k")).toBe('{"s":"v","a":[],"o":{}}');
+});
+
 it("a document stays readable, whichever bytes the path of JSON.SET has", () => {
   const name = fc.string({
     unit: fc.constantFrom(...'a"\\\0\x7f\x80\xc3\xa9\xed\xa0\xff'),

@@ -47,8 +47,8 @@ it.each(SEEDS)(
         driver.commit(Array.from({ length: size / 10 }, () => randomWrite(chance, randomKey)));
       for (const kind of KINDS) driver.build(kind);
       if (round % 5 === 3)
-        driver.commit([["EVICTION.SET", String(Math.ceil(0.8 * driver.dataBytes)), "allkeys-random"]]);
-      driver.run("EVICTION.SET", "0", "noeviction");
+        driver.commit([["SETTING.SET", "memory-limit", String(Math.ceil(0.8 * driver.dataBytes)), "allkeys-random"]]);
+      driver.run("SETTING.SET", "memory-limit", "0", "noeviction");
       driver.time += chance.below(200);
       driver.commit([]);
       if (round % 3 === 2) {

@@ -2,7 +2,7 @@
 import type { Reply } from "@quorate/machine";
 
 export interface Chance {
-  /** From 0 to `count` - 1. */
+  /** Returns a random integer from 0 to `count` - 1. */
   below(count: number): number;
 }
 
@@ -10,7 +10,7 @@ export const pick = <T>(chance: Chance, items: readonly T[]): T => items[chance.
 const several = <T>(chance: Chance, most: number, make: () => T): T[] =>
   Array.from({ length: 1 + chance.below(most) }, make);
 
-/** The words of a group have one stem. */
+/** The vocabulary of the random documents, in groups of words that have the same stem. */
 const FORMS = [
   ["run", "running", "runs"],
   ["city", "cities"],
@@ -35,7 +35,7 @@ const FIELDS =
 
 export type Kind = "hash" | "json";
 
-/** The index has the name of its kind. */
+/** Returns the command that creates the test index for this kind of document. The index is named after the kind. */
 export const createIndex = (kind: Kind): string[] =>
   `FT.CREATE ${kind} ON ${kind} PREFIX 1 doc: LANGUAGE chinese SCHEMA ${FIELDS.map((field) => (kind === "json" ? `$.${field.split(" ")[0]} AS ${field}` : field)).join(" ")}`.split(
     " ",
@@ -60,7 +60,7 @@ const NAMES = ["title", "body", "tags", "n", "v"];
 const inHash = (field: string, value: unknown): string =>
   field === "v" ? String.fromCharCode(...(value as number[])) : utf8(String(value));
 
-/** Commands that write a new key, or replace all its content. */
+/** Returns a command that writes a random document to a new key, or replaces the content of an existing key. */
 export function newKey(chance: Chance, kind: Kind, key: string): string[] {
   const fields = NAMES.filter((name) => name === "title" || chance.below(5) > 0).map(
     (name) => [name, randomValue(chance, name)] as const,
@@ -69,7 +69,7 @@ export function newKey(chance: Chance, kind: Kind, key: string): string[] {
   return ["HSET", key, ...fields.flatMap(([name, value]) => [name, inHash(name, value)])];
 }
 
-/** Any way to change a key. Some of the commands fail. */
+/** Returns a random command that changes a key, in any of the possible ways. Some of the commands fail. */
 export function randomWrite(chance: Chance, randomKey: () => string): string[] {
   const [key, field, ms] = [randomKey(), pick(chance, NAMES), String(1 + chance.below(300))];
   const whole = (): string[] => newKey(chance, pick(chance, ["hash", "json"]), key);
@@ -131,7 +131,10 @@ const wordsOf = (text: unknown): string[] =>
     .split(/[ ,]+/)
     .filter((word) => word !== "" && word !== "the");
 
-/** The content of a key, from HGETALL or JSON.GET. Undefined if it does not fit the schema. */
+/**
+ * Parses the reply of HGETALL or JSON.GET into a document for the test's reference search. Returns undefined if the content does
+ * not fit the schema of the test's search index.
+ */
 export function docOf(content: readonly string[] | string): Doc | undefined {
   const isHash = typeof content !== "string";
   const pairs = isHash ? content.flatMap((name, at) => (at % 2 === 0 ? [[name, fromUtf8(content[at + 1]!)]] : [])) : [];
@@ -146,7 +149,10 @@ export function docOf(content: readonly string[] | string): Doc | undefined {
   };
 }
 
-/** Returns the score of a document among all; undefined if it does not match. */
+/**
+ * A function that returns the relevance score of a document for one search query, or undefined if the document does not match.
+ * The score may depend on the other documents.
+ */
 type Scorer = (doc: Doc) => number | undefined;
 
 interface Part {
@@ -239,7 +245,7 @@ const distanceOf = ({ v }: Doc): number =>
 
 export type Plain = string | number | null | readonly Plain[];
 
-/** A reply as RESP2 has it. */
+/** Converts a reply into plain strings, numbers and arrays, in the shape that it has in RESP2. */
 export function plain(reply: Reply): Plain {
   if (reply.kind === "dual") return plain(reply.resp2);
   if ("items" in reply) return reply.items.map(plain);
@@ -255,7 +261,10 @@ export function plain(reply: Reply): Plain {
 
 export interface Search {
   readonly words: readonly string[];
-  /** The difference between a reply and a scan of these documents; undefined if there is none. */
+  /**
+   * Compares the reply to this search with the result that the test computes by scanning all documents. Returns a description of
+   * the difference, or undefined if there is none.
+   */
   check(reply: Plain, docs: ReadonlyMap<string, Doc>): string | undefined;
 }
 

@@ -8,7 +8,10 @@ import { expect, it } from "vitest";
 import { SearchDriver } from "./driver.ts";
 import { PRODUCTS, SLOW_PRODUCTS } from "./products.ts";
 
-/** A replica with a heap of 512 MB needs the rest for its caches and blocks. */
+/**
+ * The heap limit of each process in which a test runs one command. It is below the 512 MB of a replica, because a replica needs
+ * the rest for its caches and blocks.
+ */
 const HEAP_MB = 320;
 
 it.each(Object.keys(PRODUCTS))("a limit ends the command before the heap is full: %s", async (name) => {
@@ -23,7 +26,7 @@ it.each(Object.keys(PRODUCTS))("a limit ends the command before the heap is full
   expect(stdout).toMatch(/^(OK\n)+ERR .*(exceeds the (limit|maximum) of|(would have|allocates) more than) \d+.*\n$/);
 });
 
-it.each(Object.entries(SLOW_PRODUCTS))("the limit of steps ends the command: %s", (_, commands) => {
+it.each(Object.entries(SLOW_PRODUCTS))("the step limit ends the command: %s", (_, commands) => {
   const driver = new SearchDriver();
   const errors = commands().map((words) => driver.commit([words]).find((reply) => reply.kind === "error")?.text);
   expect(errors.pop()).toContain("exceeds the limit of 5000000 steps");

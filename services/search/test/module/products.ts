@@ -5,7 +5,7 @@ type Products = Readonly<Record<string, () => readonly Words[]>>;
 const times = <Item>(count: number, of: (at: number) => Item): Item[] =>
   Array.from({ length: count }, (_, at) => of(at));
 const list = (count: number, item: string): string => `[${times(count, () => item)}]`;
-/** A path that selects the first element of the document many times. */
+/** Returns a JSON path that selects the first element of the document `count` times. */
 const repeated = (count: number): string => `$${list(count, "0")}`;
 const set = (document: string, key = "d"): Words => ["JSON.SET", key, "$", document];
 const index = (...schema: Words): Words => ["FT.CREATE", "i", "ON", "JSON", "SCHEMA", ...schema];
@@ -13,7 +13,10 @@ const index = (...schema: Words): Words => ["FT.CREATE", "i", "ON", "JSON", "SCH
 const NUMBERS = `[${list(10_000, "0.5")}]`;
 const REGEX_PATH = `$[?${times(15, () => `@=~'${"a".repeat(1000)}'`).join("||")}]`;
 
-/** These would fill the heap. */
+/**
+ * Test cases, by name, whose memory use is the product of the sizes of two large inputs, such as a document and a JSON path. Each
+ * would fill the heap if no limit stopped it.
+ */
 export const PRODUCTS: Products = {
   "a numeric field that selects one array many times": () => [index(repeated(1800), "NUMERIC"), set(NUMBERS)],
   "a text field that selects one array many times": () => [
@@ -41,10 +44,13 @@ export const PRODUCTS: Products = {
   ],
 };
 
-/** Two such names differ only in their last byte. */
+/** Returns a quoted JSON name of 2 MB. Two such names differ only at their end, so they are slow to compare. */
 const longName = (end: string): string => `"${"n".repeat(2_000_000)}${end}"`;
 
-/** These would take far more time than their steps stand for. */
+/**
+ * Test cases, by name, whose work is the product of the sizes of two large inputs, such as a document and a JSON path. Each would
+ * take far more time than the steps of the two inputs alone account for.
+ */
 export const SLOW_PRODUCTS: Products = {
   "JSON.MERGE of a long name into many objects": () => [
     set(`[{${longName("a")}:0}]`),

@@ -196,10 +196,10 @@ describe("an index", () => {
     for (const key of "abc") driver.do(`HSET ${key} t`, "word ".repeat(2000));
     driver.commit([
       ["FT.CREATE", "i", "SCHEMA", "t", "TEXT"],
-      ["EVICTION.SET", "1000", "noeviction"],
+      ["SETTING.SET", "memory-limit", "1000", "noeviction"],
     ]);
     driver.commit([]);
-    driver.do("EVICTION.SET 0 noeviction");
+    driver.do("SETTING.SET memory-limit 0 noeviction");
     expect([driver.info("i", "indexing"), driver.nextDeadline]).toEqual([1, driver.time + 1000]);
     driver.time += 1000;
     driver.build("i");

@@ -9,10 +9,13 @@ const SEEDS = scaled({ small: 2, all: 2, long: 500 });
 const SLICE = Math.min(SEEDS, 25);
 const FIRST_SEEDS = Array.from({ length: SEEDS / SLICE }, (_, at) => 1 + at * SLICE);
 
-/** Searches then meet expired keys and fields, removed documents, and indexes that are not complete. */
+/**
+ * Limits under which each commit does very little work, so that background work lags behind. Searches then meet keys and fields
+ * that have expired but are not removed yet, documents that are removed but still indexed, and incomplete indexes.
+ */
 const SMALL_COMMITS = { deadlinesPerCommit: 1, deadlinesPerCommand: 1, stepsPerCommit: 4000 };
 
-/** The members change in every third seed. */
+/** Returns the simulator's scenario for a seed. The members change in every third seed. */
 const scenarioOf = (seed: number) =>
   (seed % 3 === 0 ? randomMemberScenario : randomScenario)(seed, {
     rounds: 30,

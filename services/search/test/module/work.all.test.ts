@@ -124,13 +124,25 @@ it("the scans of many new indexes share the steps of a commit, and take turns", 
 it.each(["eviction", "expiry"])("%s keeps up with writes that use all steps of their commits", (kind) => {
   const driver = new SearchDriver();
   driver.do("FT.CREATE i SCHEMA t TEXT");
-  if (kind === "eviction") driver.do("EVICTION.SET 200000 allkeys-lru");
+  if (kind === "eviction") driver.do("SETTING.SET memory-limit 200000 allkeys-lru");
   for (let round = 0; round < 3; round++, driver.time += 10) {
     const keys = range(20).map((at) => `${round}:${at}`);
     const writes = keys.map((key) => ["HSET", key, "t", words(400)]);
     driver.commit(kind === "expiry" ? [...writes, ...keys.map((key) => ["PEXPIRE", key, "10"])] : writes);
     if (kind === "eviction") expect(driver.dataBytes).toBeLessThan(200_000);
     else expect(driver.read(["DBSIZE"])).toBe(20);
+  }
+});
+
+it("eviction keeps up with plain keys that displace indexed documents", () => {
+  const driver = new SearchDriver();
+  driver.do("FT.CREATE i ON HASH PREFIX 1 doc: SCHEMA t TEXT");
+  for (const page of range(6)) driver.commit(range(100).map((at) => ["HSET", `doc:${page}:${at}`, "t", words(20)]));
+  const limit = driver.dataBytes + 100;
+  driver.do(`SETTING.SET memory-limit ${limit} allkeys-lru`);
+  for (let commit = 0; commit < 10; commit++, driver.time += 2) {
+    driver.commit(range(100).map((at) => ["SET", `plain:${commit}:${at}`, "v".repeat(100)]));
+    expect(driver.dataBytes).toBeLessThanOrEqual(limit);
   }
 });
 
@@ -167,7 +179,7 @@ const PATHS = ["$.tags[?(@ =~ '^(a|b+)$' && $.n >= 1.5e1)]", "$..['title','n'][0
 const AGGREGATE =
   "FT.AGGREGATE hash * LOAD 1 @title APPLY format('%s',log(@n*2e1)) AS x FILTER @n>1||!exists(@x) GROUPBY 1 @tags REDUCE QUANTILE 2 @n 0.5 SORTBY 2 @tags DESC";
 const PIECES = [..."()[]{}|@$*%~-:=><\"'\\.,?! \0\xff", "e999", "=>", "x".repeat(2000), "9".repeat(500)];
-/** These errors are about a name or a value, and not about the syntax. */
+/** Matches the errors that need not report a position, because they are about a name or a value and not about the syntax. */
 const WITHOUT_POSITION =
   /^(WRONGTYPE|LIMIT|ERR (Unknown index|Index already|Path|Property|the value|the schema has no|could not|new objects|wrong number|an index can|a database can|the name of|.*may have|.*pattern|.*key))/;
 

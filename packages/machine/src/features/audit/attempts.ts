@@ -5,21 +5,33 @@ import type { BuiltInCommand, CommandTable } from "../../run/kernel-context.ts";
 import { isAdministration } from "./audited-commands.ts";
 import { type KeyTest, RULES_MAX } from "./rules.ts";
 
-/** Of one user at one member, in a minute. */
+/** The maximum number of refused commands that the audit log records for one user at one member, in a minute. */
 export const REFUSALS_MAX = 20;
 export const REFUSAL_WINDOW_MS = 60_000;
 
-/** Longer than any key. */
+/**
+ * The length to which a key of a refused command is cut before it is compared with the audit rules. It is longer than any valid
+ * key.
+ */
 const KEY_BYTES_MAX = 2048;
-/** No budget counts the search in a refused command, so it ends after so many commands and keys. */
+/**
+ * The maximum number of nested commands, and of keys, that are examined to decide whether the audit log records a refused
+ * command. The limit is needed because no meter limits this search.
+ */
 const SEARCHED_MAX = 64;
 
-/** For each byte of a key, as many steps as a command may always use for its own words. */
+/**
+ * The steps, per byte of the key, that comparing a refused command's key with the audit rules may use. It equals the allowance
+ * that every command gets per byte of its arguments.
+ */
 const STEPS_PER_KEY_BYTE = 2;
 
 class SearchEnded extends Error {}
 
-/** No budget counts the test of a refused command's key. If the rules need more work than its size allows, the key counts as covered. */
+/**
+ * Whether an audit rule covers a key of a refused command. The rules are matched without a meter, so this function sets its own
+ * step limit, which grows with the size of the key. If matching needs more steps than that, the key counts as covered.
+ */
 export function coversRefused(test: KeyTest, database: number, key: ByteString): boolean {
   let left = RULES_MAX + STEPS_PER_KEY_BYTE * key.length;
   const step = (count = 1): void => {
@@ -33,10 +45,16 @@ export function coversRefused(test: KeyTest, database: number, key: ByteString):
   }
 }
 
-/** A refused command, and the name or the key that it concerns. */
+/**
+ * What the audit log records about a refused command: the command's name, and its subject if one may be shown. The subject is the
+ * audited key that the command tried to write, or a name in its first argument, such as that of a user.
+ */
 export type Attempt = readonly [command: string, subject: ByteString | undefined];
 
-/** The first administrative command or write to a covered key, in a command that was refused or in those inside it. */
+/**
+ * Searches a refused command, and the commands nested in it, for something that the audit log must record. That is an
+ * administrative command, or a write to a key that an audit rule covers. Returns the first one found, or undefined.
+ */
 export function attemptIn(
   commands: CommandTable,
   words: Arguments,
@@ -62,7 +80,10 @@ export function attemptIn(
   return undefined;
 }
 
-/** Any later word of a wrong command can be a secret. So can the first one, unless it has the form of a name. */
+/**
+ * Returns what the audit log shows of a refused command: the command's name, and its first argument if that looks like a short
+ * name. Nothing else is shown, because in an invalid command any word can be a secret.
+ */
 export function attemptOf({ name }: Pick<BuiltInCommand, "name">, [, first = ""]: Arguments): Attempt {
   return [name, /^[\w.@-]{1,31}$/.test(first) ? first : undefined];
 }

@@ -26,33 +26,52 @@ interface Cause {
   readonly user: string;
   readonly member: string;
   readonly via: Via;
-  /** The panel that has lent its permissions. */
+  /** If a vote has approved the command, the name of that vote's panel. The command then runs with the panel's permissions. */
   readonly panel?: string;
 }
 
 const CLUSTER: Cause = { user: userNameOf(SYSTEM), member: "", via: "cluster" };
-/** The window of time, and the number of refusals in it by member, and by member and user. */
+/**
+ * The key of the record that limits how many refused commands are audited. It holds the current time window, and the number of
+ * refusals recorded in it, both for each member and for each pair of member and user.
+ */
 const REFUSALS_KEY = "q";
-/** Without the guard, a Byzantine member can invent users. */
+/**
+ * The maximum number of refused commands that are recorded for one member in a time window. The limit for each user is not
+ * enough, because outside signed-command mode, a Byzantine member can invent any number of users.
+ */
 const REFUSALS_OF_MEMBER_MAX = 10 * REFUSALS_MAX;
-/** The ids of the errors for a missing permission. In scripts, Redis gives them the code `ERR`. */
+/**
+ * Matches the ids of the errors for a missing permission. In scripts, Redis gives these errors the code `ERR` instead of
+ * `NOPERM`.
+ */
 const DENIAL = /^NOPERM |NotPermitted$/;
-/** These events of the change log name no key. */
+/** Matches the events of the change log that are about timers and votes, and so name no key. */
 const OTHER_EVENTS = /^(?:timer|vote_)/;
-/** A command can be the first to notice them, but does not cause them. */
+/**
+ * The events of the change log that report an expired key or hash field. The audit log attributes them to the cluster and not to
+ * a user, because a user's command can be the first to notice an expiry, but does not cause it.
+ */
 const EXPIRIES: ReadonlySet<string> = new Set(["expired", "hexpired"]);
 const FLUSHES: ReadonlySet<string> = new Set(["flushall", "flushdb"]);
 
-/** By the record of the rules. */
+/**
+ * Takes the stored record with the audit rules, and returns a function that tests whether those rules cover a key. The result is
+ * cached.
+ */
 const testOf = cached((record) => compileRules(unpackRules(record)), { entries: 16, keyBytes: 1024 * 1024 });
 
 export class Audit implements Watcher {
   readonly #context: KernelContext;
   readonly #records: Records;
-  /** After the last commit. */
+  /** The members, learners and observers as they were after the last commit. */
   #roster: Roster;
   #refusals: object[] = [];
-  /** Defined from the first refusal of a commit on. */
+  /**
+   * The numbers of refused commands that the audit log has recorded in the current time window (`REFUSAL_WINDOW_MS`), which limit
+   * how many more it records. There is one number for each member, and one for each pair of member and user. The numbers are
+   * loaded at the first refusal of a commit.
+   */
   #counts: Map<ByteString, number> | undefined;
 
   constructor(context: KernelContext) {
@@ -85,7 +104,10 @@ export class Audit implements Watcher {
     );
   }
 
-  /** Any error of administration counts, but only a missing permission for other commands. */
+  /**
+   * Notes a failed command for the audit log. Any error of an administrative command is recorded; for other commands, only a
+   * missing permission is.
+   */
   failed(command: TableEntry | undefined, words: Arguments, database: number, reply: ErrorReply): void {
     const isDenied = DENIAL.test(reply.id ?? "");
     if (command === undefined || !(isDenied || isAdministration(command))) return;
@@ -100,7 +122,10 @@ export class Audit implements Watcher {
     if (attempt !== undefined) this.#noteRefusal(this.#cause, database, attempt, outcome);
   }
 
-  /** The author of the running command says that its server has refused the attempt. */
+  /**
+   * Notes for the audit log that a server has refused a client's command. The state machine never sees that command, so the
+   * server's member reports it with a command of its own, which calls this method.
+   */
   noteReport(user: ByteString, database: number, attempt: Attempt): void {
     this.#noteRefusal({ ...this.#cause, user: shownWord(user), via: "server" }, database, attempt, "NOPERM");
   }
@@ -130,13 +155,16 @@ export class Audit implements Watcher {
     if (changes.length > 0) append(context, "admin", this.#fields(CLUSTER, 0, "MEMBERS", changes.map(utf8), "ok"));
   }
 
-  /** Undefined without rules. */
+  /** The test of whether an audit rule covers a key; undefined if there are no rules. */
   get #test(): KeyTest | undefined {
     const record = this.#records.peek(RULES_KEY);
     return record === undefined ? undefined : testOf(record);
   }
 
-  /** Without rules, the observer has no effect. So no undo has to remove it. */
+  /**
+   * Registers the listener that writes changes of keys to the audit log. If the command that added the first audit rule is
+   * undone, the listener may stay registered, because it does nothing without rules.
+   */
   #observeKeys(): void {
     this.#context.log.observer ??= (event, name, database, user) => this.#recordChange(event, name, database, user);
   }
@@ -158,7 +186,10 @@ export class Audit implements Watcher {
     return authority.kind === "panel" ? { ...cause, panel: shownWord(authority.panel) } : cause;
   }
 
-  /** A member that this commit removes is only in the earlier roster. */
+  /**
+   * Returns a member's name. It looks in the committee as of the previous commit, because the current commit may have removed the
+   * member.
+   */
   #nameOf(author: MemberNumber): string {
     return this.#roster.members.find(({ number }) => number === author)?.name ?? "";
   }
@@ -199,7 +230,10 @@ export class Audit implements Watcher {
   }
 }
 
-/** One line for each fact of a roster that an auditor needs. */
+/**
+ * Describes the membership as lines of text: one for the values of f and c, and one for each member, learner, spare and observer.
+ * The audit log records the lines that change.
+ */
 function describe(roster: Roster): readonly string[] {
   const { fault, learners, members } = roster;
   return [
@@ -213,5 +247,5 @@ function describe(roster: Roster): readonly string[] {
   ];
 }
 
-/** For the commands of a commit. */
+/** Returns the `Audit` object that watches the commands of a commit. */
 export const auditOf = (context: KernelContext): Audit => context.watcherOf(AUDIT.name) as Audit;

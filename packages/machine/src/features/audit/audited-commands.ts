@@ -6,10 +6,14 @@ import type { BuiltInCommand, KernelContext, TableEntry } from "../../run/kernel
 import { userChanges } from "../users/commands.ts";
 import type { Trail } from "./trails.ts";
 
-/** Servers report with this command what they have refused. */
+/** The command with which servers report the commands that they have refused. */
 export const REPORT_REFUSAL = "AUDIT.REFUSED";
 
-/** Replicas write these all the time, and a Byzantine one could fill the trail. An entry `MEMBERS` shows their effect. */
+/**
+ * The administrative commands that the audit log omits. Replicas submit them all the time, and a Byzantine replica could send
+ * enough of them to push other entries out of the audit log. If such a command changes the membership, a separate audit entry
+ * `MEMBERS` shows that.
+ */
 const OF_REPLICAS: ReadonlySet<string> = new Set(["EVICTION.TOUCH", "MEMBER.JOIN", "PART", REPORT_REFUSAL]);
 const SECRET_OPTIONS: ReadonlySet<string> = new Set(["password", "hash", "token", "tokenhash", "revoke"]);
 const HIDDEN = "(hidden)";
@@ -20,7 +24,10 @@ export const isAdministration = ({ flags }: BuiltInCommand): boolean =>
 export const isOfReplicas = ({ flags, name }: BuiltInCommand): boolean =>
   flags.includes("overtakes") || OF_REPLICAS.has(name);
 
-/** The arguments of a command of the kernel that has succeeded. So each word is what its position says. */
+/**
+ * Returns the arguments of a built-in command with its secrets hidden. The command must have succeeded, because only in a valid
+ * command does the position of a word show whether it is a secret.
+ */
 function withoutSecrets(name: string, args: Arguments): Arguments {
   if (name === "MEMBER.INVITE") return args.with(1, HIDDEN);
   if (name === "USER.RULES") return args.map((arg) => (/^[#!]/.test(arg) ? HIDDEN : arg));
@@ -36,7 +43,12 @@ function withoutSecrets(name: string, args: Arguments): Arguments {
 const isFlush = ({ flags }: BuiltInCommand): boolean =>
   flags.includes("dangerous") && flags.includes("write") && !flags.includes("changes-no-keys");
 
-/** The trail that records the command, if any. A flush needs no administrator, so it must not displace entries of `admin`. */
+/**
+ * Returns the trail (the section of the audit log) that records this command when it succeeds, or undefined if none does.
+ *
+ * Commands such as FLUSHDB have their own trail, `flushes`, because ordinary users may run them. If they were in the trail
+ * `admin`, such a user could repeat them to push the older entries out of that trail.
+ */
 export function trailOf(command: TableEntry, context: KernelContext): Trail | undefined {
   if (isAdministration(command)) return isOfReplicas(command) ? undefined : "admin";
   // A tenant flushes only its own keys, and must not displace the entries of other users.
@@ -46,6 +58,9 @@ export function trailOf(command: TableEntry, context: KernelContext): Trail | un
   return context.authority.kind === "panel" && context.authority.rules.length > 0 ? "admin" : undefined;
 }
 
-/** The arguments of a service can be values. */
+/**
+ * Returns the arguments that an audit entry shows, with secrets hidden. A service's command shows none unless it has
+ * `hasPublicArguments`, because its arguments can be stored values.
+ */
 export const shownArguments = ({ hasPublicArguments, isBuiltIn, name }: TableEntry, words: Arguments): Arguments =>
   isBuiltIn || hasPublicArguments === true ? withoutSecrets(name, words.slice(1)) : [];

@@ -26,7 +26,7 @@ const WORDS = {
 const errors: DeclaredErrors<typeof WORDS> = declareErrors("kernel", WORDS);
 
 const COUNT = 100;
-/** One call looks at so many entries, or bytes. */
+/** The maximum number of entries that one AUDIT.READ examines. `READ_BYTES_MAX` limits their size. */
 const READ_MAX = 1000;
 const READ_BYTES_MAX = 512 * 1024;
 const TEXT_BYTES_MAX = 128;
@@ -146,7 +146,8 @@ export const auditCommands: BuiltInFamily = {
       arity: -4,
       flags: ["write", "admin", "no-multi", "changes-no-keys"],
       summary:
-        "Records that a server has refused a command before the log. Replicas write it; users cannot. In a guarded cluster, the user must be bound to the replica.",
+        "Records that a server has refused a command before it entered the log. Replicas write it; users cannot. In signed-command mode, the user must be bound to the replica.",
+      isInternal: true,
       syntax: `${REPORT_REFUSAL} user database command [subject]`,
       examples: [{ run: `${REPORT_REFUSAL} ann 0 USER.DROP root`, reply: "OK" }],
       run: report,

@@ -11,7 +11,7 @@ export const RULE_BYTES_MAX = 256;
 
 export interface AuditRule {
   readonly pattern: ByteString;
-  /** Undefined: all. */
+  /** The database to which the rule applies; undefined for all databases. */
   readonly database: number | undefined;
 }
 
@@ -30,10 +30,15 @@ export function unpackRules(record: ByteString = ""): readonly AuditRule[] {
 
 type Steps = Pick<Budget, "step">;
 
-/** Whether a rule covers the key. Without a key: whether a rule covers any key of the database. */
+/**
+ * A function that reports whether an audit rule covers a key. Without a key, it reports whether any rule applies to the database.
+ */
 export type KeyTest = (database: number, key?: ByteString, steps?: Steps) => boolean;
 
-/** Only the tests count steps, because each replica compiles the rules at another time. */
+/**
+ * Compiles audit rules into a function that tests whether they cover a key. That function charges steps for each test. Compiling
+ * is free, because its result is cached: replicas compile the rules at different times, but must all charge the same steps.
+ */
 export function compileRules(rules: readonly AuditRule[]): KeyTest {
   const tests = rules.map(({ database, pattern }) => ({ only: database, matches: globOf(pattern) }));
   return (database, key, steps) => {

@@ -5,7 +5,10 @@ import type { Arguments } from "../../base/command.ts";
 const WORD_BYTES_MAX = 1024;
 const WORDS_BYTES_MAX = 4096;
 
-/** The last word tells how many words are left out. */
+/**
+ * Converts the words of a command to text for an audit entry. If they are too long together, the last item says how many words
+ * are left out.
+ */
 export function shownWords(words: Arguments): readonly string[] {
   const shown: string[] = [];
   let bytes = 0;
@@ -17,7 +20,7 @@ export function shownWords(words: Arguments): readonly string[] {
   return shown;
 }
 
-/** Bytes that are no printable UTF-8 become `\xff`. */
+/** Converts one word to text of limited length. Bytes that are not printable UTF-8 are escaped, as in `\xff`. */
 export function shownWord(word: ByteString): string {
   if (word.length > WORD_BYTES_MAX) return `${shownWord(word.slice(0, WORD_BYTES_MAX))}…`;
   const escaped = (byte: string): string => `\\x${byte.charCodeAt(0).toString(16).padStart(2, "0")}`;

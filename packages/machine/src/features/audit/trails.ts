@@ -15,18 +15,30 @@ export const AUDIT: RecordKind = { name: "audit" };
 export const TRAILS = ["admin", "keys", "refused", "flushes"] as const;
 export type Trail = (typeof TRAILS)[number];
 
-/** A short entry counts so much. So a new entry displaces only a few old ones. */
+/**
+ * The minimum size with which an entry counts against the size limit of its audit trail. It bounds how many old entries one new
+ * entry can displace, and so the work of adding an entry.
+ */
 const WEIGHT_MIN = 256;
 const APPEND_STEPS = 30;
-/** To escape, encode and hash the text. */
+/**
+ * Adding an audit entry costs one step for each this many bytes of the entry. The steps cover escaping, encoding and hashing its
+ * text.
+ */
 const BYTES_PER_STEP = 4;
 
-/** A trail without entries has `first` 1 and `last` 0. */
+/**
+ * The numbers of the first and the last entry that an audit trail (one section of the audit log) still keeps. `weight` is the
+ * size of these entries as it counts against the trail's limit. A trail without entries has `first` 1 and `last` 0.
+ */
 export interface Bounds {
   readonly first: number;
   readonly last: number;
   readonly weight: number;
-  /** The hash after the entry `first - 1`. */
+  /**
+   * The hash of the last entry that is no longer kept, number `first - 1`. The entries form a hash chain, and the chain of the
+   * kept entries starts from this hash.
+   */
   readonly base: ByteString;
 }
 
@@ -41,17 +53,20 @@ export function boundsOf(context: KernelContext, trail: Trail): Bounds {
   return { first: from.varint(), last: from.varint(), weight: from.varint(), base: from.rest() };
 }
 
-/** The hash after the last entry. */
+/** Returns the newest hash of an audit trail. The trail's entries form a hash chain, so this hash covers all of them. */
 export function headOf(context: KernelContext, trail: Trail, { base, last }: Bounds): ByteString {
   return last === 0 ? base : context.records(AUDIT).peek(entryKey(trail, last))!.slice(0, CHAIN_HASH_BYTES);
 }
 
-/** The entry must be within the bounds. */
+/** Returns the JSON text of the audit entry with this number. The trail must still keep that entry. */
 export function readEntry(context: KernelContext, trail: Trail, number: number): ByteString {
   return context.records(AUDIT).get(entryKey(trail, number))!.slice(CHAIN_HASH_BYTES);
 }
 
-/** Adds an entry with these fields, as JSON. */
+/**
+ * Appends an entry with these fields, as JSON, to a trail of the audit log. Removes the oldest entries if the trail exceeds its
+ * size limit.
+ */
 export function append(context: KernelContext, trail: Trail, fields: object): void {
   const { budget, config } = context;
   const records = context.records(AUDIT);

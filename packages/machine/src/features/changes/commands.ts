@@ -78,6 +78,7 @@ export const changeCommands: BuiltInFamily = {
       keys: ALL_KEYS,
       summary:
         "Returns the type of each key, and the number of its elements if it is a list or a sorted set; otherwise 0. The number is null if the user may not read the key. Replicas use it to wake commands that wait for a key.",
+      isInternal: true,
       syntax: "CHANGES.SIZES key [key ...]",
       examples: [
         { run: "RPUSH jobs a b", reply: "(integer) 2" },
@@ -152,7 +153,11 @@ export const changeCommands: BuiltInFamily = {
   ],
 };
 
-/** The changes of the user's tenant and keys, with the names that the user knows. A replica reads all changes. */
+/**
+ * Filters key changes to those that the running user may see: the changes in its tenant, on keys that it may access. The tenant's
+ * prefix is removed from the key names. If the principal is `SYSTEM`, as for the reads that a replica makes for itself, all
+ * changes are returned as they are.
+ */
 function visibleChanges<Change extends { readonly key: ByteString }>(
   { access: { keyFilter }, meta, user }: KernelContext,
   changes: readonly Change[],

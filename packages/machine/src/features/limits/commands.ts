@@ -43,7 +43,7 @@ export const limitCommands: BuiltInFamily = {
       flags: ["write", "grows", "fast"],
       keys: FIRST_KEY,
       summary:
-        "Takes `count` units (default 1) from a rate limit. Returns 1 if they were available, otherwise 0; the units left; the milliseconds until a retry can succeed; and the milliseconds until the full limit is available.",
+        "Takes `count` units (default 1) from a rate limit. Returns 1 if they were available, otherwise 0; the units left; the milliseconds until a retry can succeed; and the milliseconds until the full limit is available. Each call is rounded up to a microsecond of the window, so a limit above 1,000 units a second can grant slightly fewer units.",
       syntax: "RATE.TAKE key limit window-milliseconds [COUNT count]",
       examples: [
         {
@@ -60,9 +60,11 @@ export const limitCommands: BuiltInFamily = {
         const windowMs = rangedInteger(args[1]!, 1, WINDOW_MS_MAX, errors.rateWindowRange);
         const count = countOf(args.slice(2), limit);
         const entry = keys.readAs(key!, "rate");
-        // Microseconds, relative to the start of this command. This is exact for all reasonable limits.
-        const window = windowMs * 1000;
-        const cost = window / limit;
+        // All times are microseconds, relative to the start of this command. Each take is rounded up to a whole one. So the cost of a
+        // unit is rounded first, if that changes it by at most a thousandth; otherwise the last unit of a burst would not fit.
+        const exactCost = (windowMs * 1000) / limit;
+        const cost = exactCost >= 1000 ? Math.ceil(exactCost) : exactCost;
+        const window = Math.ceil(cost * limit);
         const unusedAt = entry === undefined ? 0 : new Unpacker(entry.body).varint();
         const used = Math.max(0, unusedAt - start * 1000);
         const after = used + Math.ceil(count * cost);

@@ -28,7 +28,7 @@ interface LeaseKey {
   readonly permits: number;
 }
 
-/** The duration of a lease or of waiting for one. */
+/** Parses the duration of a lease, or of waiting for one, in milliseconds. */
 function leaseMs(arg: ByteString): Millis {
   return rangedInteger(arg, 1, LEASE_MS_MAX, errors.leaseDuration);
 }
@@ -41,7 +41,10 @@ export function tokenArgument(arg: ByteString): number {
   return rangedInteger(arg, 1, 2 ** 48 - 1, errors.fencingToken);
 }
 
-/** Grants the lease if it is free, or extends it if `owner` holds it. Returns the token or null. */
+/**
+ * Grants a lock, an election or a semaphore permit to `owner` for `ms` milliseconds if it is free, or extends it if `owner`
+ * already holds it. Returns the fencing token, or a null reply if it is not free.
+ */
 function takeLease(context: KernelContext, { key, type, permits }: LeaseKey, owner: ByteString, ms: Millis): Reply {
   const { config, start } = context;
   if (owner.length > config.keyBytesMax) throw errors.leaseOwner(config.keyBytesMax);
@@ -58,8 +61,8 @@ function takeLease(context: KernelContext, { key, type, permits }: LeaseKey, own
 }
 
 /**
- * As `takeLease`, but adds the owner to the queue if the lease is not free. Returns the token or null, and the position
- * in the queue; 0: the owner holds the lease.
+ * Acquires a lock, an election or a semaphore permit like `takeLease`, but adds the owner to the queue if it is not free. Returns
+ * the fencing token or null, and the position in the queue, which is 0 if the owner is now a holder.
  */
 function awaitLease(
   context: KernelContext,
@@ -97,7 +100,10 @@ function releaseLease(context: KernelContext, key: ByteString, type: KeyType, to
   return OK;
 }
 
-/** Removes an owner from the holders and from the queue. Returns 1, or 0 if it was in neither. */
+/**
+ * Removes an owner from the holders of a lock, an election or a semaphore, and from its queue. Returns 1, or 0 if the owner was
+ * in neither.
+ */
 function leaveLease(context: KernelContext, key: ByteString, type: KeyType, owner: ByteString): Reply {
   const { start } = context;
   const lease = readLease(context, key, type);
@@ -109,7 +115,10 @@ function leaveLease(context: KernelContext, key: ByteString, type: KeyType, owne
   return integer(1);
 }
 
-/** The holders, each with owner, token and remaining time, and the number of waiters. Null without holders. */
+/**
+ * Returns a reply that describes a lock, an election or a semaphore: its holders, each with owner, fencing token and remaining
+ * time, and the number of waiters. The reply is null if there are no holders.
+ */
 function describeLease(context: KernelContext, key: ByteString, type: KeyType): Reply {
   const { now } = context;
   const lease = queryLease(context, key, type);
@@ -126,7 +135,10 @@ function openLease(context: KernelContext, { key, type, permits }: LeaseKey): Le
   return lease;
 }
 
-/** Extending never shortens a lease. */
+/**
+ * Returns a copy of the lease in which the holder with this fencing token keeps it until `endsAt`. If the holder's lease already
+ * ends later, it stays as it is.
+ */
 function prolonged(lease: Lease, token: number, endsAt: Millis): Lease {
   const holders = lease.holders.map((holder) =>
     holder.token === token ? { ...holder, endsAt: Math.max(holder.endsAt, endsAt) } : holder,

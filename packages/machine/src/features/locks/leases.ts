@@ -1,7 +1,7 @@
 // Leases: locks, semaphores and elections. A lease is a key with holders and a queue of waiters.
 //
-// Every grant takes the next fencing token of the machine. A later holder always has a higher token, also after
-// FLUSHALL. A token is valid until its lease ends in log time.
+// Every grant takes the next fencing token of the machine. A later holder always has a higher token, even after FLUSHALL. A token
+// is valid until its lease ends in log time.
 //
 // When a lease ends, the same commit grants it to the first waiter. No client has to send a command for that.
 
@@ -18,7 +18,7 @@ import type { BuiltInDeadline, KernelContext } from "../../run/kernel-context.ts
 
 interface Holder {
   readonly owner: ByteString;
-  /** Higher than the token of every earlier grant, of any lease. */
+  /** The holder's fencing token. It is higher than the token of every earlier grant, of any lease. */
   readonly token: number;
   readonly endsAt: Millis;
 }
@@ -34,29 +34,40 @@ interface Waiter {
 export interface Lease {
   readonly permits: number;
   readonly holders: readonly Holder[];
-  /** In order of arrival. */
+  /** The owners that wait for the lease, in order of arrival. */
   readonly waiters: readonly Waiter[];
-  /** The entry in the deadlines for this lease; 0: none. */
+  /**
+   * The log time of the deadline that is scheduled for this lease: the earliest time at which a holder or a waiter expires. It is
+   * 0 if there is none.
+   */
   readonly deadline: Millis;
+  /**
+   * Whether the lease had waiters when it was saved. Leases with and without waiters use different kinds of deadlines, so this
+   * flag is needed to find the scheduled deadline again.
+   */
+  readonly isAwaited: boolean;
 }
 
-const NEW: Lease = { permits: 1, holders: [], waiters: [], deadline: 0 };
+const NEW: Lease = { permits: 1, holders: [], waiters: [], deadline: 0, isAwaited: false };
 
-/** The lease of a key, with all changes up to the current log time applied. */
+/**
+ * Reads the lock, election or semaphore at a key, or returns undefined if there is none. If holders or waiters have expired by
+ * the current log time, it first removes them and grants the free permits, which writes to the state.
+ */
 export function readLease(context: KernelContext, key: ByteString, type: KeyType): Lease | undefined {
   const entry = context.keys.readAs(key, type);
   if (entry === undefined) return undefined;
   const lease = unpackLease(context, entry.body);
   // A commit processes a limited number of deadlines, so this one may still be pending.
   if (lease.deadline === 0 || lease.deadline > context.meta.time) return lease;
-  context.deadlines.remove(endOf(context, key, lease.deadline));
+  context.deadlines.remove(endOf(context, key, lease));
   advance(context, key, lease.deadline);
   return readLease(context, key, type);
 }
 
 /**
- * As `readLease`, for queries: it writes nothing, and throws `DeadlinePassed` if a holder's end has passed by the wall
- * clock only.
+ * Reads a lease for a query. Unlike `readLease`, it writes nothing. It throws `DeadlinePassed` if a holder's lease has ended by
+ * the wall clock, but not yet in log time.
  */
 export function queryLease(context: KernelContext, key: ByteString, type: KeyType): Lease | undefined {
   const entry = context.keys.readAs(key, type);
@@ -66,7 +77,7 @@ export function queryLease(context: KernelContext, key: ByteString, type: KeyTyp
   return { ...lease, holders: lease.holders.filter(({ endsAt }) => endsAt > context.meta.time) };
 }
 
-/** Whether the token's lease is still valid. */
+/** Whether the holder with this fencing token still holds the lock, election or semaphore at `key`. */
 export function holds(context: KernelContext, key: ByteString, token: number): boolean {
   const entry = context.keys.read(key);
   if (entry === undefined || !isLease(entry)) return false;
@@ -82,7 +93,10 @@ function newHolder({ meta }: KernelContext, owner: ByteString, endsAt: Millis): 
   return { owner, token: ++meta.fence, endsAt };
 }
 
-/** Adds a holder with a new fencing token. */
+/**
+ * Grants a lease to `owner` until `endsAt`, with a new fencing token. Returns a copy of the lease that includes the new holder,
+ * and that holder.
+ */
 export function grant(
   context: KernelContext,
   lease: Lease,
@@ -102,8 +116,12 @@ export function newLease(permits: number): Lease {
 }
 
 /**
- * Removes expired holders and waiters, and grants free permits to waiters in order. New leases start at `start`, not at
- * log time: after an idle period log time is behind the timestamp of the command's block.
+ * Returns a copy of a lock, election or semaphore without its expired holders and waiters, and with the free permits granted to
+ * the first waiters.
+ *
+ * The duration of a new grant is counted from `start`, and not from the current log time. After an idle period, log time is
+ * behind the timestamp of the block with the running command, so counting from log time would give the holder less time than it
+ * asked for.
  */
 export function expireAndGrant(context: KernelContext, lease: Lease, start: Millis): Lease {
   const { time } = context.meta;
@@ -118,9 +136,10 @@ export function expireAndGrant(context: KernelContext, lease: Lease, start: Mill
 export function saveLease(context: KernelContext, key: ByteString, type: KeyType, lease: Lease, event: string): void {
   const ends = [...lease.holders.map(({ endsAt }) => endsAt), ...lease.waiters.map(({ until }) => until)];
   const deadline = ends.filter((at) => at !== 0).reduce((first, at) => (first === 0 || at < first ? at : first), 0);
-  if (deadline !== lease.deadline) {
-    if (lease.deadline !== 0) context.deadlines.remove(endOf(context, key, lease.deadline));
-    if (deadline !== 0) context.deadlines.add(endOf(context, key, deadline));
+  const isAwaited = lease.waiters.length > 0;
+  if (deadline !== lease.deadline || isAwaited !== lease.isAwaited) {
+    if (lease.deadline !== 0) context.deadlines.remove(endOf(context, key, lease));
+    if (deadline !== 0) context.deadlines.add(endOf(context, key, { deadline, isAwaited }));
   }
   const before = context.keys.read(key);
   if (lease.holders.length === 0 && lease.waiters.length === 0) {
@@ -131,7 +150,10 @@ export function saveLease(context: KernelContext, key: ByteString, type: KeyType
   context.keys.write(key, { type, body: packLease({ ...lease, deadline }), trees: undefined, expireAt }, event);
 }
 
-/** The end of a holder's lease, or of a waiter's time-out. A lease is a key, so the tenant of its database pays. */
+/**
+ * The kind of deadline that ends a holder's lease, or a client's wait for the lease. A lease is stored under a key of a database,
+ * so the tenant of that database pays for this work.
+ */
 export const leaseEnds: BuiltInDeadline = {
   name: "locks.end",
   run(context, { at, id }) {
@@ -139,11 +161,22 @@ export const leaseEnds: BuiltInDeadline = {
   },
 };
 
-const endOf = ({ meta }: KernelContext, key: ByteString, at: Millis): Deadline => ({
+/**
+ * The kind of deadline that removes the expired holders and waiters of a lease for which other clients wait. It does the same
+ * work as `leaseEnds`. It is a separate kind because the kernel runs the due deadlines of different kinds in turn. So a waiter
+ * gets its lease on time even while many leases without waiters expire.
+ */
+export const awaitedLeaseEnds: BuiltInDeadline = { ...leaseEnds, name: "locks.handover" };
+
+const endOf = (
+  { meta }: KernelContext,
+  key: ByteString,
+  { deadline, isAwaited }: Pick<Lease, "deadline" | "isAwaited">,
+): Deadline => ({
   tenant: tenantOf(meta.database),
   owner: NO_USER,
-  kind: leaseEnds.name,
-  at,
+  kind: (isAwaited ? awaitedLeaseEnds : leaseEnds).name,
+  at: deadline,
   id: u48(meta.keyspace) + key,
 });
 
@@ -180,5 +213,5 @@ function unpackLease({ budget }: KernelContext, body: ByteString): Lease {
     until: from.varint(),
   }));
   invariant(from.done, "a lease record has extra bytes");
-  return { permits, deadline, holders, waiters };
+  return { permits, deadline, holders, waiters, isAwaited: waiterCount > 0 };
 }

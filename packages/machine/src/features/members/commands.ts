@@ -39,7 +39,7 @@ import {
 } from "../../cluster/members.ts";
 import type { BuiltInFamily, KernelContext } from "../../run/kernel-context.ts";
 import { checkMayEnterByzantineMode } from "../users/trust.ts";
-import { dismissOperators, foundOperators } from "../votes/operators.ts";
+import { createOperators, dismissOperators } from "../votes/operators.ts";
 import { readPanel } from "../votes/panels.ts";
 import { thresholdArgument } from "../votes/threshold.ts";
 import { prepareKeyRemoval } from "./key-removal.ts";
@@ -83,17 +83,27 @@ const WORDS = {
 
 const errors: DeclaredErrors<typeof WORDS> = declareErrors("kernel", WORDS);
 
-/** Learners and invitations together. */
+/** The maximum number of learners and open invitations together. */
 const PENDING_MAX = 16;
 const INVITATION_MS = 3_600_000;
 const INVITATION_MS_MAX = 30 * 24 * 3_600_000;
 const DIRECTORY_BYTES = 16;
-/** A report of dead members counts for so long. Members repeat it each second. */
+/**
+ * How long a member's report that other members are dead counts towards replacing them by a spare. Members repeat their report
+ * each second.
+ */
 const REPORT_MS = 5000;
-/** The next epoch waits for a promoted learner. So the learner may lack so much log time, or in a quiet cluster so many commits. */
+/**
+ * How far a learner's state may be behind when the learner becomes a member. It may be behind by this much log time or, as in a
+ * quiet cluster, by `LAG_COMMITS_MAX` commits. The lag is limited because the next epoch has to wait for the new member to catch
+ * up.
+ */
 const LAG_MS_MAX = 2000;
 const LAG_COMMITS_MAX = 16;
-/** The change needs another digester first. Its sender repeats the command. */
+/**
+ * The reply to a change of the members that cannot take effect yet, because the replicas must first hash the whole state with
+ * another hash function. The client repeats the command until it gets another reply.
+ */
 const PREPARING = simple("PREPARING");
 
 function memberName(arg: ByteString): string {
@@ -114,7 +124,7 @@ function hexBytes(arg: ByteString, what: string, bytes: number): Uint8Array {
 
 const stakeOf = (arg: ByteString): number => rangedInteger(arg, 1, STAKE_TOTAL_MAX);
 
-/** The values of options by their names in lower case. `arities` has the number of values of each option. */
+/** Parses a command's options into their values, by lower-case name. `arities` has the number of values of each option. */
 function optionsOf(args: Arguments, arities: Readonly<Record<string, number>>): ByteMap<Arguments> {
   const options = new ByteMap<Arguments>();
   for (let at = 0; at < args.length; ) {
@@ -148,7 +158,10 @@ function checkNewKey({ learners, members, observers }: Roster, key: Uint8Array):
   if (owner !== undefined) throw errors.memberKeyInUse(utf8(owner.name));
 }
 
-/** In Byzantine mode, no single user may change the members, not even one with a key. */
+/**
+ * Returns the current members, learners and invitations if the running command may change them, and throws otherwise. In
+ * Byzantine mode, a change needs a vote of the operators: no single user may make it, not even one with a signing key.
+ */
 function rosterToChange(context: KernelContext): Roster {
   if (context.members.areSelected) throw errors.memberSelected();
   if (context.isByzantine && !context.access.isApprovedBy(OPERATORS_PANEL))
@@ -156,7 +169,10 @@ function rosterToChange(context: KernelContext): Roster {
   return context.members.roster;
 }
 
-/** The committee after a change. Throws if it cannot work, or tolerates less without force. */
+/**
+ * Returns the committee after a change. Throws if that committee is invalid, or if it tolerates fewer faults and `isForced` is
+ * false.
+ */
 function changed(before: Composition, change: Change, isForced: boolean): Composition {
   const after = possible(before, change);
   if (isForced || !lowersTolerance(before, after)) return after;
@@ -164,7 +180,13 @@ function changed(before: Composition, change: Change, isForced: boolean): Compos
   throw errors.memberLowers(was.stopped.any, was.byzantine.any, is.stopped.any, is.byzantine.any);
 }
 
-/** The words of a `ConfigurationError` must not enter the digests, so this finds the cause again. */
+/**
+ * Returns the committee after a change, or throws an error reply if that committee is invalid.
+ *
+ * `applyChange` reports an invalid committee with a `ConfigurationError`, whose text may differ between versions. That text must
+ * not become a reply, because replies are hashed into the digests, which must be equal on all replicas. So this function finds
+ * the cause again, and throws its own error for it.
+ */
 function possible(before: Composition, change: Change): Composition {
   try {
     return applyChange(before, change);
@@ -185,7 +207,13 @@ function possible(before: Composition, change: Change): Composition {
   );
 }
 
-/** Returns the number of the new epoch, or `PREPARING`. `takeEffect` is called only in the first case. */
+/**
+ * Begins a new epoch with a change of the committee, and returns the epoch's number as a reply. `takeEffect` makes the further
+ * writes to the state that the change requires.
+ *
+ * A change that removes a member's key may have to wait until the state is hashed with the cryptographic hash function. The reply
+ * is then `PREPARING`, and `takeEffect` is not called.
+ */
 function beginEpoch(context: KernelContext, change: Change, isForced: boolean, takeEffect?: () => void): Reply {
   const { index, members } = context;
   const next = changed(members.roster, change, isForced);
@@ -239,8 +267,9 @@ function invite(context: KernelContext, [name, token, ...rest]: Arguments): Repl
 }
 
 /**
- * The learner that the arguments of MEMBER.JOIN describe. Throws a `CommandError` unless they are signed by an open
- * invitation, or repeat the command of a learner or member.
+ * Validates the arguments of MEMBER.JOIN, and returns the joining replica. The arguments must be signed with the replica's key,
+ * and with the join token of an unexpired invitation. If the replica has already joined with this name and key, no invitation is
+ * needed. Throws a `CommandError` if a check fails.
  */
 export function checkJoin(cluster: Cluster, roster: Roster, time: Millis, args: Arguments): Learner | EpochMember {
   const [name = "", key = "", address = "", tokenSignature = "", keySignature = ""] = args;
@@ -293,8 +322,11 @@ function promote(context: KernelContext, [name, directory, index, time, signatur
 }
 
 /**
- * The member that has written and signed a report. The block alone proves nothing: it also contains the commands of the member's
- * clients, and a Byzantine member can be such a client.
+ * Returns the member that sends a report about itself with the running command. That is the author of the block that contains the
+ * command. Throws unless `signature` is this member's signature of `statement`.
+ *
+ * Being the author is not proof enough, because a member's blocks also contain the commands of its clients. A Byzantine member
+ * could connect as such a client, and send a report in this member's name.
  */
 function reporter(
   { author, budget, members }: KernelContext,
@@ -308,7 +340,10 @@ function reporter(
   return member;
 }
 
-/** The signature covers the id before, so an earlier report cannot be repeated. */
+/**
+ * Runs MEMBER.DIRECTORY, with which a member records the id of its current block log. The member signs the command. Its signature
+ * covers the previous id as well as the new one, so an earlier command cannot be replayed.
+ */
 function recordDirectory(context: KernelContext, [directory = "", signature]: Arguments): Reply {
   const { members } = context;
   hexBytes(directory, "directory", DIRECTORY_BYTES);
@@ -348,7 +383,10 @@ function reportDead(context: KernelContext, [signature, ...report]: Arguments): 
   return beginEpoch(context, promotion, false, () => putSpare({ ...spare, ...member, reports: [] }));
 }
 
-/** The first member that a quorum reports as dead, and for which an operator has not invited a successor. */
+/**
+ * Returns the first member that a quorum reports as dead, and that no learner or invited replica is already going to replace.
+ * Returns undefined if there is none.
+ */
 function deadMember(roster: Roster, time: Millis, reports: readonly DeathReport[]): EpochMember | undefined {
   const { members } = roster;
   const pending = [...roster.learners, ...openInvitations(roster, time)];
@@ -392,14 +430,14 @@ function setFaults(context: KernelContext, [crash, byzantine, ...rest]: Argument
   changed(roster, change, isForced);
   if (isEntering) checkMayEnterByzantineMode(context);
   const isPrepared = prepareDigester(context, isByzantine) || !isEntering;
-  const found = (): void => foundOperators(context, keys, thresholdArgument(threshold!));
+  const create = (): void => createOperators(context, keys, thresholdArgument(threshold!));
   if (!isPrepared) {
     // Invalid operators are refused before the work begins.
-    context.rehearse(found);
+    context.rehearse(create);
     return PREPARING;
   }
   if (isEntering) {
-    found();
+    create();
     // The operators have not approved the stakes of these invitations and learners. A spare only takes a member's stake.
     context.members.update({
       invitations: [],
@@ -489,6 +527,7 @@ export const memberCommands: BuiltInFamily = {
       keys: NO_KEYS,
       summary:
         "Reports that the spare has caught up, and that the members with these numbers have had no link for its time. Members write and sign it by themselves. It counts only up to the log time `until`. If a quorum reports a member within five seconds, that member and the spare change places. Returns the number of the new epoch, 0, or `PREPARING` as MEMBER.REMOVE does.",
+      isInternal: true,
       syntax: "MEMBER.DEAD signature spare directory until number [number ...]",
       examples: [
         { run: `MEMBER.DEAD 00 r4 ${DIRECTORY} 0 2`, reply: `(error) ${errors.memberNoSpare.reply("r4").text}` },
@@ -502,6 +541,7 @@ export const memberCommands: BuiltInFamily = {
       keys: NO_KEYS,
       summary:
         "Records the id of the block log of the member that writes the command. A member writes and signs it by itself after it has lost its disk.",
+      isInternal: true,
       syntax: "MEMBER.DIRECTORY id signature",
       examples: [
         {
@@ -517,7 +557,7 @@ export const memberCommands: BuiltInFamily = {
       flags: FLAGS,
       keys: NO_KEYS,
       summary:
-        "Sets the stake that may crash, and the stake that may be Byzantine besides. Returns the number of the new epoch. Each later change of the total stake sets the largest crash bound that fits. To enter Byzantine mode, name the public keys of the operators. The reply is `PREPARING` while the replicas hash the state again; repeat the command until it returns a number.",
+        "Sets the stake that may crash, and the additional stake that may be Byzantine. Returns the number of the new epoch. Each later change of the total stake sets the largest crash bound that fits. To enter Byzantine mode, name the public keys of the operators. The reply is `PREPARING` while the replicas hash the state again; repeat the command until it returns a number.",
       syntax: "MEMBER.FAULTS crash byzantine [FORCE] [OPERATORS threshold key ...]",
       examples: [
         { run: "MEMBER.SET r1 STAKE 3", reply: "(integer) 1" },
@@ -535,7 +575,7 @@ export const memberCommands: BuiltInFamily = {
       flags: FLAGS,
       keys: NO_KEYS,
       summary:
-        "Allows one replica to join. `key` is the public key of its token, which is valid for `TTL` milliseconds (default: one hour). With `REPLACE`, that member leaves when the new one is promoted. With `SPARE`, the replica waits until a member has been dead for so many milliseconds, and takes its seat. An `OBSERVER` never votes; `FROM` names the observers that feed it, with commas. Returns the number of the future member. `quorate member add` makes the token and runs this command.",
+        "Allows one replica to join. `key` is the public key of its token, which is valid for `TTL` milliseconds (default: one hour). With `REPLACE`, that member leaves when the new one is promoted. With `SPARE`, the replica waits until a member has been down for this many milliseconds, and takes its seat. An `OBSERVER` never votes; `FROM` names the observers that feed it, with commas. Returns the number of the future member. `quorate member add` makes the token and runs this command.",
       syntax:
         "MEMBER.INVITE name key [STAKE stake] [REPLACE member] [SPARE milliseconds] [OBSERVER [FROM feeders]] [TTL milliseconds] [FORCE]",
       examples: [
@@ -551,6 +591,7 @@ export const memberCommands: BuiltInFamily = {
       keys: NO_KEYS,
       summary:
         "Turns an invitation into a joining member or an observer with this key and address. The token and the key sign the command. Returns its number. `quorate join` sends it.",
+      isInternal: true,
       syntax: "MEMBER.JOIN name key address token-signature key-signature",
       examples: [
         {
@@ -588,6 +629,7 @@ export const memberCommands: BuiltInFamily = {
       keys: NO_KEYS,
       summary:
         "Gives a joining member its seat. That replica signs the command when it has caught up, and a member writes it. `index` and `time` are those of the last commit in its state, which may be at most 2 s or 16 commits old. Returns the number of the new epoch. If a member leaves, the reply can be `PREPARING` as for MEMBER.REMOVE.",
+      isInternal: true,
       syntax: "MEMBER.READY name directory index time signature",
       examples: [
         { run: `MEMBER.READY r2 ${DIRECTORY} 1 0 00`, reply: `(error) ${errors.memberNoLearner.reply("r2").text}` },

@@ -13,7 +13,7 @@ import { presentObservers } from "../../cluster/members.ts";
 import type { BuiltInFamily, KernelContext } from "../../run/kernel-context.ts";
 
 const WORDS = {
-  levelLower: "ERR the cluster has level {0}, and a level never falls",
+  levelLower: "ERR the cluster has level {0}, and a level cannot be lowered",
   levelLacking: "ERR not all members have reported support for level {0}; first upgrade and start {1}",
   levelEpochEnds: "ERR the members change in this commit; raise the level with a later command",
   levelLearner: "ERR '{0}' is joining, and cannot report its level yet; wait for it, or end it with MEMBER.CANCEL",
@@ -36,8 +36,8 @@ function raise(context: KernelContext, [word]: Arguments): Reply {
   if (members.roster.start === context.index) throw errors.levelEpochEnds();
   const lacking = levels.lacking(members.roster.members, level);
   if (lacking.length > 0) throw errors.levelLacking(level, shown(utf8(lacking.map(({ name }) => name).join(", "))));
-  // A learner makes no blocks. Its promotion may be under way, and would add a member that cannot run. A spare only
-  // takes the seat of a member that does not run either.
+  // A learner makes no blocks. Its promotion may be in progress, and would add a member that cannot run. A spare only takes the
+  // seat of a member that does not run either.
   const learner = members.roster.learners.find(({ spareAfterMs }) => spareAfterMs === 0);
   if (learner !== undefined) throw errors.levelLearner(learner.name);
   levels.raise(level, members.roster.epoch);
@@ -53,7 +53,11 @@ function open(context: KernelContext, [word]: Arguments): Reply {
   return OK;
 }
 
-/** Clients also write into a member's blocks. Without the signature, they could raise the level above that of all builds. */
+/**
+ * Runs LEVEL.SUPPORT, which records the highest feature level that a member or observer supports. That replica must sign the
+ * command. It is not enough that the command comes from the replica, because the replica also submits the commands of its
+ * clients. A client could then report false support, and the cluster could be raised to a level that no member can run.
+ */
 function support({ author, budget, levels, members }: KernelContext, args: Arguments): Reply {
   const [word, signature = "", observer, ...rest] = args;
   if (rest.length > 0) throw syntaxError();
@@ -121,7 +125,7 @@ export const levelCommands: BuiltInFamily = {
       flags: FLAGS,
       keys: NO_KEYS,
       summary:
-        "Opens an upgrade to a feature level: until the raise, the counters of the build stop no command, because two versions count differently. The present level closes the upgrade. In crash mode, the report of the first upgraded member has the same effect.",
+        "Opens an upgrade to a feature level: until the raise, the counters of the build stop no command, because two versions count differently. The current level closes the upgrade. In crash mode, the report of the first upgraded member has the same effect.",
       syntax: "LEVEL.OPEN level",
       examples: [{ run: "LEVEL.OPEN 1", reply: "OK" }],
       run: open,
@@ -147,6 +151,7 @@ export const levelCommands: BuiltInFamily = {
       keys: NO_KEYS,
       summary:
         "Records the highest level of the member that writes and signs the command, or of the observer that signs it. A replica sends it by itself after an upgrade or a rollback. Each signature counts once.",
+      isInternal: true,
       syntax: "LEVEL.SUPPORT level signature [observer]",
       examples: [{ run: "LEVEL.SUPPORT 2 00", reply: `(error) ${WORDS.levelSignature}` }],
       run: support,

@@ -17,14 +17,21 @@ const WORDS = {
 const errors: DeclaredErrors<typeof WORDS> = declareErrors("kernel", WORDS);
 
 const FEEDERS_MAX = 4;
-/** So many removed observers can still learn of their removal. */
+/**
+ * The number of removed observers that stay in the membership data, marked as removed, so that they can still learn of their
+ * removal.
+ */
 const REMOVED_MAX = 32;
 
 export function checkNoObserver(roster: Roster, name: ByteString): void {
   if (presentObservers(roster).some((observer) => observer.name === name)) throw errors.observerTaken(name);
 }
 
-/** The feeders of a new observer. `names` has commas. Feeders have no feeders, so there are two tiers and no cycle. */
+/**
+ * Returns the numbers of the observers from which a new observer will get its commits (its feeders). `names` lists them,
+ * separated by commas. Throws unless each feeder gets its own commits directly from the members, so that there are at most two
+ * tiers of observers, and no cycle.
+ */
 export function feedersOf(roster: Roster, invited: number, names: ByteString | undefined): readonly MemberNumber[] {
   const observers = presentObservers(roster);
   if (observers.length + invited >= OBSERVERS_MAX) throw errors.observerTooMany(OBSERVERS_MAX);
@@ -38,7 +45,10 @@ export function feedersOf(roster: Roster, invited: number, names: ByteString | u
   return numbers.filter((number, at) => numbers.indexOf(number) === at);
 }
 
-/** Returns false if there is no such observer. The members feed an observer that has lost its last feeder. */
+/**
+ * Removes an observer. Returns false if there is no such observer. Other observers that got their commits only from this one get
+ * them from the members from now on.
+ */
 export function removeObserver({ index, members }: KernelContext, name: ByteString): boolean {
   const { invitations, observers } = members.roster;
   const present = presentObservers(members.roster);

@@ -1,4 +1,5 @@
-// What a module with `selectsMembers` may change. Its candidates follow the log as observers, and keep their numbers in a seat.
+// The changes of the members that a module with `selectsMembers` may make. Its candidates follow the log as observers, and keep
+// their numbers when they become members.
 //
 //   putObserver ──► observer ◄──seatMembers──► member ──seatMembers──► removed
 //                      └──removeObserver──► removed
@@ -77,8 +78,9 @@ function seatMembers(
 }
 
 /**
- * Begins the change to the digester of a fault model, and returns whether the state has it. A member could forge a snapshot for
- * the fast digest, so Byzantine mode begins only when the digest is cryptographic.
+ * Begins switching the digests of the state to the hash function for Byzantine mode, or for crash mode if `isByzantine` is false.
+ * Returns whether the switch is complete. A cluster may enter Byzantine mode only after that, because a member could forge a
+ * snapshot that matches the fast, non-cryptographic digest of crash mode.
  */
 export function prepareDigester({ digests, members }: KernelContext, isByzantine: boolean): boolean {
   const digester = members.digesterOf(isByzantine);

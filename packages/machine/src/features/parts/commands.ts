@@ -12,24 +12,31 @@ import { OK, type Reply } from "../../base/reply.ts";
 import type { BuiltInFamily, KernelContext } from "../../run/kernel-context.ts";
 import { addPart, PART_ID_BYTES_MAX, PARTS_MAX, takeParts } from "./parts.ts";
 
-/** A member makes such a command for each part of a client's command. */
+/**
+ * The name of the command that carries one part of a command that is too large for a block. The member that has received the
+ * large command submits one such command for each part.
+ */
 export const PART = "PART";
 
 const partNumber = (word: ByteString): number => (/^[0-9]{1,9}$/.test(word) ? Number(word) : Number.NaN);
 
-/** Stores a part. Returns the whole command after its last part. */
+/**
+ * Runs PART: stores one part of a command that is too large for a block. After the last part, it returns the assembled command,
+ * which then runs. Otherwise it returns the reply to PART.
+ */
 function takePart(context: KernelContext, args: Arguments): Reply | LoggedCommand {
   const { author, budget, config, guard, user } = context;
   const [name = "", numberWord = "", countWord = "", bytes] = args;
   const [number, count] = [partNumber(numberWord), partNumber(countWord)];
   if (bytes === undefined || args.length > 4) return wrongArity(PART).declared;
-  // The whole command names its own user, so the sender could act as any other.
+  // Only replicas may write parts. The whole command names its own user, so a client could otherwise act as any other user.
   if (user !== SYSTEM) return errors.partOfUser.reply();
   if (name.length > PART_ID_BYTES_MAX || !(number < count && count <= PARTS_MAX))
     return errors.invalidPart.reply(PART_ID_BYTES_MAX, PARTS_MAX);
-  // Once the parts are taken, the author cannot submit only the last one again.
+  // Postpone before the parts are removed. Afterwards, the author could not submit only the last one again.
   if (number + 1 === count && budget.isSpent) return POSTPONED;
-  // Otherwise a member could put its own bytes into the command of another member, or take all space.
+  // In signed-command mode, each member has its own parts. Otherwise a member could put its own bytes into the command of another
+  // member, or take all space.
   const owner = guard.isOn ? memberAsOwner(author) : NO_USER;
   const id = owner === NO_USER ? name : `${String(author).padEnd(PART_ID_BYTES_MAX)} ${name}`;
   if (!addPart(context, { id, number, bytes, owner })) return errors.tooManyParts.reply();
@@ -53,6 +60,7 @@ export const partCommands: BuiltInFamily = {
       keys: NO_KEYS,
       summary:
         "A part of a command that is larger than a block. Replicas write it to the log; clients send large commands as they are.",
+      isInternal: true,
       syntax: "PART id number count bytes",
       examples: [
         { run: "PART 7f 0 2 x", reply: "OK" },
@@ -73,6 +81,7 @@ export const partCommands: BuiltInFamily = {
       keys: NO_KEYS,
       summary:
         "A commit runs one large command. It postpones a second one, and all later commands of the same replica. That replica writes `RESUME` to the log, and then the postponed commands in their order. Clients do not need it.",
+      isInternal: true,
       syntax: "RESUME",
       examples: [{ run: "RESUME", reply: "OK" }],
       run({ author, meta }) {

@@ -1,4 +1,4 @@
-// Parts of commands that are larger than a block. The replica that took such a command writes its parts to the log one after
+// Parts of commands that are larger than a block. The replica that received such a command writes its parts to the log one after
 // the other; the machine keeps them until it has all, and then runs the command.
 //
 // The parts of a command that is never completed are removed after a while.
@@ -11,25 +11,34 @@ import type { BuiltInDeadline, KernelContext } from "../../run/kernel-context.ts
 import type { RecordKind } from "../../run/module.ts";
 import type { Entry } from "../../store/store.ts";
 
-/** By id: when the parts expire. By id and number: a part. */
+/**
+ * The kind of records that store the parts of commands that are too large for a block. Each such command has one record, keyed by
+ * its id, with the time at which its parts expire. Each part has a record that is keyed by the id and the part's number.
+ */
 export const PARTS: RecordKind = { name: "parts.part", hasOwners: true };
 
 export interface Part {
-  /** Unique to the command. */
+  /** The id that all parts of one command share. It is unique to that command. */
   readonly id: ByteString;
-  /** From 0, and below `PARTS_MAX`. */
+  /** The position of this part among the parts of a command that is too large for one block, from 0 to `PARTS_MAX` - 1. */
   readonly number: number;
   readonly bytes: ByteString;
-  /** Whose space it uses. `NO_USER`: that of all members. */
+  /**
+   * The owner whose storage limit is charged for this part of a large command. In signed-command mode, it is the member that has
+   * submitted the part. Otherwise it is `NO_USER`, and all members share one limit.
+   */
   readonly owner: OwnerId;
 }
 
 const KEPT_MS = 60_000;
-/** Parts of one command. */
+/** The maximum number of parts of one command. */
 export const PARTS_MAX = 4096;
 export const PART_ID_BYTES_MAX = 64;
 
-/** Returns false if there is no space for it. The first part that arrives sets the deadline, also if it is not part 0. */
+/**
+ * Stores one part of a command that is too large for a block. Returns false if there is no space for it. The first part that
+ * arrives, even if it is not part 0, sets the deadline at which the parts are removed if the command stays incomplete.
+ */
 export function addPart(context: KernelContext, { id, number, bytes, owner }: Part): boolean {
   const records = context.records(PARTS);
   const [prefix, key] = [sized(id), sized(id) + u48(number)];
@@ -44,7 +53,10 @@ export function addPart(context: KernelContext, { id, number, bytes, owner }: Pa
   return true;
 }
 
-/** All parts of a command in order. They are removed. Undefined unless they have the numbers from 0 to `count` - 1. */
+/**
+ * Removes all parts of a command, and returns them joined in order. Returns undefined unless they have the numbers from 0 to
+ * `count` - 1.
+ */
 export function takeParts(context: KernelContext, id: ByteString, count: number): ByteString | undefined {
   const parts = removeParts(context, id);
   if (parts.length !== count || parts.at(-1)?.[0] !== sized(id) + u48(count - 1)) return undefined;

@@ -20,7 +20,7 @@ const WORDS = {
 
 const errors: DeclaredErrors<typeof WORDS> = declareErrors("kernel", WORDS);
 
-/** For the two hashes of a short entry. */
+/** The fixed steps for appending an entry to the hash chain of receipts. They pay for the two hashes that a short entry needs. */
 const APPEND_STEPS = 40;
 
 function run(context: KernelContext, [tag, ...words]: Arguments): Reply {
@@ -78,7 +78,7 @@ export const receiptCommands: BuiltInFamily = {
       flags: ["write", "no-multi"],
       keys: NO_KEYS,
       summary:
-        "Runs a command or a transaction, and adds it with its reply to the hash chain, also if it fails. Returns the number of the receipt, and the reply. The tag tells equal commands apart; choose a random one.",
+        "Runs a command or a transaction, and adds it with its reply to the hash chain, even if it fails. Returns the number of the receipt, and the reply. The tag distinguishes equal commands; choose a random one.",
       syntax: "RECEIPT.RUN tag command [argument ...]",
       examples: [
         { run: "RECEIPT.RUN 7f3a INCR orders", reply: "1) (integer) 1\n2) (integer) 1" },

@@ -1,5 +1,5 @@
-// The hash chain of the commands that have asked for a receipt. The state keeps its newest entries. If one user has much of the
-// room, that user's entries go first, so the kept entries can have gaps.
+// The hash chain of the commands that have asked for a receipt. The state keeps its newest entries. If one user has more than its
+// share of the space, that user's entries are removed first, so the kept entries can have gaps.
 //
 //   b              number of the last entry, and the weight of the kept entries
 //   l number       head before the entry, hash of the entry, head after it, its weight, and the id of its user
@@ -23,10 +23,16 @@ const linkKey = (number: number): ByteString => LINKS + u48(number);
 const entryKey = (number: number): ByteString => `e${u48(number)}`;
 
 export const ENTRY_BYTES_MAX: number = 256 * 1024;
-/** A short entry counts so much. So a new entry displaces at most 256 old ones. */
+/**
+ * The minimum size, in bytes, that is counted for a receipt entry against the size limit of all entries. Because of this minimum,
+ * making room for even the largest new entry removes at most 256 old entries.
+ */
 const WEIGHT_MIN = 1024;
 const WEIGHT_MAX = 64 * 1024 * 1024;
-/** A user can have more while there is room. */
+/**
+ * One user's share, in bytes, of the space that the state has for the entries from which receipts are made. A user may exceed it
+ * while there is room. When old entries must be removed, those of users that exceed this share are removed first.
+ */
 const USER_SHARE = WEIGHT_MAX / 4;
 
 export class Receipts implements Chain {
@@ -58,14 +64,20 @@ export class Receipts implements Chain {
     return this.#records.get(entryKey(number));
   }
 
-  /** An entry has only the name of its user, and a later user may have the same name. */
+  /**
+   * Returns the id of the user whose command has created the entry with this number in the hash chain of receipts. The id is
+   * stored separately, because the entry has only the user's name, and a later user may have the same name.
+   */
   userIdOf(number: number): number {
     const from = new Unpacker(this.#records.get(linkKey(number))!, 3 * CHAIN_HASH_BYTES);
     from.varint();
     return from.varint();
   }
 
-  /** The entry must begin with the number `length + 1`. */
+  /**
+   * Appends an entry to the hash chain of receipts, and removes old entries to make room. The entry must begin with its own
+   * number, which is `length + 1`.
+   */
   append(entry: ByteString, userId: number): void {
     const records = this.#records;
     let { last, weight } = this.#bounds;
@@ -83,7 +95,10 @@ export class Receipts implements Chain {
     records.put(BOUNDS_KEY, varint(last) + varint(weight + added));
   }
 
-  /** Removes the oldest entry of a user with more than its share, or else the oldest of all. Returns its weight. */
+  /**
+   * Removes one receipt entry to make room: the oldest entry of a user that has more than its share of the space, or else the
+   * oldest of all. Returns the space that this frees.
+   */
   #removeOldest(): number {
     const records = this.#records;
     const heavy = this.#firstAfter(HEAVY_USERS);
@@ -95,7 +110,10 @@ export class Receipts implements Chain {
     return weight;
   }
 
-  /** The lowest number that follows this prefix in a key. */
+  /**
+   * Returns the 48-bit number that follows `prefix` in the first record key with this prefix, or undefined if there is no such
+   * key.
+   */
   #firstAfter(prefix: ByteString): number | undefined {
     const [first] = this.#records.range({ from: prefix, to: endOf(prefix), limit: 1 });
     return first && readU48(first[0], prefix.length);

@@ -1,6 +1,6 @@
 // Decides whether the author of a block may speak for the user of a command. A refused command changes nothing, not even its session.
 //
-// In a guarded cluster:
+// In signed-command mode:
 // - The command of a key user needs that user's signature, and counts once.
 // - The command of another user needs an author to which that user is bound.
 // - Without a user, a member can write only the commands that replicas write for themselves.
@@ -16,7 +16,10 @@ import { type Reply, replyBytes } from "../../base/reply.ts";
 import type { KernelContext, TableEntry } from "../../run/kernel-context.ts";
 import { UsedSignatures } from "./signatures.ts";
 
-/** Each of them changes only what concerns its author, or checks a signature in its words. */
+/**
+ * The commands that a member may submit without a user in signed-command mode. They are safe without one, because each either
+ * changes only state that concerns the submitting member, or checks a signature among its arguments.
+ */
 const OF_REPLICAS: ReadonlySet<string> = new Set([
   "AUDIT.REFUSED",
   "EVICTION.TOUCH",
@@ -29,19 +32,40 @@ const OF_REPLICAS: ReadonlySet<string> = new Set([
   "RESUME",
 ]);
 
-/** WATCH sends it for the database of its connection. */
+/**
+ * The read command that a server sends to implement WATCH. In signed-command mode, a member may submit it to the log without a
+ * user.
+ */
 const WATCH_READ = "CHANGES.RANGE";
 
 const KEPT_BYTES_MAX = 1024;
-/** The state keeps the reply of a signed command without a session until the command expires, outside of all quotas. */
+/**
+ * The longest time for which a signed command without a session may be valid. To prevent replays, the state keeps the reply of
+ * such a command until the command expires. No quota limits those replies, so their lifetime must be limited.
+ */
 const VALID_MS_MAX = 3_600_000;
-/** Deadlines have 48 bits. */
+/**
+ * The latest expiry time (`notAfter`) that a signed command may have. A deadline is scheduled for that time, and the time of a
+ * deadline must fit into 48 bits.
+ */
 const NOT_AFTER_MAX = 2 ** 47;
 
-/** `signed`: a key of the command's user has signed it. A reply: the command does not run. */
+/**
+ * The decision whether a command from the log may run in the name of its user:
+ * - `signed`: it runs, and it has a valid signature of its user.
+ * - `unsigned`: it runs without such a signature.
+ * - a `Reply`: it does not run, and gets this reply.
+ */
 export type Admission = "signed" | "unsigned" | Reply;
 
-/** `found` is the command in database 0. */
+/**
+ * Decides whether the author of a block may run a command in the name of the command's user. If it may, the result is `signed` or
+ * `unsigned`, which says whether the command has its user's signature. Otherwise the result is the reply that refuses the
+ * command.
+ *
+ * `found` is the command's definition. It serves only to recognize the few commands that a replica may submit without a user.
+ * Those are always for database 0, and never arrive in parts, so the caller passes undefined for any other command.
+ */
 export function admit(
   context: KernelContext,
   author: MemberNumber,
@@ -49,9 +73,9 @@ export function admit(
   found: TableEntry | undefined,
 ): Admission {
   const { guard } = context;
-  // Signatures count once in crash mode too. Otherwise a member could repeat them as soon as the cluster is guarded.
+  // Signatures count once in crash mode too. Otherwise a member could repeat them as soon as the cluster is in signed-command mode.
   if (!guard.isOn) return isSigned(context, author, command) ? unlessUsed(context, command) : "unsigned";
-  const admission = admitGuarded(context, author, command, found);
+  const admission = admitInSignedCommandMode(context, author, command, found);
   if (admission === "signed") return unlessUsed(context, command);
   if (admission === "unsigned") return admission;
   const name = context.members.roster.members.find(({ number }) => number === author)?.name;
@@ -59,7 +83,7 @@ export function admit(
   return admission;
 }
 
-function admitGuarded(
+function admitInSignedCommandMode(
   context: KernelContext,
   author: MemberNumber,
   command: LoggedCommand,
@@ -93,8 +117,12 @@ function isSigned(context: KernelContext, author: MemberNumber, command: LoggedC
 }
 
 /**
- * A session applies each number once. Without one, the state keeps the reply: another member may have copied the command from the
- * block of the client's replica, and may have run it first.
+ * Checks that a signed command is not a replay of one that has already run. Returns `signed` if the command may run, and
+ * otherwise the reply that it gets instead.
+ *
+ * A command with a session may always run, because the session applies each sequence number only once. A command without a
+ * session that has run before gets the stored reply of that run, and not an error. The client may need that reply, because
+ * another member may have copied the command from a block and run it first.
  */
 function unlessUsed(context: KernelContext, { clientSignature, notAfter, session }: LoggedCommand): Admission {
   if (session !== undefined) return "signed";
@@ -102,7 +130,10 @@ function unlessUsed(context: KernelContext, { clientSignature, notAfter, session
   return new UsedSignatures(context).replyOf(byteString(clientSignature!)) ?? "signed";
 }
 
-/** Call it after a signed command has run, also if it has failed. */
+/**
+ * Stores the reply of a signed command that has no session, so that a replay of the command gets this reply and does not run.
+ * Call it after the command has run, even if it has failed.
+ */
 export function recordUse(
   context: KernelContext,
   { clientSignature, notAfter, session }: LoggedCommand,

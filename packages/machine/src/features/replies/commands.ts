@@ -13,7 +13,7 @@ import type { BuiltInFamily, KernelContext } from "../../run/kernel-context.ts";
 import { onceCommand } from "./once.ts";
 import { SESSIONS, type Session, type SessionOutcome, Sessions } from "./sessions.ts";
 
-/** The session, if the user may use it. */
+/** Returns the session with this id. Throws if it does not exist, or belongs to another user. */
 function ownSession(context: KernelContext, id: ByteString): Session {
   const sessions = new Sessions(context);
   const session = sessions.read(id);
@@ -26,7 +26,11 @@ function sequenceArgument(arg: string): number {
   return rangedInteger(arg, 1, 2 ** 48 - 1, errors.sequenceRange);
 }
 
-/** Deeper than any reply without an outcome in it. A session keeps the reply that contains an outcome, so outcomes can nest. */
+/**
+ * The maximum nesting depth of a stored reply that SESSION.OUTCOME or SESSION.RESOLVE returns. These commands return the stored
+ * reply of an earlier command inside their own reply. A session can store that reply in turn, so repeating this could nest
+ * replies without bound. Replies that are not nested in this way stay below the limit.
+ */
 const OUTCOME_DEPTH_MAX = 128;
 
 function readOutcome(context: KernelContext, id: ByteString, sequence: number): SessionOutcome | undefined {
@@ -110,6 +114,7 @@ export const sessionCommands: BuiltInFamily = {
       flags: ["readonly", "fast"],
       keys: NO_KEYS,
       summary: "Returns the client's public key to which a session is bound; null if it is not bound.",
+      isInternal: true,
       syntax: "SESSION.KEY session",
       examples: [
         { run: "SESSION.OPEN", reply: '"1.1.lb4raig19"' },
@@ -173,7 +178,7 @@ export const sessionCommands: BuiltInFamily = {
           else if (word(args[at]) === "key") key = keyArgument(value);
           else throw syntaxError();
         }
-        // A thief of an administrator's key can fill the limit of the cluster.
+        // The operators are exempt, because a thief of an administrator's key could otherwise block them by opening all sessions.
         if (user !== OPERATOR && context.meta.sessionCount >= config.sessionsMax)
           throw errors.tooManySessions(config.sessionsMax);
         if (
@@ -243,7 +248,9 @@ export const sessionCommands: BuiltInFamily = {
 
 const TIMEOUT_MS_MAX = 30 * 24 * 3_600_000;
 
-/** An empty key would disable the signature check. */
+/**
+ * Checks and returns the public key of a new session. An empty key must be refused, because it would disable the signature check.
+ */
 function keyArgument(arg: ByteString): ByteString {
   if (arg.length !== PUBLIC_KEY_BYTES) throw errors.clientKey();
   if (isWeakKey(bytesOf(arg))) throw errors.weakKey();

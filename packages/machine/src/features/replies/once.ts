@@ -28,9 +28,15 @@ const errors: DeclaredErrors<typeof WORDS> = declareErrors("kernel", WORDS);
 
 const ID_BYTES_MAX = 256;
 const KEEP_MS_MAX = 30 * 24 * 3_600_000;
-/** A collision could only confuse two commands of one user with the same id. */
+/**
+ * The length to which ONCE truncates the hash of its command. The hash only detects that a user has reused an id for a different
+ * command. A collision could affect no other user, so a short hash is enough.
+ */
 const HASH_BYTES = 16;
-/** For the hash of a short command. */
+/**
+ * The steps that are charged for hashing any command, in addition to the steps for its length. They cover the work of hashing a
+ * short command.
+ */
 const HASH_STEPS = 20;
 
 const hasDuration = (args: Arguments): boolean => word(args[1]) === "px";
@@ -42,7 +48,12 @@ function hashOf({ budget, meta }: KernelContext, [name, ...args]: Arguments): By
   return byteString(sha256(bytesOf(bytes)).subarray(0, HASH_BYTES));
 }
 
-/** `failure` stands for the reply of the command, which then does not run. */
+/**
+ * Runs the command ONCE, whose arguments are an id and another command. If the id is known, it returns the reply that is stored
+ * for the id. Otherwise it runs the other command, and stores its reply. If `failure` is given, it stores `failure` as that
+ * reply, without running the command. This is how the error is stored after a first attempt to run the command has exceeded a
+ * limit.
+ */
 function run(context: KernelContext, args: Arguments, failure?: Reply): Reply {
   const { config, start, user } = context;
   const [id, words] = [args[0]!, commandIn(args)];
@@ -70,7 +81,7 @@ export const onceCommand: BuiltInCommand = {
   flags: ["write", "grows", "no-multi"],
   keys: NO_KEYS,
   summary:
-    "Runs a command or a transaction, unless the user has sent this id before: then it returns the first reply, also an error. The cluster keeps the id for ten minutes, or for `PX`. The same id with another command is an error.",
+    "Runs a command or a transaction, unless the user has sent this id before: then it returns the first reply, even if that was an error. The cluster keeps the id for ten minutes, or for `PX`. The same id with another command is an error.",
   syntax: "ONCE id [PX milliseconds] command [argument ...]",
   examples: [
     { run: "ONCE 7f3a INCR orders", reply: "(integer) 1" },

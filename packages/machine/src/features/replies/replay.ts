@@ -12,7 +12,10 @@ import { SHORT_REPLY_BYTES } from "../../run/stages/reply-budget.ts";
 import { refusal, type Stage, type Work } from "../../run/work.ts";
 import { type Session, Sessions } from "./sessions.ts";
 
-/** The reply to a command without a number whose time has passed. A script can return the same words, but not this object. */
+/**
+ * The reply to a command without a session whose expiry time (`notAfter`) has passed. Recognize it with `===`, because a script
+ * can return an error with the same text, but not this object.
+ */
 export const EXPIRED: ErrorReply = errors.commandExpired.reply();
 
 export const replay: Stage<Runner> = (work, context, next) => {
@@ -35,7 +38,10 @@ export const replay: Stage<Runner> = (work, context, next) => {
   return reply === POSTPONED ? POSTPONEMENT : { kind: "done", reply };
 };
 
-/** The user must own the session. If the session is bound to a client key, that key or a key of the user must have signed. */
+/**
+ * Returns an error if the sender may not use the session. The user must own the session. If the session is bound to a client key,
+ * that key or a key of the user must have signed the command.
+ */
 function checkSender({ author, logged, user }: Work, context: Runner, session: Session): ErrorReply | undefined {
   if (new Sessions(context).isForeign(session, user)) return errors.foreignSession.reply();
   const { command, isSignedByUser } = logged!;

@@ -23,29 +23,36 @@ import type { RecordKind } from "../../run/module.ts";
 
 export interface Session {
   readonly timeoutMs: number;
-  /** Log time of the last command. */
+  /** The log time of the session's last command. */
   readonly lastActive: Millis;
-  /** The client has received the replies of all numbers up to this one. */
+  /** The sequence number up to which the client has received all replies. */
   readonly acknowledged: number;
-  /** Size of the replies kept for higher numbers. */
+  /** The total size of the stored replies that the client has not acknowledged yet. */
   readonly replyBytes: number;
   /**
-   * The user that opened the session, and the only one that may use it. Without a name, it was opened without
-   * authentication, and each client may use it.
+   * The user that opened the session, and the only one that may use it. If the session was opened without authentication, any
+   * client may use it.
    */
   readonly owner: Owner;
-  /** The database of the user's tenant, whose quota counts the kept replies; 0: none. */
+  /**
+   * The number of the database of the user's tenant; 0 if the user has no tenant. The session's stored replies count against that
+   * tenant's quota.
+   */
   readonly tenant: number;
-  /** The time of its entry in the deadlines. */
+  /** The log time of the session's registered deadline, at which the machine checks whether it has timed out. */
   readonly checkAt: Millis;
   /** The client's public key. If it is not empty, every command needs a signature by this key. */
   readonly clientKey: ByteString;
 }
 
-/** The outcome of a number: it was applied, or it never will be. */
+/** The outcome of a command of a session: it was `applied`, or it was `rejected` and never will be applied. */
 export type SessionOutcome = { readonly kind: "applied" | "rejected"; readonly reply: Reply };
 
-/** A session is found before its tenant is known, so all tenants share both kinds. Only the replies count for a tenant. */
+/**
+ * The kind of the records that store sessions. `OUTCOMES` is the kind of the records that store the replies to their commands.
+ * All tenants share these two kinds of records, because a session is looked up before its tenant is known. Only the replies count
+ * against a tenant's quota.
+ */
 export const SESSIONS: RecordKind = { name: "replies.session", hasOwners: true };
 export const OUTCOMES: RecordKind = { name: "replies.outcome", hasOwners: true };
 
@@ -77,13 +84,13 @@ export class Sessions {
     this.#context.meta.sessionCount++;
   }
 
-  /** Up to `limit` sessions in order of their names, from the one after `after` on. */
+  /** Returns up to `limit` sessions in order of their names, starting after the name `after`. */
   list(after: ByteString, limit: number): readonly (readonly [id: ByteString, session: Session])[] {
     const page = this.#sessions.range({ from: `${after}\0`, to: undefined, limit });
     return page.map(([id, record]) => [id, unpackSession(record)]);
   }
 
-  /** Updates the time of the last command. */
+  /** Sets the time of the session's last command to `start`, which restarts the session's time-out. */
   keep(id: ByteString, session: Session, start: Millis): void {
     this.#write(id, { ...session, lastActive: Math.max(session.lastActive, start) });
   }
@@ -96,7 +103,7 @@ export class Sessions {
     this.#context.meta.sessionCount--;
   }
 
-  /** At the deadline of a session: closes the session, or adds the next deadline if it was active. */
+  /** Closes a session that has timed out, or else sets its next deadline. Called when the session's deadline is due. */
   closeIfIdle(id: ByteString): void {
     const session = this.read(id)!;
     const checkAt = session.lastActive + session.timeoutMs;
@@ -107,7 +114,7 @@ export class Sessions {
     }
   }
 
-  /** Whether the session belongs to another user, or to an earlier one of this name. */
+  /** Whether the session belongs to another user than `user`. An earlier user with the same name counts as another user. */
   isForeign({ owner }: Session, user: string): boolean {
     return owner.name !== SYSTEM && !this.#context.owners.is(owner, user);
   }
@@ -118,22 +125,33 @@ export class Sessions {
     return { kind: record[0] === APPLIED ? "applied" : "rejected", reply: unpackReply(record.slice(1), visit) };
   }
 
-  /** The error for a number outside the window of numbers that the machine keeps; undefined if it is inside. */
+  /**
+   * Returns an error if a sequence number is more than `sessionWindow` above the last number that the client has acknowledged.
+   * Otherwise returns undefined.
+   */
   windowError({ acknowledged }: Session, sequence: number): ErrorReply | undefined {
     const { sessionWindow } = this.#context.config;
     if (sequence <= Math.min(acknowledged + sessionWindow, U48_MAX)) return undefined;
     return errors.beyondWindow.reply(sequence, sessionWindow);
   }
 
-  /** Marks a number as rejected, so that it is never applied. It must be inside the window and not applied. */
+  /**
+   * Marks a sequence number of a session as rejected, so that a command with this number is never applied, and stores `reply` for
+   * it. The caller must have checked that no command with this number has been applied, and that `windowError` returns no error
+   * for the number.
+   */
   reject(id: ByteString, session: Session, sequence: number, reply: Reply, start: Millis): void {
     this.#keep(id, session, sequence, REJECTED, reply, start);
   }
 
   /**
-   * Runs a numbered command unless its reply is known. `isLate` means that the command's `notAfter` has passed: it is
-   * rejected. A command that returns an error counts as applied, and the error is its reply. A known reply above
-   * `replyBytesMax` is deferred. A postponed command keeps its number free.
+   * Runs a command of a session at most once: if the session has stored a reply for this sequence number, that reply is returned
+   * instead.
+   *
+   * - With `isLate`, the command has expired, so it is rejected without running.
+   * - A command that returns an error counts as applied, and the error is stored as its reply.
+   * - If a stored reply is larger than `replyBytesMax`, the result is an error that tells the client to retry.
+   * - A command that is postponed to a later commit does not use up its sequence number.
    */
   run(
     { id: text, sequence, acknowledgedUpTo }: Numbering,
@@ -154,7 +172,8 @@ export class Sessions {
     }
     const acknowledged = this.#acknowledge(id, session, Math.min(acknowledgedUpTo, sequence - 1));
     const reply = this.#runNew(id, acknowledged, sequence, start, isLate, run);
-    // Afterwards: a command in parts needs its whole limits, because it must not be postponed.
+    // Charge for the acknowledged replies only afterwards: a command in parts needs its full limits, because it must not be
+    // postponed.
     budget.chargeDiskReadOutside(session.replyBytes - acknowledged.replyBytes);
     return reply;
   }

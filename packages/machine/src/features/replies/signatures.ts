@@ -19,7 +19,10 @@ export class UsedSignatures {
     this.#records = context.records(SIGNATURES);
   }
 
-  /** Undefined unless a command with this signature has run. */
+  /**
+   * Returns the stored reply of the signed command that has this signature. Returns undefined if no such command has run, or if
+   * its reply was deleted after the command expired.
+   */
   replyOf(signature: ByteString): Reply | undefined {
     const record = this.#records.peek(signature);
     return record === undefined ? undefined : unpackReply(record);

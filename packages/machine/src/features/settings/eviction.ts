@@ -1,61 +1,18 @@
-// The limit for keys and values. CONFIG SET maxmemory of the Redis server uses these commands.
+// Reports the reads of keys to all replicas. Reads do not enter the log, but the eviction policies `lru` and `lfu` depend on them.
 
-import { rangedInteger, word } from "../../base/arguments.ts";
+import { rangedInteger } from "../../base/arguments.ts";
 import type { ByteString } from "../../base/byte-string.ts";
 import { NO_KEYS } from "../../base/command.ts";
 import { TENANT_DATABASE_MAX } from "../../base/database-names.ts";
 import { errors, wrongArity } from "../../base/errors.ts";
-import { array, bulk, integer, OK } from "../../base/reply.ts";
-import { dataBytes } from "../../keys/databases.ts";
-import { EVICTION_POLICIES, type ReadCounts, USES_MAX, useOrder } from "../../keys/key-uses.ts";
+import { OK } from "../../base/reply.ts";
+import { type ReadCounts, USES_MAX, useOrder } from "../../keys/key-uses.ts";
 import type { BuiltInFamily } from "../../run/kernel-context.ts";
 
 export const evictionCommands: BuiltInFamily = {
   name: "eviction",
-  title: "Memory limit",
+  title: "Eviction",
   commands: [
-    {
-      name: "EVICTION.GET",
-      arity: 1,
-      flags: ["readonly", "fast"],
-      keys: NO_KEYS,
-      summary:
-        "Returns the limit for keys and values in bytes (0: none), the eviction policy, their present size, and the number of evicted keys. A key counts its name, its value and 64 bytes.",
-      syntax: "EVICTION.GET",
-      examples: [
-        { run: "SET a 1", reply: "OK" },
-        { run: "EVICTION.GET", reply: '1) (integer) 0\n2) "noeviction"\n3) (integer) 66\n4) (integer) 0' },
-      ],
-      run: ({ meta }) =>
-        array([
-          integer(meta.dataBytesMax),
-          bulk(EVICTION_POLICIES[meta.evictionPolicy]!),
-          integer(dataBytes(meta)),
-          integer(meta.evictedCount),
-        ]),
-    },
-    {
-      name: "EVICTION.SET",
-      arity: 3,
-      flags: ["write", "admin"],
-      rules: { alias: "config|set" },
-      keys: NO_KEYS,
-      summary:
-        "Sets the limit for keys and values in bytes (0: none) and what to do above it. `noeviction` refuses commands that add data. The other policies remove keys from random samples: those used longest ago (`lru`), those used least often (`lfu`), those that expire first (`ttl`), or any. `volatile` policies remove only keys with an expiry. Locks are never removed.",
-      syntax: `EVICTION.SET bytes <${EVICTION_POLICIES.join(" | ")}>`,
-      examples: [
-        { run: "EVICTION.SET 1000000 allkeys-lru", reply: "OK" },
-        { run: "EVICTION.SET 0 noeviction", reply: "OK" },
-      ],
-      run({ meta }, [bytes, policy]) {
-        const limit = rangedInteger(bytes!, 0, 2 ** 48 - 1, errors.evictionLimit);
-        const code = (EVICTION_POLICIES as readonly string[]).indexOf(word(policy));
-        if (code < 0) throw errors.evictionPolicy(EVICTION_POLICIES.join(", "));
-        Object.assign(meta, { dataBytesMax: limit, evictionPolicy: code });
-        if (limit === 0) meta.isFull = 0;
-        return OK;
-      },
-    },
     {
       name: "EVICTION.TOUCH",
       arity: -4,
@@ -63,6 +20,7 @@ export const evictionCommands: BuiltInFamily = {
       keys: NO_KEYS,
       summary:
         "Counts reads of keys for the policies `lru` and `lfu`; no effect under others. Replicas use it to report the reads that did not enter the log.",
+      isInternal: true,
       syntax: "EVICTION.TOUCH database key reads [database key reads ...]",
       examples: [{ run: "EVICTION.TOUCH 0 a 3", reply: "OK" }],
       run({ config, reads, meta }, args) {
@@ -83,7 +41,10 @@ export const evictionCommands: BuiltInFamily = {
 const REPORTED_KEYS_MAX = 1024;
 const REPORTED_BYTES_MAX = 64 * 1024;
 
-/** The command that reports the oldest of these reads, which are removed. There must be one. */
+/**
+ * Removes the oldest read counts from `reads`, and returns the EVICTION.TOUCH command that reports them. `reads` must not be
+ * empty.
+ */
 export function takeReport(reads: ReadCounts): readonly ByteString[] {
   const words = ["EVICTION.TOUCH"];
   let bytes = 0;

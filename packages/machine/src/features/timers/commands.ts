@@ -12,7 +12,10 @@ import { array, bulk, integer, NULL, OK, type Reply } from "../../base/reply.ts"
 import type { BuiltInFamily, KernelContext } from "../../run/kernel-context.ts";
 import { cancelTimer, listTimers, readTimer, setTimer, TIMERS } from "./timers.ts";
 
-/** The name of a timer's user; undefined if there is no such timer. Throws if the user of the command may not change the timer. */
+/**
+ * Returns the name of the user that owns a timer, or undefined if there is no such timer. Throws if the running command's user
+ * may not change the timer.
+ */
 function ownerOf(context: KernelContext, name: ByteString): string | undefined {
   const owner = readTimer(context, name)?.owner;
   if (owner === undefined || context.owners.is(owner, context.user) || context.access.isAdministrator)
@@ -20,7 +23,7 @@ function ownerOf(context: KernelContext, name: ByteString): string | undefined {
   throw errors.foreignTimer();
 }
 
-/** Sets a timer. Checks its command now, so that the client gets the error. */
+/** Sets a timer. Its command is validated now, so that the client gets any error immediately, and not only when the timer runs. */
 function startTimer(context: KernelContext, name: ByteString, at: Millis, words: readonly ByteString[]): Reply {
   if (name === "" || name.length > context.config.keyBytesMax) throw errors.timerName(context.config.keyBytesMax);
   context.keys.checkName(name);
@@ -50,7 +53,7 @@ export const timerCommands: BuiltInFamily = {
       flags: ["write", "grows"],
       keys: NO_KEYS,
       summary:
-        "Runs a command once, at a Unix time. A past time counts as the present. Replaces a timer with the same name.",
+        "Runs a command once, at a Unix time. A time in the past counts as now. Replaces a timer with the same name.",
       syntax: "TIMER.AT name unix-time-milliseconds command [argument ...]",
       examples: [
         { run: "TIMER.AT party 4102444800000 SET year 2100", reply: "OK" },
@@ -94,7 +97,7 @@ export const timerCommands: BuiltInFamily = {
         const { now } = context;
         const timer = readTimer(context, name!);
         if (timer === undefined) return NULL;
-        // The command can contain any keys and values.
+        // A user with restricted keys sees only its own timers, because a timer's command can contain any keys and values.
         if (context.access.keyFilter !== undefined && !context.owners.is(timer.owner, context.user))
           throw errors.foreignTimer();
         const words = Array.from(timer.words, (word) => {

@@ -11,9 +11,9 @@ import type { RecordKind } from "../../run/module.ts";
 
 interface Timer {
   readonly at: Millis;
-  /** The command runs with its permissions. */
+  /** The user that has set the timer. The command runs with this user's permissions. */
   readonly owner: Owner;
-  /** Unpacked only while they are read, because a command can have very many. */
+  /** The words of the timer's command. They are unpacked only while they are iterated, because a command can have very many. */
   readonly words: Iterable<ByteString>;
 }
 
@@ -24,7 +24,7 @@ export function readTimer(context: KernelContext, name: ByteString): Timer | und
   return record === undefined ? undefined : unpackTimer(record);
 }
 
-/** Up to `limit` timers in order of their names, from the one after `after` on. */
+/** Returns up to `limit` timers in order of their names, starting after the name `after`. */
 export function listTimers(
   context: KernelContext,
   after: ByteString,
@@ -63,7 +63,7 @@ export function cancelTimer(context: KernelContext, name: ByteString): Timer | u
   return timer;
 }
 
-/** The timer is removed first, so its command can set it again. */
+/** The kind of deadline that runs a timer's command. The timer is removed first, so its command can set it again. */
 export const timerRuns: BuiltInDeadline = {
   name: "timers.run",
   runsCommands: true,

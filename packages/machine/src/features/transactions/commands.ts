@@ -15,7 +15,10 @@ import { holds } from "../locks/leases.ts";
 
 type QueuedCommand = readonly ByteString[];
 
-/** Reads the queued command at a position. Returns it and the position after it. */
+/**
+ * Parses one inner command of a transaction, which is written at `position` as its number of words followed by the words. Returns
+ * the words, and the position after them.
+ */
 function readQueued(args: Arguments, position: number): { readonly words: QueuedCommand; readonly next: number } {
   const count = rangedInteger(args[position] ?? "", 1, args.length, errors.wordCountMissing);
   const next = position + 1 + count;
@@ -23,7 +26,10 @@ function readQueued(args: Arguments, position: number): { readonly words: Queued
   return { words: args.slice(position + 1, next), next };
 }
 
-/** The queued commands from a position to the first invalid one. */
+/**
+ * Parses the commands that are listed in the arguments of a transaction, starting at `position`. It stops at the first invalid
+ * command instead of throwing, and returns the commands before it.
+ */
 function queuedFrom(args: Arguments, position: number): readonly QueuedCommand[] {
   const commands: QueuedCommand[] = [];
   try {
@@ -38,8 +44,7 @@ function queuedFrom(args: Arguments, position: number): readonly QueuedCommand[]
   return commands;
 }
 
-/** Rejects invalid commands before the first one runs. */
-/** To read a command of a transaction, and to check it. */
+/** The steps for parsing and validating one command of a transaction. All commands are validated before the first one runs. */
 const QUEUED_STEPS = 2;
 
 function checkQueued(context: KernelContext, commands: readonly QueuedCommand[]): void {
@@ -170,11 +175,14 @@ interface Parsed {
   readonly conditions: readonly Condition[];
   readonly whenTrue: readonly QueuedCommand[];
   readonly whenFalse: readonly QueuedCommand[];
-  /** The positions of the keys in conditions. */
+  /** The positions, among the arguments of TXN, of the keys that its conditions test. */
   readonly keyPositions: readonly number[];
 }
 
-/** With `lenient`, parsing stops at the first error and returns the commands and keys found so far. */
+/**
+ * Parses the arguments of TXN. With `lenient`, it stops at the first error instead of throwing, and returns the commands and keys
+ * found so far.
+ */
 function parse(args: Arguments, lenient = false): Parsed {
   const conditions: Condition[] = [];
   const whenTrue: QueuedCommand[] = [];
@@ -205,7 +213,9 @@ export interface Branches {
   readonly whenFalse: QueuedCommand[];
 }
 
-/** Adds the commands at a position to the branches. Returns the position after them. */
+/**
+ * Reads the commands after THEN and ELSE, starting at `position`, and adds them to the branches. Returns the position after them.
+ */
 export function readBranches(args: Arguments, position: number, { whenTrue, whenFalse }: Branches): number {
   let at = position;
   for (const branch of ["then", "else"] as const) {
@@ -223,8 +233,8 @@ export function readBranches(args: Arguments, position: number, { whenTrue, when
 const isBranch = (arg: ByteString | undefined): boolean => word(arg) === "then" || word(arg) === "else";
 
 /**
- * Reads the condition at a position. Returns it and its number of words. Copying the remaining arguments for each
- * condition would take quadratic time.
+ * Parses the condition of TXN that starts at the index `at`. Returns it and its number of words. It takes an index and not the
+ * remaining arguments, because copying those for each condition would take quadratic time.
  */
 function readCondition(args: Arguments, at: number): { readonly condition: Condition; readonly words: number } {
   const [name, key, first, second] = [word(args[at]), args[at + 1], args[at + 2], args[at + 3]];
@@ -240,7 +250,7 @@ function readCondition(args: Arguments, at: number): { readonly condition: Condi
   return { condition: { kind: name, key, operator, revision }, words: 4 };
 }
 
-/** Otherwise comparisons would reveal a value to a user that may run no command that reads it. */
+/** Throws if the user may not read strings. Otherwise the comparisons of TXN would reveal a value that the user may not read. */
 function checkMayReadStrings(context: KernelContext): void {
   const reader = context.commands.readers.get("string");
   if (reader !== undefined && !context.access.permits(reader)) throw errors.noPermission(reader.name.toLowerCase());

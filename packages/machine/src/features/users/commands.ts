@@ -14,7 +14,7 @@ import { errors, syntaxError } from "../../base/errors.ts";
 import { array, bulk, bulkOrNull, integer, NULL, OK } from "../../base/reply.ts";
 import type { BuiltInFamily, KernelContext } from "../../run/kernel-context.ts";
 import { release } from "../../run/release.ts";
-import { stepLimitArgument } from "../settings/step-limit.ts";
+import { stepLimitArgument } from "../settings/commands.ts";
 import { existingTenant } from "./tenant-commands.ts";
 import {
   changeTrust,
@@ -23,13 +23,16 @@ import {
   hasKey,
   removeTrust,
   trustFields,
-  userGuarded,
+  userSigned,
 } from "./trust.ts";
 
-/** Throws if no user can sign in and administer users. Called after a change, which is then undone. */
+/**
+ * Throws if no user is left that can sign in and administer users. Call it after a change of a user; the error then undoes that
+ * change. `versions` are the changed user before and after the change.
+ */
 function checkAdministered(context: KernelContext, ...versions: readonly (StoredUser | undefined)[]): void {
   const { commands, config } = context;
-  // To read all users takes long. Only the first user, or one that administers before or after the change, can matter.
+  // Reading all users takes long. Only the first user, or one that administers before or after the change, can matter.
   const matters = versions.some((user) => user !== undefined && mayChangeUsers(user, commands));
   if (context.users.revision > 1 && !matters) return;
   const users = context.users.list(config.usersMax);
@@ -41,7 +44,10 @@ function checkAdministered(context: KernelContext, ...versions: readonly (Stored
   if (!users.some(administers)) throw errors.lastAdministrator();
 }
 
-/** The user before a change; undefined if it is new. Throws if there is no room for a new one. */
+/**
+ * Returns the stored user that a command is about to change, or undefined if the user is new. Throws if a new user would exceed
+ * `usersMax`.
+ */
 function userBefore({ config, users }: KernelContext, name: ByteString): StoredUser | undefined {
   const before = users.read(name);
   if (before === undefined && users.names(config.usersMax).length >= config.usersMax)
@@ -49,7 +55,10 @@ function userBefore({ config, users }: KernelContext, name: ByteString): StoredU
   return before;
 }
 
-/** USER.RULES. The first user leaves the cluster open, as in Redis: the user `default` keeps what all clients could do. */
+/**
+ * Runs USER.RULES, which implements `ACL SETUSER`. If the cluster has no users yet, it also creates the user `default` with all
+ * permissions and no password. So, as in Redis, clients that do not sign in keep their access.
+ */
 function setRules(context: KernelContext, [name = "", ...rules]: Arguments): void {
   const { commands, users } = context;
   checkMayGivePermissions(context);
@@ -78,7 +87,10 @@ function checkSecretCount({ passwords, tokens }: StoredUser): void {
 
 export type UserChange =
   | { readonly kind: "on" | "off" | "reset" | "nopasswords" | "notokens" | "nokeys" | "nomembers" }
-  /** `at` is the position of the option among the words of the command. */
+  /**
+   * A change of a user that an option with a value requests, such as a new password. `at` is the position of the option among the
+   * words of the command.
+   */
   | {
       readonly kind:
         | "password"
@@ -108,7 +120,7 @@ const WITH_VALUE: ReadonlySet<string> = new Set([
   "member",
 ]);
 
-/** Limit for passwords and for tokens of a user. A sign-in may have to check all of them. */
+/** The maximum number of passwords, and of tokens, of one user. It is low because a sign-in may have to check all of them. */
 const SECRETS_MAX = 8;
 
 /**
@@ -137,7 +149,7 @@ function checkUserName(name: ByteString): void {
   if (!USER_NAME.test(name)) throw errors.userName();
 }
 
-/** Applies changes in order. */
+/** Returns the user with the changes of USER.SET applied in order. */
 function changeUser(before: StoredUser, changes: readonly UserChange[], context: KernelContext): StoredUser {
   const { commands } = context;
   let user = before;
@@ -187,7 +199,10 @@ function changeUser(before: StoredUser, changes: readonly UserChange[], context:
   return user;
 }
 
-/** `@connection` also has commands that disconnect other clients, and that report the names of changed keys. The conditions of `TXN` read keys. */
+/**
+ * The permission rules for commands with which a new user starts. They permit the connection and transaction commands, with some
+ * exceptions: commands that disconnect other clients or report the names of changed keys, and `TXN`, whose conditions read keys.
+ */
 const FIRST_RULES = [
   "-@all",
   "+@connection",
@@ -198,7 +213,10 @@ const FIRST_RULES = [
   "+acl|whoami",
 ];
 
-/** A new user cannot sign in. Its rules cover all keys and channels, and only the commands of a connection. */
+/**
+ * Returns a new user without secrets, so that it cannot sign in yet. Its rules cover all keys and channels, but permit only
+ * connection and transaction commands.
+ */
 function newUser(name: ByteString, id: number): StoredUser {
   return {
     ...CLOSED,
@@ -266,7 +284,7 @@ export const userCommands: BuiltInFamily = {
       flags: ["readonly", "no-multi", "admin", "when-diverged"],
       keys: NO_KEYS,
       summary:
-        "Returns the state, password and token hashes, limit of steps, rules for each selector, and tenant of a user, and its keys or members if it has any. Null if there is none.",
+        "Returns the state, password and token hashes, step limit, rules for each selector, and tenant of a user, and its keys or members if it has any. Null if there is none.",
       syntax: "USER.GET name",
       examples: [
         { run: `USER.SET root HASH ${EXAMPLE_HASH} +@all -flushall`, reply: "OK" },
@@ -305,7 +323,7 @@ export const userCommands: BuiltInFamily = {
         };
       },
     },
-    userGuarded,
+    userSigned,
     {
       name: "USER.LIST",
       arity: 1,
@@ -327,6 +345,7 @@ export const userCommands: BuiltInFamily = {
       flags: ["readonly", "no-multi", "admin", "when-diverged"],
       keys: NO_KEYS,
       summary: "Returns the user whose token has this SHA-256 hash; null if there is none.",
+      isInternal: true,
       syntax: "USER.OF sha256",
       examples: [
         { run: `USER.SET root TOKENHASH ${EXAMPLE_TOKEN} +@all`, reply: "OK" },
@@ -343,6 +362,7 @@ export const userCommands: BuiltInFamily = {
       flags: ["readonly", "no-multi", "admin", "when-diverged", "fast"],
       keys: NO_KEYS,
       summary: "Returns the number of changes of users so far.",
+      isInternal: true,
       syntax: "USER.REVISION",
       examples: [
         { run: "USER.REVISION", reply: "(integer) 0" },
@@ -379,7 +399,7 @@ export const userCommands: BuiltInFamily = {
       flags: ["write", "no-multi", "admin"],
       keys: NO_KEYS,
       summary:
-        "Creates or changes a user. Servers replace plain secrets by hashes before the command enters the log. A rule is one of `ACL SETUSER` for commands, keys or channels, such as `+@read`, `-flushall` or `resetkeys ~cart:*`. STEPS limits the work of each command of the user; 0 selects the limit of the cluster. KEY adds an Ed25519 key, and MEMBER binds the user to a member. TENANT puts a new user into a tenant. A new user has all keys and channels, and can only run connection commands. The first user must be allowed to administer users.",
+        "Creates or changes a user. Servers replace plain secrets by hashes before the command enters the log. A rule is one of `ACL SETUSER` for commands, keys or channels, such as `+@read`, `-flushall` or `resetkeys ~cart:*`. STEPS is the step limit for each command of the user; 0 selects the cluster's limit. KEY adds an Ed25519 key, and MEMBER binds the user to a member. TENANT puts a new user into a tenant. A new user has all keys and channels, and can only run connection commands. The first user must be allowed to administer users.",
       syntax:
         "USER.SET name [RESET] [ON | OFF] [NOPASSWORDS] [PASSWORD secret | HASH hash] ... [NOTOKENS] [TOKEN secret | TOKENHASH sha256] ... [REVOKE sha256] ... [rule] ... [STEPS limit] [NOKEYS] [KEY public-key] ... [NOMEMBERS] [MEMBER name] ... [TENANT tenant]",
       examples: [

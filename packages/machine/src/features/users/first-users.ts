@@ -5,7 +5,10 @@ import { utf8 } from "../../base/byte-string.ts";
 import type { Reply } from "../../base/reply.ts";
 import type { KernelContext } from "../../run/kernel-context.ts";
 
-/** Call it at the start of the first commit. The first state may be a backup; its users stay, or change. */
+/**
+ * Creates the users that the genesis lists, and returns the reply of USER.SET for each. Call it at the start of the first commit.
+ * If the cluster starts from a backup, the backup's users stay, and those that the genesis also lists are changed accordingly.
+ */
 export function createFirstUsers(context: KernelContext): readonly Reply[] {
   const { users = [] } = context.members.cluster;
   const run = (...words: string[]): Reply => context.runAs(SYSTEM, "cluster", words.map(utf8));

@@ -35,7 +35,7 @@ function withQuotas(before: Tenant, args: Arguments): Tenant {
   return tenant;
 }
 
-/** Its keys are gone at once; later commits delete its other records. */
+/** Removes a tenant. Its keys disappear immediately; later commits delete its other records. */
 function removeTenant(context: KernelContext, tenant: Tenant): void {
   context.databases.visit(tenant.database, () => {
     for (const { id } of context.derivedIndexes.detachCaptures()) context.suspensions.remove(SUBJECTS.derivedIndex(id));
@@ -122,7 +122,7 @@ export const tenantCommands: BuiltInFamily = {
       flags: ["write", "no-multi", "admin"],
       keys: NO_KEYS,
       summary:
-        "Creates a tenant, or changes its quotas; 0 stands for no quota. CONNECTIONS count on each replica. STEPS are those of a second. `USER.SET name TENANT tenant` creates a user of the tenant.",
+        "Creates a tenant, or changes its quotas; 0 stands for no quota. CONNECTIONS applies to each replica, and STEPS to each second. `USER.SET name TENANT tenant` creates a user of the tenant.",
       syntax: "TENANT.SET name [KEYS count] [BYTES count] [CONNECTIONS count] [STEPS count]",
       examples: [CREATE, { run: "TENANT.SET shop CONNECTIONS 200 STEPS 500000", reply: "OK" }],
       run(context, [name, ...args]) {

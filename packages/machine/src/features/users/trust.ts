@@ -1,4 +1,4 @@
-// The options of USER.SET for keys and members, and the rules that keep a cluster guarded.
+// The options of USER.SET for keys and members, and the rules that keep a cluster in signed-command mode.
 
 import { fromHex, isWeakKey, PUBLIC_KEY_BYTES } from "@quorate/core";
 import { type Binding, NO_TRUST, type Trust } from "../../access/guard.ts";
@@ -12,21 +12,31 @@ import { array, bulk, integer, type Reply } from "../../base/reply.ts";
 import { presentObservers } from "../../cluster/members.ts";
 import type { BuiltInCommand, KernelContext } from "../../run/kernel-context.ts";
 
-/** A signature does not name its key, so a check may try all of them. */
+/**
+ * The maximum number of public keys of one user. It is low because a signature does not name its key, so a check may try all of
+ * them.
+ */
 const KEYS_MAX = 4;
 
-/** In an open cluster in Byzantine mode, each member could become the first administrator. So only the genesis creates users. */
+/**
+ * Throws if the cluster is in Byzantine mode and has no users, unless the running command comes from the genesis. Commands that
+ * create users or give permissions call it. Without the check, any member of such a cluster could make itself the first
+ * administrator.
+ */
 export function checkMayGivePermissions({ guard, isByzantine, via }: KernelContext): void {
   if (isByzantine && !guard.isOn && via !== "cluster") throw guardErrors.guardOpenCluster();
 }
 
-/** The replicas that a user can be bound to. A member precedes the learner that will replace it. */
+/**
+ * Returns the replicas to which a user can be bound: members, learners, observers and invited replicas. Members come first, so a
+ * search by name finds a member before the learner of the same name that will replace it.
+ */
 function seats({ guard, members: { roster } }: KernelContext): readonly Binding[] {
   const replicas = [...roster.members, ...roster.learners, ...presentObservers(roster), ...roster.invitations];
   return replicas.map(({ name, number }) => ({ name, seat: guard.seatOf(number) }));
 }
 
-/** Without those of removed members. */
+/** Returns the replicas to which a user is bound, leaving out those that were removed from the cluster. */
 function presentBindings(context: KernelContext, { bindings }: Trust): readonly Binding[] {
   if (bindings.length === 0) return bindings;
   const present = new Set(seats(context).map(({ seat }) => seat));
@@ -34,7 +44,10 @@ function presentBindings(context: KernelContext, { bindings }: Trust): readonly 
   return bindings.filter(({ seat }) => present.has(seat));
 }
 
-/** Applies the options of USER.SET in order, and ignores those of other files. Call it before the user is written. */
+/**
+ * Applies, in order, the options of USER.SET that change a user's signing keys and the members to which it is bound. Ignores the
+ * other options. Call it before the user is written.
+ */
 export function changeTrust(
   context: KernelContext,
   user: ByteString,
@@ -72,7 +85,10 @@ function withBinding(context: KernelContext, bindings: readonly Binding[], name:
   return [...bindings.filter(({ seat }) => seat !== binding.seat), binding];
 }
 
-/** The fields of USER.GET; none for a user without keys and members. */
+/**
+ * Returns two fields of the USER.GET reply: `keys`, the user's signing keys, and `members`, the members to which the user is
+ * bound. A field whose list is empty is omitted.
+ */
 export function trustFields(context: KernelContext, user: ByteString): readonly (readonly [Reply, Reply])[] {
   const trust = context.guard.trustOf(user);
   const members = presentBindings(context, trust).map(({ name }) => name);
@@ -93,16 +109,26 @@ function checkAllBound(context: KernelContext, users: readonly StoredUser[]): vo
   if (names.length > 0) throw guardErrors.guardUnboundUsers(shown(names.join(", ")));
 }
 
-/** Call it after each change of users. Throws if a guarded cluster would have no administrator. */
+/**
+ * Throws if the cluster is in Byzantine mode and none of the users is an administrator with a signing key. Call it after each
+ * change of users.
+ */
 export function checkGuard(context: KernelContext, users: readonly StoredUser[]): void {
   if (context.isByzantine && !hasKeyAdministrator(context, users)) throw guardErrors.guardNoAdministrator();
 }
 
-/** Whether the state has users, and none of them could administer a guarded cluster. */
+/**
+ * Whether the state has users, but none that could administer a cluster in signed-command mode. Such a user needs a signing key
+ * and the permission to change users.
+ */
 export const lacksKeyAdministrator = (context: KernelContext): boolean =>
   context.users.revision > 0 && !hasKeyAdministrator(context, context.users.list(context.config.usersMax));
 
-/** A cluster with users enters Byzantine mode only as a guarded one. */
+/**
+ * Whether the cluster's users are set up for a switch to Byzantine mode. True if the cluster has no users. With users, the switch
+ * also starts signed-command mode. So there must be an administrator with a signing key, and each enabled user must have a key or
+ * be bound to a member.
+ */
 export function mayEnterByzantineMode(context: KernelContext): boolean {
   const { config } = context;
   if (context.users.revision === 0) return true;
@@ -110,7 +136,7 @@ export function mayEnterByzantineMode(context: KernelContext): boolean {
   return hasKeyAdministrator(context, users) && !users.some((user) => isUnbound(context, user));
 }
 
-/** Throws the reason unless `mayEnterByzantineMode`. */
+/** Throws an error with the reason if the cluster's users do not allow a change to Byzantine mode (see `mayEnterByzantineMode`). */
 export function checkMayEnterByzantineMode(context: KernelContext): void {
   if (mayEnterByzantineMode(context)) return;
   const { config } = context;
@@ -119,14 +145,15 @@ export function checkMayEnterByzantineMode(context: KernelContext): void {
   checkAllBound(context, users);
 }
 
-export const userGuarded: BuiltInCommand = {
-  name: "USER.GUARDED",
+export const userSigned: BuiltInCommand = {
+  name: "USER.SIGNED",
   arity: 1,
   flags: ["readonly", "no-multi", "admin", "when-diverged", "fast"],
   keys: NO_KEYS,
   summary:
-    "Returns 1 if the cluster is in Byzantine mode and has users. Then every replica checks that a member may speak for the user of a command.",
-  syntax: "USER.GUARDED",
-  examples: [{ run: "USER.GUARDED", reply: "(integer) 0" }],
+    "Returns 1 if the cluster is in signed-command mode, which means that it is in Byzantine mode and has users. Every replica then checks that a member may act for the user of a command.",
+  isInternal: true,
+  syntax: "USER.SIGNED",
+  examples: [{ run: "USER.SIGNED", reply: "(integer) 0" }],
   run: ({ guard }) => integer(guard.isOn ? 1 : 0),
 };

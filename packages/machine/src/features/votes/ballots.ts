@@ -12,12 +12,15 @@ import { isSystemPanel, weightIn } from "./panels.ts";
 import { type Poll, readBallot, writeBallot, writePoll } from "./polls.ts";
 import { authenticate, hashOf } from "./signature.ts";
 
-/** Limit for a value of the rule `agree`. */
+/** The maximum size of a ballot's value in a vote in which the voters agree on a value (the option `AGREE`). */
 export const BALLOT_BYTES_MAX = 4096;
-/** A value of this size or more stands in a key as its hash, which has this size. */
+/**
+ * The length of a hash in hex. In a vote in which the voters must agree on a value, the tally for each proposed value is stored
+ * under a key that contains the value. If the value has this length or more, the key contains its hash instead.
+ */
 const HASH_DIGITS = 64;
 
-/** Returns the state of the vote after the ballot. */
+/** Records a voter's ballot, and decides the vote if the ballot settles it. Returns the state of the vote afterwards. */
 export function castBallot(
   context: KernelContext,
   poll: Poll,
@@ -47,13 +50,16 @@ export function castBallot(
   return decide(context, counted, verdict, agreed);
 }
 
-/** A vote can be open after its deadline, if many deadlines are due at once. */
+/**
+ * Throws if a vote has ended or its deadline has passed. The deadline needs its own test: if many deadlines are due at once, a
+ * vote can remain in the state `open` until a later commit processes its deadline.
+ */
 export function checkOpen({ time }: KernelContext, { id, state, deadline }: Poll): void {
   if (state !== "open") throw pollErrors.voteClosed(id, state);
   if (time >= deadline) throw pollErrors.voteOverdue(id);
 }
 
-/** The value as the rule compares it. Throws if the rule does not allow it. */
+/** Returns a ballot's value in the form that the vote's rule compares. Throws if the rule does not allow the value. */
 function choiceOf({ budget }: KernelContext, { rule, length }: Poll, value: ByteString): ByteString {
   if (rule === "approve") {
     if (!/^(?:yes|no)$/i.test(value)) throw pollErrors.ballotYesOrNo();

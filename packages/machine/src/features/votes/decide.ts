@@ -30,10 +30,17 @@ import {
 
 type Verdict = "approved" | "rejected" | "expired";
 
-/** To read the commands of a vote, or to compute its median. The sizes of a vote keep the work below it. */
+/**
+ * The step limit for reading the commands that are attached to a vote, or for computing the median of its ballots. The size
+ * limits of a vote keep that work below this limit.
+ */
 const PREPARATION: StepLimit = { steps: MEDIAN_STEPS_MAX, exceeded: pollErrors.voteSteps.reply };
 
-/** `agreed` is the value that has won. If the commit budget is spent, the deciding ballot is postponed. */
+/**
+ * Ends a vote with a verdict, runs the commands that are attached to it, and returns the vote's final state. `agreed` is the
+ * winning value, if the voters had to agree on one. If there is such work to do and the commit budget is spent, it throws, and
+ * the ballot that decides the vote is postponed to a later commit.
+ */
 export function decide(context: KernelContext, poll: Poll, verdict: Verdict, agreed?: ByteString): Ending {
   const { budget } = context;
   const needsMedian = poll.rule === "median" && verdict === "approved";
@@ -51,7 +58,11 @@ export function decide(context: KernelContext, poll: Poll, verdict: Verdict, agr
   return ending;
 }
 
-/** The member that logs the last ballot states `start`. A Byzantine one must not choose when the keys of the commands expire. */
+/**
+ * Returns the time from which the commands attached to a vote count durations, such as the lifetime of a key. It is the timestamp
+ * `start` of the deciding ballot, but no later than the vote's deadline. The cap is needed because the member that submits the
+ * ballot chooses that timestamp, and a Byzantine member must not choose when the keys expire.
+ */
 const startOf = ({ start, time }: KernelContext, { deadline }: Poll): Millis =>
   Math.max(time, Math.min(start, deadline));
 
@@ -83,7 +94,11 @@ function runCommands(context: KernelContext, poll: Poll, motion: Motion, verdict
   return isRefused && panel?.revision !== poll.revision ? pollErrors.panelChangedMeanwhile.reply(failure) : failure;
 }
 
-/** A vote gives no user more steps than a command of that user has. No setting lowers the limit of a grant. */
+/**
+ * Returns the step limit for the commands that are attached to a vote. It is `stepsPerVote`, or the step limit of the user that
+ * opened the vote if that is lower, so a user gains no steps through a vote. Commands that run with the permissions of the panel
+ * always get `stepsPerVote`, which no setting lowers.
+ */
 function limitOf({ config, stepLimits }: KernelContext, user: string, authority: Authority): StepLimit {
   const own = stepLimits.ofCommand(user, NO_MEMBER);
   const isGranted = authority.kind === "panel" && authority.rules.length > 0;
@@ -91,7 +106,7 @@ function limitOf({ config, stepLimits }: KernelContext, user: string, authority:
   return { steps: config.stepsPerVote, exceeded: pollErrors.voteSteps.reply };
 }
 
-/** The deadline of an open vote decides it. That of a vote that has ended removes it. */
+/** The kind of deadline for votes. It decides a vote that is still open, and removes a vote that has already ended. */
 export const voteEnds: BuiltInDeadline = {
   name: VOTE_END,
   runsCommands: true,

@@ -15,13 +15,19 @@ import type { RecordKind } from "../../run/module.ts";
 
 const owned = (name: string): RecordKind => ({ name, hasOwners: true, isForTenants: true });
 
-/** By name. */
+/** The kind of records for panels, keyed by name. */
 export const PANELS: RecordKind = owned("votes.panel");
-/** By id: a vote with its tally, its subject and commands, and the mark of an open one. */
+/**
+ * The kind of records that hold each vote's settings and tally, keyed by the vote's id. Two further kinds have the same keys:
+ * `MOTIONS` holds each vote's subject and attached commands, and `OPEN_POLLS` marks the open votes.
+ */
 export const POLLS: RecordKind = owned("votes.poll");
 export const MOTIONS: RecordKind = owned("votes.motion");
 export const OPEN_POLLS: RecordKind = owned("votes.open");
-/** The user that has written an entry owns it. The votes of other users may still need it after that user is dropped. */
+/**
+ * The kind of records that hold one voter of a panel, or one ballot, each. The user that has written such a record owns it. If
+ * that user is dropped, the record stays without an owner, because the votes of other users may still need it.
+ */
 export const ENTRIES: RecordKind = {
   ...owned("votes.entry"),
   discard: (context, key) => context.records(ENTRIES).put(key, context.records(ENTRIES).get(key)!),
@@ -30,7 +36,7 @@ export const DETAILS: RecordKind = { name: "votes", isForTenants: true };
 
 export const rosterKey = (roster: number): ByteString => `r${u48(roster)}`;
 export const votersPrefix = (roster: number): ByteString => `w${u48(roster)}`;
-/** The records that grow with the ballots. */
+/** Returns the key prefix of the records that hold a vote's ballots, its tallies for each value, and its result. */
 export const detailsPrefix = (id: number): ByteString => `d${u48(id)}`;
 export const ballotsPrefix = (id: number): ByteString => `${detailsPrefix(id)}b`;
 export const agreementKey = (id: number, value: ByteString): ByteString => `${detailsPrefix(id)}a${value}`;
@@ -38,11 +44,11 @@ export const accountKey = (id: number): ByteString => `${detailsPrefix(id)}q`;
 export const outcomeKey = (id: number): ByteString => `${detailsPrefix(id)}r`;
 export const counterKey = (name: string): ByteString => `c${name}`;
 
-/** The number in a record; 0 if it is missing. */
+/** Decodes a record that holds one number. Returns 0 if the record is missing. */
 export const numberIn = (record: ByteString | undefined): number =>
   record === undefined ? 0 : new Unpacker(record).varint();
 
-/** Adds to the number in a record, and returns the sum. A record with 0 is deleted. */
+/** Adds `amount` to the counter that is stored under `key`, and returns the sum. A counter that reaches 0 is deleted. */
 export function addTo(context: KernelContext, key: ByteString, amount: number): number {
   const details = context.records(DETAILS);
   const sum = numberIn(details.get(key)) + amount;

@@ -5,13 +5,16 @@ import type { ByteString } from "../../base/byte-string.ts";
 import { pollErrors } from "./errors.ts";
 import type { Ballot } from "./polls.ts";
 
-/** Limit for the voters of a vote times the length of its vectors. It bounds the work for the result. */
+/**
+ * The size limit of a vote whose result is the median of the ballots: the number of voters times the count of numbers in each
+ * ballot must not exceed it. It bounds the work of computing the median.
+ */
 export const NUMBERS_MAX = 65_536;
 const NUMBER_BYTES_MAX = 32;
 const DECIMAL = /^[+-]?(?:[0-9]+(?:\.[0-9]*)?|\.[0-9]+)(?:e[+-]?[0-9]+)?$/i;
-/** To parse a number, and to sort it. */
+/** The steps for parsing and sorting one number of a ballot. */
 const NUMBER_STEPS = 3;
-/** More than any result needs. */
+/** The step limit for computing the median of a vote's ballots. It is more than the largest allowed vote needs. */
 export const MEDIAN_STEPS_MAX: number = 2 * NUMBER_STEPS * NUMBERS_MAX;
 
 /** Throws unless the value consists of `length` finite numbers. */
@@ -27,8 +30,11 @@ export function checkVector(budget: Budget, value: ByteString, length: number): 
 }
 
 /**
- * For each coordinate: the least number that has half of the weight at or below it. If less than half of the weight is dishonest,
- * that number lies between two honest ones. It is a number of a ballot, so nothing is rounded.
+ * Returns the weighted median of the ballots, each of which is a list of `length` numbers. The median is taken separately for
+ * each position: it is the least number such that at least half of the voters' weight is on numbers at or below it.
+ *
+ * If less than half of the weight is dishonest, the median lies between two numbers of honest voters. It is always a number from
+ * a ballot, so nothing is rounded.
  */
 export function medianOf(budget: Budget, ballots: readonly Ballot[], length: number): ByteString {
   budget.step(NUMBER_STEPS * ballots.length * length);

@@ -20,11 +20,11 @@ import { digestOf } from "./signature.ts";
 import { type Threshold, thresholdArgument, weightOf } from "./threshold.ts";
 
 export const SUBJECT_BYTES_MAX = 1024;
-/** Size of all attached commands. Each word counts one byte more. */
+/** The maximum total size of the commands attached to a vote. Each word counts as its length plus one byte. */
 export const COMMANDS_BYTES_MAX: number = 64 * 1024;
 const DAY_MS = 24 * 3_600_000;
 const DURATION_MS_MAX = 366 * DAY_MS;
-/** The panel, the subject and the duration. */
+/** The number of arguments of VOTE.OPEN before its options: the panel, the subject and the duration. */
 const FIXED_ARGUMENTS = 3;
 
 interface Options extends Branches {
@@ -68,7 +68,7 @@ function readOptions(args: Arguments, options: Options): Options {
   return options;
 }
 
-/** The attached commands, up to the first invalid argument. */
+/** Returns the commands that the arguments of VOTE.OPEN attach, up to the first invalid argument. */
 export function attachedCommands(args: Arguments): Branches {
   const options = noOptions();
   try {
@@ -79,7 +79,7 @@ export function attachedCommands(args: Arguments): Branches {
   return options;
 }
 
-/** Returns the id of the new vote. */
+/** Runs VOTE.OPEN, and returns the id of the new vote. */
 export function openPoll(context: KernelContext, args: Arguments): number {
   const { user } = context;
   const [name = "", subject = "", durationMs = ""] = args;
@@ -114,7 +114,7 @@ export function openPoll(context: KernelContext, args: Arguments): number {
     opener: context.owners.of(user),
   };
   checkQuotas(context, poll);
-  // They are checked again when they run. This check lets the opener see the error.
+  // The attached commands are checked again when they run. This check lets the opener see the error.
   context.budget.step(whenTrue.length + whenFalse.length);
   for (const words of whenTrue) context.check(words, authorityOf(poll, panel));
   for (const words of whenFalse) context.check(words, USER_AUTHORITY);
@@ -123,8 +123,9 @@ export function openPoll(context: KernelContext, args: Arguments): number {
 }
 
 /**
- * A Byzantine member can fill the quotas of every user. So a vote of a panel of the cluster counts for an account instead: its
- * opener together with the member that has logged it.
+ * Throws if the user that opens a vote already has too many votes. For the cluster's own panels (`system:`), the votes are
+ * counted separately for each pair of a user and the member that submits the command. Otherwise a Byzantine member could prevent
+ * all such votes, by opening enough votes in each user's name to fill that user's quota.
  */
 function checkQuotas(context: KernelContext, { id, opener, panel }: Poll): void {
   const { openVotesPerUserMax, votesPerUserMax } = context.config;
@@ -147,7 +148,12 @@ function checkSize({ subject, onApproval, onRejection }: Motion): void {
   if (bytes > COMMANDS_BYTES_MAX) throw pollErrors.voteTooLarge(COMMANDS_BYTES_MAX);
 }
 
-/** The default is the least threshold that is a majority and suffices for the panel and for a median. */
+/**
+ * Returns the threshold of a new vote, as a total weight of voters. If the command states no threshold, the result is the least
+ * weight that is a majority, meets the minimum that the panel requires, and exceeds twice `tolerated`, but at most the panel's
+ * total weight. `tolerated` is the weight of dishonest voters that a vote on a median must withstand. Throws if the threshold
+ * does not exceed twice that weight.
+ */
 function thresholdOf(panel: Panel, { threshold: stated, tolerated }: Options): number {
   const { total } = panel;
   const least = Math.max(weightOf("majority", total), requiredWeight(panel), 2 * tolerated + 1);

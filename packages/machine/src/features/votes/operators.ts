@@ -8,8 +8,8 @@ import type { KernelContext } from "../../run/kernel-context.ts";
 import { ANY_OPENER, createRoster, readPanel, removePanel, writePanel } from "./panels.ts";
 import type { Threshold } from "./threshold.ts";
 
-/** Replaces the panel. `keys` are in hex. Every user may open its votes. */
-export function foundOperators(context: KernelContext, keys: readonly string[], threshold: Threshold): void {
+/** Creates or replaces the panel of the operators. `keys` are the voters' public keys, in hex. Every user may open its votes. */
+export function createOperators(context: KernelContext, keys: readonly string[], threshold: Threshold): void {
   const voters = keys.map((key) => ({ name: `key:${key}`, weight: 1 }));
   const grant = { threshold, openers: [{ name: ANY_OPENER, id: NO_USER }], rules: ["-@all", "+@panel"] };
   const roster = createRoster(context, voters, NO_USER);
@@ -21,9 +21,12 @@ export function dismissOperators(context: KernelContext): void {
   if (panel !== undefined) removePanel(context, panel);
 }
 
-/** Call it before the first commit. The first state may be the backup of a cluster with other operators. */
-export function foundFirstOperators(context: KernelContext): void {
+/**
+ * Creates the panel of the operators from the genesis, or removes it if the genesis names none. Call it before the first commit,
+ * because the first state may be the backup of a cluster with other operators.
+ */
+export function createFirstOperators(context: KernelContext): void {
   const { operators } = context.members.cluster;
   if (operators === undefined) dismissOperators(context);
-  else foundOperators(context, operators.keys, String(operators.threshold));
+  else createOperators(context, operators.keys, String(operators.threshold));
 }

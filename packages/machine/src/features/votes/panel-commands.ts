@@ -52,7 +52,11 @@ function checkNewPanel(context: KernelContext, name: ByteString): void {
     throw pollErrors.tooManyPanels(config.panelsPerUserMax);
 }
 
-/** A name without a user would count for each later user of that name. A tenant learns nothing about the users of others. */
+/**
+ * Throws if one of the names that a panel lists is not an existing user. Otherwise any user that later gets that name would be
+ * accepted in its place. If the running user belongs to a tenant, users outside of that tenant count as unknown, so that the
+ * error reveals nothing about them.
+ */
 function checkUsersExist({ owners, user, users }: KernelContext, names: readonly ByteString[]): void {
   // Work without a user casts the ballots of any name.
   if (user === SYSTEM || users.revision === 0) return;
@@ -71,7 +75,7 @@ function setPanel(context: KernelContext, [name = "", ...args]: Arguments): numb
   const before = readPanel(context, name);
   if (before === undefined) checkNewPanel(context, name);
   else checkMayChange(context, before);
-  // A Byzantine member can vote as any user.
+  // The voters of a `system:` panel must be keys, because a Byzantine member can vote as any user.
   if (isSystemPanel(name) && !voters.every((voter) => voter.startsWith("key:"))) throw pollErrors.systemPanelVoters();
   const weighted = voters.map(voterArgument);
   const roster = createRoster(context, weighted, isSystemPanel(name) ? NO_USER : context.owners.idOf(user));

@@ -19,7 +19,7 @@ import { type Threshold, weightOf } from "./threshold.ts";
 
 export const VOTERS_MAX = 1024;
 export const WEIGHT_MAX = 1_000_000_000;
-/** As an opener: every user. */
+/** The name that stands for all users in the list of users that may open a panel's votes. */
 export const ANY_OPENER = "*";
 
 export interface Voter {
@@ -28,25 +28,37 @@ export interface Voter {
   readonly weight: number;
 }
 
-/** A voter or an opener, with the id that its user had when the list was made. */
+/**
+ * An entry in a panel's list of voters, or of users that may open votes: the name, and the id that the user of that name had when
+ * the list was made.
+ */
 type Listed = Pick<Owner, "id" | "name">;
 
-/** A later user of the same name does not take the place of a listed one. If no user had the name then, the name alone counts. */
+/**
+ * Whether `user` is the one that a panel lists as a voter, or as allowed to open votes. A later user of the same name is not. If
+ * no user had the name when the list was made, the name alone counts.
+ */
 export const isListed = ({ owners }: KernelContext, listed: Listed, user: string): boolean =>
   listed.id === NO_USER ? listed.name === user : owners.is(listed, user);
 
-/** The permissions of a panel, and the conditions for its votes. */
+/**
+ * The permissions with which a panel's approved commands run, and the conditions for its votes: the least threshold, and the
+ * users that may open them.
+ */
 export interface Grant {
   readonly threshold: Threshold;
   readonly openers: readonly Listed[];
-  /** Rules for commands, as a user has them. They cover all keys and channels. */
+  /**
+   * The ACL rules that say which commands the panel's approved votes may run, in the same syntax as the rules of a user. The
+   * permitted commands may access all keys and channels.
+   */
   readonly rules: readonly ByteString[];
 }
 
 export interface Roster {
   readonly roster: number;
   readonly voters: number;
-  /** The sum of the weights. */
+  /** The sum of the voters' weights. */
   readonly total: number;
 }
 
@@ -54,15 +66,25 @@ export interface Panel extends Roster {
   readonly name: ByteString;
   readonly revision: number;
   readonly owner: Owner;
-  /** The threshold of the own vote that a change needs. */
+  /**
+   * If set, the panel can be changed only by its own vote, which must have at least this threshold. The option `SELF` of
+   * PANEL.SET sets it.
+   */
   readonly self: Threshold | undefined;
   readonly grant: Grant | undefined;
 }
 
-/** Only `foundOperators` creates such a panel, and administrators have no power over it. */
+/**
+ * Whether a panel belongs to the cluster itself, like that of the operators. Users cannot create such a panel, and administrators
+ * cannot change it.
+ */
 export const isSystemPanel = (name: ByteString): boolean => name.startsWith("system:");
 
-/** The least threshold of a vote that speaks for the panel; 0 if the panel has neither permissions nor `SELF`. */
+/**
+ * Returns the lowest threshold, as a weight of voters, that a vote must have to act with the panel's authority. A panel can have
+ * two such powers, each with its own threshold: permissions to run commands, and the right to change itself by a vote (the option
+ * `SELF`). The result is the higher threshold, or 0 if the panel has neither power.
+ */
 export function requiredWeight({ grant, self, total }: Pick<Panel, "grant" | "self" | "total">): number {
   const weight = (threshold: Threshold | undefined): number =>
     threshold === undefined ? 0 : weightOf(threshold, total);
@@ -85,7 +107,10 @@ export function listPanels(context: KernelContext, after: ByteString, limit: num
   return page.map(([key]) => key);
 }
 
-/** Creates or replaces a panel, and returns its revision. Throws if its voters could not reach its thresholds. */
+/**
+ * Creates or replaces a panel, and returns its new version number. Throws if a threshold of the panel is higher than the total
+ * weight of its voters.
+ */
 export function writePanel(context: KernelContext, panel: Omit<Panel, "revision">): number {
   requiredWeight(panel);
   holdRoster(context, panel.roster);
@@ -142,11 +167,11 @@ export function voterIn(context: KernelContext, roster: number, name: ByteString
   return { name, weight: from.varint(), id: from.varint() };
 }
 
-/** 0 if the roster has no such voter. */
+/** Returns the weight of a voter in the list of voters with the id `roster`; 0 if the list has no such voter. */
 export const weightIn = (context: KernelContext, roster: number, voter: ByteString): number =>
   voterIn(context, roster, voter)?.weight ?? 0;
 
-/** In the order of their names. */
+/** Returns the voters in the list with the id `roster`, in the order of their names. */
 export function votersOf(context: KernelContext, roster: number): readonly Voter[] {
   const prefix = votersPrefix(roster);
   return context

@@ -22,7 +22,7 @@ function existingPoll(context: KernelContext, id: ByteString): Poll {
   return poll;
 }
 
-/** The value of the only option; undefined without arguments. */
+/** Returns the value of a command's only option `name`, or undefined if there are no arguments. Throws for any other arguments. */
 function optionValue(name: string, args: Arguments): ByteString | undefined {
   if (args.length > 0 && (args.length !== 2 || word(args[0]) !== name)) throw syntaxError();
   return args[1];
@@ -88,8 +88,8 @@ export const pollCommands: BuiltInFamily = {
         return OK;
       },
     },
-    // It is not nestable. Otherwise the last voter could change keys for the attached commands and change them back, and attached
-    // commands could vote for their opener.
+    // VOTE.CAST cannot run inside another command. Otherwise the last voter could change keys for the attached commands and
+    // change them back, and attached commands could vote for their opener.
     {
       name: "VOTE.CAST",
       arity: -4,
@@ -174,7 +174,7 @@ export const pollCommands: BuiltInFamily = {
         { run: "VOTE.CAST 1 c 21,60", reply: "approved" },
         { run: "VOTE.RESULT 1", reply: '1) "approved"\n2) "21,60"' },
       ],
-      // A Byzantine member can set the limit.
+      // A Byzantine member can set the memory limit, so the limit must not stop a vote of a `system:` panel.
       ignoresMemoryLimit: ([panel]) => isSystemPanel(panel!),
       within: (args) => attachedCommands(args).whenFalse,
       delegates: (args) => attachedCommands(args).whenTrue,

@@ -1,6 +1,7 @@
 // The records of votes. In code a vote is a poll, because the engine's votes are references between blocks.
 //
-// A ballot reads and writes a constant number of small records: the vote has its tally, and subject and commands lie apart.
+// A ballot reads and writes a constant number of small records: the vote's record has its tally, and the subject and commands are
+// stored separately.
 
 import { invariant, type Millis } from "@quorate/core";
 import { type Owner, packOwner, unpackOwner } from "../../access/owners.ts";
@@ -33,65 +34,79 @@ import { holdRoster, isSystemPanel, releaseRoster, VOTERS_MAX } from "./panels.t
 const RULES = ["approve", "agree", "median"] as const;
 export type Rule = (typeof RULES)[number];
 
-/** `failed`: the vote reached its threshold, and a command for approval failed. */
+/** The states of a vote. `failed` means that the vote was approved, but one of the commands that run on approval has failed. */
 const STATES = ["open", "approved", "failed", "rejected", "expired", "cancelled"] as const;
 export type Ending = Exclude<(typeof STATES)[number], "open">;
 
 export interface Poll {
   readonly id: number;
   readonly state: (typeof STATES)[number];
-  /** The weight of all ballots. */
+  /** The total weight of the ballots cast so far. */
   readonly cast: number;
-  /** The weight that counts towards the threshold: of yes, of the leading value, or of all ballots for a median. */
+  /**
+   * The weight of the ballots that count towards the threshold. In a yes-or-no vote, those are the yes ballots. If the voters
+   * must agree on a value, they are the ballots for the leading value. For a median, all ballots count.
+   */
   readonly support: number;
   readonly rule: Rule;
   readonly threshold: number;
   readonly total: number;
-  /** For a median: the dishonest weight that it tolerates, and the numbers in a ballot. Otherwise 0. */
+  /**
+   * The total weight of dishonest voters that the vote tolerates, if its result is the median of the ballots. Each ballot of such
+   * a vote is a list of numbers, and the next field, `length`, is the length of that list. Both fields are 0 for other kinds of
+   * votes.
+   */
   readonly tolerated: number;
   readonly length: number;
-  /** Log time. */
+  /** The log time at which voting ends. */
   readonly deadline: Millis;
   readonly keepMs: Millis;
   readonly roster: number;
-  /** Of the panel, when the vote was opened. */
+  /** The version number that the panel had when the vote was opened. Every change of the panel gives it a new one. */
   readonly revision: number;
   readonly panel: ByteString;
-  /** The attached commands run with its permissions. */
+  /** The user that opened the vote. The attached commands run with this user's permissions. */
   readonly opener: Owner;
 }
 
-/** What a vote is about. */
+/** The content of a vote: its subject, and the commands that it runs. */
 export interface Motion {
   readonly subject: ByteString;
   readonly database: number;
   readonly onApproval: readonly Arguments[];
-  /** Also for expiry. */
+  /** The commands that run if the vote is rejected or expires. */
   readonly onRejection: readonly Arguments[];
 }
 
 export interface Ballot {
   readonly weight: number;
-  /** In hexadecimal; empty for a user. */
+  /** The signature of the ballot, in hexadecimal. Empty if the panel lists the voter by user name and not by public key. */
   readonly signature: ByteString;
   readonly value: ByteString;
 }
 
 export interface Outcome {
   readonly result: ByteString | undefined;
-  /** The error of an attached command. */
+  /** The error, if one of the commands that the vote ran at its end has failed. */
   readonly failure: Reply | undefined;
 }
 
-/** The key of a vote's entries in the change log. */
+/** Returns the name under which the change log reports the events of a vote, in place of a key. */
 export const changeName = (id: number | string): ByteString => `vote:${id}`;
 
 export const nextPollId = (context: KernelContext): number => addTo(context, counterKey("id"), 1);
 
-/** A Byzantine member can fill the quotas of every user, and an administrator can drop one. Neither may stop a vote of the operators. */
+/**
+ * Returns the owner against whose quota a vote's records count. That is the user that opened the vote. A vote of the operators
+ * has no owner, so that it cannot be stopped through its opener: neither by a Byzantine member that fills all users' quotas, nor
+ * by an administrator that drops the user.
+ */
 const payerOf = ({ opener, panel }: Poll): OwnerId => (isSystemPanel(panel) ? NO_USER : opener.id);
 
-/** `digest` is the hash of the terms that signatures cover. */
+/**
+ * Stores a new vote and sets its deadline. `digest` is the hash of the vote's subject, settings and commands. A voter with a key
+ * signs this hash as part of its ballot.
+ */
 export function addPoll(context: KernelContext, poll: Poll, motion: Motion, digest: ByteString): void {
   const { id, deadline, roster } = poll;
   const commands = [motion.onApproval, motion.onRejection].map(packCommands).join("");
@@ -105,7 +120,7 @@ export function addPoll(context: KernelContext, poll: Poll, motion: Motion, dige
   context.log.record("vote_opened", tenantPrefix(context.meta.database) + changeName(id), "changed");
 }
 
-/** Ends an open vote, and keeps it for its time. */
+/** Ends an open vote, and schedules its removal after `keepMs`. */
 export function closePoll(context: KernelContext, poll: Poll, ending: Ending, start: Millis): void {
   const { id, deadline, keepMs } = poll;
   writePoll(context, { ...poll, state: ending });
@@ -117,7 +132,7 @@ export function closePoll(context: KernelContext, poll: Poll, ending: Ending, st
   context.log.record(`vote_${ending}`, tenantPrefix(context.meta.database) + changeName(id), "changed");
 }
 
-/** Removes a vote that has ended. The garbage list deletes its ballots in steps. */
+/** Removes a vote that has ended. Its ballots are deleted gradually, in the background. */
 export function removePoll(context: KernelContext, poll: Poll): void {
   context.records(POLLS).delete(u48(poll.id));
   context.records(MOTIONS).delete(u48(poll.id));
@@ -128,7 +143,10 @@ export function removePoll(context: KernelContext, poll: Poll): void {
   if (account !== undefined) addTo(context, account, -1);
 }
 
-/** Removes a vote whose deadline was removed. If it is open, it counts as cancelled. */
+/**
+ * Removes a vote whose deadline was discarded without running, for example because its user was dropped. If the vote is still
+ * open, it counts as cancelled.
+ */
 export function discardPoll(context: KernelContext, poll: Poll): void {
   if (poll.state === "open") {
     closePoll(context, poll, "cancelled", 0);
@@ -137,7 +155,7 @@ export function discardPoll(context: KernelContext, poll: Poll): void {
   removePoll(context, poll);
 }
 
-/** The kind of the deadline of a vote. */
+/** The name of the kind of deadline that ends a vote, and later removes it. */
 export const VOTE_END = "votes.end";
 
 const setDeadline = (context: KernelContext, poll: Poll, at: Millis): void =>
@@ -256,11 +274,11 @@ export function readOutcome(context: KernelContext, id: number): Outcome {
   return { result: from.list()[0], failure: from.done ? undefined : unpackReply(from.rest()) };
 }
 
-/** Counts for monitoring. */
+/** The numbers of panels and votes, for monitoring. */
 export interface PollStats {
   readonly panels: number;
   readonly open: number;
-  /** All votes so far, by how they ended. */
+  /** The number of votes that have ended so far, by their final state. */
   readonly ended: Readonly<Record<string, number>>;
 }
 

@@ -17,14 +17,21 @@ const mapOf = (fields: Fields): Reply => ({
 
 const wordsOf = (words: readonly ByteString[] = []): Reply => array(words.map(bulk));
 
-/** The options of USER.SET that a hash follows, and the rules of USER.RULES that contain one. */
+/** Patterns for the options of USER.SET that are followed by a hash, and for the rules of USER.RULES that contain one. */
 const [BEFORE_HASH, WITH_HASH] = [/^(?:hash|tokenhash|revoke)$/i, /^[#!]/];
 
-/** It looks only at the words, because the command may be invalid, or inside a transaction. */
+/**
+ * Replaces the password and token hashes in a command by `(hidden)`. It matches single words and does not parse the command,
+ * because the command may be invalid, or the hashes may be in a nested command of a transaction.
+ */
 const withoutHashes = (words: Arguments): Arguments =>
   words.map((word, at) => (WITH_HASH.test(word) || BEFORE_HASH.test(words[at - 1] ?? "") ? "(hidden)" : word));
 
-/** Only a vote of the operators can change users. A voter needs all its words to sign a ballot. */
+/**
+ * Whether the running user may see the password and token hashes in the commands that are attached to a vote. They are hidden
+ * only in votes of the operators, because no other vote can change users. Administrators and the vote's opener see them, and so
+ * do the operators, who need the exact commands to sign a ballot.
+ */
 function maySeeHashes({ access, owners, user }: KernelContext, { opener, panel }: Poll): boolean {
   return !isSystemPanel(panel) || user === OPERATOR || owners.is(opener, user) || access.isAdministrator;
 }

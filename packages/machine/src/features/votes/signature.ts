@@ -19,22 +19,25 @@ import { type Motion, type Poll, readDigest } from "./polls.ts";
 hashes.sha512 = sha512;
 
 const KEY = "key:";
-/** A check takes three to four milliseconds. */
+/** The steps for verifying the signature of a ballot, which takes three to four milliseconds. */
 const BALLOT_CHECK_STEPS = 8000;
 
 type Field = ByteString | number;
 
-/** Each field has its length before it, so no two lists have the same bytes. */
+/** Encodes fields as netstrings. Each field is preceded by its length, so no two lists have the same bytes. */
 const netstrings = (fields: readonly Field[]): ByteString =>
   fields.map((field) => `${String(field).length}:${field},`).join("");
 
-/** SHA-256, in hexadecimal. */
+/** Returns the SHA-256 of the bytes, in hexadecimal, and charges the steps for it. */
 export function hashOf({ budget }: KernelContext, bytes: ByteString): ByteString {
   budget.step(Math.ceil(bytes.length / SHA256_BYTES_PER_STEP));
   return toHex(sha256(bytesOf(bytes)));
 }
 
-/** The hash of everything to which a voter consents. */
+/**
+ * Returns the hash of a vote's subject, settings and attached commands. The signature of a ballot covers this hash, and so
+ * everything to which the voter consents.
+ */
 export function digestOf(context: KernelContext, poll: Poll, motion: Motion): ByteString {
   const { id, panel, revision, opener, rule, threshold, tolerated, length } = poll;
   const commands = (list: readonly Arguments[]): ByteString => netstrings(list.map(netstrings));
@@ -53,13 +56,14 @@ export function digestOf(context: KernelContext, poll: Poll, motion: Motion): By
   return hashOf(context, netstrings([...terms, commands(motion.onApproval), commands(motion.onRejection)]));
 }
 
-/** The bytes that a key signs. */
+/** Returns the bytes that a voter with a key signs for a ballot. */
 export const ballotMessage = (cluster: string, digest: ByteString, voter: ByteString, value: ByteString): Uint8Array =>
   bytesOf(netstrings(["quorate ballot 1", cluster, digest, voter, value]));
 
 /**
- * Throws unless the ballot comes from its voter. A key always signs, in every kind of cluster. A user's ballot comes from that user,
- * or from a command without a user, which has all permissions.
+ * Throws unless the ballot really comes from its voter. If the voter is a public key, the ballot needs that key's signature, in
+ * crash mode too. If the voter is a user, the command that casts the ballot must run as that user, or as the system itself, which
+ * has all permissions.
  */
 export function authenticate(
   context: KernelContext,

@@ -43,7 +43,10 @@ function drop(context: KernelContext, { kind, number, subject }: Suspension): vo
   discard(context, deadlineOf(subject));
 }
 
-/** Returns how many of the numbers were suspended. */
+/**
+ * Retries or drops suspended work, which is background work that has failed and waits for an administrator. For each suspension
+ * whose number is in `args`, it removes the suspension and calls `act`. Returns how many of the numbers belonged to a suspension.
+ */
 function resume(context: KernelContext, args: Arguments, act: typeof retry): Reply {
   const { suspensions } = context;
   let count = 0;

@@ -4,9 +4,12 @@ import { replyBytes } from "../../base/reply.ts";
 import type { Runner } from "../runner.ts";
 import { refusal, type Stage } from "../work.ts";
 
-/** Replies up to this size are returned even if a limit for many replies is reached. */
+/** The size up to which a reply is returned even if a limit for the total size of replies is reached. */
 export const SHORT_REPLY_BYTES = 1024;
-/** To unpack a kept reply, and to hash it. */
+/**
+ * When a retry gets the reply that its session has stored, its member is charged one step for each this many bytes of the reply.
+ * The steps pay for decoding and hashing the reply.
+ */
 const KEPT_BYTES_PER_STEP = 32;
 
 export const replyBudget: Stage<Runner> = (work, context, next) => {
@@ -18,9 +21,9 @@ export const replyBudget: Stage<Runner> = (work, context, next) => {
   work.replyBytesMax = bytesMax;
   const outcome = next(work);
   const bytes = replyBytes(outcome.reply, bytesMax);
-  // Without steps, no command has run: the reply is one that a session has kept.
+  // If no steps were used, no command has run: the reply is one that a session has kept.
   if (budget.stepsUsed === stepsUsed) rateLimits.spend(work.author, bytes / KEPT_BYTES_PER_STEP);
-  // Only such a reply can be too large here. The client can request it again.
+  // Only a kept reply can be too large here. The client can request it again.
   if (bytes > bytesMax && outcome.reply.kind !== "error") {
     // Otherwise each further retry in this commit would unpack it in vain.
     context.replyBytesLeft = 0;

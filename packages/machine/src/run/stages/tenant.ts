@@ -3,10 +3,14 @@ import { accessErrors } from "../../base/access-errors.ts";
 import type { Runner } from "../runner.ts";
 import { refusal, type Stage } from "../work.ts";
 
-/** The kind of the scheduled work of a change capture. */
+/** The value of `Work.kind` for the scheduled background work of a change capture, such as a feed. */
 export const CAPTURE = "change-capture";
 
-/** The author of a block may state any timestamp. A false one gives a tenant at most the steps of this time in advance. */
+/**
+ * The most by which a command's timestamp may be ahead of log time when the tenant's step quota is checked. The quota refills
+ * with time, and the author of a block can state any timestamp. With this cap, a false timestamp gives a tenant at most this
+ * time's worth of steps in advance.
+ */
 const LEAD_MS_MAX = 60_000;
 
 export const tenant: Stage<Runner> = (work, context, next) => {

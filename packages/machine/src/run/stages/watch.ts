@@ -1,4 +1,5 @@
-// Tells the watchers, such as the audit log, of a command that has failed. What they write about it is not undone.
+// Notifies the watchers, such as the audit log, of a command that has failed. The records that they write about it are not
+// undone.
 import type { Runner } from "../runner.ts";
 import type { Stage } from "../work.ts";
 

@@ -11,7 +11,7 @@ export const EXIT = {
   configuration: 7,
   corruption: 8,
   dataDirectoryInUse: 9,
-  /** 10 and 11 belong to the simulator. */
+  /** The exit code for a violation of safety. Only the simulator and the checker use this code and `noProgress`. */
   safetyBroken: 10,
   noProgress: 11,
 } as const;
@@ -57,7 +57,7 @@ export function errorCode(error: unknown): string | undefined {
   return typeof code === "string" ? code : undefined;
 }
 
-/** The command line is wrong. The message says what to write instead. */
+/** The error for a wrong command line. Its message says what to write instead. */
 export class UsageError extends Error {
   override readonly name: string = "UsageError";
   readonly code: "usage" = "usage";

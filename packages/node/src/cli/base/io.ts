@@ -1,19 +1,20 @@
-// What a command needs of its process. Commands do not touch `process` or `console`, so tests run them in-process.
+// The interface between a command and its process. Commands do not touch `process` or `console`, so tests can run them
+// in-process.
 
 export interface Io {
-  /** Answers. Logs and errors go to standard error, so that answers can be piped. */
+  /** Writes a command's result to standard output. Logs and errors go to standard error, so that results can be piped. */
   stdout(text: string): void;
   stderr(text: string): void;
   readonly env?: Readonly<Record<string, string | undefined>>;
-  /** Needed by commands that run until they are stopped. */
+  /** Access to the process and its signals. Commands that run until they are stopped need it. */
   readonly host?: Host;
 }
 
-/** `orphaned`: the parent process is gone. */
+/** An event of the process: a signal, or `orphaned` when the parent process has exited. */
 export type HostEvent = "SIGINT" | "SIGTERM" | "SIGHUP" | "orphaned";
 
 export interface Host {
-  /** Program and arguments that start this command again, without its verb. */
+  /** The program and the arguments that start the `quorate` executable again. The caller appends the subcommand. */
   readonly self: readonly string[];
   /** Whether standard input is a terminal. */
   readonly interactive: boolean;
@@ -23,20 +24,23 @@ export interface Host {
   tell(message: object): void;
   /** Calls the listener for each message of the parent process. */
   receive(listener: (message: object) => void): void;
-  /** Ends the process at once. */
+  /** Exits the process immediately. */
   exit(code: number): void;
-  /** Kills the process if it still runs after this time. `exit` would wait for a thread that a device blocks. */
+  /**
+   * Kills the process if it is still running after `ms`. Unlike `exit`, this works even if a thread is blocked in I/O on a stuck
+   * device.
+   */
   killAfter(ms: number): void;
 }
 
-/** What an action receives. */
+/** The input, output and environment that the handler of each subcommand receives. */
 export interface Context extends Io {
   readonly env: NonNullable<Io["env"]>;
-  /** Set by an action whose result is neither success nor an error; 0 otherwise. */
+  /** The exit code of the command, 0 by default. A subcommand sets it to report a failure without throwing an error. */
   exitCode: number;
 }
 
-/** The words that start this command in the caller's shell. */
+/** Returns how the user has invoked `quorate`, such as `npx quorate`, for messages that suggest a command to run. */
 export function commandName({ npm_lifecycle_event: event }: Context["env"]): string {
   if (event === "npx") return "npx quorate";
   return event === "start" || event === "quorate" ? "npm run -s quorate --" : "quorate";

@@ -10,7 +10,10 @@ import {
 } from "@quorate/ledger";
 import { UsageError } from "./exit-code.ts";
 
-/** The genesis data for `--ledger FILE`. Without a file, the accounts of the public test mnemonic are funded. */
+/**
+ * Returns the `services` section of a genesis for the flag `--ledger`. With a file, the ledger has the settings in that file.
+ * Without one, it is the development ledger, in which the accounts of the public test mnemonic have funds.
+ */
 export async function servicesWithLedger(
   file: string | true | undefined,
   hasStandardContracts: boolean = file === true,
@@ -29,7 +32,11 @@ async function readLedgerFile(file: string): Promise<unknown> {
   }
 }
 
-/** The genesis data for `--ledger --candidates N` with so many seats. */
+/**
+ * Returns the `services` section of the genesis for a cluster that is created with the flags `--ledger --candidates N`. It holds
+ * the ledger's default settings for development, extended by proof of stake, in which `candidates` replicas compete for `seats`
+ * seats.
+ */
 export async function servicesWithCandidates(
   file: string | true | undefined,
   candidates: number,
@@ -50,7 +57,9 @@ export function withChainId(services: Genesis["services"], chainId: number | und
 export const hasStake = ({ services }: Genesis): boolean =>
   (services?.["ledger"] as LedgerGenesis | undefined)?.stake !== undefined;
 
-/** Lines for the start-up text of a local cluster. `urls` are those of the HTTP servers. */
+/**
+ * Returns the lines about the ledger that `quorate local` prints at its start. `urls` are the URLs of the replicas' HTTP servers.
+ */
 export function describeLedger({ services }: Genesis, urls: readonly string[]): readonly string[] {
   const ledger = services?.["ledger"] as LedgerGenesis | undefined;
   if (ledger === undefined) return [];

@@ -20,7 +20,10 @@ export class RevertError extends RemoteError {
   }
 }
 
-/** `file` is that of `--account`. */
+/**
+ * Returns the signer for a ledger account. Its private key comes from `file`, the value of `--account`, or else from
+ * QUORATE_ACCOUNT_KEY.
+ */
 export function readSigner(file: string | undefined, env: Context["env"]): Signer {
   const key = file === undefined ? env["QUORATE_ACCOUNT_KEY"] : unlessRefused(() => readFileSync(file, "utf8"));
   const digits = /^(?:0x)?([\da-f]{64})$/i.exec(key?.trim() ?? "")?.[1];
@@ -31,7 +34,10 @@ export function readSigner(file: string | undefined, env: Context["env"]): Signe
   );
 }
 
-/** Shorter than the time limit of a request. */
+/**
+ * How long a replica may wait for the receipt of a transaction before it answers. It is shorter than the timeout of the command
+ * line's HTTP requests.
+ */
 const RECEIPT_WAIT_MS = 10_000;
 
 export function ledgerOf(remote: Remote): Chain {

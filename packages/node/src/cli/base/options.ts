@@ -6,7 +6,10 @@ import { parseAddress } from "@quorate/server";
 export const JSON_HELP = "print JSON to standard output";
 export const METRICS_HELP = "serve /metrics for Prometheus here";
 
-/** Refuses an empty value, and a flag where the value is missing. */
+/**
+ * Parses the value of a text option. It refuses an empty value. It also refuses a value that begins with `--`, which usually
+ * means that the user has left out the value, and the next flag was taken for it.
+ */
 export function text(value: string): string {
   if (value === "" || value.startsWith("--")) throw new InvalidArgumentError("The value is missing.");
   return value;
@@ -33,12 +36,12 @@ export const HEAP_MIB_HELP =
   "heap of the smallest replica, from 512; it limits the memory of a command (default: what fits this machine)";
 export const heapMib: (value: string) => number = wholeNumber(1, 1_048_576);
 
-/** Values between commas. */
+/** Returns a parser for a comma-separated list, which parses each item with `parse`. */
 export function list<Item>(parse: (value: string) => Item): (value: string) => readonly Item[] {
   return (value) => value.split(",").map((item) => parse(item.trim()));
 }
 
-/** A public key in hex, with or without the prefix that it has as a voter. */
+/** Parses an operator's public key in hex. It also accepts the prefix `key:`, which public keys have in the lists of voters. */
 export function operatorKey(value: string): string {
   const key = /^(?:key:)?([0-9a-f]{64})$/.exec(value)?.[1];
   if (key === undefined) throw new InvalidArgumentError("Give keys as quorate key make FILE prints them.");
@@ -55,7 +58,7 @@ export function operatorsOf({
   return keys && { keys, threshold: operatorThreshold ?? Math.floor(keys.length / 2) + 1 };
 }
 
-/** Of an account of the ledger. */
+/** Parses the address of a ledger account, and returns it in lower case. */
 export function address(value: string): `0x${string}` {
   if (/^0x[\da-f]{40}$/i.test(value)) return value.toLowerCase() as `0x${string}`;
   throw new InvalidArgumentError("Give an address: 0x and 40 digits.");

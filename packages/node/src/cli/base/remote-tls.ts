@@ -11,7 +11,7 @@ export interface RemoteTlsOptions {
   readonly certKey?: string | undefined;
 }
 
-/** Adds the options to each verb that signs in at a replica. */
+/** Adds the TLS options, such as `--cacert`, to each subcommand that signs in at a replica. */
 export function addTlsOptions(command: CommandUnknownOpts): void {
   for (const verb of command.commands) addTlsOptions(verb);
   if (!["--url", "--token"].every((flag) => command.options.some(({ long }) => long === flag))) return;
@@ -20,13 +20,16 @@ export function addTlsOptions(command: CommandUnknownOpts): void {
   command.option("--cert-key <file>", "its private key (QUORATE_CERT_KEY; default: in the file of --cert)");
 }
 
-/** The global `fetch` if the flags and the environment name no files. */
+/**
+ * Returns a `fetch` that uses the authority and the client certificate that the flags or the environment name. If they name no
+ * files, it returns the global `fetch`.
+ */
 export function fetchFor(options: RemoteTlsOptions, env: Context["env"]): typeof fetch {
   const ca = read("--cacert", options.cacert ?? env["QUORATE_CACERT"]);
   const cert = read("--cert", options.cert ?? env["QUORATE_CERT"]);
   const key = read("--cert-key", options.certKey ?? env["QUORATE_CERT_KEY"]) ?? cert;
   if (ca !== undefined && authorityProblem(ca) !== undefined)
-    throw new UsageError("--cacert is no certificate in PEM; name the ca.crt of the cluster");
+    throw new UsageError("--cacert is not a PEM certificate; name the ca.crt of the cluster");
   if (key === undefined) return ca === undefined ? fetch : fetchWith({ ca });
   const problem = cert === undefined ? "no certificate" : certificateProblem({ cert, key });
   if (problem !== undefined)
@@ -42,7 +45,7 @@ function read(flag: string, path: string | undefined): string | undefined {
   }
 }
 
-/** What to do about a replica's certificate that was refused with this code; undefined for other codes. */
+/** Returns advice for a TLS error code with which a replica's certificate was refused, or undefined for other codes. */
 export function certificateRemedy(code: string): string | undefined {
   if (code === "ERR_TLS_CERT_ALTNAME_INVALID") return "use a name that its certificate has";
   if (code === "CERT_HAS_EXPIRED" || code === "CERT_NOT_YET_VALID") return "check the clock, or renew its certificate";

@@ -14,7 +14,10 @@ export const LOCAL_URLS: readonly string[] = Array.from(
   { length: 9 },
   (_, index) => `http://127.0.0.1:${8_001 + index}`,
 );
-/** Longer than a server lets a command wait. */
+/**
+ * The timeout of a request to a replica. It is longer than the replica's own timeout for a command, so that the replica's answer
+ * arrives first.
+ */
 const TIMEOUT_MS = 15_000;
 const DOWNLOAD_MS = 24 * 60 * 60 * 1000;
 
@@ -48,7 +51,7 @@ export interface RemoteResponse {
   readonly url: string;
 }
 
-/** From the flags, or from the environment. */
+/** Returns the user and the token from the flags, or else from the environment. */
 export function credentialsOf(options: RemoteOptions, env: Context["env"]): Omit<RemoteOptions, "url"> {
   const keyUser = keyUserOf(options, env);
   if (keyUser !== undefined) return { user: keyUser.user };
@@ -60,7 +63,7 @@ export function credentialsOf(options: RemoteOptions, env: Context["env"]): Omit
 }
 
 export class Remote {
-  /** It acts as a key user. */
+  /** Whether this client authenticates with a user's private key, and so signs its commands. */
   readonly signs: boolean;
   readonly #urls: readonly string[];
   readonly #isNamed: boolean;
@@ -98,7 +101,7 @@ export class Remote {
     return this.#request(path, { method: "DELETE" });
   }
 
-  /** The body of a response, piece by piece. */
+  /** Sends a GET request, and returns the body of the response as a stream. */
   async download(path: string): Promise<Readable> {
     const { response, url } = await this.#fetch(path, { method: "GET" }, DOWNLOAD_MS);
     if (response.ok && response.body !== null) return Readable.fromWeb(response.body as ReadableStream);
@@ -147,13 +150,16 @@ function noResponse(url: string, error: unknown, isRead: boolean): RemoteError {
 
 const SIGN_IN = "set QUORATE_TOKEN to a token, or QUORATE_USER to a user and QUORATE_TOKEN to its password";
 
-/** A replica advises a header, which a user of the command line cannot send. */
+/**
+ * Adapts the message of an authentication error to the command line. The replica's message tells the client to send an
+ * Authorization header. The new message names the environment variables to set instead.
+ */
 export function withSignInAdvice(code: string, message: string): string {
   if (code !== "NOAUTH" && code !== "WRONGPASS") return message;
   return `${message.replace(/send Authorization: .*? password/, "sign in")}; ${SIGN_IN}`;
 }
 
-/** The error for a response that reports a problem. */
+/** Converts an HTTP error response of a replica to a `RemoteError`, whose code determines the exit code. */
 export function problemError({ status, body, url }: RemoteResponse): RemoteError {
   const { code = "", detail, outcome } = (body ?? {}) as Partial<Problem>;
   const message = detail ?? `${url} responded with status ${status}`;
@@ -204,7 +210,10 @@ function reasonOf(error: unknown): string {
   return (error as Error | undefined)?.name === "TimeoutError" ? ` (${TIMEOUT_MS / 1000} s)` : "";
 }
 
-/** Throws if the response is a problem, in the words of the command line. */
+/**
+ * Returns the body of a successful response. For an error response, it throws a `RemoteError`. The replica's advice in its
+ * message is rewritten for the command line, for example to name `--force`.
+ */
 export function bodyOf<Body>(response: RemoteResponse): Body {
   if (response.status === 200) return response.body as Body;
   const { code, message } = problemError(response);

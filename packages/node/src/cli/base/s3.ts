@@ -25,10 +25,13 @@ import type { Context } from "./io.ts";
 const HELP = `
 S3:
   Instead of a file, name s3://BUCKET/KEY. With a slash at its end, backup chooses a name, and verify and restore take the
-  newest backup below that folder. AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY sign in. TMPDIR needs room for the file.`;
+  newest backup below that folder. AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY sign in. TMPDIR needs space for the file.`;
 const SIGNALS = { SIGINT: 130, SIGTERM: 143 } as const;
 
-/** Returns a function that removes the temporary file. Call it when the verb has ended. */
+/**
+ * Adds support for S3 URLs to `quorate backup` and `quorate restore`, which then work on a temporary file. Returns a function
+ * that removes that file; call it when the subcommand has ended.
+ */
 export function addS3(program: CommandUnknownOpts, context: Context): () => void {
   const ends: ((() => void) | undefined)[] = [];
   const end = (): void => {
@@ -47,7 +50,7 @@ export function addS3(program: CommandUnknownOpts, context: Context): () => void
     return join(folder, posix.basename(key));
   };
   for (const verb of program.commands.filter((each) => ["backup", "restore"].includes(each.name()))) {
-    verb.option("--s3-endpoint <url>", "S3 service other than that of AWS (AWS_ENDPOINT_URL)");
+    verb.option("--s3-endpoint <url>", "S3 endpoint, if it is not AWS (AWS_ENDPOINT_URL)");
     verb.option("--s3-region <name>", "region of the bucket (AWS_REGION; default: us-east-1)");
     verb.option("--s3-credentials <file>", "access key, in the format of ~/.aws/credentials");
     verb.addHelpText("after", HELP);
@@ -91,7 +94,10 @@ function locationOf(url: string): S3Location {
   throw new UsageError(`${JSON.stringify(url)} is invalid; write s3://BUCKET/KEY with letters, digits and . _ = @ -`);
 }
 
-/** The variables of a replica count too, so that the verbs need no flags in its container. */
+/**
+ * Creates the S3 client from the flags and the environment. It also reads the environment variables of a replica's `backup.s3`
+ * settings, so that `quorate backup` and `quorate restore` need no flags inside the replica's container.
+ */
 function connect(flags: Readonly<Record<string, unknown>>, { env }: Context): S3Objects {
   const value = (flag: string, setting: string, variable = ""): string | undefined =>
     (flags[flag] as string | undefined) || env[variableOf(`backup.s3.${setting}`)] || env[variable] || undefined;
@@ -118,7 +124,7 @@ export async function findBackup(objects: S3Objects, location: S3Location): Prom
     .filter((object) => (isFolder(location) ? isScheduledName(name(object)) : object.key === location.key))
     .sort((left, right) => name(right).localeCompare(name(left)));
   if (found.length === 0) {
-    const todo = isFolder(location) ? "name the file" : "check the name; that of a folder ends with a slash";
+    const todo = isFolder(location) ? "name the file" : "check the name; a folder name ends with a slash";
     throw new S3Error("not-found", `${printS3Url(location)} has no backup; ${todo}`);
   }
   // The newest backup may be that of an empty cluster that has replaced the lost one.

@@ -1,4 +1,4 @@
-/** Rows with aligned columns, indented by two spaces. */
+/** Formats rows as lines with aligned columns, indented by two spaces. */
 export function columns(rows: readonly (readonly string[])[]): readonly string[] {
   const widths: number[] = [];
   for (const row of rows) {
@@ -10,7 +10,10 @@ export function columns(rows: readonly (readonly string[])[]): readonly string[]
   });
 }
 
-/** A table whose second column has the stakes. It is left out if the members have equal stakes. */
+/**
+ * Formats a table of members whose second column has the stakes. That column is left out unless `isWeighted`, which means that
+ * the stakes differ.
+ */
 export function memberColumns(rows: readonly (readonly string[])[], isWeighted: boolean): readonly string[] {
   return columns(isWeighted ? rows : rows.map((row) => row.toSpliced(1, 1)));
 }
@@ -20,12 +23,12 @@ export function counted(count: number, noun: string): string {
   return `${count} ${noun}${count === 1 ? "" : "s"}`;
 }
 
-/** `2027-01-31 12:00:00 UTC`. */
+/** Formats a time as in `2027-01-31 12:00:00 UTC`. */
 export function printTime(unixMs: number): string {
   return `${new Date(unixMs).toISOString().slice(0, 19).replace("T", " ")} UTC`;
 }
 
-/** `12 KiB`, `1.5 MiB`. */
+/** Formats a size as in `12 KiB` or `1.5 MiB`. */
 export function printSize(bytes: number): string {
   return bytes < 2 ** 20 ? `${Math.ceil(bytes / 2 ** 10)} KiB` : `${(bytes / 2 ** 20).toFixed(1)} MiB`;
 }

@@ -5,7 +5,10 @@ import type { RemoteResponse } from "./remote.ts";
 
 const REPEAT_MS = 250;
 
-/** The word is the code of a problem of `/v1/members`, or the reply of a command. */
+/**
+ * Whether a response says `PREPARING`, which means that the replicas are not yet ready for a change of the members and the
+ * request must be repeated. The word is either the error code of `/v1/members` or the reply of a command.
+ */
 function isPreparing({ body }: RemoteResponse): boolean {
   const { code, reply } = (body ?? {}) as { readonly code?: unknown; readonly reply?: unknown };
   return (code ?? reply) === "PREPARING";
@@ -17,7 +20,7 @@ export async function postUntilPrepared(
 ): Promise<RemoteResponse> {
   let response = await post();
   if (isPreparing(response))
-    context.stderr("The replicas hash their state before the old key leaves. The cluster serves meanwhile.\n");
+    context.stderr("The replicas hash their state before the old key leaves. The cluster stays available meanwhile.\n");
   for (; isPreparing(response); response = await post()) await setTimeout(REPEAT_MS);
   return response;
 }

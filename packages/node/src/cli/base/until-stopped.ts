@@ -1,4 +1,4 @@
-// Handles signals, progress and metrics for `quorate forward` and `quorate relay`. Both verbs keep no state, so a kill loses nothing.
+// Handles signals, progress and metrics for `quorate forward` and `quorate bridge relay`. Both verbs keep no state, so a kill loses nothing.
 import { once } from "node:events";
 import { createServer, type Server } from "node:http";
 import { type Instruments, parseAddress } from "@quorate/server";
@@ -17,7 +17,10 @@ interface Work {
   measure(instruments: Instruments): void;
 }
 
-/** The first signal aborts the work. The work may wait for a server, so a second signal ends the process at once. */
+/**
+ * Runs a long-lived task until a signal stops it, and meanwhile shows its progress and serves its metrics. The first signal asks
+ * the task to stop. That can take long if the task waits for a server, so a second signal exits the process immediately.
+ */
 export async function untilStopped({ host }: Context, work: Work): Promise<void> {
   const server = work.metrics === undefined ? undefined : await serveMetrics(work.metrics, work);
   const stop = new AbortController();

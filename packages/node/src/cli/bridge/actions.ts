@@ -1,4 +1,4 @@
-// What `quorate bridge`, `quorate relay` and `quorate reconcile` do.
+// The actions of `quorate bridge deploy`, `quorate bridge relay` and `quorate bridge reconcile`.
 import type { Address } from "@quorate/evm";
 import {
   deployGateways,
@@ -59,7 +59,7 @@ export async function deployBridge(
     ]),
     "",
     `The bridge expires after ${seconds} s without a relayer. Start one:`,
-    `  ${commandName(context.env)} relay ${clusters.join(" ")} --gateways ${gateways}`,
+    `  ${commandName(context.env)} bridge relay ${clusters.join(" ")} --gateways ${gateways}`,
   ];
   context.stdout(`${options.json ? JSON.stringify({ ends }) : lines.join("\n")}\n`);
 }
@@ -120,7 +120,7 @@ export async function reconcileToken(
     `locked ${locked}, minted ${minted}, shortfall ${shortfall}`,
     ...(rows.length === 0 ? [] : ["", ...columns([["transfer", "chain", "index", "from", "to", "amount"], ...rows])]),
     ...(shortfall === 0n ? [] : ["", `Transfer ${shortfall} units of the token to the vault ${options.vault}.`]),
-    ...(options.resend ? ["", `Sent again: ${resent}. A relayer of the present bridge settles them.`] : []),
+    ...(options.resend ? ["", `Sent again: ${resent}. A relayer of the current bridge settles them.`] : []),
   ];
   const json = JSON.stringify({ ...report, resent }, (_, value) => (typeof value === "bigint" ? `${value}` : value));
   context.stdout(`${options.json ? json : lines.join("\n")}\n`);

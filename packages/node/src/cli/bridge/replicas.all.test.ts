@@ -12,7 +12,10 @@ afterEach(() => {
   vi.unstubAllGlobals();
 });
 
-/** Each replica answers with its name, unless it has an error for the method. */
+/**
+ * Creates a relayer's connection to a ledger of four fake replicas. Each replica answers every JSON-RPC request with its own
+ * name. But if `errorOf` returns a code for that replica and the request's method, it answers with that error.
+ */
 function ledgerWith(errorOf: (name: string, method: string) => number | undefined) {
   vi.stubGlobal("fetch", async (url: string, { body }: { body: string }) => {
     const name = new URL(url).hostname;
@@ -24,7 +27,10 @@ function ledgerWith(errorOf: (name: string, method: string) => number | undefine
     "A",
     {},
   );
-  /** The replicas that answer the five requests for one proof, in each of four seconds. */
+  /**
+   * Sends five requests in each of four simulated seconds, which is as many as a relayer needs for one proof. Returns one string
+   * for each second, with the names of the replicas that answered in it. The strings are sorted.
+   */
   const turns = async (): Promise<string[]> => {
     const found: string[] = [];
     for (; found.length < 4; now += 1000) {

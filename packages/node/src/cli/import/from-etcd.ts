@@ -60,7 +60,7 @@ function printProgress(
   return `revision ${revision}, equal to the source${follows ? "; stop the writers, then press Ctrl-C to finish" : ""}`;
 }
 
-/** The variables are those of etcdctl. */
+/** Parses the URL of the source etcd, and reads its credentials and certificates from the environment variables of etcdctl. */
 async function readSource(text: string, env: Context["env"]): Promise<EtcdAddress> {
   const url = URL.canParse(text) ? new URL(text) : undefined;
   if (url === undefined || url.hostname === "" || url.username !== "" || !["", "/"].includes(url.pathname))

@@ -10,7 +10,7 @@ import { PEER_PORT, PortError } from "../local/cluster-files.ts";
 const PLACES_TRIED = 200;
 const PORT_MAX = 65_535;
 
-/** The address from which this machine reaches the other one. No packet is sent. */
+/** Returns the local IP address from which this machine reaches the given address. No packet is sent to it. */
 export async function localHostFor({ host, port }: Address): Promise<string> {
   const { address, family } = await lookup(host);
   const socket = createSocket(family === 6 ? "udp6" : "udp4");
@@ -23,7 +23,11 @@ export async function localHostFor({ host, port }: Address): Promise<string> {
   }
 }
 
-/** The own host name may not resolve on this machine, and peers must prove their key on every interface. */
+/**
+ * Returns the address on which a new replica listens for its peers, given the address at which they reach it. A loopback address
+ * stays as it is. Any other host becomes all interfaces, because the replica's host name may not resolve on its own computer.
+ * That is safe, because peers must authenticate with their keys.
+ */
 export function listenFor({ host, port }: Address): Address {
   return { host: isLoopback(host) ? host : isIPv6(host) ? "::" : "0.0.0.0", port };
 }
@@ -33,8 +37,11 @@ export class HeldPorts {
   readonly #servers: Server[] = [];
 
   /**
-   * Holds the first place after the members on this host whose ports are all free. A place is the number that is added to
-   * the base ports. `members` are the addresses of all members: the ports of a stopped one are free, but it needs them again.
+   * Finds free ports for a new replica, and keeps them bound. Each port of a replica is a fixed base port plus the replica's
+   * offset, and the method returns that offset.
+   *
+   * It takes the first free offset above those of the members that run on this host; `members` has the addresses of all members.
+   * Lower offsets are skipped even if their ports are free, because they may belong to a stopped member.
    */
   async holdPlace(host: string, members: readonly Address[]): Promise<number> {
     const isHere = (other: Address): boolean => other.host === host || (isLoopback(other.host) && isLoopback(host));
@@ -46,7 +53,10 @@ export class HeldPorts {
     return first;
   }
 
-  /** Holds these addresses instead of the present ones. Throws a `PortError`. */
+  /**
+   * Releases the ports that this object keeps bound, and binds these addresses instead. Throws a `PortError` if one of them is
+   * not available.
+   */
   async hold(addresses: readonly Address[]): Promise<void> {
     const problem = await this.#tryToHold(addresses);
     if (problem !== undefined)

@@ -3,7 +3,10 @@ import { resolve } from "node:path";
 import { Document } from "yaml";
 import { SETTINGS } from "../../config/settings.ts";
 
-/** `settings` are texts by key, as in flags. Relative paths start at the working directory. */
+/**
+ * Returns the YAML text of a joining member's configuration. `settings` maps the key of each setting to its value, in the text
+ * form of a command-line flag. Relative paths are resolved against the working directory.
+ */
 export function printJoinConfig(settings: ReadonlyMap<string, string>, clusterId: string): string {
   const document = new Document({});
   document.commentBefore = ` Member ${settings.get("member")} of cluster ${clusterId}. docs/reference/settings.md lists all settings.

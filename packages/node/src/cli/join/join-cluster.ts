@@ -50,9 +50,12 @@ export interface JoinRequest {
   /** The flags of `quorate start`, by the key of their setting. */
   readonly flags: ReadonlyMap<string, string>;
   readonly address: string | undefined;
-  /** With stake, no invitation exists. This function makes the cluster accept the key instead. It may be called again after a crash. */
+  /**
+   * A function that makes the cluster accept the replica's key, instead of the usual request with an invitation. A cluster whose
+   * members are selected by proof of stake needs it, because it has no invitations. It may be called again after a crash.
+   */
   readonly register?: (privateKey: KeyObject, address: string) => Promise<void>;
-  /** Reads the configuration in the directory. */
+  /** Reads the configuration of the joining replica from the folder that the field `directory` names. */
   load(): Promise<LoadedConfig>;
 }
 
@@ -66,7 +69,10 @@ const OWN_FILES = [CONFIG_FILE, GENESIS_FILE, KEY_FILE, PROGRESS_FILE];
 const ASK_FOR_MS = 20_000;
 const ASK_AGAIN_MS = 1_000;
 
-/** Resolves when the directory is that of a learner or member. */
+/**
+ * Prepares the replica's directory and joins the cluster. Resolves when the cluster has accepted the replica, so that it can be
+ * started from that directory.
+ */
 export async function joinCluster(request: JoinRequest, io: Io): Promise<void> {
   try {
     await runSteps(request, io);
@@ -89,7 +95,7 @@ async function runSteps(request: JoinRequest, io: Io): Promise<void> {
   try {
     const address = progress.address ?? (await writeFolder(joiner));
     await writeProgress(directory, { ...progress, address });
-    await writeEnds(joiner);
+    await writeCertificates(joiner);
     await (request.register?.(joiner.privateKey, address) ?? sendJoin(joiner, address));
     await writeProgress(directory, { ...progress, address, isJoined: true });
     logger.info(
@@ -101,7 +107,11 @@ async function runSteps(request: JoinRequest, io: Io): Promise<void> {
   }
 }
 
-/** With the key of an earlier member of the same name, the replica would run as that member. */
+/**
+ * Reserves the directory for this invitation, and returns the progress of an earlier attempt to join. It throws if the directory
+ * has the files of another replica. Otherwise the new replica could pick up the key of an earlier member with the same name, and
+ * run as that member.
+ */
 async function claimDirectory(directory: string, invitation: string): Promise<Progress> {
   await makeFolders(directory, 0o700);
   syncWithParents([directory], REPEAT);
@@ -117,7 +127,10 @@ async function claimDirectory(directory: string, invitation: string): Promise<Pr
   return { invitation };
 }
 
-/** Writes the genesis and the configuration, checks both, and returns the own address for peers. */
+/**
+ * Writes the genesis and the configuration into the new replica's directory, and checks both. Returns the address at which the
+ * other members will reach the replica.
+ */
 async function writeFolder(joiner: Joiner): Promise<string> {
   const { directory, flags, load, ports, token } = joiner;
   const { addresses, genesis, host } = await askMembers(joiner, async (asked) => {
@@ -156,7 +169,7 @@ function ownAddress({ peers: { listen } }: ReplicaConfig, localHost: string): Ad
   return { host: listen.host === "0.0.0.0" || listen.host === "::" ? localHost : listen.host, port: listen.port };
 }
 
-async function writeEnds(joiner: Joiner): Promise<void> {
+async function writeCertificates(joiner: Joiner): Promise<void> {
   const { load, token } = joiner;
   const loaded = await load();
   const { genesis } = await readReplicaFiles(loaded);
@@ -173,7 +186,10 @@ async function sendJoin(joiner: Joiner, address: string): Promise<void> {
   });
 }
 
-/** Asks the members of the token in turn until one answers. `ERR` and `NOPERM` are final. */
+/**
+ * Sends a request to the members whose addresses are in the join token, in turn, until one answers. An `ERR` or `NOPERM` error
+ * means that the cluster refuses the token, so the function then throws without asking further members.
+ */
 async function askMembers<Answer>(
   { directory, logger, privateKey, token }: Joiner,
   ask: (options: JoinOptions) => Promise<Answer>,

@@ -16,7 +16,7 @@ import { SERVERS, type ServerFlags } from "../../services/services.ts";
 
 export const PEER_PORT = 9_000;
 
-/** In the folder of a replica that was removed from the cluster. */
+/** The name of the marker file in the folder of a replica that was removed from the cluster. */
 const REMOVED_FILE = "removed";
 
 export interface LocalMember extends Omit<NewMember, "stake"> {
@@ -29,9 +29,9 @@ export interface LocalClusterFiles extends LocalClusterRequest {
   readonly genesis: Genesis;
   /** The replicas that have a folder and were not removed. */
   readonly members: readonly LocalMember[];
-  /** The members of the genesis whose folder is gone. They may have been removed since. */
+  /** The members of the genesis whose folder no longer exists. The cluster may already have removed them from its members. */
   readonly lost: readonly LocalMember[];
-  /** No folder `rN` with N from this number on exists. */
+  /** The number N of the next new replica `rN`. No folder with this or a higher number exists. */
   readonly freePlace: number;
   readonly isExisting: boolean;
 }
@@ -39,14 +39,17 @@ export interface LocalClusterFiles extends LocalClusterRequest {
 export interface LocalClusterRequest extends ServerFlags {
   readonly directory: string;
   readonly replicas?: number | undefined;
-  /** All replicas of a ledger with stake, with or without a seat. */
+  /** For a ledger with proof of stake, the number of replicas to run, including those without a seat. */
   readonly candidates?: number | undefined;
   readonly byzantine?: number | undefined;
   readonly crash?: number | undefined;
   readonly durability?: Durability | undefined;
   readonly valueMib?: number | undefined;
   readonly services?: Genesis["services"];
-  /** Creates an administrator with a key. In Byzantine mode, that key is also the operator. */
+  /**
+   * Whether to create an administrator that signs with a private key. In Byzantine mode, that key is also the only voter of the
+   * operators' panel.
+   */
   readonly admin?: boolean | undefined;
   readonly portOffset?: number | undefined;
 }
@@ -76,7 +79,7 @@ export async function openLocalCluster(request: LocalClusterRequest): Promise<Lo
   return { ...request, genesis, members, lost, freePlace, isExisting };
 }
 
-/** N for the name `rN`, and 0 for other names. */
+/** Returns N for a replica name of the form `rN`, and 0 for other names. */
 export function placeOf(name: string): number {
   return Number(/^r([1-9]\d{0,2})$/.exec(name)?.[1] ?? 0);
 }
@@ -92,7 +95,7 @@ export function localMember(request: LocalClusterRequest, name: string, place: n
   };
 }
 
-/** Later starts of the cluster omit the replica. Its files stay. */
+/** Marks the folder of a replica as removed, so that later starts of the cluster omit the replica. Its files stay. */
 export function markRemoved(member: LocalMember): void {
   if (!isLost(member)) writeFileSync(join(member.folder, REMOVED_FILE), "This replica was removed from the cluster.\n");
 }
@@ -102,7 +105,7 @@ export const isLost = ({ folder }: LocalMember): boolean => !existsSync(folder);
 export const describeLost = ({ folder, name }: LocalMember, command: string): string =>
   `${name} stays down, because ${folder} is gone; if it is still a member, run: ${command} member replace ${name}`;
 
-/** The settings that a replica receives as flags, by key. */
+/** Returns the settings that `quorate local` passes to a replica as flags, such as its addresses, by the key of each setting. */
 export function flagsOf(
   member: LocalMember,
   { durability, members }: Pick<LocalClusterFiles, "durability" | "members">,
@@ -155,7 +158,10 @@ function portsOf(index: number, request: LocalClusterRequest): Pick<NewMember, "
   };
 }
 
-/** The flags that created the cluster stay valid after its members have changed. */
+/**
+ * Throws if the flags of `quorate local` contradict the cluster that already exists in the directory. The flags with which the
+ * cluster was created are still accepted after its members have changed.
+ */
 function checkRequest(
   { members, fault, limits, services, users }: Genesis,
   count: number,
@@ -180,7 +186,10 @@ function checkRequest(
   if (problems.length > 0) throw new ConfigProblems(problems);
 }
 
-/** Whether the data of a genesis differ from the requested ones only by what a service has added. */
+/**
+ * Whether a service's settings in an existing genesis match the settings that the flags request. The existing settings may have
+ * additional fields below `stake`, because the ledger adds values there when it creates a genesis.
+ */
 function isCompletedBy(requested: unknown, existing: unknown, mayHaveMore = false): boolean {
   if (typeof requested !== "object" || typeof existing !== "object" || !requested || !existing)
     return requested === existing;
@@ -196,7 +205,10 @@ export class PortError extends Error {
   readonly code: "port-taken" = "port-taken";
 }
 
-/** Throws a `PortError` with the ports that are in use. Without this check, only a replica's log would name them. */
+/**
+ * Throws a `PortError` that lists the replicas' ports that are already in use. Without this check, a replica would fail to start,
+ * and only its log file would name the port.
+ */
 export async function checkPorts(members: readonly LocalMember[]): Promise<void> {
   const taken: string[] = [];
   for (const { name, peer, servers } of members) {

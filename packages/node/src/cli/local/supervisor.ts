@@ -1,8 +1,7 @@
-// Runs each replica of a local cluster as a process and restarts those that end.
+// Runs each replica of a local cluster as a process, and restarts the processes that exit.
 //
-// No replica outlives this process: each one has an IPC channel to it and stops when the channel closes
-// (start/run-replica.ts). A replica that refuses to run (configuration, corruption, directory in use) is not restarted,
-// nor is one whose folder is gone.
+// No replica outlives this process: each one has an IPC channel to it and stops when the channel closes (start/run-replica.ts). A
+// replica that refuses to run (configuration, corruption, directory in use) is not restarted, nor is one whose folder is gone.
 import { type ChildProcess, spawn } from "node:child_process";
 import { closeSync, existsSync, mkdirSync, openSync, readFileSync, renameSync, statSync } from "node:fs";
 import type { FaultBounds } from "@quorate/core";
@@ -36,33 +35,41 @@ export interface SupervisorOptions {
   readonly restart: boolean;
 }
 
-/** The cluster when it is up. */
+/** The members, fault bounds and processes of a local cluster that has started. */
 export interface RunningCluster {
   readonly members: readonly LocalMember[];
   readonly fault: FaultBounds;
-  /** By member name; empty if all replicas run in this process. */
+  /** The process ids of the replicas, by member name. Empty if all replicas run in this process. */
   readonly pids: ReadonlyMap<string, number>;
 }
 
 const RESTART_MS = 3_000;
 const RESTART_MS_MAX = 60_000;
-/** After this time, an exit does not count as a failed start: the next restart takes `RESTART_MS` again. */
+/**
+ * How long a replica must run before its exit no longer counts as a failed start. The restart delay then returns to `RESTART_MS`.
+ */
 const STABLE_MS = 30_000;
-/** After this time, the replicas that are not ready are named. */
+/** The time after the start at which the supervisor reports the replicas that are not ready yet. */
 const SLOW_START_MS = 4_000;
-/** After this time, the cluster counts as up if most replicas are ready. */
+/**
+ * The time after the start until which `quorate local` waits for every replica to be ready. After it, the cluster counts as up if
+ * more than half of the replicas are ready.
+ */
 const START_TIMEOUT_MS = 60_000;
 const STOP_TIMEOUT_MS = 10_000;
-/** A larger log is put aside when its replica starts. */
+/** The size above which the log file of a replica is rotated when the replica starts. */
 const LOG_BYTES_MAX = 16 * 1024 * 1024;
 
 interface Refusal {
-  /** Error code of the whole command. */
+  /**
+   * The error code with which `quorate local` fails if a replica refuses to start for this reason. The replica's exit code
+   * selects the reason from the table `REFUSALS`.
+   */
   readonly code: string;
   remedy(member: LocalMember, command: string): string;
 }
 
-/** Exits that a restart cannot repair. */
+/** The exit codes of a replica that a restart cannot fix, each with its remedy. */
 const REFUSALS: ReadonlyMap<number, Refusal> = new Map<number, Refusal>([
   [EXIT.usage, { code: "failed", remedy: () => "this is an internal error" }],
   [EXIT.notAllowed, { code: "not-allowed", remedy: () => "add another replica" }],
@@ -72,7 +79,7 @@ const REFUSALS: ReadonlyMap<number, Refusal> = new Map<number, Refusal>([
     {
       code: "corruption",
       remedy: ({ config }, command) =>
-        `if the other replicas serve, recover from them: ${command} start --config ${config} --rebuild`,
+        `if the other replicas are ready, recover from them: ${command} start --config ${config} --rebuild`,
     },
   ],
   [
@@ -83,14 +90,14 @@ const REFUSALS: ReadonlyMap<number, Refusal> = new Map<number, Refusal>([
 
 class Child {
   readonly member: LocalMember;
-  /** Set if the replica was added while this process ran. */
+  /** The replica's join token, if the replica was added while this process was running. */
   readonly token: string | undefined;
   process: ChildProcess | undefined;
   startedAt = 0;
   restartMs: number = RESTART_MS;
   timer: NodeJS.Timeout | undefined;
   isReady = false;
-  /** False after a process of this replica has ended. */
+  /** Whether no process of this replica has exited yet. */
   isFirstStart = true;
   isRetired = false;
   isFrozen = false;
@@ -102,7 +109,7 @@ class Child {
   }
 }
 
-/** A replica refused to run before the cluster was up. */
+/** The error for a replica process that has refused to run while `quorate local` was still starting the cluster. */
 class ReplicaFailure extends Error {
   override readonly name: string = "ReplicaFailure";
   readonly code: string;
@@ -124,7 +131,7 @@ export class Supervisor {
   #isStopping = false;
   #isUp = false;
   #failure: ReplicaFailure | undefined;
-  /** Wakes the loop that waits for a change of a child or for a request to stop. */
+  /** Wakes the main loop, which waits until the state of a replica's process changes or a stop is requested. */
   #changed: () => void = () => undefined;
 
   constructor(cluster: LocalClusterFiles, { context, stop, restart }: SupervisorOptions) {
@@ -227,11 +234,11 @@ export class Supervisor {
     started.once("close", (code, signal) => this.#ended(child, started, code ?? signal ?? "unknown"));
   }
 
-  /** Reports a failure, and then returns undefined. */
+  /** Opens the log file of a replica, and returns its descriptor. If that fails, it reports the failure and returns undefined. */
   #openLog({ member }: Child): number | undefined {
     const { log, name } = member;
     try {
-      // The log of the time before the last start stays as well.
+      // Rotate a large log, and keep the previous one.
       if ((statSync(log, { throwIfNoEntry: false })?.size ?? 0) > LOG_BYTES_MAX) renameSync(log, `${log}.old`);
       return openSync(log, "a", 0o600);
     } catch (error) {
@@ -243,7 +250,7 @@ export class Supervisor {
     }
   }
 
-  /** A replica that cannot run ends the command, unless the cluster is up. */
+  /** Handles a replica that cannot run. Before the cluster is up, this fails the whole command. Afterwards, it is only reported. */
   #refuse(code: string, message: string): void {
     if (this.#isUp) this.#report(message);
     else this.#failure ??= new ReplicaFailure(code, message);
@@ -290,12 +297,15 @@ export class Supervisor {
     this.#changed();
   }
 
-  /** Tells all replicas the condition of each. From then on, their consoles can cause faults. */
+  /**
+   * Sends each replica the state of all replicas: whether they run, and which faults were injected into them. A replica's web
+   * console offers fault injection only after it has received this message.
+   */
   #tellConditions(): void {
     const members = this.#children.map(({ isFrozen, isReady, links, member }) => {
       return { name: member.name, isRunning: isReady, isFrozen, ...links };
     });
-    // A process that has just ended takes no messages.
+    // A process that has just exited takes no messages, so errors are ignored.
     for (const { links, process } of this.#children)
       process?.send(
         { kind: "local-cluster", members, freePlace: this.#freePlace, links } satisfies ClusterMessage,
@@ -374,7 +384,7 @@ export class Supervisor {
   }
 }
 
-/** The last error in a replica's log, after a colon; empty if there is none. */
+/** Returns the last error in a replica's log, prefixed with a colon, or an empty string if there is none. */
 function lastError(path: string): string {
   if (!existsSync(path)) return "";
   const lines = readFileSync(path, "utf8").trimEnd().split("\n").slice(-20);

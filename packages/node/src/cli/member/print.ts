@@ -29,7 +29,10 @@ export function printMembers({ epoch, joining, members, observers, tolerance }: 
   ].join("\n");
 }
 
-/** A member usually has no link to an observer with feeders, so it does not know whether that observer runs. */
+/**
+ * Returns the text that describes the state of an observer. If other observers (its feeders) send it the commits, the text names
+ * them instead of "up" or "down", because a member usually has no link to such an observer and does not know whether it runs.
+ */
 function observerText({ feeders, up }: ObserverReport): string {
   return `observer, ${feeders.length > 0 ? `fed by ${feeders.join(", ")}` : up ? "up" : "down"}`;
 }
@@ -62,7 +65,7 @@ export function printPlan({ after, before, during, notes }: MemberPlan): readonl
   ];
 }
 
-/** A token is the last line. */
+/** Returns the text that reports a change of the members. If there is a token, it is the last line. */
 export function printChanged(
   change: MemberChangeRequest,
   { epoch, invitation, plan, vote }: MemberChanged,
@@ -84,7 +87,7 @@ export function printChanged(
     const done = kind === "remove" ? "is removed. Its replica stops by itself" : "is changed";
     return [...lines, `Epoch ${epoch}: ${name} ${done}.`, ""].join("\n");
   }
-  const leaves = kind === "replace" ? `, and the present ${name} leaves` : "";
+  const leaves = kind === "replace" ? `, and the old ${name} leaves` : "";
   const spareAfterMs = change.kind === "add" ? change.spareAfterMs : undefined;
   const when = spareAfterMs === undefined ? "it has caught up" : `a member has been dead for ${spareAfterMs / 1000} s`;
   return [

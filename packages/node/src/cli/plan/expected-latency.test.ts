@@ -31,11 +31,11 @@ interface Simulated {
   readonly byzantine: number;
   readonly pauseMs: number;
   readonly count: number;
-  /** Commands to one member before the next one gets some. */
+  /** The number of consecutive commands that go to one member, before the next member takes over. */
   readonly inSequence: number;
 }
 
-/** Latencies by member. */
+/** Simulates a cluster in these regions, and returns the latencies of the commands, grouped by the member that received them. */
 function simulate({
   byzantine,
   count,

@@ -2,24 +2,24 @@
 // no time.
 import type { Committee } from "@quorate/core";
 
-/** In the unit of the given delays. */
+/** The estimated latencies of commands at one member, in the unit of the given message delays. */
 export interface ExpectedLatency {
-  /** A command in an idle cluster. */
+  /** The latency of a command in an idle cluster. */
   readonly idle: number;
-  /** A command under load. It waits half a round on average for the next block. */
+  /** The latency of a command under load, where it waits half a round on average for the next block. */
   readonly loaded: number;
-  /** A linearizable read: a round trip. */
+  /** The latency of a linearizable read, which is one round trip to a read quorum. */
   readonly read: number;
 }
 
 /** One-way delay between two different members. */
 export type MemberDelay = (from: number, to: number) => number;
 
-/** In member order. */
+/** Returns the estimated latencies at each member, in member order. */
 export function expectedLatency(committee: Committee, delay: MemberDelay): readonly ExpectedLatency[] {
   const { fault, stakes, thresholds } = committee;
   const distance: MemberDelay = (from, to) => (from === to ? 0 : delay(from, to));
-  /** When members with this stake are done, each at its own time. */
+  /** Returns the earliest time at which members with a total of `stake` are done, if each member is done at `timeOf(member)`. */
   const whenReached = (stake: number, timeOf: (member: number) => number): number => {
     const members = stakes.map((own, member) => ({ own, time: timeOf(member) }));
     let sum = 0;
@@ -27,7 +27,10 @@ export function expectedLatency(committee: Committee, delay: MemberDelay): reado
   };
   const roundTrip = (from: number, stake: number): number =>
     whenReached(stake, (to) => distance(from, to) + distance(to, from));
-  /** From the making of a block until it counts at a member. With Byzantine members, a quorum must sign it. */
+  /**
+   * Returns the time from the creation of a block by `author` until `member` can count that block toward a quorum. In Byzantine
+   * mode, this includes the time in which a quorum signs the block.
+   */
   const untilCounted: MemberDelay = (author, member) =>
     fault.byzantine === 0
       ? distance(author, member)
@@ -42,7 +45,7 @@ export function expectedLatency(committee: Committee, delay: MemberDelay): reado
   // Under load, the blocks of a round are applied in order. Members that are too far away own no slots.
   const slotOwners = whenReached(thresholds.quorum, (member) => idle[member]!);
   return stakes.map((_, member) => {
-    // The next block names those of a quorum, and the member's own one.
+    // The next block references the blocks of a quorum, and the member's own block.
     const round = Math.max(
       untilCounted(member, member),
       whenReached(thresholds.quorum, (other) => untilCounted(other, member)),

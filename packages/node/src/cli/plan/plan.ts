@@ -17,7 +17,7 @@ import {
 } from "@quorate/core";
 import { type ExpectedLatency, expectedLatency } from "./expected-latency.ts";
 
-/** Lists hold one entry for each member. */
+/** The committee that `quorate plan` evaluates. Each list has one entry for each member. */
 export interface PlanRequest {
   readonly stakes: readonly number[];
   readonly crash: number;
@@ -32,14 +32,17 @@ export interface PlannedMember {
   readonly region?: RegionName;
   readonly reliability?: number;
   readonly latency: {
-    /** In one-way message delays, with equal distances. */
+    /** The latencies as a number of one-way message delays, assuming equal distances between all members. */
     readonly delays: ExpectedLatency;
-    /** In milliseconds, if regions are known. */
+    /** The latencies in milliseconds. Missing unless the members' regions are known. */
     readonly ms?: ExpectedLatency;
   };
 }
 
-/** Amounts of stake that a cluster waits for, in the order in which a command meets them. */
+/**
+ * The amounts of stake that the protocol needs for its decisions, such as to commit a block or to answer a read. The fields are
+ * in the order in which they apply to a command.
+ */
 export interface PlannedThresholds {
   readonly quorum: number;
   readonly readQuorum: number;
@@ -57,18 +60,21 @@ export interface Plan {
   readonly tolerance: {
     readonly stopped: MemberCount;
     readonly byzantine: MemberCount;
-    readonly stoppedBesideByzantine: MemberCount;
+    readonly stoppedWithByzantine: MemberCount;
     readonly critical: readonly string[];
-    /** `null` if the stakes have too many different sums. */
+    /** The members that no quorum needs, or `null` if the stakes have too many different sums to compute this. */
     readonly powerless: readonly string[] | null;
   };
   readonly quorums: {
-    /** `null` if the stakes have too many different sums. */
+    /** The number of minimal quorums, or `null` if the stakes have too many different sums to count them. */
     readonly count: number | null;
-    /** `null` if there are more than `QUORUMS_LIST_MAX`. */
+    /** The minimal quorums as lists of names, or `null` if there are more than `QUORUMS_LIST_MAX`. */
     readonly minimal: readonly (readonly string[])[] | null;
   };
-  /** Share of the time with a quorum. `null` without reliabilities, or if the stakes have too many different sums. */
+  /**
+   * The share of the time in which a quorum is up. It is `null` if the reliabilities of the members were not given, or if the
+   * stakes have too many different sums to compute it.
+   */
   readonly availability: number | null;
   readonly members: readonly PlannedMember[];
   readonly notes: readonly string[];
@@ -76,7 +82,10 @@ export interface Plan {
 
 export const QUORUMS_LIST_MAX = 128;
 
-/** Throws a `ConfigurationError` if no such committee can exist. */
+/**
+ * Computes the thresholds, fault tolerance, availability and latency of a committee. Throws a `ConfigurationError` if no such
+ * committee can exist.
+ */
 export function makePlan({ stakes, crash, byzantine, regions, reliabilities }: PlanRequest): Plan {
   const committee = createCommittee({
     members: stakes.map((stake, index) => ({ name: authorName(index), stake, publicKey: new Uint8Array() })),
@@ -117,7 +126,7 @@ const REASONS: Plan["reasons"] = {
   readQuorum: "2f + c + 1: replies to a linearizable read, and to a member that lost its disk",
   skip: "2(f + c) + 1 blames skip a slot: fewer than a link of votes can exist then",
   link: "n − 2(f + c) votes seen by a later anchor commit: it sees that many of every committed block",
-  active: "so many keep owning slots, however slow they are",
+  active: "at least this many keep their slots, even if they are slow",
   client: "equal answers for a client that does not trust a single replica",
 };
 
@@ -144,23 +153,26 @@ function planMembers(
   }));
 }
 
-/** Removes floating-point noise. */
+/** Rounds latencies to three decimals, to remove floating-point noise. */
 function rounded({ idle, loaded, read }: ExpectedLatency): ExpectedLatency {
   const round = (value: number) => Math.round(value * 1000) / 1000;
   return { idle: round(idle), loaded: round(loaded), read: round(read) };
 }
 
-/** Each member has the stake 1, so all amounts are numbers of members. */
+/** Whether each member has the stake 1, so that all amounts of stake are numbers of members. */
 export const countsMembers = ({ members, total }: Pick<Plan, "members" | "total">): boolean => total === members.length;
 
-/** The console translates a note by its kind. */
+/**
+ * A warning or a piece of advice about a planned committee. `text` is in English; the web console uses `kind` to show the note in
+ * the user's language.
+ */
 export interface PlanNote {
   readonly kind: "critical" | "unrecoverable" | "powerless" | "low-bound" | "even";
   readonly members: readonly string[];
   readonly text: string;
 }
 
-/** Warnings and advice, most important first. */
+/** Returns the warnings and advice about a planned committee, most important first. */
 export function notesOn(plan: Omit<Plan, "notes">): readonly PlanNote[] {
   const { fault, members, thresholds, tolerance, total } = plan;
   const { byzantine, crash } = fault;

@@ -49,7 +49,7 @@ function toleranceRows({ members, tolerance, fault }: Plan): readonly (readonly 
   const rows = [["crashed", print(tolerance.stopped)]];
   if (fault.byzantine > 0) {
     rows.push(["Byzantine", print(tolerance.byzantine)]);
-    rows.push([`crashed, beside ${fault.byzantine} Byzantine`, print(tolerance.stoppedBesideByzantine)]);
+    rows.push([`crashed, with ${fault.byzantine} Byzantine`, print(tolerance.stoppedWithByzantine)]);
   }
   return rows;
 }
@@ -84,7 +84,7 @@ function chance(up: number): readonly string[] {
   return [`${(up * 100).toPrecision(10).replace(/\.?0+$/, "")} %`, `${short(amount)} ${unit} of downtime a year`];
 }
 
-/** Members with equal figures share a row. */
+/** Returns the rows of the latency table. Members with equal figures share a row. */
 function latencyRows(members: readonly PlannedMember[]): readonly (readonly string[])[] {
   const rows = new Map<string, string[]>();
   for (const { name, region, latency } of members) {

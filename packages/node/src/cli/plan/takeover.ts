@@ -1,26 +1,34 @@
-// What an attacker gets from a selection by stake. The honest candidates have equal weights, and the attacker splits its own weight
-// into candidates of about that size.
+// Computes the seats that an attacker gets from a selection by stake. The honest candidates have equal weights, and the attacker
+// splits its own weight into candidates of about that size.
 import { UsageError } from "../base/exit-code.ts";
 import { columns } from "../base/text.ts";
 
 export interface TakeoverRequest {
-  /** Of all weight. */
+  /** The attacker's share of the total weight of all candidates for a seat, in percent. */
   readonly percent: number;
   readonly honest: number;
   readonly seats: number;
 }
 
 export interface Takeover extends TakeoverRequest {
-  /** The seats that the attacker is sure to get, and their share of all seats. */
+  /**
+   * The result if the seats go to the candidates with the highest weight: the number of seats that the attacker is sure to get,
+   * and their share of all seats.
+   */
   readonly heaviest: { readonly seats: number; readonly share: number };
-  /** Of a third of the seats in one draw. The second one: if the attacker has its usual seats, and may withhold their secrets. */
+  /**
+   * The attacker's chances if a lottery assigns the seats. `chance` is the probability that the attacker gets a third of the
+   * seats in one draw. `chanceWithSeats` is the same probability if the attacker already holds its expected number of seats. That
+   * probability is higher, because the draw is computed from secrets that the members reveal, and each of the attacker's members
+   * can change the result by withholding its secret.
+   */
   readonly lottery: { readonly chance: number; readonly chanceWithSeats: number };
 }
 
 export function planTakeover(request: TakeoverRequest): Takeover {
   const { honest, percent, seats } = request;
   if (seats < 4 || honest < seats) throw new UsageError("give at least 4 --members, and at least as many --candidates");
-  // In weights of one honest candidate.
+  // The attacker's weight, in units of one honest candidate's weight.
   const weight = (honest * percent) / (100 - percent);
   const won = Math.min(seats, Math.ceil(weight) - 1);
   const chance = chanceOfThird(Math.round(weight), honest, seats);
@@ -32,7 +40,10 @@ export function planTakeover(request: TakeoverRequest): Takeover {
   };
 }
 
-/** With equal weights, a draw takes each set of candidates equally often. */
+/**
+ * Returns the probability that an attacker with `own` candidates gets at least a third of the seats in one lottery draw. It
+ * assumes that all candidates have the same weight, so that every set of winners is equally likely.
+ */
 function chanceOfThird(own: number, honest: number, seats: number): number {
   let chance = 0;
   for (let won = Math.ceil(seats / 3); won <= Math.min(own, seats); won++)

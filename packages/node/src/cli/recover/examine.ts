@@ -11,14 +11,17 @@ import { allModules } from "../../services/services.ts";
 import { UsageError } from "../base/exit-code.ts";
 import { makePlan, type Plan, SHARED_PLAN, type SurvivorReport } from "./plan.ts";
 
-/** The stopped member on this machine. */
+/** The configuration, files and cipher of the stopped member on this host. */
 export interface Member extends LoadedConfig, ReplicaFiles {
   readonly cipher: Cipher | undefined;
 }
 
 const ANSWER_MS = 3_000;
 
-/** `reports` are paths. The data of the survivor are open until `use` ends. */
+/**
+ * Opens the data of the surviving member on this host, makes the plan of `quorate recover`, and calls `use` with both. `reports`
+ * are the paths of the plans that were made on the other surviving members. The data stay open until `use` has finished.
+ */
 export async function examine(
   member: Member,
   reports: readonly string[],

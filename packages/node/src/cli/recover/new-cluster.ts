@@ -33,14 +33,20 @@ import { writeWholeFile } from "../../config/whole-file.ts";
 import { completeServices } from "../../services/services.ts";
 import type { Member } from "./examine.ts";
 
-/** The new folder has its own files and peers. Its cluster is in crash mode, has its own backup, and its commits begin at 1. */
+/**
+ * The settings that `quorate recover` does not copy from the old configuration to that of the new cluster. They no longer apply:
+ * the new cluster has its own files, peers and backup, runs in crash mode, and numbers its commits from 1.
+ */
 const OLD_SETTINGS = ["genesis", "key", "data", "peers.addresses", "skip", "minimum.byzantine", "join.restore"];
 
 export async function isClaimed({ config }: Member, directory: string): Promise<boolean> {
   return (await successorOf(nodeFiles, config.data)) === directory;
 }
 
-/** From now on, the old replica does not start. */
+/**
+ * Creates `directory`, the folder for the cluster that `quorate recover` makes, and records its path in the data directory of the
+ * old replica. From then on, the old replica refuses to start. Throws if the folder already has files.
+ */
 export async function claim({ config }: Member, directory: string): Promise<void> {
   await mkdir(directory, { recursive: true, mode: 0o700 });
   const found = (await readdir(directory)).find((name) => name !== "lost+found");
@@ -66,8 +72,8 @@ export async function writeSuccessor(member: Member, survivor: Survivor, directo
   );
   await step(KEY_FILE, (path) => viaDraft(path, (draft) => writePrivateKey(draft, privateKey)));
   const members = [{ name: config.member, stake: 1, publicKey: publicKeyOf(privateKey) }];
-  const founder = { ...members[0]!, secret: secretOf(privateKey), address: "", isMember: true };
-  const [{ limits }, services] = [member.genesis, await completeServices(member.genesis.services, [founder])];
+  const initialMember = { ...members[0]!, secret: secretOf(privateKey), address: "", isMember: true };
+  const [{ limits }, services] = [member.genesis, await completeServices(member.genesis.services, [initialMember])];
   // After the first commit, the state has the users. Those of the genesis would bring back revoked secrets.
   const users = survivor.machine.awaitsFirstUsers ? member.genesis.users : undefined;
   const made = newGenesis({ members, fault: { crash: 0, byzantine: 0 }, limits, services, users }, { ...facts, hash });
@@ -84,7 +90,10 @@ async function writeBackup(path: string, { encryptionKeys, genesis }: Member, { 
   ).finally(() => backup.close());
 }
 
-/** The member keeps its addresses, certificates and other settings. */
+/**
+ * Returns the configuration file of the member in the new cluster. The member keeps its addresses, certificates and other
+ * settings.
+ */
 function printConfig({ config, genesis, paths, settings }: Member, { epoch }: Survivor, clusterId: string): string {
   const document = new Document({});
   document.commentBefore = ` Member ${config.member} of cluster ${clusterId}, which continues cluster ${genesis.clusterId}.

@@ -4,41 +4,48 @@ import { columns, printTime } from "../base/text.ts";
 
 export interface SurvivorReport {
   readonly name: string;
-  /** The last commit that a quorum has decided. */
+  /** The last commit in this surviving member's data that a quorum has decided. */
   readonly commit: number;
-  /** Number of the commands after it. */
+  /**
+   * The number of commands that this surviving member holds in blocks that were not decided when it stopped. These commands come
+   * after `commit`, and may have been acknowledged to clients.
+   */
   readonly undecided: number;
   readonly keys: number;
   /** Log time of the newest data. */
   readonly time: number;
-  /** The replica can start with these data. */
+  /**
+   * Whether the data found on this surviving member are complete and usable, so that it could start normally with them. This is
+   * false if the member has since given these data up, if they have diverged or are partly unreadable, or if the member runs with
+   * the durability `memory`.
+   */
   readonly isComplete: boolean;
-  /** The replica has found that its state differs from that of other members. */
+  /** Whether the replica has found that its state differs from that of other members. */
   readonly isDiverged: boolean;
   readonly problems: readonly string[];
 }
 
-/** What the survivor on this machine knows of the old cluster. */
+/** The cluster that has lost its quorum, as the surviving member on this host knows it. */
 export interface OldCluster {
   readonly cluster: string;
   readonly epoch: number;
   readonly byzantine: number;
   readonly quorum: number;
-  /** `runsAt` is the address at which the member has answered. */
+  /** The members of the old cluster. `runsAt` is the address at which a member still answers, or null if it does not answer. */
   readonly members: readonly { readonly name: string; readonly stake: number; readonly runsAt: string | null }[];
   /** The names of the learners, spares and observers. */
   readonly nonMembers: readonly string[];
 }
 
 export interface Plan extends OldCluster {
-  /** The one on this machine is the first. */
+  /** The reports of the survivors. The survivor on this machine comes first. */
   readonly survivors: readonly SurvivorReport[];
   readonly newest: string;
-  /** Why `apply` needs `--force` on this machine. */
+  /** Descriptions of the risks of a recovery on this host. If there is any, `quorate recover apply` needs `--force`. */
   readonly risks: readonly string[];
 }
 
-/** The part of a plan that another survivor reads. */
+/** The schema of the part of a `quorate recover` plan that the other surviving members read from a file. */
 export const SHARED_PLAN: z.ZodType<Pick<Plan, "cluster" | "survivors">> = z.object({
   cluster: z.string(),
   survivors: z.array(
@@ -58,7 +65,10 @@ export const SHARED_PLAN: z.ZodType<Pick<Plan, "cluster" | "survivors">> = z.obj
   ),
 });
 
-/** `successor` is the folder of an earlier recovery. */
+/**
+ * Makes the plan of `quorate recover`: picks the surviving member with the newest data, and lists the risks. `successor` is the
+ * folder of a new cluster that an earlier run has already made from this member's data, if there is one.
+ */
 export function makePlan(old: OldCluster, reports: readonly SurvivorReport[], successor: string | undefined): Plan {
   const survivors = reports.filter(({ name }, at) => reports.findIndex((other) => other.name === name) === at);
   // The sort is stable, so this machine wins a tie.

@@ -1,7 +1,7 @@
 // The actions of `quorate stake`.
 import type { KeyObject } from "node:crypto";
 import { join } from "node:path";
-import type { EndsReport, MembersReport } from "@quorate/client/api";
+import type { EpochsReport, MembersReport } from "@quorate/client/api";
 import { type AbiValue, type Address, fromHex, type Hex, keccak, toHex } from "@quorate/evm";
 import { Attester, REPLICA_TYPE } from "@quorate/ledger/stake";
 import { publicKeyOf, secretOf } from "@quorate/replica";
@@ -31,7 +31,10 @@ export interface Result {
 }
 
 type NewReplica = Omit<JoinRequest, "register" | "token">;
-/** Sends the replica and its proof of possession to the contract. */
+/**
+ * A function that sends a replica's keys and address to the `Validators` contract, with the proof that the replica has the
+ * private key (`possession`). It returns the hash of the transaction.
+ */
 type SendReplica = (replica: AbiValue, possession: Hex) => Promise<Hex>;
 
 const sent = (transaction: Hex, line: string): Result => ({ json: { transaction }, lines: [line] });
@@ -177,7 +180,10 @@ export class StakeActions {
     return { json: { name, config }, lines };
   }
 
-  /** Does nothing if the contract has the key already. */
+  /**
+   * Registers a replica's keys and address with the staking contract `Validators`, by calling `send`. Does nothing if the account
+   * that signs the transactions is already a candidate with this replica's key.
+   */
   async #enter(privateKey: KeyObject, address: string, send: SendReplica): Promise<void> {
     const [report, account] = [await this.#contract.report(), this.#contract.signer.address];
     const [key, attester] = [toHex(publicKeyOf(privateKey)), new Attester(secretOf(privateKey))];
@@ -185,19 +191,32 @@ export class StakeActions {
     await send([key, attester.address, address], attester.provePossession(report, account, key));
   }
 
-  /** As that of an invitation, but from the asked replica. Its seed is no secret: it only marks the folder. */
+  /**
+   * Builds the join token (the data with which a new replica finds and verifies the cluster) for a candidate's replica, which
+   * joins without an invitation. The data come from the replica to which this command is connected.
+   *
+   * The token's `seed` field is a secret in an invitation. Here it only marks the new replica's folder as belonging to this join,
+   * so it is derived from the candidate's public address.
+   */
   async #token(name: string): Promise<JoinToken> {
     const { remote, signer } = this.#contract;
     const { cluster } = await this.#contract.report();
     const { members } = bodyOf<MembersReport>(await remote.get("/v1/members"));
-    const ends: Uint8Array[] = [];
-    for (let page: EndsReport | undefined; page === undefined || (page.ends.length > 0 && ends.length < page.epoch); ) {
-      page = bodyOf<EndsReport>(await remote.get(`/v1/ends?from=${ends.length}`));
-      ends.push(...page.ends.map((end) => Buffer.from(end, "base64")));
+    const certificates: Uint8Array[] = [];
+    for (
+      let page: EpochsReport | undefined;
+      page === undefined || (page.epochs.length > 0 && certificates.length < page.epoch);
+    ) {
+      page = bodyOf<EpochsReport>(await remote.get(`/v1/epochs?from=${certificates.length}`));
+      certificates.push(...page.epochs.map((end) => Buffer.from(end, "base64")));
     }
     const asked = members.toSorted((a, b) => Number(a.state !== "up") - Number(b.state !== "up"));
     const addresses = asked.flatMap(({ address }) => parseAddress(address ?? "") ?? []);
-    const chain = { genesisHash: fromHex(cluster), epoch: ends.length, certificatesHash: hashOfCertificates(ends) };
+    const chain = {
+      genesisHash: fromHex(cluster),
+      epoch: certificates.length,
+      certificatesHash: hashOfCertificates(certificates),
+    };
     return { ...chain, seed: keccak(fromHex(signer.address)), name, addresses };
   }
 

@@ -16,7 +16,7 @@ const ALERTS: Readonly<Record<StakeAlert["kind"], string>> = {
 
 const percent = (share: number): string => `${(100 * share).toFixed(1)} %`;
 
-/** With at most six decimals. */
+/** Formats an amount of wei as ether, with at most six decimals. */
 export function ether(wei: bigint | string): string {
   const digits = String(wei).padStart(19, "0");
   const text = `${digits.slice(0, -18)}.${digits.slice(-18, -12)}`.replace(/\.?0*$/, "");

@@ -15,10 +15,10 @@ import { ledgerOf, RevertError, readSigner } from "../base/ledger-remote.ts";
 import { Remote, RemoteError, type RemoteOptions } from "../base/remote.ts";
 import { printLock } from "./lock.ts";
 
-/** What to do about the errors that a user of the command line can meet. */
+/** The advice that the command line prints for an error of the staking contract, by the name of the error. */
 const REMEDIES: Readonly<Record<string, string>> = {
   NotApproved: "the owner of the contract must approve the account first",
-  NotCandidate: "the account is no active candidate; see quorate stake list",
+  NotCandidate: "the account is not an active candidate; see quorate stake list",
   AlreadyCandidate: "the account has a candidate; use quorate stake replace for a new replica",
   StakeTooLow: "bond more; the amount is in wei",
   NameTaken: "choose another name; a candidate that returns keeps its name",
@@ -52,7 +52,7 @@ export class Validators {
     return decodeAbi<Value>(returns, fromHex(output));
   }
 
-  /** `candidate` is a name or an account. Default: the own account. */
+  /** Returns the account of a candidate, which is given as a name or as an account. The default is the signer's own account. */
   async accountOf(candidate: string | undefined): Promise<Address> {
     if (candidate === undefined) return this.signer.address;
     if (/^0x[\da-f]{40}$/i.test(candidate)) return candidate.toLowerCase() as Address;
@@ -62,13 +62,16 @@ export class Validators {
     return account;
   }
 
-  /** Returns the hash of the transaction. One that the contract would refuse is not sent. */
+  /**
+   * Calls the function with this Solidity `signature` of the validators contract in a transaction, and returns the transaction's
+   * hash. If a trial run shows that the contract would refuse the call, the method throws without sending the transaction.
+   */
   async send(signature: string, values: readonly AbiValue[], value = 0n): Promise<Hex> {
     const [{ signer }, { chainId }, data] = [this, await this.report(), encodeCall(signature, values)];
     const call = { from: signer.address, to: VALIDATORS, data: toHex(data), value: `0x${value.toString(16)}` };
     const number = async (method: string, ...parameters: unknown[]) =>
       BigInt(await this.#rpc<Hex>(method, ...parameters));
-    // A selection or a later second can make the same call write more.
+    // Add a reserve of gas, because after a selection or in a later second, the same call can write more.
     const gas = Math.min(2 ** 24, Number(await number("eth_estimateGas", call)) + 200_000);
     const [nonce, price] = [
       await number("eth_getTransactionCount", signer.address, "pending"),

@@ -1,7 +1,7 @@
-// Gives the servers their certificates again when the files change.
+// Reloads the certificates of the servers when their files change.
 //
-// It compares contents, because events of the file system miss exchanged symbolic links, as Kubernetes makes them. A change
-// applies when two checks in a row have read the same. If the files are invalid, the server keeps its certificate.
+// It compares contents, because file system events miss swapped symbolic links, which Kubernetes uses. A change applies when two
+// checks in a row have read the same content. If the files are invalid, the server keeps its certificate.
 import { readFile } from "node:fs/promises";
 import { type Logger, type ServerTls, validUntil } from "@quorate/server";
 import type { ReplicaConfig, TlsFiles } from "../../config/replica-config.ts";
@@ -12,14 +12,14 @@ const WARNING_DAYS = 30;
 
 export interface CertificateWatchOptions {
   readonly servers: ReplicaConfig["servers"];
-  /** What the servers use now, by their names. */
+  /** The certificates that the servers use now, by server name. */
   readonly certificates: ReadonlyMap<string, ServerTls>;
-  /** Throws if the certificate is invalid. */
+  /** Gives a server a new certificate. Throws if the certificate is invalid. */
   renew(server: string, tls: ServerTls): void;
   readonly logger: Logger;
 }
 
-/** Returns a function that ends the watch. */
+/** Watches the certificate files of all servers, and reloads them when they change. Returns a function that stops watching. */
 export function watchCertificates(options: CertificateWatchOptions): () => void {
   const ends = [...options.certificates].map(([server, tls]) => watchServer(server, tls, options));
   return () => {
@@ -34,7 +34,7 @@ function watchServer(
 ): () => void {
   const files = servers.get(server)!.tls!;
   let until = validUntil(first);
-  /** The content that was last applied or refused. */
+  /** The content of the certificate files that was last loaded into the server, or refused as invalid. */
   let handled = contentOf(first);
   let previous = handled;
   let warnAt = 0;

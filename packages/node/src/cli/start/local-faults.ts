@@ -7,36 +7,42 @@ import type { FaultControls } from "@quorate/http";
 import { BreakableTransport, type LinkFaults, NO_LINK_FAULTS, type Transport } from "@quorate/replica";
 import type { Host } from "../base/io.ts";
 
-/** Sent by the supervisor to each replica, and again after each change. */
+/**
+ * The message with the conditions of all replicas of a local cluster. The parent process of the replicas sends it to each of
+ * them, and again after each change.
+ */
 export interface ClusterMessage {
   readonly kind: "local-cluster";
   readonly members: readonly MemberCondition[];
   readonly freePlace: number;
-  /** Faults of the receiver's links. */
+  /** The faults to inject into the links of the replica that receives this message. */
   readonly links: LinkFaults;
 }
 
-/** Sent by a replica to the supervisor. */
+/** The message with which a replica of a local cluster asks its parent process to inject a fault into a member. */
 export interface FaultMessage {
   readonly kind: "fault";
   readonly member: string;
   readonly fault: Fault;
 }
 
-/** Sent by a replica to the supervisor, which then runs `quorate join`. */
+/** The message with which a replica of a local cluster asks its parent process to start a new replica with `quorate join`. */
 export interface JoinMessage {
   readonly kind: "join";
   readonly member: string;
   readonly token: string;
 }
 
-/** Sent by a replica to the supervisor, which then ends the learner. */
+/** The message with which a replica of a local cluster asks its parent process to stop a learner whose joining was cancelled. */
 export interface CancelMessage {
   readonly kind: "cancel";
   readonly member: string;
 }
 
-/** The part of one replica. */
+/**
+ * The fault controls of one replica in a local cluster. They forward the requests of the web console to the parent process, which
+ * runs all replicas, and apply the link faults that the parent process sends.
+ */
 export class LocalFaults implements FaultControls {
   readonly #host: Host;
   conditions: readonly MemberCondition[] | undefined;

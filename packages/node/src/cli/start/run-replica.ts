@@ -32,19 +32,25 @@ export interface RunOptions extends ReplicaOptions {
   readonly onOpen?: (replica: RunningReplica) => void;
 }
 
-/** Sent to the parent process. */
+/** A message with which a replica reports its progress to the parent process. */
 export type ReplicaMessage =
   | { readonly kind: "open" | "ready" | "retired" }
-  /** Precedes `ready` if the members have changed since the genesis. */
+  /**
+   * The message that reports the current fault bounds, f and c. If the members have changed since the genesis, the replica sends
+   * it before the `ready` message.
+   */
   | { readonly kind: "epoch"; readonly fault: FaultBounds };
 
 const READY_POLL_MS = 25;
 const PROGRESS_MS = 5_000;
-/** Time for the process to print a failure and to end by itself. */
+/** The time that a failed replica's process gets to print the failure and exit by itself, before it is killed. */
 const EXIT_MS = 2_000;
 const INTERRUPTED = 130;
 
-/** Resolves when a signal has stopped the replica, or it has retired; rejects if the replica stopped for another reason. */
+/**
+ * Runs a replica. Resolves when a signal has stopped the replica, or when it has been removed from the cluster. Rejects if it
+ * stopped for another reason.
+ */
 export async function runReplica({ onOpen, reload, ...options }: RunOptions, io: Io): Promise<void> {
   const { config, files } = options;
   const logger = createLogger({ level: config.log.level, member: config.member, write: io.stderr });
@@ -137,7 +143,7 @@ export async function runReplica({ onOpen, reload, ...options }: RunOptions, io:
   }
 }
 
-/** Logs how far a learner has come, and its promotion. */
+/** Logs the progress of a learner at regular intervals, and logs when it becomes a member, a spare or an observer. */
 function logLearner(replica: RunningReplica, logger: Logger): void {
   if (replica.role !== "learner") return;
   const timer = setInterval(() => {
@@ -211,14 +217,17 @@ export function openReplica({
 
 interface ReloadOptions extends Pick<RunOptions, "reload"> {
   readonly replica: DeployedReplica;
-  /** The files that the replica was started with. */
+  /** The genesis, the keys and the TLS certificates that were read from files when the replica started. */
   readonly files: ReplicaFiles;
   readonly logger: RootLogger;
-  /** Watches the files of this configuration from now on. */
+  /** Starts to watch the certificate files that `config` names, instead of those that were watched so far. */
   watch(replica: DeployedReplica, config: ReplicaConfig, certificates: ReplicaFiles["tls"]): void;
 }
 
-/** Applies log.level, the encryption keys and the servers' certificates. If anything in the new configuration is invalid, nothing changes. */
+/**
+ * Reads the configuration again, and applies its `log.level`, encryption keys and server certificates to the running replica. If
+ * anything in the new configuration is invalid, nothing changes.
+ */
 async function applyReload({ reload, replica, files: initial, logger, watch }: ReloadOptions): Promise<void> {
   try {
     const { config, files } = await reload();

@@ -27,7 +27,7 @@ const CODES: Readonly<Record<string, RemoteError["code"]>> = {
   LOADING: "unavailable",
 };
 
-export const TRUST_HELP = "believe the one replica of --url; a password user of a guarded cluster needs this";
+export const TRUST_HELP = "trust the single replica of --url; in signed-command mode, a password user needs this";
 
 interface ClientOptions extends RemoteOptions {
   readonly trustReplica?: boolean | undefined;
@@ -61,11 +61,12 @@ export async function withClient<T>(
         "the replicas now refuse this client, so the ballot has probably changed the users; check with quorate vote show, as one of the new users",
         error,
       );
-    // The client names its own option, and advises to send the password to further members.
+    // Replace the client's message, because it names the client's own option, and advises to send the password to further
+    // members.
     const needed = /at least 2f \+ 1 = (\d+) replicas/.exec(error.message)?.[1];
     if (needed !== undefined)
       throw new UsageError(
-        `this cluster is in Byzantine mode; give --url at least ${needed} replicas, with commas. With a password or token in a guarded cluster, name only your own member, and add --trust-replica`,
+        `this cluster is in Byzantine mode; give --url at least ${needed} replicas, with commas. With a password or token in signed-command mode, name only your own member, and add --trust-replica`,
       );
     const code = error instanceof IndeterminateError ? "indeterminate" : (CODES[error.code] ?? "failed");
     throw new RemoteError(code, withSignInAdvice(error.code, error.message), error);

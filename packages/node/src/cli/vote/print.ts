@@ -1,4 +1,4 @@
-// Votes as text. A voter decides by this text, so every control character of an opener is escaped.
+// Formats votes as text. A voter decides by this text, so every control character that a vote's opener has supplied is escaped.
 import type { Ballot, Vote, VoteSummary } from "@quorate/client/votes";
 import { byteString, quote } from "@quorate/machine";
 import { columns, printTime } from "../base/text.ts";
@@ -54,7 +54,7 @@ export function printBallots(ballots: readonly Ballot[]): string {
   return columns([["voter", "weight", "ballot"], ...rows]).join("\n");
 }
 
-/** Bytes that are not UTF-8 have the form of the HTTP API. */
+/** Serializes a value as JSON. Bytes that are not UTF-8 become `{ base64 }`, as in the HTTP API. */
 export const toJson = (value: unknown): string =>
   JSON.stringify(value, (_, each: unknown) =>
     each instanceof Uint8Array ? { base64: Buffer.from(each).toString("base64") } : each,

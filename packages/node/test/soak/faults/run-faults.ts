@@ -11,7 +11,10 @@ import { wipe } from "./wipe.ts";
 
 const CALM_MS_MAX = 8000;
 
-/** `recovery` resolves when all clients get answers again. */
+/**
+ * Injects one fault after another into the soak's cluster for this many minutes. Between faults it awaits `recovery`, which
+ * resolves when all clients get answers again.
+ */
 export async function runFaults(soak: Soak, minutes: number, recovery: () => Promise<void>): Promise<void> {
   const { journal, replicas, rng } = soak;
   const faults = [kill, freeze, partition, wipe, replace, ...(replicas.mode === "byzantine" ? [equivocate] : [])];

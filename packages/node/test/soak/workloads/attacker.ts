@@ -11,7 +11,10 @@ export interface AttackOutcome {
 const [seed, port, token = ""] = process.argv.slice(2);
 const inputs = worstInputs(Number(seed));
 
-/** Any reply is right. The server disconnects a client whose command is too large. */
+/**
+ * Sends the next worst-case commands as the hostile tenant, and returns the outcome. Any reply counts as success, even an error.
+ * The server is also allowed to close the connection if a command is too large.
+ */
 async function attack(): Promise<AttackOutcome> {
   const lines = inputs.next().value;
   let close = (): void => {};

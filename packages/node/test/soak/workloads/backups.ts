@@ -14,7 +14,7 @@ import { KEYS } from "../users.ts";
 const NAME = "backups";
 const PAUSE_SECONDS = 20;
 
-/** Returns the path of the file, which replaces the last one. */
+/** Runs `quorate backup` against a replica, and returns the path of the file, which replaces the previous backup. */
 export async function takeBackup({ cluster, encryptionFile, entry }: Replicas, index: number): Promise<string> {
   const [file, key] = [join(dirname(encryptionFile), "last.backup"), join(dirname(encryptionFile), "admin.key")];
   rmSync(file, { force: true });

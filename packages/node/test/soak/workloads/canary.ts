@@ -10,7 +10,11 @@ const DROPPED = 5;
 
 export function canary(soak: Soak): Workload {
   let appends = 0;
-  /** The proxy takes one connection. Its client sends one small command at a time, so a chunk is a command. */
+  /**
+   * Starts a proxy to a Redis port, and returns the proxy's port. The proxy accepts one connection. It loses one `RPUSH` on
+   * purpose, by acknowledging the command without passing it on. It does not parse the protocol: it treats each chunk of bytes
+   * that it receives as one command, because its client sends one small command at a time.
+   */
   async function startProxy(port: number): Promise<number> {
     const proxy = createServer((client) => {
       proxy.close();

@@ -29,7 +29,10 @@ export async function documents({ journal, replicas, rng }: Soak): Promise<Workl
   await waitUntil(async () => (await info()).state === "following", "the start of the feed", PATIENCE_MS);
   let { position } = await info();
   const model = new Map<string, { readonly color: string; readonly version: number }>();
-  /** The transactions after `position`. */
+  /**
+   * The acknowledged transactions that the workload has not yet read back from the feed. The feed must contain them after
+   * `position`, the point up to which the workload has already checked the feed.
+   */
   let unread: string[][] = [];
   let versions = 0;
 
@@ -49,7 +52,10 @@ export async function documents({ journal, replicas, rng }: Soak): Promise<Workl
     unread.push(changes.map((words) => words.join(" ")));
   }
 
-  /** Returns the end of the feed. */
+  /**
+   * Reads the keys, the search index and the feed through this client, and checks that they match the changes that were
+   * acknowledged to the workload. Returns the position of the end of the feed.
+   */
   async function compare(client: Client, place: string): Promise<string> {
     const expected = [...model].map(([key, { color, version }]) => `${key} ${color} ${version}`).sort();
     const keys = (await commit(cmd.command("EVAL_RO", READ_ALL, 0), client)) as string[];

@@ -8,7 +8,7 @@ import { type Interface, readAll, useKeys } from "./shared-keys.ts";
 
 const UNAVAILABLE = 14;
 const REVISIONS = "1000";
-/** The errors that stand for a command that was not applied. */
+/** The etcd error messages which mean that a command was not applied, each with its Quorate error code. */
 const REFUSALS: readonly (readonly [RegExp, string])[] = [
   [/no leader/, "NOQUORUM"],
   [/too many requests/, "OVERLOADED"],

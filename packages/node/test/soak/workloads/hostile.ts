@@ -35,7 +35,11 @@ export async function hostile({ journal, replicas, rng }: Soak): Promise<Workloa
     if (failure !== undefined) throw new Failure(failure.type, failure.code, failure.message);
   }
 
-  /** Writes until the large blocks have left the heap: after `gcDepth` rounds, or in the next epoch, whose rounds begin anew. */
+  /**
+   * Makes small writes until the replica has dropped the large blocks of the hostile tenant from its heap, so that they do not
+   * look like a leak. That happens after `gcDepth` further rounds, or when a new epoch begins, which shows as a restart of the
+   * round numbers.
+   */
   async function displaceBlocks(): Promise<void> {
     let first: number | undefined;
     while (!journal.isOver) {

@@ -25,11 +25,15 @@ type Viem = ReturnType<typeof plainViem>;
 interface ViemError extends Error {
   readonly code?: unknown;
   readonly status?: number;
-  /** Returns the first cause that passes the test. */
+  /** Returns the first error in the chain of causes for which `test` returns true, or null. */
   walk(test: (cause: ViemError) => boolean): ViemError | null;
 }
 
-/** An error of HTTP without a status is one of the connection. A frozen replica can answer 408 when it continues. */
+/**
+ * Whether an injected fault can explain this error of the Ethereum client viem. That holds for internal errors, timeouts, HTTP
+ * status 503, and failed connections, which viem reports as HTTP errors without a status. It also holds for status 408, which a
+ * replica that was frozen can answer when it resumes.
+ */
 const isOfFault = ({ code, name, status = 503 }: ViemError): boolean =>
   code === INTERNAL_ERROR || name === "TimeoutError" || (name === "HttpRequestError" && [408, 503].includes(status));
 
@@ -38,7 +42,7 @@ export function ledger({ journal, replicas, rng }: Soak): Workload {
   const balances = new Map([...wallets.map(({ address }) => [address, FUNDS] as const), [FEES, 0n]]);
   const add = (address: Wallet["address"], wei: number) => balances.set(address, balances.get(address)! + BigInt(wei));
 
-  /** Without a URL, each attempt goes to a random member. */
+  /** Sends a request with viem, and repeats it until it has a result. Without a URL, each attempt goes to a random member. */
   const request = <T>(send: (viem: Viem) => Promise<T>, url?: string): Promise<T> =>
     journal.repeat(NAME, () => {
       const chosen = url ?? rng.pick(replicas.urls);

@@ -5,7 +5,7 @@ import type { Soak, Workload } from "../soak.ts";
 import { PROGRAMS } from "../users.ts";
 import { asCommands, type Interface, readAll, useKeys } from "./shared-keys.ts";
 
-/** The errors after which docs/redis.md promises that the command was not applied. */
+/** Matches the error codes for which docs/redis.md promises that the command was not applied. */
 const REFUSAL = /^(NOQUORUM|OVERLOADED|REJECTED|LOADING|NOAUTH|NOPERM|WRONGPASS)$/;
 
 function translate({ message, name }: Error): never {

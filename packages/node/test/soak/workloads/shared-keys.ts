@@ -8,18 +8,24 @@ import type { Soak, Workload } from "../soak.ts";
 export interface Interface {
   readonly name: string;
   readonly kinds: readonly KeyKind[];
-  /** Signs in. Throws a `Failure`. */
+  /**
+   * Connects a client of this protocol, such as Redis or etcd, to a replica, and signs in. Rejects with a `Failure` if that
+   * fails.
+   */
   open(endpoint: Endpoint): Promise<KeyClient>;
 }
 
 const CLIENTS = 2;
 const MEAN_PAUSE_MS = 150;
 const RETRY_MS = 300;
-/** A client then moves to another replica, so that new members get clients. */
+/** The number of requests after which a client moves to another replica, so that new members get clients too. */
 const REQUESTS_PER_CONNECTION = 50;
 const SWAP = "if redis.call('get', KEYS[1]) ~= ARGV[1] then return 0 end redis.call('set', KEYS[1], ARGV[2]) return 1";
 
-/** For the interfaces that take commands. */
+/**
+ * Takes a function that runs a Redis command, and returns a function that performs the soak's requests with it: read, write,
+ * append and compare-and-set. It serves all client protocols that can carry Redis commands.
+ */
 export const asCommands =
   (run: (words: readonly [string, ...string[]]) => Promise<unknown>) =>
   async ({ f, key, value }: Request): Promise<Value> => {
@@ -52,7 +58,10 @@ export function useKeys({ history, journal, replicas, rng }: Soak, { kinds, name
   return { name, run: async () => void (await Promise.all(Array.from({ length: CLIENTS }, runClient))) };
 }
 
-/** Adds a read of each key to the history. */
+/**
+ * Reads every shared key of this client protocol from one replica, and records these reads in the history for the linearizability
+ * checker.
+ */
 export async function readAll(
   { history, journal }: Soak,
   { kinds, open }: Interface,

@@ -11,7 +11,7 @@ export interface S3Credentials {
 export async function readS3Credentials({ credentials: path, env }: S3Options): Promise<S3Credentials> {
   const profile = env["AWS_PROFILE"] || "default";
   const values = path === undefined ? env : valuesOf(await readText(path), profile);
-  // A Secret often ends with a line break.
+  // A value from a Kubernetes Secret often ends with a line break.
   const [accessKeyId, secretAccessKey, sessionToken] = ["ACCESS_KEY_ID", "SECRET_ACCESS_KEY", "SESSION_TOKEN"].map(
     (name) => values[`AWS_${name}`]?.trim(),
   );
@@ -31,7 +31,7 @@ function readText(path: string): Promise<string> {
   });
 }
 
-/** The values of one section, by their names in upper case. */
+/** Parses one profile of an AWS credentials file. Returns its values by their names in upper case. */
 function valuesOf(text: string, profile: string): Readonly<Record<string, string>> {
   const values: Record<string, string> = {};
   let section = "default";

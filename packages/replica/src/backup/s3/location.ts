@@ -2,20 +2,23 @@
 
 export interface S3Location {
   readonly bucket: string;
-  /** An object, or a folder: empty, or with a slash at its end. */
+  /** The key of an object or of a folder. A folder's key is empty, or ends with a slash. */
   readonly key: string;
 }
 
 export interface S3Options {
-  /** Default: that of AWS for the region. */
+  /** The URL of the S3 service. Default: the AWS endpoint for the region. */
   readonly endpoint?: string | undefined;
   readonly region?: string | undefined;
-  /** A file in the format of `~/.aws/credentials`. Default: the variables AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. */
+  /**
+   * The path of a credentials file in the format of `~/.aws/credentials`. By default, the variables AWS_ACCESS_KEY_ID and
+   * AWS_SECRET_ACCESS_KEY are used.
+   */
   readonly credentials?: string | undefined;
   readonly env: Readonly<Record<string, string | undefined>>;
 }
 
-/** Keys have only characters that need no escape in a URL or in XML. */
+/** The pattern of an `s3://bucket/key` URL. Keys may have only characters that need no escaping in a URL or in XML. */
 const URL_FORM = /^s3:\/\/([a-z0-9][a-z0-9._-]{1,62})(?:\/((?:[\w.=@-]+\/)*[\w.=@-]*))?$/;
 const KEY_CHARACTERS_MAX = 800;
 
@@ -33,7 +36,7 @@ export function isS3Endpoint(text: string): boolean {
 
 export const isS3Region = (text: string): boolean => /^[\w-]{1,64}$/.test(text);
 
-/** `unavailable` may pass by itself. */
+/** The error of an S3 operation. The code `unavailable` marks a transient failure, which a retry may fix. */
 export class S3Error extends Error {
   override readonly name: string = "S3Error";
   readonly code: "configuration" | "not-allowed" | "not-found" | "unavailable" | "failed";

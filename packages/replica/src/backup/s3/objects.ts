@@ -7,9 +7,12 @@ export interface S3Object extends S3Location {
   readonly bytes: number;
 }
 
-/** Some services need parts of equal size. */
+/**
+ * The size of each part of a multipart upload, and of each range of a download. It is fixed, because some services need parts of
+ * equal size.
+ */
 const PART_BYTES = 16 * 1024 * 1024;
-/** The limit of S3. */
+/** The maximum number of parts in one upload, which S3 imposes. */
 const PARTS_MAX = 10_000;
 const PAGES_MAX = 100;
 const ABORT_MS = 3000;
@@ -18,13 +21,13 @@ export class S3Objects {
   readonly #options: S3Options;
   readonly #signal: AbortSignal | undefined;
 
-  /** The signal ends all requests. */
+  /** Creates a client for S3 objects. Aborting `signal` cancels all its requests. */
   constructor(options: S3Options, signal?: AbortSignal) {
     this.#options = options;
     this.#signal = signal;
   }
 
-  /** The objects whose keys begin with that of `prefix`. */
+  /** Lists the objects whose keys begin with the key of `prefix`. */
   async list(prefix: S3Location): Promise<readonly S3Object[]> {
     const { bucket } = prefix;
     const objects: S3Object[] = [];
@@ -69,7 +72,7 @@ export class S3Objects {
     }
   }
 
-  /** Reads in ranges, so that a broken connection repeats only one of them. */
+  /** Downloads an object in ranges, so that after a broken connection only one range is repeated. */
   async *read(object: S3Object): AsyncGenerator<Uint8Array> {
     for (let at = 0; at < object.bytes; at += PART_BYTES) {
       const end = Math.min(at + PART_BYTES, object.bytes);
@@ -104,7 +107,10 @@ export class S3Objects {
   }
 }
 
-/** Only the last part is shorter than `PART_BYTES`; it may be empty. A part is valid until the next one is requested. */
+/**
+ * Regroups chunks into parts of `PART_BYTES`. Only the last part is shorter, and it may be empty. A part is valid only until the
+ * next one is requested.
+ */
 async function* partsOf(chunks: Iterable<Uint8Array> | AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
   const part = Buffer.allocUnsafe(PART_BYTES);
   let length = 0;
@@ -123,5 +129,5 @@ async function* partsOf(chunks: Iterable<Uint8Array> | AsyncIterable<Uint8Array>
 }
 
 function notS3(location: S3Location): S3Error {
-  return new S3Error("failed", `the answer for ${printS3Url(location)} is not one of S3; check the endpoint`);
+  return new S3Error("failed", `the answer for ${printS3Url(location)} is not an S3 response; check the endpoint`);
 }

@@ -1,4 +1,4 @@
-// Sends one signed request to S3, and repeats it after a failure that may pass.
+// Sends one signed request to S3, and retries it after a transient failure.
 import { createHash } from "node:crypto";
 import { setTimeout } from "node:timers/promises";
 import { AwsV4Signer } from "aws4fetch";
@@ -20,7 +20,7 @@ export interface S3Response {
 
 const DEFAULT_REGION = "us-east-1";
 const PAUSES_MS = [250, 1000, 4000];
-/** Enough for a part of 8 MiB at 30 kB/s. */
+/** The timeout for one attempt of a request. It is enough for a part of 16 MiB at 60 kB/s. */
 const TIMEOUT_MS = 300_000;
 const RESPONSE_BYTES_MAX = 32 * 1024 * 1024;
 const PASSING = ["RequestTimeout", "BadDigest", "InternalError", "SlowDown"];
@@ -35,7 +35,10 @@ const REMEDIES: readonly (readonly [codes: RegExp, code: S3Error["code"], todo: 
   [/^AccessDenied$/, "not-allowed", "check the access key, and that it may list, read, write and delete there"],
 ];
 
-/** Rejects with an `S3Error`, or with the reason of the signal. */
+/**
+ * Sends a request to S3, with retries after transient failures. Rejects with an `S3Error`, or with the abort reason of the
+ * request's signal.
+ */
 export async function send(request: S3Request, options: S3Options): Promise<S3Response> {
   for (const pauseMs of PAUSES_MS) {
     try {
@@ -60,7 +63,7 @@ async function sendOnce(request: S3Request, options: S3Options): Promise<S3Respo
     headers: {
       ...request.headers,
       "x-amz-content-sha256": digest("sha256").digest("hex"),
-      // Buckets with an object lock require it.
+      // Buckets with an object lock require this header.
       ...(method === "PUT" ? { "content-md5": digest("md5").digest("base64") } : {}),
     },
   }).sign();
@@ -74,7 +77,7 @@ async function sendOnce(request: S3Request, options: S3Options): Promise<S3Respo
     const init = { method, headers, body: body ?? null, redirect: "manual", signal: attempt.signal } as const;
     const response = await fetch(url, init);
     const content = await readBody(response);
-    // The end of an upload can report an error with the status 200.
+    // The request that completes an upload can report an error with the status 200.
     const hasFailed = !response.ok || (method === "POST" && content.includes("<Error>"));
     if (hasFailed) throw refusalOf(request, response.status, content.toString());
     return { headers: response.headers, body: content };
@@ -90,7 +93,10 @@ async function sendOnce(request: S3Request, options: S3Options): Promise<S3Respo
   }
 }
 
-/** AWS prefers the bucket in the host name, but its certificate covers no name with a dot. */
+/**
+ * Builds the URL of a request. AWS prefers the bucket in the host name, but its TLS certificate covers no bucket name with a dot,
+ * so such a bucket goes into the path.
+ */
 function urlOf({ bucket, key, query }: S3Request, { endpoint, region = DEFAULT_REGION }: S3Options): string {
   const aws = `s3.${region}.amazonaws.com`;
   const isInHost = endpoint === undefined && /^[a-z0-9-]+$/.test(bucket);
@@ -116,7 +122,9 @@ function refusalOf(request: S3Request, status: number, xml: string): S3Error {
   const [, code, todo] = REMEDIES.find(([codes]) => codes.test(name)) ?? [
     undefined,
     mayPass ? "unavailable" : "failed",
-    mayPass ? "try again later" : (textsOf(xml, "Message")[0]?.slice(0, 200) ?? "check that the endpoint is one of S3"),
+    mayPass
+      ? "try again later"
+      : (textsOf(xml, "Message")[0]?.slice(0, 200) ?? "check that the endpoint is an S3 service"),
   ];
   const why = `${status} ${name.slice(0, 64)}`.trim();
   return new S3Error(code, `${request.method} ${printS3Url(request)} failed (${why}); ${todo}`);
@@ -124,7 +132,10 @@ function refusalOf(request: S3Request, status: number, xml: string): S3Error {
 
 const ENTITIES: Readonly<Record<string, string>> = { amp: "&", lt: "<", gt: ">", quot: '"', apos: "'" };
 
-/** The contents of all elements with this name. The answers of S3 never nest an element in one of the same name. */
+/**
+ * Returns the contents of all XML elements with this name. This simple search suffices, because the responses of S3 never nest
+ * elements of the same name.
+ */
 export function elementsOf(xml: string, name: string): readonly string[] {
   return xml
     .split(`<${name}>`)

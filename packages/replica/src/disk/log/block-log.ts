@@ -20,11 +20,17 @@ import { CLOSING_BYTES, SEGMENT_HEADER_BYTES, type Segment } from "./segment.ts"
 import { type SpareOptions, Spares } from "./spares.ts";
 
 export interface SegmentLogOptions extends SpareOptions {
-  /** With `os`, only an orderly close waits for the device. */
+  /**
+   * What a sync of the log does. With `fsync`, each sync waits until the device has stored the data. With `os`, a sync only hands
+   * the data to the operating system, and the log waits for the device only when it is closed cleanly.
+   */
   readonly durability: "fsync" | "os";
-  /** Below this much free space, servers refuse commands that grow the state. */
+  /** The free disk space below which servers refuse commands that grow the state. */
   readonly softFreeBytes: number;
-  /** Written at the start of every segment and at every opening. The next opening reads it back. */
+  /**
+   * Data that describe this run of the replica, such as its durability setting. The log writes them in an `instance` entry at the
+   * start of every segment and each time it is opened. The next opening reads them back.
+   */
   readonly instance: Uint8Array;
   readonly onPressure?: ((pressure: SpacePressure) => void) | undefined;
 }
@@ -32,7 +38,10 @@ export interface SegmentLogOptions extends SpareOptions {
 export interface ScrubReport {
   readonly records: number;
   readonly bytes: number;
-  /** Whether the newest durable record was reached. The next call starts at the oldest record. */
+  /**
+   * Whether this call of `scrub`, which checks a part of the block log for corruption, has reached the newest durable record. If
+   * so, the next call starts again at the oldest record.
+   */
   readonly lap: boolean;
 }
 
@@ -45,48 +54,64 @@ interface Batch {
 
 const NOTHING = new Uint8Array(0);
 const STAGING_BYTES = 1024 * 1024;
-/** A sync that takes longer does not run in this thread. To start another thread can take half a millisecond itself. */
+/**
+ * The longest sync that may run synchronously in this thread. On a slower device, syncs run in another thread. Handing a sync to
+ * another thread can itself take half a millisecond.
+ */
 const SYNC_NOW_MS_MAX = 1;
-/** During the sync of more bytes, this thread has other work: many commands arrive. */
+/**
+ * The largest write that may be synced synchronously, blocking this thread. A larger write means that many commands are arriving,
+ * so the sync runs in another thread and this one can keep working.
+ */
 const SYNC_NOW_BYTES_MAX = 16 * 1024;
-/** The shortest of so many syncs counts: the others may have waited for the CPU. */
+/** The number of syncs that measure the device's speed. The shortest one counts, because the others may have waited for the CPU. */
 const SYNCS_MEASURED = 32;
-/** How long syncs run in another thread, until the device is measured again. */
+/** How long syncs run in another thread after the device was found to be slow. Then the device is measured again. */
 const SLOW_DEVICE_MS = 10_000;
 
 export class SegmentLog {
   readonly #options: SegmentLogOptions;
-  /** What a record needs in a segment besides its bytes. */
+  /** The number of bytes that a record needs in a segment in addition to its own bytes. */
   readonly #overhead: number;
   readonly #spares: Spares;
   readonly #segments: Segment[];
   #staging: Buffer = Buffer.allocUnsafeSlow(STAGING_BYTES);
   #pending: LogRecord[] = [];
-  /** Taken from `#pending`, but not in a segment yet. */
+  /** The records that were taken from `#pending` for the current write, but are not in a segment yet. */
   #writing: readonly LogRecord[] = [];
   #appended: number;
   #durable: number;
-  /** The records that are being written, and those that are written next. */
+  /** The batch of records that is being written. `#next` is the batch that is written after it. */
   #current: Batch | undefined;
   #next: Batch | undefined;
   /** Segments with unsynced writes, oldest first. */
   readonly #dirty = new Set<Segment>();
-  /** Whether the last entry is a record. No later entry confirms that it is durable. */
+  /**
+   * Whether the log ends with a record of the engine, and not with one of the log's own bookkeeping entries. Each entry states
+   * which earlier records were durable when it was written. No entry follows the last record, so the log does not yet state that
+   * this record is durable. `#confirm` appends an entry for that purpose.
+   */
   #isUnconfirmed = false;
-  /** Durations of syncs in this thread since the last decision: their number, and the shortest. */
+  /**
+   * The number of syncs on this thread that have been timed so far, to find out whether the disk is so slow that syncs should run
+   * in another thread. `#syncMs` is the duration of the shortest one. Both are reset after `SYNCS_MEASURED` syncs.
+   */
   #syncs = 0;
   #syncMs = Number.POSITIVE_INFINITY;
   #slowUntil = 0;
   /** Highest round of the records that were removed. */
   #removedRound: Round = 0;
-  /** Records of this round and below are not needed. */
+  /** The highest round that was passed to `forget`. Records of this round and below are no longer needed. */
   #forgottenRound: Round = 0;
   #scrubbed = 0;
   #pressure: SpacePressure = "none";
   #failure: unknown;
   #closing: Promise<void> | undefined;
 
-  /** Continues a scanned log: erases torn writes, makes the rest durable, and writes an `instance` entry. */
+  /**
+   * Opens a log for appending after it was scanned at startup. Erases torn writes, makes the remaining entries durable, and
+   * writes an `instance` entry, which marks the start of this run.
+   */
   static async begin(scan: LogScan, options: SegmentLogOptions): Promise<SegmentLog> {
     if (scan.damage !== undefined) throw scan.damage;
     for (const { segment, from, to } of scan.torn) await segment.file.writeLater(Buffer.alloc(to - from), from);
@@ -96,7 +121,7 @@ export class SegmentLog {
       await segment.file.sync();
     }
     for (const path of scan.discarded) await options.files.remove(path);
-    // The same holds for the name of the newest spare segment.
+    // The name of the newest spare segment may not be durable either.
     await options.files.syncDirectory(options.directory);
     const isUniform = [...scan.segments, ...scan.spares].every(({ cipher }) => cipher === options.identity.cipher);
     invariant(isUniform, "only a part of the log is encrypted");
@@ -117,10 +142,13 @@ export class SegmentLog {
     this.#spares = new Spares(options, scan.spares, (newest?.number ?? 0) + 1, () => this.#updatePressure());
   }
 
-  /** Space that the state can use without growing its file. Deleted data free it, not the file system. */
+  /**
+   * Returns the number of bytes that the store of the state can use without growing its file. Deleting data frees such space
+   * inside the file, but not in the file system.
+   */
   reusableBytes: () => number = () => 0;
 
-  /** Sequence of the newest appended record; 0 if there is none. */
+  /** The sequence number of the newest appended record; 0 if there is none. */
   get appended(): number {
     return this.#appended;
   }
@@ -133,7 +161,7 @@ export class SegmentLog {
     return this.#pressure;
   }
 
-  /** Bytes on disk, including spare segments. */
+  /** The total size of the log on the disk, including the preallocated segments that are not in use yet. */
   get bytes(): number {
     const used = this.#segments.reduce((sum, segment) => sum + segment.bytes, 0);
     return used + this.#spares.ready * this.#options.segmentBytes;
@@ -169,8 +197,8 @@ export class SegmentLog {
   }
 
   /**
-   * Makes everything appended so far durable before it returns, if that is little and the device fast. Otherwise returns false,
-   * and `sync` is needed.
+   * Makes everything appended so far durable before it returns, if the amount is small and the device is fast. Otherwise returns
+   * false, and the caller must use `sync`.
    */
   syncNow(): boolean {
     if (this.#failure !== undefined) throw this.#failure;
@@ -196,14 +224,17 @@ export class SegmentLog {
     }
   }
 
-  /** The first record from which all of higher rounds follow; undefined if some of them are removed. */
+  /**
+   * Returns the sequence number from which the log contains all records of rounds above `above`. Returns undefined if some of
+   * these records have been removed.
+   */
   find(above: Round): number | undefined {
     if (above < this.#removedRound) return undefined;
     const segment = this.#segments.find(({ highestRound }) => highestRound > above);
     return (segment?.base ?? this.#appended - this.#writing.length - this.#pending.length) + 1;
   }
 
-  /** Records in order from a sequence: at least one if there is one, then up to `bytesMax`. */
+  /** Reads records in order, starting at a sequence number: at least one record if there is one, and then up to `bytesMax`. */
   async readFrom(sequence: number, bytesMax: number): Promise<readonly LogRecord[]> {
     const segment = this.#segments.find((candidate) => candidate.last >= sequence);
     if (segment === undefined) return [...this.#writing, ...this.#pending].filter((one) => one.sequence >= sequence);
@@ -213,7 +244,7 @@ export class SegmentLog {
     return await segment.records(from, to);
   }
 
-  /** All records in order. */
+  /** Reads all records, in order. */
   async records(): Promise<LogRecord[]> {
     const all: LogRecord[] = [];
     for (;;) {
@@ -229,7 +260,10 @@ export class SegmentLog {
     this.#reclaim();
   }
 
-  /** Reads the next records from the disk and checks them. Throws a `StorageError` if one is corrupt. */
+  /**
+   * Checks the next part of the log for corruption, by reading its records from the disk. Each call continues where the previous
+   * one stopped. Throws a `StorageError` if a record is corrupt.
+   */
   async scrub(budgetBytes: number): Promise<ScrubReport> {
     if (this.#current === undefined && this.#failure === undefined && this.#closing === undefined) this.#confirm();
     const from = Math.max(this.#scrubbed + 1, (this.#segments[0]?.base ?? 0) + 1);
@@ -248,13 +282,16 @@ export class SegmentLog {
     return { records: to - from + 1, bytes, lap };
   }
 
-  /** Updates the pressure from the free space on the disk. Throws if a segment could not be prepared for another reason. */
+  /**
+   * Checks the free space on the disk, and returns how short of space the log is: `none`, `soft` or `hard`. Throws if a new
+   * segment could not be prepared for a reason other than a full disk.
+   */
   async checkSpace(): Promise<SpacePressure> {
     await this.#spares.check();
     return this.#pressure;
   }
 
-  /** Syncs everything, writes a `stop` entry and closes the files. May be called twice. */
+  /** Syncs everything, writes a `stop` entry to mark a clean shutdown, and closes the files. May be called twice. */
   close(): Promise<void> {
     this.#closing ??= this.#close();
     return this.#closing;
@@ -304,7 +341,10 @@ export class SegmentLog {
     for (this.#fill(); this.#writing.length > 0; this.#fill()) await this.#rotate();
   }
 
-  /** Writes records with one write, until the segment is full. */
+  /**
+   * Writes as many of the records in the queue `#writing` as fit into the current segment. It combines them into as few write
+   * calls as possible.
+   */
   #fill(): void {
     const segment = this.#active;
     let staged = 0;
@@ -332,7 +372,10 @@ export class SegmentLog {
     this.#writing = count === this.#writing.length ? [] : this.#writing.slice(count);
   }
 
-  /** Oldest first, because a record counts only if all before it are durable. */
+  /**
+   * Syncs the segments with unsynced writes. The oldest comes first, because a record counts only if all records before it are
+   * durable.
+   */
   async #syncDirty(): Promise<void> {
     for (const segment of this.#dirty) await segment.file.sync();
     this.#dirty.clear();
@@ -366,7 +409,11 @@ export class SegmentLog {
     this.#reclaim();
   }
 
-  /** Confirms that the last record is durable, if no later entry does. */
+  /**
+   * If the log ends with a record of the engine, appends a `mark` entry, which states up to which record the log is durable.
+   * After a crash, the replica uses the mark to interpret a damaged record. If the mark says that the record was durable, the
+   * record is corrupt. Otherwise the crash may only have interrupted its write.
+   */
   #confirm(): void {
     if (this.#isUnconfirmed && this.#active.end + ENTRY_HEADER_BYTES * 2 <= this.#active.bytes)
       this.#writeOwn("mark", NOTHING);
@@ -382,7 +429,7 @@ export class SegmentLog {
     return this.#active.end + bytes <= this.#active.bytes - CLOSING_BYTES;
   }
 
-  /** Writes an entry that is not a record. */
+  /** Writes one of the log's own bookkeeping entries (`instance`, `mark` or `stop`), as opposed to a record of the engine. */
   #writeOwn(kind: EntryKind, bytes: Uint8Array): void {
     const segment = this.#active;
     const entry: Entry = {
@@ -405,7 +452,7 @@ export class SegmentLog {
     this.#dirty.add(segment);
   }
 
-  /** Gives up the oldest segments while they hold nothing that is needed. The active segment stays. */
+  /** Releases the oldest segments for reuse or removal, as long as they hold no needed record. The active segment stays. */
   #reclaim(): void {
     let obsolete = 0;
     while (obsolete < this.#segments.length - 1 && this.#segments[obsolete]!.highestRound <= this.#forgottenRound)

@@ -1,4 +1,4 @@
-// The file `ends`: the certificates that end the epochs, in order. It outlives the incarnations of the data directory.
+// The file `epochs`: the certificates that end the epochs, in order. It outlives the incarnations of the data directory.
 //
 // Each record is a checksum, a length and a certificate. The first invalid record and all later ones are dropped, because the
 // peers supply them again.
@@ -15,7 +15,10 @@ export class CertificateFile {
   readonly found: readonly Uint8Array[];
   readonly #path: string;
   readonly #file: OpenFile;
-  /** Each checksum continues the one before, from the genesis on. So a record is valid only at its place in its cluster. */
+  /**
+   * The checksum of the last record in the file. Each checksum is seeded with the previous one, and the first with the hash of
+   * the genesis. So a record is valid only at its own position, and only in its own cluster.
+   */
   #sum: number;
   #end = 0;
 
@@ -52,7 +55,7 @@ export class CertificateFile {
     this.found = found;
   }
 
-  /** The certificate is durable when this returns. */
+  /** Appends a certificate to the file. The certificate is durable when this method returns. */
   append(certificate: Uint8Array): void {
     const record = Buffer.alloc(HEADER_BYTES + certificate.length);
     record.writeUInt32LE(certificate.length, 4);
@@ -74,7 +77,7 @@ export class CertificateFile {
   }
 }
 
-/** The epoch certificates in the data directory of a stopped replica. */
+/** Reads the epoch certificates from the data directory of a stopped replica. */
 export async function readCertificates(
   files: Files,
   { directory, genesisHash }: { readonly directory: string; readonly genesisHash: Uint8Array },

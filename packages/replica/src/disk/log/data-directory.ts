@@ -33,33 +33,42 @@ import { nodeFiles } from "./node-files.ts";
 import { type LogScan, scanLog } from "./scan.ts";
 import { checkNotSuperseded } from "./superseded.ts";
 
-/** How far a write reaches before it is acknowledged: device, operating system or process. */
+/**
+ * Where a write must have arrived before it is acknowledged: on the device (`fsync`), in the operating system (`os`), or only in
+ * the process (`memory`).
+ */
 export type Durability = "fsync" | "os" | "memory";
 
 export interface DataDirectoryOptions extends KeyedDirectory {
   readonly durability: Durability;
-  /** If the log is corrupt, recover from the peers instead of throwing. */
+  /** Whether to recover from the peers if the log is corrupt, instead of throwing. */
   readonly rebuild?: boolean;
-  /** Forces a recovery from the peers, for this reason. Example: the state has diverged. */
+  /**
+   * A reason to discard the local data and recover from the peers, for example that the state has diverged. If set, it forces
+   * that recovery.
+   */
   readonly distrust?: string;
-  /** Sets the state aside, and keeps the log. */
+  /** Whether the state is known to be corrupt. If so, it is moved aside, and the log is kept. */
   readonly isStateCorrupt?: boolean;
   readonly onPressure?: (pressure: SpacePressure) => void;
   readonly tuning?: Partial<LogTuning>;
   readonly files?: Files;
   readonly bootId?: string;
-  /** Called when no other process can use the directory any more, and before anything is read. */
+  /** Called after the directory is locked against other processes, and before its data is read. */
   readonly onLocked?: () => Promise<void>;
 }
 
 export interface LogTuning {
-  /** Must be larger than any record. */
+  /** The size of each segment file of the log. It must be larger than any record. */
   readonly segmentBytes: number;
-  /** Spare segments for a full disk, besides the next one. */
+  /**
+   * The number of preallocated segments that are kept in reserve for when the disk is full, in addition to the one that will be
+   * used next.
+   */
   readonly reservedSegments: number;
-  /** Below this much free space, servers refuse commands that grow the state. */
+  /** The free disk space below which servers refuse commands that grow the state. */
   readonly softFreeBytes: number;
-  /** Free space that the log leaves to the state. */
+  /** The disk space that must stay free for the state. The block log creates no segment that would leave less. */
   readonly keepFreeBytes: number;
 }
 
@@ -70,33 +79,45 @@ export const DEFAULT_LOG_TUNING: LogTuning = {
   keepFreeBytes: 64 * 1024 * 1024,
 };
 
-/** With `restart`, the records are in the block log. */
+/**
+ * How the replica starts, as determined from its data directory: as a new member (`fresh`), with the records of its block log
+ * (`restart`), or with a lost log (`amnesia`).
+ */
 export type FoundStart =
   | { readonly kind: "fresh" }
-  /** `isSameBoot`: the operating system has not restarted since, so files are as they were written. */
+  /**
+   * The replica restarts with its block log, which has all durable records. `isSameBoot` means that the operating system has not
+   * restarted since the last run, so even unsynced writes are still in the files.
+   */
   | { readonly kind: "restart"; readonly isSameBoot: boolean }
   | { readonly kind: "amnesia"; readonly why: string };
 
 export interface DataDirectory {
   readonly start: FoundStart;
-  /** Undefined with durability `memory`. */
+  /** The open block log; undefined with durability `memory`. */
   readonly blockLog: SegmentLog | undefined;
   readonly incarnation: number;
-  /** The directory id of this incarnation. */
+  /** The id of the current block log. A replica that has lost its log starts a new one with a new id. */
   readonly id: string;
   readonly certificates: CertificateFile;
   readonly statePath: string;
-  /** The log has outlived its state, so the state may be older than one that the replica has served. */
+  /**
+   * Whether the block log is intact, but the stored state was lost or set aside as corrupt. The replica's state may then be older
+   * than one from which it has already answered clients.
+   */
   readonly hasLostState: boolean;
-  /** Undefined without encryption. */
+  /** The cipher for the log and the state; undefined without encryption. */
   readonly cipher: Cipher | undefined;
-  /** The id of the key that opens the directory. */
+  /** The id of the operator's key that encrypts the directory's data keys; undefined without encryption. */
   readonly keyId: string | undefined;
-  /** Moves an encrypted directory to the first key. Its present key must be among the others. */
+  /** Rotates an encrypted directory to the first of these keys. The directory's current key must also be in the list. */
   rotateKey(keys: EncryptionKeys): Promise<void>;
-  /** Folders from before a recovery, which this replica does not use. */
+  /**
+   * The paths of the log and state folders that the replica used before it began a recovery. It no longer uses them, but keeps
+   * them until the recovery has ended, because they may hold the only copy of the data.
+   */
   readonly earlier: readonly string[];
-  /** Removes them. Call it when the replica has recovered. */
+  /** Removes the folders in `earlier`. Call it when the replica has recovered. */
   removeEarlier(): Promise<void>;
   /** Makes the files of the state durable. Call it after they are created and before anything relies on them. */
   syncState(): Promise<void>;
@@ -106,7 +127,10 @@ export interface DataDirectory {
 
 const FOLDER_NAME = /^(?:log|state|corrupt-state)-(\d+)$/;
 const ID_BYTES = 16;
-/** The log replaced a lost one, is complete and has no record: it can be used as it is. */
+/**
+ * The way a replica starts if its block log was created to replace a lost one, and is intact but still has no record. The replica
+ * must still recover, but it can use this log instead of creating yet another one.
+ */
 const UNUSED_LOG: FoundStart = { kind: "amnesia", why: "the previous log was lost" };
 
 /** Creates the data directory of a member of a new cluster. Throws if the directory contains data. */
@@ -130,14 +154,14 @@ export async function createDataDirectory(
   }
 }
 
-/** Throws if another process uses the directory. */
+/** Locks and opens a data directory, and determines how its replica starts. Throws if another process uses the directory. */
 export async function openDataDirectory(options: DataDirectoryOptions): Promise<DataDirectory> {
   const { directory, files = nodeFiles } = options;
   let unlock: (() => Promise<void>) | undefined;
   try {
     checkLevelFile(directory);
     await checkNotSuperseded(files, directory);
-    // Even the lock changes files.
+    // Check the encryption key first, because even taking the lock changes files.
     await readCipher(files, options);
     await makeDurably(files, directory);
     unlock = await files.lock(directory);
@@ -209,7 +233,7 @@ async function open(
   if (!meta.begun) await writeMeta(files, directory, options, (meta = { ...meta, begun: true }));
   const earlier = await foldersBefore(files, directory, meta.incarnation);
   if (names.includes(asideName)) earlier.push(join(directory, asideName));
-  // With durability `memory`, it only records that the log was lost.
+  // With durability `memory`, the block log only records that the log was lost.
   if (durability === "memory") await blockLog.close();
   const certificates = await CertificateFile.open(files, directory, genesisHash).catch(async (error: unknown) => {
     await blockLog.close();
@@ -259,7 +283,11 @@ async function open(
   };
 }
 
-/** Of two corrupt states the first one stays, because the replica has not recovered since then. */
+/**
+ * Renames `name`, the folder of a corrupt state, to `asideName`. If `asideName` already exists, it holds the state from an
+ * earlier corruption, from which the replica has not recovered yet. That earlier state is then kept, and the folder `name` is
+ * removed.
+ */
 async function setAside(files: Files, directory: string, name: string, asideName: string): Promise<void> {
   const names = await files.list(directory);
   if (names.includes(asideName)) await files.remove(join(directory, name));
@@ -322,12 +350,15 @@ async function checkNoData(files: Files, directory: string): Promise<void> {
   );
 }
 
-/** Ignores locks, temporary files and lost+found. */
+/** Whether an entry of a data directory holds data of a replica. Locks, temporary files and lost+found do not. */
 export function isData(name: string): boolean {
   return name === "meta.json" || FOLDER_NAME.test(name);
 }
 
-/** The paths of the folders of earlier incarnations, oldest first. */
+/**
+ * Returns the paths of the numbered folders, such as `log-1` and `state-1`, whose number is below `before`, oldest first. The
+ * number rises each time that the replica starts a new block log after losing one.
+ */
 async function foldersBefore(
   files: Files,
   directory: string,
@@ -341,7 +372,7 @@ async function foldersBefore(
     .map((name) => join(directory, name));
 }
 
-/** The folders of the states in a data directory, oldest first, including those that were set aside. */
+/** Returns the folders of the states in a data directory, oldest first, including those that were set aside as corrupt. */
 export function statePaths(
   files: Files,
   directory: string,
@@ -355,8 +386,8 @@ function closeAll(scan: LogScan | undefined): void {
 }
 
 /**
- * Differs after each start of the machine. Without an id of the system it may also differ at other times, which is
- * safe.
+ * Returns an id that differs after each boot of the machine. If the system provides no boot id, the result may also differ at
+ * other times, which is safe.
  */
 function systemBootId(): string {
   try {

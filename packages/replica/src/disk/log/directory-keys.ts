@@ -12,12 +12,18 @@ export interface KeyedDirectory extends ClusterIdentity {
   readonly encryptionKeys?: EncryptionKeys | undefined;
 }
 
-/** Undefined if the directory is not encrypted. Throws if its key is not given. */
+/**
+ * Returns the cipher of a data directory, or undefined if the directory is not encrypted. Throws if the directory's key is not
+ * among the given keys.
+ */
 export function cipherOf(meta: Meta | undefined, { directory, encryptionKeys }: KeyedDirectory): Cipher | undefined {
   return meta?.encryption && new Cipher(readDataKeys(meta.encryption, encryptionKeys, directory));
 }
 
-/** The same from the disk. It changes no file, and leaves the problems of `meta.json` to the next reader. */
+/**
+ * Reads the `meta.json` of a data directory, and returns the directory's cipher, like `cipherOf`. It changes no file. If reading
+ * `meta.json` fails with a `StorageError`, it returns undefined, and the error is reported when the file is read again later.
+ */
 export async function readCipher(files: Files, options: KeyedDirectory): Promise<Cipher | undefined> {
   const meta = await readMeta(files, options.directory, options).catch((error: unknown) => {
     if (!(error instanceof StorageError)) throw error;
@@ -26,7 +32,10 @@ export async function readCipher(files: Files, options: KeyedDirectory): Promise
   return cipherOf(meta, options);
 }
 
-/** Returns the new content of `meta.json`. A crash leaves the directory with the earlier key or with the first one. */
+/**
+ * Switches the data directory to the first key in the operator's list of encryption keys, and returns the new content of
+ * `meta.json`. The switch is atomic: after a crash, the directory uses either its previous key or the new one.
+ */
 export async function useFirstKey(files: Files, options: KeyedDirectory, meta: Meta, cipher: Cipher): Promise<Meta> {
   const [key] = options.encryptionKeys!;
   if (meta.encryption?.key === key.id) return meta;

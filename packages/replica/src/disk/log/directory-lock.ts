@@ -16,7 +16,7 @@ import { StorageError } from "../../base/storage-error.ts";
 const NAME = "lock";
 const ATTEMPTS_MAX = 50;
 const REMOVAL_MS = 20;
-/** Limit for socket paths (104 bytes on macOS). On Linux, /proc/self/fd shortens the path. */
+/** The maximum length of the lock socket's path; macOS allows 104 bytes. On Linux, /proc/self/fd shortens the path. */
 const ADDRESS_BYTES_MAX = 100;
 
 export async function lockDirectory(directory: string): Promise<() => Promise<void>> {
@@ -85,7 +85,10 @@ async function tryLink(from: string, to: string): Promise<boolean> {
   }
 }
 
-/** Returns undefined while another process removes the stale lock. */
+/**
+ * Acquires the exclusive right to remove a stale lock of the directory, that is, a lock whose process has exited. Closing the
+ * result releases that right. Resolves with undefined if another process holds it.
+ */
 async function beginRemoval(directory: string): Promise<{ close(): void } | undefined> {
   if (process.platform !== "linux") return { close: () => undefined };
   const { dev, ino } = await stat(directory);
@@ -109,7 +112,10 @@ function listen(address: string): Promise<Server> {
   });
 }
 
-/** Any error other than a refused connection counts as a living owner. */
+/**
+ * Whether a live process owns the lock socket at this address. Any error other than a refused connection or a missing socket
+ * counts as a live owner.
+ */
 function isAlive(address: string): Promise<boolean> {
   return new Promise((resolve) => {
     const socket = connect(address);

@@ -13,7 +13,7 @@ export function hasPlainFiles({ segments, spares }: LogScan): boolean {
   return [...segments, ...spares].some(({ cipher }) => cipher === undefined);
 }
 
-/** The scan is not valid afterwards. */
+/** Encrypts all unencrypted segments of a log. `scan` is no longer valid afterwards. */
 export async function encryptLog(files: Files, directory: string, identity: LogIdentity, scan: LogScan): Promise<void> {
   invariant(scan.damage === undefined, "the copy of a corrupt log would hide the corruption");
   const making = join(directory, MAKING_NAME);
@@ -37,7 +37,7 @@ export async function encryptLog(files: Files, directory: string, identity: LogI
   }
 }
 
-/** The copy has as much free room as the segment, and zeros in it. */
+/** Returns an encrypted copy of a segment's content. The copy has as much free space as the segment, filled with zeros. */
 function encrypted(segment: Segment, content: Buffer, identity: LogIdentity): Buffer {
   const copy = Buffer.alloc(segment.bytes + CIPHER_BYTES * (segment.last - segment.base));
   let end = encodeSegmentHeader(identity, segment.number).copy(copy);

@@ -15,7 +15,10 @@ const entries = fc.array(
   }),
   { maxLength: 5 },
 );
-/** These bytes look like the kinds of entries. */
+/**
+ * Generates random bytes with values up to 5. The byte that gives the kind of a log entry has such values too, so many places in
+ * this data look like the start of an entry.
+ */
 const noise = fc.uint8Array({ minLength: BYTES, maxLength: BYTES, max: 5 });
 
 it("findStrayEntries finds the same headers as a check of each offset", () => {

@@ -17,18 +17,26 @@ export const ENTRY_HEADER_BYTES = 32;
 const LOW_ROUNDS = 2 ** 32;
 export const SEQUENCE_MAX: number = 2 ** 48 - 1;
 
-/** What the log keeps for the engine. Sequences begin with 1 and have no gaps. */
+/** A record that the block log stores for the engine. Sequence numbers begin with 1 and have no gaps. */
 export interface LogRecord {
   readonly sequence: number;
-  /** Decides when the record may be removed. Any safe integer from 0. */
+  /**
+   * The round that determines when the record may be removed: the log keeps the record until `forget` is called with this round
+   * or a higher one. It can be any safe integer from 0.
+   */
   readonly round: Round;
   readonly bytes: Uint8Array;
 }
 
 /**
- * Only a `record` has a sequence of its own. The other kinds carry the sequence of the record before them: `instance` starts
- * every segment and every opening, `mark` confirms what is durable if no record follows, and `stop` ends a log that was
- * closed in order. The round of an `instance` entry is the highest one of all earlier segments.
+ * The kind of an entry in a segment. Only a `record`, which holds data of the engine, has a sequence number of its own. The other
+ * kinds carry the sequence number of the record before them.
+ *
+ * - `instance` is written at the start of every segment and each time the log is opened. Its round field holds the highest round
+ *   of all earlier segments.
+ * - `mark` states up to which record the log is durable. Normally the next record states that, so a mark is written only if no
+ *   such record follows.
+ * - `stop` ends a log that was closed cleanly.
  */
 export type EntryKind = "record" | "mark" | "instance" | "stop";
 
@@ -49,7 +57,7 @@ export interface EntryHeader {
   readonly payloadSum: number;
 }
 
-/** Returns the offset after the entry. */
+/** Encodes an entry into `target` at `offset`, and returns the offset after the entry. */
 export function writeEntry(target: Buffer, offset: number, salt: number, entry: Entry): number {
   const { kind, sequence, round, durable, bytes } = entry;
   target.writeUInt32LE(crc32(bytes, salt), offset + 4);
@@ -65,7 +73,7 @@ export function writeEntry(target: Buffer, offset: number, salt: number, entry: 
   return offset + ENTRY_HEADER_BYTES + bytes.length;
 }
 
-/** Returns undefined if there is no valid header. */
+/** Decodes the header of the entry at `offset`. Returns undefined if there is no valid header. */
 export function readEntryHeader(source: Buffer, offset: number, salt: number): EntryHeader | undefined {
   if (offset + ENTRY_HEADER_BYTES > source.length) return undefined;
   const kind = KINDS[source[offset + 22]! - 1];
@@ -92,8 +100,11 @@ export function readPayload(source: Buffer, offset: number, salt: number, header
 }
 
 /**
- * Finds valid headers after the last entry. Returns where the last one ends, and the newest record that one of them calls
- * durable; `from` and 0 if there is none.
+ * Searches a segment for valid entry headers from the offset `from` on, where the log ends. A torn write or corruption can leave
+ * such headers behind. Each header states the number of the newest record that was durable when it was written.
+ *
+ * Returns the offset at which the last such header ends (`end`), and the highest of those numbers (`durable`). Returns `from` and
+ * 0 if there is no such header.
  */
 export function findStrayEntries(
   source: Buffer,

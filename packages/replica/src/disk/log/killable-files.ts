@@ -5,7 +5,10 @@
 import type { Files, OpenFile } from "./files.ts";
 
 export interface KillableFiles extends Files {
-  /** Resolves when pending calls have ended and another replica can open the directory. */
+  /**
+   * Cuts off all further file operations, as if the process were killed. Resolves when pending calls have ended and another
+   * replica can open the directory.
+   */
   kill(): Promise<void>;
 }
 
@@ -110,7 +113,7 @@ class Killable implements KillableFiles {
     };
   }
 
-  /** Starts nothing after `kill`, and settles nothing that ends after it. */
+  /** Runs a file operation, unless `kill` was called. If the operation ends after `kill`, the returned promise never settles. */
   #run<Result>(action: () => Promise<Result>): Promise<Result> {
     if (this.#killed !== undefined) return NEVER;
     const running = action();

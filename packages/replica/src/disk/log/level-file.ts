@@ -8,7 +8,10 @@ import { syncPath } from "../../base/sync-path.ts";
 
 const NAME = "level";
 
-/** Throws a `LevelError`. If the file is corrupt, the state still has the level. */
+/**
+ * Throws a `LevelError` if the directory's `level` file names a feature level that this build does not support. A corrupt file is
+ * ignored, because the state also records the level.
+ */
 export function checkLevelFile(directory: string): void {
   checkLevel(readLevel(directory));
 }

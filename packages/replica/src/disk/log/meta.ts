@@ -16,23 +16,32 @@ export interface ClusterIdentity {
 
 export interface Meta {
   readonly incarnation: number;
-  /** `fresh`: the first log of a new cluster. `amnesia`: the log replaces a lost one. */
+  /** The origin of the log: `fresh` for the first log of a new cluster, or `amnesia` for a log that replaces a lost one. */
   readonly born: "fresh" | "amnesia";
-  /** The directory id, which tells this log from the member's other logs. Empty if `fresh`, and otherwise random. */
+  /**
+   * The id that distinguishes this block log from the other logs that the member has had; elsewhere it is called the directory
+   * id. It is empty for the first log of a new cluster (`born` is `fresh`), and otherwise random.
+   */
   readonly id: string;
-  /** Whether the log was opened before. */
+  /** Whether the block log has been opened before. If so, a missing log means that it was lost. */
   readonly begun: boolean;
-  /** Durable before anything is encrypted. */
+  /** The directory's encrypted data keys, if it uses encryption. They are durable before anything is encrypted with them. */
   readonly encryption?: StoredKeys | undefined;
 }
 
-/** Builds without encryption refuse this format. */
+/**
+ * Returns the format version of encrypted data. It differs from the plain version, so that builds without encryption refuse the
+ * data.
+ */
 export const encryptedVersion = (version: number): string => `${version} with encryption`;
 
 const NAME = "meta.json";
 const TEMPORARY_NAME = "meta.tmp";
 
-/** Returns undefined if there is none. Throws if it belongs to another cluster or version. */
+/**
+ * Reads the `meta.json` of a data directory. Returns undefined if there is none. Throws if it belongs to another cluster or
+ * version.
+ */
 export async function readMeta(files: Files, directory: string, cluster: ClusterIdentity): Promise<Meta | undefined> {
   if (!(await files.list(directory)).includes(NAME)) return undefined;
   const path = join(directory, NAME);

@@ -57,12 +57,16 @@ class NodeFile implements OpenFile {
   close(): void {
     if (this.#closed) return;
     this.#closed = true;
-    // A sync has reported each error that matters. Without a callback, an error would end the process.
+    // Ignore errors of `close`, because a sync has reported each error that matters. Without a callback, an error would crash the
+    // process.
     close(this.#fd, () => undefined);
   }
 }
 
-/** Returns the topmost folder that it has created. The recursive `mkdir` of Node.js reports errors such as EIO and EROFS as ENOENT. */
+/**
+ * Creates a folder and its missing parents, and returns the topmost folder that it has created. It replaces the recursive `mkdir`
+ * of Node.js, which reports errors such as EIO and EROFS as ENOENT.
+ */
 export async function makeFolders(path: string, mode: number): Promise<string | undefined> {
   const found = await stat(path).catch((error: NodeJS.ErrnoException) => {
     if (error.code !== "ENOENT" || dirname(path) === path) throw error;

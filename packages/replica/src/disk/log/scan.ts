@@ -21,19 +21,22 @@ import {
 export interface LogScan {
   /** Segments with entries, in order. */
   readonly segments: readonly Segment[];
-  /** Unused segments. */
+  /** The segment files that do not continue the log, and so can be reused for new records. */
   readonly spares: readonly Segment[];
-  /** Ranges with remaining entries of a torn write, to be overwritten with zeros first. */
+  /** The byte ranges that still hold entries of a torn write. They must be overwritten with zeros before the log continues. */
   readonly torn: readonly { readonly segment: Segment; readonly from: number; readonly to: number }[];
-  /** Files to remove: of an earlier incarnation, or unused and corrupt, or after such a segment. */
+  /**
+   * The paths of the segment files that must be removed. These are the files that are left from an earlier block log of this
+   * replica, the unused files with a corrupt header, and all files that come after a file with a corrupt header.
+   */
   readonly discarded: readonly string[];
-  /** Sequence of the newest record; 0 if there is none. */
+  /** The sequence number of the newest record; 0 if there is none. */
   readonly sequence: number;
-  /** Sequence of the newest record that a later entry confirms as durable; 0 if there is none. */
+  /** The sequence number of the newest record that a later entry confirms as durable; 0 if there is none. */
   readonly confirmed: number;
-  /** Content of the last `instance` entry. */
+  /** The content of the last `instance` entry, which describes the previous run of the replica, such as its durability setting. */
   readonly instance: Uint8Array | undefined;
-  /** Whether the log was closed in order. */
+  /** Whether the log was closed cleanly, so that it ends with a `stop` entry. */
   readonly stopped: boolean;
   readonly damage: StorageError | undefined;
 }
@@ -42,7 +45,7 @@ export async function scanLog(files: Files, directory: string, identity: LogIden
   const scanner = new Scanner();
   try {
     let previous: number | undefined;
-    // To touch new memory takes longer than to read a segment. The scanner keeps no part of the buffer.
+    // Reuse one buffer, because touching new memory takes longer than reading a segment. The scanner keeps no part of the buffer.
     let buffer = Buffer.alloc(0);
     for (const name of await files.list(directory)) {
       const number = segmentNumber(name);
@@ -53,7 +56,7 @@ export async function scanLog(files: Files, directory: string, identity: LogIden
       if (buffer.length !== file.size) buffer = Buffer.alloc(file.size);
       const content = await readAll(file, buffer);
       const header = checkSegmentHeader(content, identity, number, path);
-      // A crash may have kept the previous opening from removing it.
+      // A crash may have kept the previous opening from removing this stale segment.
       if (header === "stale") {
         file.close();
         scanner.stale.push(path);
@@ -95,7 +98,10 @@ class Scanner {
     );
   }
 
-  /** A segment with a corrupt header and no content was never used, and is discarded. */
+  /**
+   * Whether to discard this segment file, because its header or that of an earlier file is corrupt. If the file has only zeros
+   * after its header, it was never used, and nothing is lost. Otherwise the log is reported as damaged.
+   */
   discards(path: string, content: Buffer, isCorrupt: boolean): boolean {
     if (!isCorrupt && this.#discarded.length === 0) return false;
     if (lastNonZero(content.subarray(SEGMENT_HEADER_BYTES)) >= 0) this.reportDamage(`the header of ${path} is corrupt`);
@@ -136,7 +142,10 @@ class Scanner {
     };
   }
 
-  /** Returns false if the entries do not continue in this segment. */
+  /**
+   * Reads the valid entries of a segment, and indexes its records. Returns false if the segment does not continue the log: its
+   * first entry is invalid, is not an `instance` entry, or does not have the sequence number at which the previous segment ended.
+   */
   #readEntries(segment: Segment, content: Buffer): boolean {
     let offset = SEGMENT_HEADER_BYTES;
     for (;;) {
@@ -166,7 +175,7 @@ class Scanner {
 
 const ZEROS = Buffer.alloc(64 * 1024);
 
-/** Returns −1 if all bytes are zero. */
+/** Returns the index of the last byte that is not zero, or −1 if all bytes are zero. */
 function lastNonZero(bytes: Buffer): number {
   let end = bytes.length;
   while (end > 0) {

@@ -1,5 +1,6 @@
-// A file of the log. It has its full size before use, because a sync after overwriting costs half of one after growing. The
-// header names the cluster and the incarnation; then come entries. What follows the last one is not valid under this header.
+// A segment: one file of the log. It is preallocated to its full size, because a sync after overwriting costs half as much as a
+// sync after growing the file. The header names the cluster and the incarnation, and entries follow it. The bytes after the last
+// entry are not valid under this header.
 import { randomBytes } from "node:crypto";
 import { crc32 } from "node:zlib";
 import { FORMAT_VERSION, fromHex, type Round } from "@quorate/core";
@@ -8,15 +9,21 @@ import type { Cipher } from "../../crypto/cipher.ts";
 import { ENTRY_HEADER_BYTES, type LogRecord, readEntryHeader, readPayload } from "./entry.ts";
 import type { OpenFile } from "./files.ts";
 
-/** A log can only be opened with the identity that it was created with. */
+/**
+ * Identifies a block log: the cluster to which it belongs, and which of the data directory's successive logs it is. A log can
+ * only be opened with the identity that it was created with.
+ */
 export interface LogIdentity {
-  /** 32 bytes. */
+  /** The hash of the cluster's genesis, 32 bytes. */
   readonly genesisHash: Uint8Array;
-  /** 16 bytes as hex. */
+  /** The id of the cluster, 16 bytes as hex. */
   readonly clusterId: string;
-  /** Number of logs that this data directory has had, from 1. A lost log is replaced by a new one. */
+  /**
+   * Which of the data directory's successive block logs this is, counted from 1. The number rises when a lost log is replaced by
+   * a new one.
+   */
   readonly incarnation: number;
-  /** Encrypts the records of new segments. Segments without encryption remain readable. */
+  /** The cipher that encrypts the records of new segments. Segments without encryption remain readable. */
   readonly cipher?: Cipher | undefined;
 }
 
@@ -27,8 +34,9 @@ const ENCRYPTED_AT = 80;
 const SUM_AT = SEGMENT_HEADER_BYTES - 4;
 
 /**
- * Layout: 0 magic, 8 version, 12 number, 16 incarnation, 24 cluster id, 40 genesis hash, 72 nonce, 80 whether the records are
- * encrypted, 124 checksum.
+ * Encodes the header of a segment file. Its fields begin at these byte offsets: 0 magic bytes, 8 format version, 12 number of the
+ * segment, 16 number of the block log (`LogIdentity.incarnation`), 24 cluster id, 40 genesis hash, 72 random nonce, 80 whether
+ * the records are encrypted, 124 checksum.
  */
 export function encodeSegmentHeader(identity: LogIdentity, number: number): Buffer {
   const header = Buffer.alloc(SEGMENT_HEADER_BYTES);
@@ -38,19 +46,22 @@ export function encodeSegmentHeader(identity: LogIdentity, number: number): Buff
   header.writeUIntLE(identity.incarnation, 16, 6);
   header.set(fromHex(identity.clusterId), 24);
   header.set(identity.genesisHash, 40);
-  // Unpredictable, so that no payload of a client can look like an entry of this segment.
+  // The nonce is unpredictable, so that no payload of a client can look like an entry of this segment.
   header.set(randomBytes(8), 72);
   header[ENCRYPTED_AT] = Number(identity.cipher !== undefined);
   header.writeUInt32LE(crc32(header.subarray(0, SUM_AT)), SUM_AT);
   return header;
 }
 
-/** The initial value of the checksums of entries: the checksum of the header. */
+/** Returns the salt of a segment, which is the checksum of its header. The checksums of its entries start from this value. */
 export const saltOf = (header: Buffer): number => header.readUInt32LE(SUM_AT);
 
 export type HeaderState = "valid" | "corrupt" | "stale";
 
-/** Throws if the segment belongs to another cluster, another version or a newer incarnation. */
+/**
+ * Checks the header of a segment file. Returns `stale` if the file is left from an earlier block log of this replica. Throws if
+ * the segment belongs to another cluster, another format version or a newer block log.
+ */
 export function checkSegmentHeader(bytes: Buffer, identity: LogIdentity, number: number, path: string): HeaderState {
   if (bytes.length < SEGMENT_HEADER_BYTES || !bytes.subarray(0, MAGIC.length).equals(MAGIC)) return "corrupt";
   if (crc32(bytes.subarray(0, SUM_AT)) !== bytes.readUInt32LE(SUM_AT)) return "corrupt";
@@ -90,17 +101,20 @@ export class Segment {
   readonly file: OpenFile;
   readonly bytes: number;
   readonly salt: number;
-  /** Undefined if the records are not encrypted. */
+  /** The cipher of the segment's records; undefined if they are not encrypted. */
   readonly cipher: Cipher | undefined;
-  /** Sequence before the first record. */
+  /** The sequence number of the record before this segment's first record. */
   base = 0;
-  /** The highest round of all records before this segment. After a restart, it shows which rounds the log has removed. */
+  /**
+   * The highest round of all records in the earlier segments, including those that were deleted. After a restart, this value of
+   * the oldest remaining segment tells up to which round records have been deleted from the block log.
+   */
   roundBefore: Round = 0;
-  /** Offset of the next entry. */
+  /** The offset in the file at which the next entry is written. */
   end: number = SEGMENT_HEADER_BYTES;
-  /** Offset of each record. */
+  /** The offset of each record in the file. */
   readonly #offsets: number[] = [];
-  /** Of all records. */
+  /** The highest round of all records in this segment. */
   highestRound: Round = 0;
   #readers = 0;
   #retired = false;
@@ -114,12 +128,15 @@ export class Segment {
     this.cipher = header[ENCRYPTED_AT] === 1 ? cipher : undefined;
   }
 
-  /** Sequence of the newest record; `base` if there is none. */
+  /** The sequence number of the segment's newest record. If the segment has no record, that of the last record before it. */
   get last(): number {
     return this.base + this.#offsets.length;
   }
 
-  /** Adds the next record. */
+  /**
+   * Records that the segment's next record starts at this file offset, so that it can be read later. `round` is the record's
+   * round, which may raise the segment's `highestRound`.
+   */
   index(round: Round, offset: number): void {
     this.#offsets.push(offset);
     this.highestRound = Math.max(this.highestRound, round);
@@ -148,8 +165,8 @@ export class Segment {
   }
 
   /**
-   * Checks a range with the entries that are not records: nothing else reads them while the log is open, but the next
-   * opening relies on them.
+   * Verifies the checksums of a range of records on the disk, including the log's bookkeeping entries between them. Nothing else
+   * reads those entries while the log is open, but the next opening relies on them.
    */
   check(from: number, to: number): Promise<void> {
     // Keeps the file open between the reads if the segment is retired.
@@ -172,7 +189,11 @@ export class Segment {
     });
   }
 
-  /** Writes a record again, and all entries after it. If the record is in an earlier segment, writes all entries again. */
+  /**
+   * Writes the record with this sequence number, and all entries after it, to the file again unchanged. If that record is in an
+   * earlier segment, writes all entries of this segment again. After a failed sync, these bytes may exist only in the operating
+   * system's cache, and only a new write makes a later sync put them on the disk.
+   */
   async rewriteFrom(sequence: number): Promise<void> {
     if (sequence > this.last) return;
     const start = sequence > this.base ? this.offsetOf(sequence) : SEGMENT_HEADER_BYTES;
@@ -195,7 +216,7 @@ export class Segment {
     return this.#readers > 0;
   }
 
-  /** Closes the file when no read is pending. */
+  /** Closes the segment's file as soon as no read is pending. */
   retire(): void {
     this.#retired = true;
     this.#closeIfUnused();
@@ -221,5 +242,8 @@ export class Segment {
   }
 }
 
-/** Space that every segment reserves for a `mark` and a `stop`. */
+/**
+ * The space that every segment reserves for two bookkeeping entries: a `mark`, which confirms the last record as durable, and a
+ * `stop`, which marks a clean shutdown.
+ */
 export const CLOSING_BYTES: number = 2 * ENTRY_HEADER_BYTES;

@@ -15,35 +15,49 @@ export interface SpareOptions {
   readonly directory: string;
   readonly identity: LogIdentity;
   readonly segmentBytes: number;
-  /** Spare segments for a full disk, besides the next one. */
+  /**
+   * The number of preallocated segments that are kept in reserve for when the disk is full, in addition to the one that will be
+   * used next.
+   */
   readonly reservedSegments: number;
-  /** Free space that the log leaves to the state. */
+  /**
+   * The disk space that the block log leaves free for the store of the state. It creates no spare segment if less than this would
+   * remain.
+   */
   readonly keepFreeBytes: number;
 }
 
 export const MAKING_NAME = "making.tmp";
 const CHUNK = Buffer.alloc(256 * 1024);
-/** Small syncs, so that a log write never waits for a long one. */
+/**
+ * The number of bytes after which a new segment is synced while it is filled with zeros. The syncs are small, so that a log write
+ * never waits for a long sync.
+ */
 const SYNC_EVERY_BYTES = 1024 * 1024;
-/** Obsolete segments that are kept for later, besides the reserve. */
+/**
+ * The number of segments that the log no longer needs and that are kept for reuse, in addition to those reserved for a full disk.
+ */
 const KEPT_SEGMENTS = 4;
 
 export class Spares {
   readonly #options: SpareOptions;
   readonly #changed: () => void;
   readonly #ready: Segment[];
-  /** Oldest first. */
+  /** The segments that the log no longer needs, and that wait to be reused or removed. Oldest first. */
   readonly #obsolete: Segment[] = [];
   #next: number;
   #working: Promise<void> | undefined;
-  /** Set if the disk had no room for the last segment. */
+  /** The error of the last attempt to prepare a segment, if it failed because the disk was full. */
   #full: unknown;
   #failure: unknown;
   #closed = false;
-  /** Free space when it was last read. */
+  /** The free disk space at the last check. */
   freeBytes: number = Number.POSITIVE_INFINITY;
 
-  /** `changed` is called when the number of segments or the free space may have changed. */
+  /**
+   * Creates the pool of preallocated, unused segments. `changed` is called when the number of segments or the free space may have
+   * changed.
+   */
   constructor(options: SpareOptions, ready: readonly Segment[], next: number, changed: () => void) {
     this.#options = options;
     this.#changed = changed;
@@ -55,12 +69,15 @@ export class Spares {
     return this.#ready.length;
   }
 
-  /** Whether the disk has no room for the reserve. */
+  /** Whether the last attempt to preallocate a segment failed because the disk was full. */
   get full(): boolean {
     return this.#full !== undefined;
   }
 
-  /** Waits only if no segment is ready. */
+  /**
+   * Removes a preallocated segment from the pool, and returns it for the block log to write to. Waits only if no segment is
+   * ready.
+   */
   async take(): Promise<Segment> {
     for (;;) {
       const segment = this.#ready.shift();
@@ -74,13 +91,19 @@ export class Spares {
     }
   }
 
-  /** Takes over segments that the log does not need any more, oldest first. They must be retired. */
+  /**
+   * Takes over segments that the log does not need any more, oldest first, to reuse or delete them. The caller must have called
+   * `retire` on each.
+   */
   reclaim(segments: readonly Segment[]): void {
     this.#obsolete.push(...segments);
     this.refill();
   }
 
-  /** Prepares missing segments and removes obsolete ones in the background. */
+  /**
+   * In the background, preallocates segments until the pool has enough, and reuses or deletes the segments that the log no longer
+   * needs.
+   */
   refill(): void {
     if (this.#working !== undefined || !this.#hasWork) return;
     this.#working = this.#work().finally(() => {
@@ -89,7 +112,10 @@ export class Spares {
     });
   }
 
-  /** Reads the free space, and prepares missing segments. Throws if the device has failed. */
+  /**
+   * Reads the free disk space, and preallocates segments for the block log until there are enough spare ones. Throws if the
+   * device has failed.
+   */
   async check(): Promise<void> {
     this.freeBytes = this.#options.files.freeBytes(this.#options.directory);
     this.refill();
@@ -99,7 +125,9 @@ export class Spares {
     this.#changed();
   }
 
-  /** Obsolete segments may stay. The next opening finds them. */
+  /**
+   * Stops the background work and closes the spare segments. Obsolete segments may stay on the disk; the next opening finds them.
+   */
   async close(): Promise<void> {
     this.#closed = true;
     await this.#working;
@@ -141,7 +169,7 @@ export class Spares {
     await files.syncDirectory(directory);
   }
 
-  /** Writes a new header over the old one. */
+  /** Recycles an obsolete segment by writing a new header over the old one. Returns the new header. */
   async #reuse({ path }: Segment): Promise<Buffer> {
     const { directory, files, identity } = this.#options;
     await files.rename(path, this.#making);
@@ -187,7 +215,10 @@ export class Spares {
     return header;
   }
 
-  /** Gives the prepared file its name. */
+  /**
+   * Renames the file that was just preallocated to the name of the next segment, and adds it to the segments that are ready for
+   * the block log to write to.
+   */
   async #add(header: Buffer): Promise<void> {
     const { directory, files, identity } = this.#options;
     const path = join(directory, segmentName(this.#next));

@@ -6,7 +6,10 @@ import { type Files, readAll } from "./files.ts";
 
 export const SUPERSEDED_FILE = "superseded";
 
-/** The folder of the new cluster; undefined if there is none. */
+/**
+ * If `quorate recover` has made a new cluster from the data in `directory`, returns the folder of that new cluster. Otherwise
+ * returns undefined.
+ */
 export async function successorOf(files: Files, directory: string): Promise<string | undefined> {
   if (!(await files.list(directory)).includes(SUPERSEDED_FILE)) return undefined;
   const file = await files.open(join(directory, SUPERSEDED_FILE));

@@ -9,17 +9,31 @@ import { corruptRecord, unseal } from "./stored-record.ts";
 
 export type Content = Database<Buffer, ByteString>;
 
-/** Keys that are checked on each side. The second one exposes a valid record at a wrong position. */
+/**
+ * The number of neighbouring keys that are checked for corruption on each side of a missing key or of a range. A corrupt key can
+ * mislead a search, so that an existing key seems to be missing. The second neighbour is checked to detect a record that is
+ * intact but out of order.
+ */
 const NEIGHBOURS = 2;
-/** A larger neighbour is read only once: no budget of a command counts that work. */
+/**
+ * The size up to which a record is checked for corruption each time that a lookup of a missing key ends next to it. These checks
+ * are needed because a corrupt neighbour can make a lookup miss an existing key. A larger record is checked only once, because no
+ * command is charged for the check.
+ */
 const NEIGHBOUR_BYTES_MAX = 8 * 1024;
 const LARGE_NEIGHBOURS_MAX = 4096;
 
-/** Where a walk over neighbours begins. */
+/**
+ * A place in the store at which the reader checks the neighbouring keys for corruption. Examples are the place of a key that was
+ * not found, and the end of a range.
+ */
 interface Position {
-  /** Undefined: at the edge of the database. */
+  /** The key at which the check of the neighbouring keys starts; undefined to start at the first or last key of the database. */
   readonly start: ByteString | undefined;
-  /** `start` is the key of a record that was read. The neighbours follow it. */
+  /**
+   * Whether `start` is the key of a record that the caller has already read. If so, the check must find that key first, or else
+   * reports corruption. Only the keys after it then count as its neighbours.
+   */
   readonly isRecord?: boolean;
 }
 
@@ -81,19 +95,29 @@ export class ContentReader implements StoreReader {
     });
   }
 
-  /** Checks that the next keys above a position are intact and at least `bound`. Without a bound, no key may follow. */
+  /**
+   * Checks that the records just above `position` are intact, and that their keys are at least `bound`. This shows that
+   * corruption of the file has not made a search skip a key below `bound`. Without a bound, it checks that no key follows. Throws
+   * if a check fails.
+   */
   #checkAbove(position: Position, bound: ByteString | undefined): void {
     const next = this.#nextKey(position, false);
     if (next !== undefined && (bound === undefined || next < bound)) throw corruptRecord(next);
   }
 
-  /** Checks that the next keys below a position are intact and below `bound`. */
+  /**
+   * Checks that the records just below `position` are intact, and that their keys are below `bound`. This shows that corruption
+   * of the file has not made a search skip a key at or above `bound`. Throws otherwise.
+   */
   #checkBelow(position: Position, bound: ByteString): void {
     const next = this.#nextKey(position, true);
     if (next !== undefined && next >= bound) throw corruptRecord(next);
   }
 
-  /** Checks the order and the checksums of the next records, and returns the first key. */
+  /**
+   * Returns the nearest key of the store after the given position, or before it if `reverse` is true. First checks the order and
+   * the checksums of the next few records, and throws if they are corrupt.
+   */
   #nextKey({ start, isRecord = false }: Position, reverse: boolean): ByteString | undefined {
     const limit = NEIGHBOURS + Number(isRecord);
     const keys = this.#keys({ reverse, limit, ...(start === undefined ? {} : { start }) });
@@ -127,7 +151,10 @@ function follows(key: ByteString, previous: ByteString | undefined, reverse: boo
   return previous === undefined || (reverse ? key < previous : key > previous);
 }
 
-/** Errors of LMDB come from corrupt pages or from the operating system, not from the command that reads. */
+/**
+ * Runs a read of LMDB, and converts its errors to a `StorageError`. Such errors come from corrupt pages or from the operating
+ * system, not from the command that reads.
+ */
 export function reading<Result>(read: () => Result): Result {
   try {
     return read();

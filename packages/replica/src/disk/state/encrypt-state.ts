@@ -9,11 +9,17 @@ import { nodeFiles } from "../log/node-files.ts";
 import { LmdbStore, type LmdbStoreOptions, replaceStateFile } from "./lmdb-store.ts";
 
 const COPY = "encrypting";
-/** Folders in which a crash can leave copies of the state. */
+/**
+ * The names of the subfolders in which temporary copies of the state are made, for example while it is encrypted or compacted. A
+ * crash can leave such a copy behind.
+ */
 const COPIES = [COPY, "compacting", "trial"];
 const MIB = 2 ** 20;
 
-/** Closes the store. Sync the folder afterwards. */
+/**
+ * Replaces an unencrypted state with an encrypted copy, and closes the store `plain`. The caller must sync the state's folder
+ * afterwards.
+ */
 export async function encryptState(
   plain: LmdbStore,
   { cipher, genesisHash, path }: Pick<LmdbStoreOptions, "cipher" | "genesisHash" | "path">,

@@ -5,23 +5,35 @@ import { hashKey } from "./stored-record.ts";
 
 const BYTES_MIN = 4 * 1024 * 1024;
 const BYTES_MAX = 256 * 1024 * 1024;
-/** The filter is full at one key for each byte. It then fails to exclude about one missing key in twenty. */
+/**
+ * The size of a new Bloom filter, in bytes for each record that the store has. The filter counts as full when it has one key per
+ * byte. It then has a false-positive rate of about 5%.
+ */
 const BYTES_PER_RECORD = 3;
 
 export class KeyFilter {
   readonly #words: Int32Array;
   #keys = 0;
-  /** Keys from this one on may be in the store and not in the filter; undefined if the filter has all keys. */
+  /**
+   * The first key that the Bloom filter does not cover yet. This key and later ones may be in the store without being in the
+   * filter. Undefined if the filter has all keys.
+   */
   incompleteFrom: ByteString | undefined;
 
-  /** `records`: the number of records that the store has already. The caller adds their keys. */
+  /**
+   * Creates an empty Bloom filter, sized for a store that already has this many `records`. The caller must add the keys of these
+   * records.
+   */
   constructor(records: number) {
     const bytes = Math.min(BYTES_MAX, Math.max(BYTES_MIN, BYTES_PER_RECORD * records));
     this.#words = new Int32Array(Math.floor(bytes / 4));
     this.incompleteFrom = records === 0 ? undefined : "";
   }
 
-  /** Deleted keys stay in the filter, so every filter becomes full. */
+  /**
+   * Whether the filter has too many keys and should be rebuilt. Deleted keys stay in the filter, so every filter becomes full
+   * eventually.
+   */
   get isFull(): boolean {
     return this.incompleteFrom === undefined && this.#keys > this.#words.byteLength;
   }
@@ -43,7 +55,7 @@ export class KeyFilter {
   }
 }
 
-/** Three bits of one word, so that a key costs one access to memory. */
+/** Returns the three filter bits for a hash. They are in one word, so that a key costs one memory access. */
 function bitsOf(hash: number): number {
   const mixed = Math.imul(hash ^ (hash >>> 15), 0x9e3779b1);
   return (1 << (mixed >>> 27)) | (1 << (mixed >>> 22)) | (1 << (mixed >>> 17));

@@ -28,28 +28,29 @@ import { CorruptState, onDevice, StorageError, stateWriteError } from "../../bas
 import { syncPath } from "../../base/sync-path.ts";
 import type { Cipher } from "../../crypto/cipher.ts";
 import { encryptedVersion } from "../log/meta.ts";
+import { CacheWarmer } from "./cache-warmer.ts";
 import { type Content, reading } from "./content-reader.ts";
 import { KeyFilter } from "./key-filter.ts";
 import { encryptedFormat, entryCount, plainFormat, type RecordFormat } from "./record-format.ts";
 import { corruptRecord, RECORD_ENCODING } from "./stored-record.ts";
 
 export interface LmdbStoreOptions {
-  /** A folder that nothing else uses. */
+  /** The folder for the LMDB files. Nothing else may use it. */
   readonly path: string;
   readonly genesisHash: Uint8Array;
-  /** Encrypts a new state. An existing state keeps its format. */
+  /** The cipher that encrypts a new state. An existing state keeps its format. */
   readonly cipher?: Cipher | undefined;
-  /** Keeps the entries of an unfinished restore for `leftover`. */
+  /** Whether to keep the entries that an interrupted restore of a snapshot has written, so that `leftover` can return them. */
   readonly keepsLeftover?: boolean;
-  /** Makes the log durable. Each flush waits for it, so the file is never ahead of the log. */
+  /** Makes the block log durable. Each flush of the store waits for it, so the stored state is never ahead of the block log. */
   readonly syncLog?: () => Promise<unknown> | undefined;
   /** Called when the state of a commit is durable. */
   readonly onFlushed?: (index: CommitIndex) => void;
   /** Called once, when a write fails. Nothing is written after that. */
   readonly onFailure?: (error: unknown) => void;
-  /** Longest time between the release of a commit and its flush. */
+  /** The time that a commit stays only in memory after `release` has allowed it to be flushed. Slow flushes extend it. */
   readonly flushEveryMs?: number;
-  /** Above this size, waiting commits are flushed at once. */
+  /** The size of the commits waiting in memory above which they are flushed immediately. */
   readonly overlayBytesMax?: number;
 }
 
@@ -59,7 +60,10 @@ interface WaitingCommit {
   readonly bytes: number;
 }
 
-/** Has no type of `lmdb`, whose declarations do not compile in a user's project without `skipLibCheck`. */
+/**
+ * The options with which LMDB is opened. The constant is not annotated with a type from the `lmdb` package, because that
+ * package's declarations do not compile in a user's project without `skipLibCheck`.
+ */
 export const ENVIRONMENT = {
   // LMDB sorts the free pages that it has loaded at each commit, which takes seconds for many.
   maxFreeSpaceToLoad: 4000,
@@ -69,13 +73,16 @@ export const ENVIRONMENT = {
   overlappingSync: false,
   // With this option, a failed transaction rejects a promise that no caller can handle.
   eventTurnBatching: false,
+  // Neighbouring keys are rarely in neighbouring pages. If the file exceeds the page cache, the operating system's read-ahead
+  // reads about 60 useless pages for each useful one, and evicts pages that are in use. `CacheWarmer` loads a file that does fit.
+  noReadAhead: true,
   maxDbs: 4,
-  // Each open snapshot may hold one: those of backups, and a few for each replica that asks for the state.
+  // Each open snapshot may hold a reader: those of backups, and a few for each replica that asks for the state.
   maxReaders: 1024,
   keyEncoding: "ordered-binary",
   encoding: "json",
 } as const;
-/** Smaller files are not compacted. */
+/** The size below which a state file is not compacted. */
 const COMPACTED_BYTES_MIN = 64 * 1024 * 1024;
 
 /** Writes the state to a new file if most of the old one is free. LMDB uses free pages again, but never gives them back. */
@@ -100,7 +107,10 @@ export async function compactState(path: string, bytesMin: number = COMPACTED_BY
   replaceStateFile(path, copy);
 }
 
-/** Replaces the state in `path` atomically by the closed one in `copy`, and removes that folder. */
+/**
+ * Atomically replaces the LMDB file in the folder `path` by the one in the folder `copy`, and then removes the folder `copy`. The
+ * database in `copy` must be closed.
+ */
 export function replaceStateFile(path: string, copy: string): void {
   const made = join(copy, "data.mdb");
   syncPath(made);
@@ -109,8 +119,9 @@ export function replaceStateFile(path: string, copy: string): void {
 }
 
 /**
- * Makes a small change. A compacted database lists no free pages. If the first transaction then frees some hundred, LMDB 3.5.9 ends the
- * process: it searches the list while the only entry is being replaced.
+ * Makes a small change to a compacted database, so that LMDB creates its list of free pages. This works around a bug: without
+ * that list, LMDB 3.5.9 crashes the process if the first transaction frees a few hundred pages. It then searches the list while
+ * the list's only entry is being replaced.
  */
 async function listFreePages(path: string): Promise<void> {
   const root = open({ path, ...ENVIRONMENT });
@@ -128,7 +139,10 @@ function contentsOf(root: RootDatabase): Contents {
   return { a: content("a"), b: content("b"), c: content("c") };
 }
 
-/** Entries of the table `meta` carry a checksum, as records do. */
+/**
+ * Adds a checksum to an entry of the LMDB table `meta`, so that corruption of the entry can be detected, as it can for the
+ * records of the state.
+ */
 const withSum = (entry: object): object => ({ ...entry, sum: crc32(JSON.stringify(entry)) });
 
 interface PageCounts {
@@ -144,10 +158,17 @@ function usedBytes(root: RootDatabase, contents: Contents): number {
   return all.reduce((sum, pages) => sum + pages) * PAGE_BYTES;
 }
 
-/** Three databases: one is read, one is written by a restore, and one is what a restart would find. */
+/**
+ * The names of the three LMDB databases that can each hold a whole state. Three can be needed at once while snapshots are
+ * restored: one has the state that is being read, one is being filled from a snapshot, and one has the older state that a restart
+ * would still use.
+ */
 const CONTENTS = ["a", "b", "c"] as const;
 
-/** The database in use, and its commit. */
+/**
+ * Says which of the store's LMDB databases holds the current state (`content`), and which commit is the last one in that database
+ * (`index`).
+ */
 interface Current {
   readonly content: (typeof CONTENTS)[number];
   readonly index: CommitIndex;
@@ -159,25 +180,42 @@ type Contents = Readonly<Record<Current["content"], Content>>;
 const FORMAT_VERSION = 11;
 const ENCRYPTED_VERSION = encryptedVersion(FORMAT_VERSION);
 const PAGE_BYTES = 4096;
-/** A restart reads the log from the last flush on. More frequent flushes write the same pages again and delay the log. */
-const FLUSH_EVERY_MS = 5000;
 /**
- * A flush begins after a random share of its usual time or size, at least this one. Replicas get the same commits at the same time:
- * they would otherwise flush together, and those on one machine would all wait for its disk.
+ * The time for which a commit that is ready to be flushed stays only in memory, if flushes are quick. A busy state machine passes
+ * its changes to the store at least every two seconds. So after a crash, three seconds of commits must be applied again, or up to
+ * seven if flushes are slow.
+ */
+const FLUSH_EVERY_MS = 1000;
+/**
+ * The next flush waits this many times as long as the last one took, but at most `SLOW_FLUSH_FACTOR` times the usual interval. In a
+ * large state, each flush rewrites many pages, so frequent flushes would cost much CPU time for each write.
+ */
+const FLUSH_PAUSE_FACTOR = 25;
+const SLOW_FLUSH_FACTOR = 5;
+/**
+ * The lower bound for a random factor that staggers the flushes. Each flush begins when that fraction of the usual waiting time,
+ * or of the usual amount of data, is reached. The factor is needed because all replicas get the same commits at the same time.
+ * They would otherwise flush together, and replicas on one host would all wait for its disk.
  */
 const SHARE_MIN = 0.5;
-/** The state machine counts as idle after this share of the time between flushes without a commit. */
-const IDLE_SHARE = 0.1;
-/** Bytes that a restore writes in one transaction. Each one is synced: more of them are slow, and larger ones block for long. */
+/** The time without a commit after which the state machine counts as idle, as a fraction of the time between flushes. */
+const IDLE_SHARE = 0.5;
+/**
+ * The number of bytes that a restore writes in one transaction. Each transaction is synced, so smaller transactions are slow, and
+ * larger ones block for a long time.
+ */
 const RESTORE_BYTES = 1024 * 1024;
-/** A flush of more takes several transactions. After each one there is room for more commits in memory. */
+/**
+ * The number of bytes that one transaction of a flush writes. A larger flush takes several transactions, and each of them frees
+ * memory for more commits.
+ */
 const TRANSACTION_BYTES = 8 * 1024 * 1024;
 const SCRUB_BYTES = 1024 * 1024;
 const SCRUB_RECORDS = 1_000;
-/** Keys that one step of `checkKeys` or `lookUpKeys` reads. */
+/** The number of keys that one step of `checkKeys` or `lookUpKeys` reads. */
 const KEYS_PER_STEP = 10_000;
 
-/** LMDB rejects a failed transaction with a general error, which holds a promise of the real one. */
+/** Returns the real cause of a failed transaction. LMDB rejects with a generic error, which holds a promise of the real one. */
 async function causeOf(error: unknown): Promise<unknown> {
   const { commitError } = error as { readonly commitError?: Promise<never> };
   return (await commitError?.catch((cause: unknown) => cause)) ?? error;
@@ -194,35 +232,59 @@ export class LmdbStore implements Store {
   readonly #options: LmdbStoreOptions;
   readonly #format: RecordFormat;
   #current: Current;
-  /** The database that a restart would use. After a restore, this is the old one until the new one is released. */
+  /**
+   * The LMDB database whose state a restart would use. After a snapshot is restored, this stays the old database until the new
+   * state has been made durable.
+   */
   #durable: Current["content"];
-  /** A restored state that was kept while the old one was being flushed. */
+  /**
+   * A state that was restored from a snapshot, and that `keepRestored` has marked as the current state on disk while a flush of
+   * the old state was still running. That flush may overwrite the mark with one for the old state. So the restored state is
+   * remembered here, and is marked again when the flush ends.
+   */
   #kept: Current | undefined;
   #index: CommitIndex;
-  /** Commits that are not in the file yet, in order. `#overlay` shows the file with these commits. */
+  /**
+   * The commits that are not in the file yet, in order. `#overlay` is the view for reads, which combines the file with these
+   * commits.
+   */
   #waiting: WaitingCommit[] = [];
   #overlay: Batch;
   #waitingBytes = 0;
   #reader: StoreReader;
-  /** Has the keys of the waiting commits, and the keys of the file that `scrub` has verified. */
+  /**
+   * The Bloom filter of existing keys. It has the keys of the commits that wait in memory, and those keys of the file that the
+   * background check (`scrub`) has read so far.
+   */
   #filter: KeyFilter;
-  /** The database of a restore that an earlier process has not finished. */
+  /** The LMDB database with the entries that an interrupted restore of a snapshot has left before this process started. */
   #leftover: Current["content"] | undefined;
-  /** Databases that are being emptied. */
+  /** The names of the LMDB databases that are being emptied in the background. */
   readonly #clearing = new Set<Current["content"]>();
   #released: CommitIndex = 0;
   #releasedAt = 0;
   #flushed: CommitIndex;
   #timer: NodeJS.Timeout | undefined;
-  /** The share of the usual time and size after which the next flush begins. */
+  /**
+   * Whether the flush that `#timer` triggers is already due or running: the timer was set without a delay, or it has fired and
+   * its flush has not ended yet. Such a timer is not replaced, because each commit would otherwise postpone the flush.
+   */
+  #isTimerDue = false;
+  /**
+   * A random factor, at most 1, that scales the two thresholds for starting the next flush: the time to wait (`flushEveryMs`) and
+   * the size of the unflushed changes (`overlayBytesMax`). It is chosen again each time that the flush timer fires.
+   */
   #share: number = randomShare();
   #flushing: Promise<void> | undefined;
+  /** The duration of the last flush that the timer has started. */
+  #lastFlushMs = 0;
+  readonly #warmer: CacheWarmer;
   #awaitsLog = false;
   #isAbandoned = false;
   #failure: unknown;
   #closing: Promise<void> | undefined;
 
-  /** Throws if the state belongs to another cluster. */
+  /** Opens or creates the store in `options.path`. Throws if the state belongs to another cluster. */
   static open(options: LmdbStoreOptions): LmdbStore {
     const root = open({ path: options.path, ...ENVIRONMENT });
     try {
@@ -254,6 +316,7 @@ export class LmdbStore implements Store {
     asides.sort((left, right) => entryCount(this.#contents[right]) - entryCount(this.#contents[left]));
     if (options.keepsLeftover === true) this.#leftover = asides.shift();
     for (const name of asides) this.#contents[name].clearSync();
+    this.#warmer = new CacheWarmer(join(options.path, "data.mdb"));
   }
 
   get index(): CommitIndex {
@@ -270,17 +333,20 @@ export class LmdbStore implements Store {
     return usedBytes(this.#root, this.#contents);
   }
 
-  /** Where `scrub` has to continue so that missing keys are cheap to read again; undefined if they are. */
+  /**
+   * The key from which the background check (`scrub`) must continue to complete the Bloom filter, which makes reads of missing
+   * keys cheap. Undefined if the filter is complete.
+   */
   get unfilteredFrom(): ByteString | undefined {
     return this.#filter.incompleteFrom;
   }
 
-  /** Free pages inside the file, which are used before the file grows. */
+  /** The size of the free pages inside the file, which are used before the file grows. */
   get reusableBytes(): number {
     return this.#closing === undefined ? Math.max(0, this.fileBytes - this.usedBytes) : 0;
   }
 
-  /** Size of the file; 0 after the store is closed. */
+  /** The size of the store's LMDB data file; 0 after the store is closed. */
   get fileBytes(): number {
     return this.#closing === undefined ? statSync(join(this.#options.path, "data.mdb")).size : 0;
   }
@@ -290,7 +356,7 @@ export class LmdbStore implements Store {
     return this.range({ from: "", limit: 1 }).length === 0;
   }
 
-  /** Size of the commits that wait in memory. */
+  /** The total size, in bytes, of the commits that wait in memory to be flushed to the LMDB file. */
   get overlayBytes(): number {
     return this.#waitingBytes;
   }
@@ -317,7 +383,7 @@ export class LmdbStore implements Store {
     this.#plan();
   }
 
-  /** Allows flushes up to this commit: the log holds everything that it depends on. */
+  /** Allows the commits up to `upTo` to be flushed. Call it when the block log holds everything that these commits depend on. */
   release(upTo: CommitIndex): void {
     if (upTo <= this.#released) return;
     this.#released = upTo;
@@ -325,12 +391,15 @@ export class LmdbStore implements Store {
     this.#plan();
   }
 
-  /** Flushes the released commits now. */
+  /** Flushes to disk now all commits that `release` has allowed to be flushed. */
   flush(): Promise<void> {
     return this.#flush(true);
   }
 
-  /** `collects`: also writes the changes that the state machine still keeps. */
+  /**
+   * Flushes all commits that `release` has allowed to be flushed. If `collects` is true, first fetches the changes that the state
+   * machine still keeps in its own memory.
+   */
   async #flush(collects: boolean): Promise<void> {
     while (this.#flushing !== undefined) await this.#flushing;
     if (this.#failure !== undefined) throw this.#failure;
@@ -350,8 +419,9 @@ export class LmdbStore implements Store {
   }
 
   /**
-   * Checks up to `limit` records, or about a MiB, from a key on, and looks each one up, which finds corrupt index pages. Throws a
-   * `StorageError` for a corrupt record. Returns the next key, or undefined at the end.
+   * Checks a part of the state for corruption: up to `limit` records, or about a MiB, starting at the key `from`. Also looks up
+   * each record by its key, which finds corrupt index pages. Throws a `StorageError` for a corrupt record. Returns the key at
+   * which to continue, or undefined at the end.
    */
   scrub(from: ByteString, limit: number): ByteString | undefined {
     const content = this.#contents[this.#current.content];
@@ -370,8 +440,8 @@ export class LmdbStore implements Store {
   }
 
   /**
-   * Checks in steps that the file has as many keys as LMDB has counted, and that they are in order. Reads no value. Call it before
-   * the first commit. Throws a `StorageError` if a page is corrupt.
+   * Checks that the file has as many keys as LMDB has counted, and that they are in order. Reads no values, and yields regularly.
+   * Call it before the first commit. Throws a `StorageError` if a page is corrupt.
    */
   *checkKeys(): Generator<undefined, void> {
     const content = this.#contents[this.#current.content];
@@ -387,8 +457,9 @@ export class LmdbStore implements Store {
   }
 
   /**
-   * Does the rest of the work of `scrub` for the whole state, in steps, without reading the values again. Call it only after all
-   * records were read: a corrupt key would make the filter hide a record.
+   * Looks up every key of the state, which finds corrupt index pages, and completes the Bloom filter. Yields regularly. It does
+   * not verify checksums, so call it only after all records have been verified. Otherwise a corrupt key could enter the filter
+   * instead of the real one, and the filter would report an existing record as missing.
    */
   *lookUpKeys(): Generator<undefined, void> {
     if (this.isEncrypted) {
@@ -406,7 +477,10 @@ export class LmdbStore implements Store {
     this.#filter.incompleteFrom = undefined;
   }
 
-  /** Readers see the new state at once. A restart finds it after its commit is released. */
+  /**
+   * Starts to replace the whole state with a snapshot. Once the replacement is finished, readers see the new state immediately. A
+   * restart still finds the old state until the new one is made durable, by `keepRestored` or by a flush.
+   */
   replace(): StoreReplacement {
     const name = CONTENTS.find(
       (each) =>
@@ -454,7 +528,10 @@ export class LmdbStore implements Store {
     };
   }
 
-  /** The entries that an earlier process has restored. They may be corrupt. `close` deletes them. */
+  /**
+   * Returns a reader for the entries of a restore that an earlier process did not finish, if any. They may be corrupt. `close`
+   * deletes them.
+   */
   leftover(): (StoreReader & { close(): void }) | undefined {
     const name = this.#leftover;
     if (name === undefined) return undefined;
@@ -479,7 +556,10 @@ export class LmdbStore implements Store {
     this.#released = this.#flushed = index;
   }
 
-  /** Flushes the released commits; the others are in the log. May be called twice. */
+  /**
+   * Flushes the commits that `release` has allowed to be flushed, and closes the store. The other commits are in the block log.
+   * May be called twice.
+   */
   close(): Promise<void> {
     this.#closing ??= this.#close();
     return this.#closing;
@@ -493,6 +573,7 @@ export class LmdbStore implements Store {
 
   async #abandon(): Promise<void> {
     clearTimeout(this.#timer);
+    this.#warmer.stop();
     this.#isAbandoned = true;
     // A killed log never ends its sync. After that step, a flush runs in threads of LMDB and cannot be stopped.
     if (!this.#awaitsLog) await this.#flushing?.catch(() => undefined);
@@ -501,6 +582,7 @@ export class LmdbStore implements Store {
 
   async #close(): Promise<void> {
     clearTimeout(this.#timer);
+    this.#warmer.stop();
     try {
       this.collect();
       await this.flush();
@@ -510,7 +592,10 @@ export class LmdbStore implements Store {
     }
   }
 
-  /** LMDB does not write last pages that are free. The next start would suspect a truncation, and verify the whole state. */
+  /**
+   * Extends the file to the size that its header states. LMDB does not write trailing pages that are free, so the file can be
+   * shorter. The next start would take that for a truncation, and verify the whole state.
+   */
   #extendFile(): void {
     const { lastPageNumber, pageSize } = this.#root.getStats() as Readonly<
       Record<"lastPageNumber" | "pageSize", number>
@@ -520,7 +605,10 @@ export class LmdbStore implements Store {
     if ((statSync(file, { throwIfNoEntry: false })?.size ?? bytes) < bytes) truncateSync(file, bytes);
   }
 
-  /** Initializes a new state, and checks the identity of an existing one. Returns its cipher, if it is encrypted. */
+  /**
+   * Writes the cluster's genesis hash and the format version into a new store, or checks them in an existing one. Returns the
+   * store's cipher, if it is encrypted.
+   */
   #readIdentity(): Cipher | undefined {
     const { cipher, genesisHash, path } = this.#options;
     const own = { formatVersion: cipher ? ENCRYPTED_VERSION : FORMAT_VERSION, genesisHash: toHex(genesisHash) };
@@ -564,7 +652,10 @@ export class LmdbStore implements Store {
     return filter;
   }
 
-  /** Number of waiting commits for the next transaction. */
+  /**
+   * Returns how many of the unflushed commits the next LMDB transaction writes. It counts only commits that `release` has allowed
+   * to be flushed, and stops when their size reaches `TRANSACTION_BYTES`.
+   */
   #flushable(): number {
     let count = 0;
     for (let bytes = 0; bytes < TRANSACTION_BYTES; count++) {
@@ -580,7 +671,10 @@ export class LmdbStore implements Store {
     return this.#isReplacing() || (this.#waiting[0]?.index ?? Number.POSITIVE_INFINITY) <= this.#released;
   }
 
-  /** Whether a restored database can become the durable one. */
+  /**
+   * Whether a state that was restored from a snapshot is ready to be flushed, but is not durable yet. That flush replaces the old
+   * state on the disk, so that a restart then uses the restored one.
+   */
   #isReplacing(): boolean {
     return this.#durable !== this.#current.content && this.#current.index <= this.#released;
   }
@@ -591,19 +685,29 @@ export class LmdbStore implements Store {
     if (!this.#mayWrite() && this.#released <= this.#index) return;
     const { flushEveryMs = FLUSH_EVERY_MS, overlayBytesMax = 8 * 1024 * 1024 } = this.#options;
     const full = this.#waitingBytes > this.#share * overlayBytesMax;
-    if (this.#timer !== undefined && !full) return;
+    // A timer that is due already stays. Otherwise each commit of a busy machine would postpone the flush.
+    if (this.#timer !== undefined && (!full || this.#isTimerDue)) return;
     clearTimeout(this.#timer);
+    this.#isTimerDue = full;
+    const slowMs = Math.min(FLUSH_PAUSE_FACTOR * this.#lastFlushMs, SLOW_FLUSH_FACTOR * flushEveryMs);
     this.#timer = setTimeout(
       () => {
-        this.#timer = undefined;
+        // The timer counts as set until its flush ends. Otherwise each commit would add a flush that waits for a slow disk.
+        this.#isTimerDue = true;
         this.#share = randomShare();
+        const [beganAt, flushed] = [performance.now(), this.#flushed];
         // A busy state machine hands its changes over by itself, and pauses while it does.
-        this.#flush(!full && performance.now() - this.#releasedAt >= IDLE_SHARE * flushEveryMs).then(
-          () => this.#plan(),
+        this.#flush(!full && beganAt - this.#releasedAt >= IDLE_SHARE * flushEveryMs).then(
+          () => {
+            // A flush that found nothing to write says nothing about the cost of the next one.
+            if (this.#flushed > flushed) this.#lastFlushMs = performance.now() - beganAt;
+            this.#timer = undefined;
+            this.#plan();
+          },
           (error: unknown) => this.#fail(error),
         );
       },
-      full ? 0 : this.#share * flushEveryMs,
+      full ? 0 : this.#share * Math.max(flushEveryMs, slowMs),
     );
     this.#timer.unref();
   }
@@ -664,7 +768,10 @@ export class LmdbStore implements Store {
     this.#plan();
   }
 
-  /** Runs a transaction in this thread. */
+  /**
+   * Runs `write`, an LMDB write transaction, synchronously in this thread. If it throws, the store counts as failed, and all
+   * later calls throw too.
+   */
   #writeNow(write: () => void): void {
     if (this.#failure !== undefined) throw this.#failure;
     try {
@@ -674,7 +781,7 @@ export class LmdbStore implements Store {
     }
   }
 
-  /** Returns the first failure. */
+  /** Records a failed write, and reports it if it is the first. Returns the first failure. */
   #fail(cause: unknown): unknown {
     if (this.#failure === undefined) {
       this.#failure = stateWriteError(this.#options.path, cause);
@@ -688,14 +795,20 @@ export class LmdbStore implements Store {
     this.#kept = undefined;
   }
 
-  /** Records the database that a restart would use, and clears the previous one. */
+  /**
+   * Records that the LMDB database `content` now holds the durable state, which a restart would use. If another database held
+   * that state before, it is emptied.
+   */
   #setDurable(content: Current["content"]): void {
     const before = this.#durable;
     this.#durable = content;
     if (before !== content) this.#clear(before);
   }
 
-  /** Empties a database in a thread of LMDB: for a large one this takes seconds. The next start removes what is left. */
+  /**
+   * Empties one of the LMDB databases in a background thread, because that takes seconds for a large database. If the process
+   * ends before that, the next start removes the remaining entries.
+   */
   #clear(name: Current["content"]): void {
     if (this.#failure !== undefined) return;
     this.#clearing.add(name);
@@ -712,12 +825,15 @@ export class LmdbStore implements Store {
   }
 }
 
-/** A read transaction of LMDB with the commits that were waiting in memory. */
+/**
+ * A snapshot of the store: a read transaction of LMDB, combined with the commits that were still in memory when the snapshot was
+ * taken.
+ */
 class LmdbSnapshot implements StoreSnapshot {
   readonly index: CommitIndex;
   readonly #transaction: Transaction;
   readonly #reader: StoreReader;
-  readonly #waiting: readonly WaitingCommit[];
+  #waiting: readonly WaitingCommit[];
   #overlay: Batch | undefined;
   #open = true;
 
@@ -741,10 +857,14 @@ class LmdbSnapshot implements StoreSnapshot {
     if (!this.#open) return;
     this.#open = false;
     this.#overlay = undefined;
+    this.#waiting = [];
     this.#transaction.done();
   }
 
-  /** Built at the first read, because most snapshots are never read. */
+  /**
+   * Returns the view from which this snapshot is read: the content of the LMDB file, with the commits that were not flushed yet
+   * applied on top. The view is built at the first read, because most snapshots are never read.
+   */
   #read(): Batch {
     invariant(this.#open, "read from a closed snapshot");
     if (this.#overlay === undefined) {

@@ -35,7 +35,7 @@ export interface OpenedState {
   readonly machine: Machine;
 }
 
-/** Each start verifies a state up to this size. With small records that takes about a second. */
+/** The size up to which each start verifies the whole state. With small records, that takes about a second. */
 const SMALL_STATE_BYTES = 16 * 1024 * 1024;
 
 export interface StateOptions {
@@ -45,7 +45,7 @@ export interface StateOptions {
   readonly keys: { owns(publicKey: Uint8Array): boolean };
   readonly encryptionKeys: EncryptionKeys | undefined;
   readonly initialState: string | undefined;
-  /** See `ReplicaOptions`. */
+  /** The units of work to skip because they crash the process. See `ReplicaOptions.skip`. */
   readonly skip: readonly string[] | undefined;
   readonly modules: readonly Module[];
   readonly logger: Logger;
@@ -53,7 +53,10 @@ export interface StateOptions {
   readonly onFailure: (failure: Error) => void;
 }
 
-/** Throws `CorruptState` if the state is corrupt. */
+/**
+ * Opens and checks the state store of a data directory, and creates its state machine. Throws `CorruptState` if the state is
+ * corrupt.
+ */
 export async function openState(
   data: DataDirectory,
   trial: StateTrial,
@@ -77,14 +80,14 @@ export async function openState(
       await encrypt(store, data, options);
       store = openStore(data, options, flushed);
     }
-    // Segments of the log are removed when the state holds what they brought.
+    // Make the state's files durable, because segments of the log are removed once the state includes their commits.
     await data.syncState();
     const digesters = digestersOf(genesis);
     // A later member takes a snapshot of another member instead.
-    const isFounder = genesis.members.some(({ publicKey }) => options.keys.owns(publicKey));
+    const isInitialMember = genesis.members.some(({ publicKey }) => options.keys.owns(publicKey));
     // A log that has deleted records cannot continue from the first state, which would only look like data of this member.
     const isLogTrimmed = data.blockLog !== undefined && data.blockLog.find(0) === undefined;
-    if (genesis.initialState !== undefined && isFounder && !isLogTrimmed && store.index === 0 && store.isEmpty)
+    if (genesis.initialState !== undefined && isInitialMember && !isLogTrimmed && store.index === 0 && store.isEmpty)
       await fillState(store, digesters.digester, options);
     const cacheBytes = cacheBytesFor(heapLimitBytes());
     const config = configOf(genesis.limits);
@@ -143,10 +146,13 @@ export function digestersOf({ fault }: Genesis): { readonly digester: Digester; 
     : { digester: cryptographic, otherDigester: fastDigester };
 }
 
-/** The cluster began with the content of a backup, and this replica has no state yet. Health checks are answered meanwhile. */
+/**
+ * Fills an empty state from the backup with which the cluster began. It yields regularly, so health checks are answered
+ * meanwhile.
+ */
 async function fillState(store: LmdbStore, digester: Digester, options: StateOptions): Promise<void> {
   const { encryptionKeys, genesis, initialState: path } = options;
-  const todo = "copy the file that quorate restore wrote beside genesis.json";
+  const todo = "copy the file that quorate restore wrote next to genesis.json";
   if (path === undefined || !existsSync(path))
     throw new StorageError("configuration", `this cluster starts with a backup, which is missing: ${todo}`);
   // The genesis has the hash of the file.
@@ -192,7 +198,10 @@ async function checkKeys(store: LmdbStore, path: string): Promise<void> {
   }
 }
 
-/** Throws `CorruptState` if the state is corrupt. Health checks are answered meanwhile. */
+/**
+ * Verifies the whole state, and throws `CorruptState` if it is corrupt. It yields regularly, so health checks are answered
+ * meanwhile.
+ */
 export async function verifyState(store: LmdbStore, machine: Machine, path: string): Promise<void> {
   let isSound = false;
   try {

@@ -1,4 +1,4 @@
-// How the records of the state lie in a database of LMDB: each under its own key, or in the nodes of an encrypted tree.
+// How the records of the state are stored in a database of LMDB: each under its own key, or in the nodes of an encrypted tree.
 import { setImmediate } from "node:timers/promises";
 import type { ByteString, Entry, StoreReader, Write } from "@quorate/machine";
 import type { Transaction } from "lmdb";
@@ -11,15 +11,21 @@ import { type Change, updateTree } from "./tree-update.ts";
 export interface RecordFormat {
   reader(content: Content, transaction?: Transaction): StoreReader;
   count(content: Content): number;
-  /** Throws if a search does not find a record that a range has returned. */
+  /**
+   * Looks up a key that a range scan has returned, and throws if the lookup does not find it. That would mean that the index is
+   * corrupt.
+   */
   checkFound(content: Content, key: ByteString): void;
-  /** The changes for the writes of commits, in order. Other work goes on meanwhile. The result is valid until the next call. */
+  /**
+   * Computes the LMDB changes for the writes of these commits, in order. It yields to other work meanwhile. The result is valid
+   * until the next call.
+   */
   changes(content: Content, commits: readonly (readonly Write[])[]): Promise<readonly Change[]>;
   /** Returns a function that adds entries to a database that was empty. Call it inside a transaction. */
   filler(content: Content): (entries: Entry[]) => void;
 }
 
-/** Records that one iteration of the event loop prepares for a flush. */
+/** The number of records that one iteration of the event loop prepares for a flush. */
 const SLICE = 500;
 const MIB = 1024 * 1024;
 

@@ -1,7 +1,7 @@
-// Reads the log and the state again, a little every second, to find data that the disk has changed. Corruption ends this
-// instance of the replica; the next one rebuilds its data from the other members.
+// Reads the log and the state again, a little every second, to find data that the disk has changed. Corruption stops this
+// instance of the replica; the next instance rebuilds its data from the other members.
 //
-// It also checks the free space, so that commands are accepted again after space was freed.
+// The scrubber also checks the free space, so that commands are accepted again after space was freed.
 import type { SegmentLog } from "../log/block-log.ts";
 import type { LmdbStore } from "./index.ts";
 
@@ -9,14 +9,17 @@ export interface ScrubberOptions {
   readonly blockLog: SegmentLog | undefined;
   readonly store: LmdbStore;
   readonly onFailure: (error: unknown) => void;
-  /** Called once, when each record of the state was read at least once. */
+  /** Called once, as soon as every record of the state has been read and checked for corruption at least once. */
   readonly onStateRead: () => void;
 }
 
 const EVERY_MS = 1_000;
 const LOG_BYTES = 128 * 1024;
 const STATE_RECORDS = 250;
-/** The pause between two steps while the store fills its key filter. A step takes about a tenth of this time. */
+/**
+ * The pause between two batches of records that are read to fill the store's Bloom filter. Reading a batch takes about a tenth of
+ * this time.
+ */
 const FILTER_EVERY_MS = 20;
 
 export class Scrubber {

@@ -10,10 +10,13 @@ import { join } from "node:path";
 import { onDevice, StorageError } from "../../base/storage-error.ts";
 import { ENVIRONMENT } from "./lmdb-store.ts";
 
-/** Signals of a crash. Signals that users send to stop a process are not among them. */
+/** The signals that indicate a crash. Signals that users send to stop a process are not among them. */
 const CRASH_SIGNALS: ReadonlySet<string | null> = new Set(["SIGSEGV", "SIGBUS", "SIGABRT", "SIGILL", "SIGFPE"]);
 
-/** Runs in the child process. Only a compacting copy reads the list of free pages. */
+/**
+ * The script that a child process runs to read the whole state, so that a corrupt file crashes the child instead of the replica.
+ * It can also make a compacting copy of the file, because that is the only way to read the list of free pages.
+ */
 const READER = `
   const [lmdb, options, copy] = process.argv.slice(1);
   const { open } = require(lmdb);
@@ -34,14 +37,17 @@ const READER = `
   }
 `;
 
-/** Positions in each of the two header pages of an LMDB file, on 64-bit systems. */
+/** The byte offsets of the fields in each of the two header pages of an LMDB file, on 64-bit systems. */
 const HEADER = { magic: 24, pageBytes: 48, lastPage: 144, end: 152 };
 const MAGIC = 0xbeefc0de;
 
 export interface StateDiagnosis {
-  /** The state needs a complete verification. */
+  /**
+   * Whether the state on disk may be corrupt, so that all of it must be verified before use. That is the case, for example, if
+   * its file is shorter than its header says, or if an earlier start did not finish.
+   */
   readonly isSuspect: boolean;
-  /** Why the state must not be opened. */
+  /** The reason why the state must not be opened; undefined if no damage was found. */
   readonly damage: string | undefined;
 }
 
@@ -54,14 +60,20 @@ export class StateTrial {
     this.#mark = `${statePath}.opening`;
   }
 
-  /** Leaves the marker, unless the state is damaged. */
+  /**
+   * Checks whether the state can be opened without crashing the process. If the check finds no damage, the method creates a
+   * marker file, which `end` removes. If the next start still finds that file, it suspects the state of having caused a crash.
+   */
   async begin(): Promise<StateDiagnosis> {
     const verdict = await examineState(this.#path, existsSync(this.#mark));
     if (verdict.damage === undefined) writeFileSync(this.#mark, "");
     return verdict;
   }
 
-  /** Removes the marker. Call it when each record was read once, or when the state is closed. */
+  /**
+   * Removes the marker file that `begin` has created. If the file stayed, the next start would suspect that a corrupt state has
+   * crashed the process. Call this when each record has been read once without a crash, or when the state is closed.
+   */
   end(): void {
     onDevice(`remove ${this.#mark}`, () => rmSync(this.#mark, { force: true }));
   }
@@ -85,13 +97,16 @@ export async function examineState(path: string, isSuspect: boolean): Promise<St
 
 interface Sizes {
   readonly bytes: number;
-  /** The size according to the header. */
+  /** The size that the state file should have according to its LMDB header. */
   readonly headerBytes: number;
-  /** Undefined if the header is not valid. */
+  /** The page size from the file's header; undefined if the header is not valid. */
   readonly pageBytes: number | undefined;
 }
 
-/** Undefined if the file is missing or empty: LMDB then creates a new state. */
+/**
+ * Reads the actual size of an LMDB file and the sizes in its header. Returns undefined if the file is missing or empty, in which
+ * case LMDB creates a new state.
+ */
 function sizesOf(path: string): Sizes | undefined {
   if (!existsSync(path)) return undefined;
   const file = openSync(path, "r");

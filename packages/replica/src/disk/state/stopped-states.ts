@@ -12,10 +12,10 @@ import { examineState } from "./state-trial.ts";
 export interface Cluster {
   readonly genesis: Genesis;
   readonly genesisHash: Uint8Array;
-  /** Needed to apply commits. */
+  /** The modules of the state machine. They are needed only to apply commits. */
   readonly modules?: readonly Module[];
   readonly skip?: readonly string[] | undefined;
-  /** Needed if the data directory is encrypted. */
+  /** The cipher of the data directory, if it is encrypted. */
   readonly cipher?: Cipher | undefined;
 }
 
@@ -25,7 +25,10 @@ export type StoppedState = { readonly path: string } & (
   | { readonly kind: "unusable"; readonly error: StorageError }
 );
 
-/** Reads and verifies each state completely. */
+/**
+ * Reads each of the states that a stopped replica has stored in `paths`, and checks all its data for corruption. Returns one
+ * result for each path. A state that cannot be read is reported as `unusable`, and causes no exception.
+ */
 export async function verifyStates(paths: readonly string[], cluster: Cluster): Promise<readonly StoppedState[]> {
   const states: StoppedState[] = [];
   for (const path of paths) {
@@ -54,13 +57,16 @@ async function verifyStopped(path: string, cluster: Cluster): Promise<StoppedSta
   }
 }
 
-/** The verified state with the highest commit; of equal ones, the last. */
+/** Returns the verified state with the highest commit. If several have that commit, returns the last. */
 export function bestState(states: readonly StoppedState[]): StoppedState | undefined {
   const verified = states.filter((state) => state.kind === "verified");
   return verified.toSorted((left, right) => left.index - right.index).at(-1);
 }
 
-/** Opens a state that was verified. Close its store. */
+/**
+ * Opens the store and the state machine of a state folder that no replica has open. The state must already have been checked for
+ * corruption. The caller must close the returned store.
+ */
 export async function openStopped(path: string, cluster: Cluster): Promise<OpenedState> {
   const store = LmdbStore.open({ path, genesisHash: cluster.genesisHash, cipher: cluster.cipher });
   try {
@@ -77,7 +83,10 @@ export function machineOf(store: Store, cluster: Cluster): Machine {
   return createMachine({ store, config, cluster: clusterOf(cluster), ...digestersOf(genesis), modules, skip });
 }
 
-/** Frees the disk after repeated recoveries. Keeps the best state, and each unusable one: it may hold newer data. */
+/**
+ * Removes the redundant states that repeated recoveries have left in a data directory, to free disk space. Keeps the verified
+ * state with the highest commit. Also keeps each state that cannot be read, because it may hold newer data.
+ */
 export async function removeSuperseded(paths: readonly string[], cluster: Cluster): Promise<void> {
   if (paths.length < 2) return;
   const states = await verifyStates(paths, cluster);

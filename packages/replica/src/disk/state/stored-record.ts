@@ -21,24 +21,33 @@ export const RECORD_ENCODING: { readonly encoding: "binary"; readonly keyEncoder
   },
 };
 
-/** The CRC-32 of all bytes that end with their own CRC-32. */
+/** The CRC-32 residue: the checksum of any byte string that ends with its own CRC-32. */
 const RESIDUE = 0x2144df1c;
 
-/** FNV-1a, the initial value of the checksum. A second call of `crc32` would take longer than this loop. */
+/**
+ * Hashes a key with FNV-1a. The hash seeds the CRC-32 of the record's value, so that the checksum also covers the key. This loop
+ * is faster than a separate call of `crc32` for the key.
+ */
 export function hashKey(key: ByteString): number {
   let seed = 0x811c9dc5;
   for (let at = 0; at < key.length; at++) seed = Math.imul(seed ^ key.charCodeAt(at), 0x01000193);
   return seed >>> 0;
 }
 
-/** Memory for the records of one flush. To allocate each of them would make V8 collect the whole heap often. */
+/**
+ * A reusable memory arena for the records of one flush. Allocating each record separately would make V8 collect the whole heap
+ * often.
+ */
 export class RecordArena {
   readonly #size: number;
   readonly #recordBytesMin: number;
   #bytes: Buffer | undefined;
   #used = 0;
 
-  /** Shorter records than `recordBytesMin` come from the pool of Node.js. */
+  /**
+   * Creates an arena, a reusable buffer of `size` bytes from which the records of one flush are allocated. Records shorter than
+   * `recordBytesMin` come from the buffer pool of Node.js instead.
+   */
   constructor(size: number, recordBytesMin: number) {
     this.#size = size;
     this.#recordBytesMin = recordBytesMin;
@@ -51,7 +60,7 @@ export class RecordArena {
     return this.#bytes.subarray(this.#used - length, this.#used);
   };
 
-  /** No earlier buffer is in use. */
+  /** Makes the arena's memory available again. No buffer that was allocated earlier may still be in use. */
   reset(): void {
     this.#used = 0;
   }

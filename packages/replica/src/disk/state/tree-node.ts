@@ -6,7 +6,7 @@
 import type { ByteString } from "@quorate/machine";
 import { CIPHER_BYTES } from "../../crypto/cipher.ts";
 
-/** An encrypted node of this size fills one page of LMDB. */
+/** The maximum size of a tree node before encryption. An encrypted node of this size fills one page of LMDB. */
 export const NODE_BYTES: number = 4096 - 32 - CIPHER_BYTES;
 export const ID_BYTES = 6;
 const LENGTHS_BYTES = 4;
@@ -14,7 +14,7 @@ const LINK = 0xffff;
 
 export class TreeNode {
   readonly bytes: Buffer;
-  /** The start of each entry, and the end of the last one. */
+  /** The start offset of each entry, followed by the end offset of the last entry. */
   readonly offsets: number[] = [];
 
   constructor(bytes: Buffer) {
@@ -23,7 +23,7 @@ export class TreeNode {
     this.offsets.push(bytes.length);
   }
 
-  /** 0 for a leaf. */
+  /** The height of the node in the tree; 0 for a leaf. */
   get height(): number {
     return this.bytes[0]!;
   }
@@ -36,7 +36,7 @@ export class TreeNode {
     return keyAt(this.bytes, this.offsets[entry]!);
   }
 
-  /** Undefined if the entry contains its value. */
+  /** Returns the id of the child or the large value to which an entry links. Returns undefined if the entry contains its value. */
   link(entry: number): number | undefined {
     const isLink = u16(this.bytes, this.offsets[entry]! + 2) === LINK;
     return isLink ? this.bytes.readUIntBE(this.offsets[entry + 1]! - ID_BYTES, ID_BYTES) : undefined;
@@ -47,7 +47,7 @@ export class TreeNode {
     return this.bytes.toString("latin1", at + LENGTHS_BYTES + u16(this.bytes, at), this.offsets[entry + 1]);
   }
 
-  /** The first entry whose key is at least `key`, or `count`. */
+  /** Returns the index of the first entry whose key is at least `key`, or `count` if there is none. */
   search(key: ByteString, from = 0): number {
     let [low, high] = [from, this.count];
     while (low < high) {
@@ -62,7 +62,7 @@ export class TreeNode {
     return entry < this.count && this.#compare(entry, key) === 0;
   }
 
-  /** The entry whose child covers the key. The first child also covers all lower keys. */
+  /** Returns the index of the entry whose child covers the key. The first child also covers all lower keys. */
   childFor(key: ByteString): number {
     const entry = this.search(key);
     return this.has(entry, key) ? entry : Math.max(0, entry - 1);
@@ -80,11 +80,11 @@ export class TreeNode {
   }
 }
 
-/** Collects entries of one height in order, and divides them into nodes. */
+/** Collects the entries for one level of the B+ tree in key order, and divides them into nodes. */
 export class NodeBuilder {
   readonly #height: number;
   #bytes = Buffer.allocUnsafeSlow(4 * NODE_BYTES);
-  /** The first byte is for the height. */
+  /** The end of the collected entries in `#bytes`. It starts at 1, because the first byte is reserved for the height. */
   #end = 1;
 
   constructor(height: number) {
@@ -95,7 +95,7 @@ export class NodeBuilder {
     return this.#end - 1;
   }
 
-  /** Adds the entries from `from` to before `to`. */
+  /** Copies the entries of a node from index `from` up to, but not including, `to`. */
   copy({ bytes, offsets }: TreeNode, from: number, to: number): void {
     if (from === to) return;
     const at = this.#extend(offsets[to]! - offsets[from]!);
@@ -112,13 +112,16 @@ export class NodeBuilder {
     this.#bytes.writeUIntBE(id, at, ID_BYTES);
   }
 
-  /** The id in the only entry; undefined if there are more. */
+  /** The id of the only child, if the inner node that is being built has exactly one entry. Undefined if it has more entries. */
   get onlyLink(): number | undefined {
     const isAlone = entryEnd(this.#bytes, 1) === this.#end;
     return isAlone ? this.#bytes.readUIntBE(this.#end - ID_BYTES, ID_BYTES) : undefined;
   }
 
-  /** Empties the builder into nodes of about equal size. The bytes of a node are valid only during its call. */
+  /**
+   * Splits the collected entries into nodes of about equal size, passes each node to `write`, and empties the builder. The bytes
+   * of a node are valid only during its call.
+   */
   drain(write: (firstKey: ByteString, node: Buffer) => void): void {
     const bytes = this.#bytes;
     for (let start = 1; start < this.#end; ) {
@@ -137,7 +140,11 @@ export class NodeBuilder {
     this.#end = 1;
   }
 
-  /** Returns the position of the value. */
+  /**
+   * Appends a new entry to the node, except for its value: it writes the length of the key, `statedLength`, and the key. It
+   * reserves `valueBytes` for the value, and returns the offset at which the caller must write it. `statedLength` is the length
+   * of the value, or the marker `LINK` if the entry holds an id instead of a value.
+   */
   #addKey(key: ByteString, statedLength: number, valueBytes: number): number {
     const at = this.#extend(LENGTHS_BYTES + key.length + valueBytes);
     const bytes = this.#bytes;
@@ -147,7 +154,7 @@ export class NodeBuilder {
     return at + LENGTHS_BYTES + key.length;
   }
 
-  /** Returns the position of the new bytes. It may replace `#bytes`. */
+  /** Reserves `length` bytes at the end, and returns their offset. It may replace `#bytes` with a larger buffer. */
   #extend(length: number): number {
     const at = this.#end;
     this.#end += length;

@@ -9,21 +9,25 @@ import { type Allocate, type Cipher, scratch } from "../../crypto/cipher.ts";
 import { type Content, reading } from "./content-reader.ts";
 import { ID_BYTES, NODE_BYTES, TreeNode } from "./tree-node.ts";
 
-/** The record with this id is the head. No node has it. */
+/** The id of the head record, which names the root of the tree. No node has this id. */
 export const HEAD_ID = 0;
-/** These take 20 MiB, and lead to about a GiB of leaves. */
+/** The maximum number of inner nodes in the cache. This many take 20 MiB, and lead to about a GiB of leaves. */
 const INNER_NODES_MAX = 4096;
-/** The reader looks for replaced nodes only in a cache of this size. In a larger one, the search could wait long for the disk. */
+/**
+ * The smallest size of the cache of inner tree nodes at which the reader searches it for obsolete nodes, which a flush has
+ * replaced. `PRUNED_NODES_MAX` is the largest such size. The search reads each cached node from LMDB, so for a larger cache it
+ * could wait a long time for the disk.
+ */
 const PRUNED_NODES_MIN = 64;
 const PRUNED_NODES_MAX = 512;
 
-/** The declarations of `lmdb` lack the options. */
+/** The type of LMDB's `getBinaryFast` with its options, which the declarations of `lmdb` lack. */
 interface FastContent {
   getBinaryFast(key: ByteString, options?: object): Buffer | undefined;
 }
 
 export interface Head {
-  /** `HEAD_ID` if the tree is empty. */
+  /** The id of the root node; `HEAD_ID` if the tree is empty. */
   readonly root: number;
   readonly nextId: number;
   readonly records: number;
@@ -57,7 +61,10 @@ export class TreeReader implements StoreReader {
     this.#options = transaction === undefined ? undefined : { transaction };
   }
 
-  /** Read each time, because LMDB shows a flush before the store learns of its end. */
+  /**
+   * The head record, which names the current root of the tree. It is read from LMDB on each access and not cached, because a
+   * flush becomes visible in LMDB before the store learns that it has finished.
+   */
   get head(): Head {
     const message = this.#message(HEAD_ID);
     if (message === undefined && reading(() => this.#content.getKeysCount({ ...this.#options, limit: 1 })) === 0)
@@ -71,7 +78,10 @@ export class TreeReader implements StoreReader {
     return this.#last.head;
   }
 
-  /** A leaf is valid until the next call. */
+  /**
+   * Reads and decrypts the tree node with this id. If the node is a leaf, it is valid only until the next call, because its
+   * buffer is reused.
+   */
   node(id: number): TreeNode {
     const known = this.#inner.get(id);
     if (known !== undefined) return known;
@@ -96,7 +106,7 @@ export class TreeReader implements StoreReader {
   range({ from, to, reverse = false, limit, bytesMax = Number.POSITIVE_INFINITY }: Range): Entry[] {
     const found: Entry[] = [];
     let bytes = 0;
-    /** Returns false at a limit. */
+    /** Collects the matching records below a node. Returns false once `limit` or `bytesMax` is reached. */
     const visit = (node: TreeNode): boolean => {
       const first = node.height === 0 ? node.search(from) : node.childFor(from);
       const end = to === undefined ? node.count : node.search(to);
@@ -117,7 +127,10 @@ export class TreeReader implements StoreReader {
     return found;
   }
 
-  /** Drops the nodes that flushes have replaced. Each flush replaces some, so they would fill the cache of even a small tree. */
+  /**
+   * Drops the cached tree nodes that no longer exist in LMDB. Each flush replaces some nodes by new ones, so the old ones would
+   * otherwise fill the cache even for a small tree.
+   */
   #prune(): void {
     if (this.#inner.size > PRUNED_NODES_MAX) this.#inner.clear();
     for (const id of this.#inner.keys()) if (this.#message(id) === undefined) this.#inner.delete(id);
@@ -130,7 +143,10 @@ export class TreeReader implements StoreReader {
     return id === undefined ? leaf.value(entry) : this.#decrypt(id, this.#message(id), scratch).toString("latin1");
   }
 
-  /** Valid until the next read of LMDB. Its field `length` counts, not the size of its memory. */
+  /**
+   * Reads the encrypted bytes with this id from LMDB. The buffer is valid only until the next read of LMDB. Use its field
+   * `length`, not the size of its underlying memory.
+   */
   #message(id: number): Buffer | undefined {
     return reading(() => (this.#content as FastContent).getBinaryFast(keyOfId(id), this.#options));
   }

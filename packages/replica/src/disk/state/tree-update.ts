@@ -4,19 +4,28 @@ import { type Allocate, type Cipher, scratch } from "../../crypto/cipher.ts";
 import { NODE_BYTES, NodeBuilder, type TreeNode } from "./tree-node.ts";
 import { HEAD_ID, keyOfId, packHead, type TreeReader } from "./tree-reader.ts";
 
-/** A change of LMDB. Undefined removes the key. */
+/** One change to an LMDB database: a key and its new value. An undefined value removes the key. */
 export type Change = readonly [key: ByteString, stored: Buffer | undefined];
 
-/** A longer value is encrypted alone, so that writes of its neighbours do not copy it. */
+/**
+ * The maximum size of a value that is stored inside its leaf. A longer value is encrypted separately, so that writes of its
+ * neighbours do not copy it.
+ */
 const INLINE_BYTES_MAX = 2048;
-/** A smaller node takes up the entries of the next one. */
+/** The size below which a rewritten node is merged with the next node. */
 const NODE_BYTES_MIN = NODE_BYTES / 4;
-/** Work between two pauses, in writes that find their place. */
+/**
+ * The amount of work after which an update of the tree yields to the event loop. One unit is the work to route one write to its
+ * child node.
+ */
 const SLICE = 2000;
 const NODE_WORK = 20;
 const BYTES_PER_WORK = 512;
 
-/** A later write of a key replaces an earlier one. The reader must show the same state until the end. */
+/**
+ * Computes the LMDB changes that apply these writes to the encrypted tree, and yields regularly. A later write of a key replaces
+ * an earlier one. The tree that `reader` shows must not change until the generator ends.
+ */
 export function updateTree(
   reader: TreeReader,
   cipher: Cipher,
@@ -30,7 +39,10 @@ class TreeUpdate {
   readonly #reader: TreeReader;
   readonly #cipher: Cipher;
   readonly #allocate: Allocate;
-  /** By height. */
+  /**
+   * For each level of the B+ tree, indexed by height, the object that collects the entries of that level and divides them into
+   * new nodes.
+   */
   readonly #builders: NodeBuilder[] = [];
   readonly #removed: Change[] = [];
   readonly #added: Change[] = [];
@@ -56,7 +68,7 @@ class TreeUpdate {
     return this.#removed.concat(this.#added);
   }
 
-  /** Returns the root. */
+  /** Writes the remaining upper levels of the tree, and returns the id of the new root. */
   #finish(oldHeight: number): number {
     for (let height = oldHeight; ; height++) {
       const builder = this.#builder(height);
@@ -67,7 +79,10 @@ class TreeUpdate {
     }
   }
 
-  /** Adds the new entries of the node to the builder of its height. */
+  /**
+   * Applies the writes to the subtree of this node. The node's resulting entries are added to the `NodeBuilder` for its level of
+   * the tree, which later divides them into new nodes.
+   */
   #rewrite(node: TreeNode | undefined, writes: Write[]): Generator<undefined, void> {
     return node === undefined || node.height === 0 ? this.#rewriteLeaf(node, writes) : this.#rewriteInner(node, writes);
   }

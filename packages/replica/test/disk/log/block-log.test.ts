@@ -8,14 +8,17 @@ import { volatileFiles } from "./volatile-files.ts";
 
 interface Subject {
   readonly log: SegmentLog;
-  /** Opens the log again. */
+  /** Opens the same block log again from its files, as after a restart. */
   again(): Promise<SegmentLog>;
 }
 
 const records = (from: number, to: number) =>
   Array.from({ length: to - from + 1 }, (_, nth) => record(from + nth, ((from + nth) * 61) % 900));
 
-/** Every third sector of the unsynced writes survives. */
+/**
+ * Returns a copy of the simulated disk as it is after a power loss. Of the data that was not synced, every third sector survives,
+ * and so does the first half of the creations and removals of files.
+ */
 function halfLost(files: MemoryFiles): MemoryFiles {
   let sector = 0;
   return files.afterPowerLoss({ sector: () => sector++ % 3 === 0, names: (count) => count >> 1 });

@@ -53,7 +53,7 @@ const ALL = { sector: () => true, names: (count: number) => count };
 const NOTHING = { sector: () => false, names: () => 0 };
 const withCode = (code: string) => (error: unknown) => error instanceof StorageError && error.code === code;
 
-/** Records which names exist at each sync of their folder. */
+/** Wraps the real file system, and records which names a folder contains at each sync of that folder. */
 function watched(): { readonly files: Files; readonly synced: Map<string, readonly string[]> } {
   const synced = new Map<string, readonly string[]>();
   const syncDirectory = async (path: string): Promise<void> => {

@@ -8,13 +8,16 @@ import { type Files, type OpenFile, StorageError } from "../../../src/disk/log/i
 export const SECTOR_BYTES = 512;
 
 interface Content {
-  /** Content as a read returns it. */
+  /** The content of the file as a read returns it, including unsynced writes. */
   bytes: Buffer;
-  /** Content on the device. */
+  /** The content of the file that has reached the simulated device. */
   durable: Buffer;
   /** Sectors that were written since the last sync. */
   dirty: Set<number>;
-  /** Sectors whose sync has failed, and that were not written since. */
+  /**
+   * The sectors whose sync has failed, and that have not been written since. A later sync does not make them durable, so a
+   * simulated power loss always discards their new content.
+   */
   dropped: Set<number>;
 }
 
@@ -23,24 +26,30 @@ interface NameChange {
   readonly to: Content | undefined;
 }
 
-/** Chooses which sectors survive, and how many changes of names. */
+/**
+ * The outcome of a simulated power loss. `sector` is called for each unsynced sector, and returns whether it survives. `names`
+ * gets the number of unsynced creations and removals of files, and returns how many of them survive, oldest first.
+ */
 export interface PowerLoss {
   readonly sector: () => boolean;
   readonly names: (count: number) => number;
 }
 
 export class MemoryFiles implements Files {
-  /** Names as a reader finds them, and as they are on the device. */
+  /**
+   * The files of the simulated disk by path, as a running program sees them. `#durableNames` has only the paths that have been
+   * synced to the simulated device.
+   */
   readonly #names = new Map<string, Content>();
   readonly #durableNames = new Map<string, Content>();
   #changes: NameChange[] = [];
   readonly #locks = new Set<string>();
-  /** Capacity in bytes. */
+  /** The capacity of the simulated disk. Default: unlimited. */
   capacityBytes: number = Number.POSITIVE_INFINITY;
-  /** Whether syncs do nothing. */
+  /** Whether a sync of a simulated file reports success without making anything durable. */
   ignoreSyncs = false;
   syncs = 0;
-  /** The next sync of a file with such a path fails. */
+  /** A pattern of paths. If it is set, the next sync of a matching file fails. */
   failsNextSync: RegExp | undefined;
   /** Called before every write and sync. Tests cut the power here. */
   onStep: () => void = () => undefined;
@@ -106,7 +115,10 @@ export class MemoryFiles implements Files {
     });
   }
 
-  /** The disk after a power loss. */
+  /**
+   * Returns a copy of the disk as it would be after a power loss. The argument decides which unsynced changes survive: `sector`
+   * is asked for each written sector, and `names` returns how many of the changes to file names survive.
+   */
   afterPowerLoss({ sector, names }: PowerLoss): MemoryFiles {
     const left = new Map(this.#durableNames);
     for (const change of this.#changes.slice(0, names(this.#changes.length))) this.#applyName(left, change);
@@ -123,7 +135,7 @@ export class MemoryFiles implements Files {
     });
   }
 
-  /** The disk after the process was killed: all writes are there. */
+  /** Returns a copy of the disk as a kill of the process leaves it: all writes survive, synced or not. */
   afterKill(): MemoryFiles {
     const files = new MemoryFiles();
     const copies = new Map<Content, Content>();

@@ -32,7 +32,7 @@ export async function openLog(
 
 export const recordsOf = (log: SegmentLog): Promise<LogRecord[]> => log.records();
 
-/** A record with unique content. */
+/** Returns a log record with pseudo-random content that is unique to its sequence number. */
 export function record(sequence: number, length = 40): LogRecord {
   const bytes = Uint8Array.from({ length }, (_, index) => {
     const mixed = Math.imul(sequence * 8192 + index, 0x9e3779b1);

@@ -28,7 +28,10 @@ const act: fc.Arbitrary<Act> = fc.oneof(
   { weight: 2, arbitrary: fc.record({ kind: fc.constant("power-loss"), seed: fc.integer() }) },
 );
 
-/** Chooses the surviving sectors and names from a seed. */
+/**
+ * Returns the outcome of a simulated power loss, in which the seed determines pseudo-randomly which unsynced sectors and which
+ * unsynced creations and removals of files survive.
+ */
 function chance(seed: number): PowerLoss {
   let state = seed | 1;
   const next = (): number => {
@@ -39,7 +42,10 @@ function chance(seed: number): PowerLoss {
   return { sector: () => next() % 100 < bias, names: (count) => next() % (count + 1) };
 }
 
-/** A replica syncs a small write in its own thread, and any other write in the background. */
+/**
+ * The two ways to sync the log, which the tests both cover. A replica syncs a small write synchronously in its own thread, and
+ * any other write in the background.
+ */
 const PATHS = [
   { path: "in this thread", isNow: true },
   { path: "in the background", isNow: false },

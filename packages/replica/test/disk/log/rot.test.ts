@@ -24,7 +24,10 @@ const EXPECTED = LENGTHS.map((length, index) => record(index + 1, length));
 
 const isCorruption = (error: unknown): boolean => error instanceof StorageError && error.code === "corruption";
 
-/** Scrubs the whole log and returns the number of records. */
+/**
+ * Reads and verifies all records of the block log once, as the background check for disk corruption does. Returns the number of
+ * records.
+ */
 async function scrubWhole(log: SegmentLog): Promise<number> {
   let records = 0;
   for (let lap = false; !lap; ) {

@@ -21,7 +21,10 @@ it("volatile files return written bytes during a sync", async () => {
   expect(into.toString()).toBe("written");
 });
 
-/** Reads return when the test allows it. */
+/**
+ * Wraps `files` so that reads of new files do not return until the test calls `answer`. `hasRead` resolves when the first read
+ * has fetched its bytes.
+ */
 function slowToRead(files: Files): { readonly files: Files; readonly hasRead: Promise<void>; answer(): void } {
   const { promise: hasRead, resolve: tellRead } = promised();
   const { promise: answered, resolve: answer } = promised();

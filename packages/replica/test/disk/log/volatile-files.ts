@@ -5,15 +5,16 @@
 // write may be torn.
 import type { Files, OpenFile } from "../../../src/disk/log/files.ts";
 
-/** Returns how many of the unsynced bytes survive. */
+/** A function that chooses how many of a file's unsynced bytes survive a power loss. */
 export type Survival = (bytes: number) => number;
 
 export interface VolatileFiles extends Files {
-  /** Confirms syncs without doing them. */
+  /** Whether syncs report success without making any write durable. */
   ignoreSyncs: boolean;
   /**
-   * Drops unsynced writes and rejects pending syncs. The replica must be ended too. `directory` limits the loss to one
-   * machine.
+   * Simulates a power loss: drops the unsynced writes, and rejects the pending syncs. For each file, `survives` chooses how many
+   * of its unsynced bytes are kept. The caller must stop the replica too. If `directory` is given, only the files below it are
+   * affected, as if only one host had lost power.
    */
   losePower(survives: Survival, directory?: string): void;
 }
@@ -65,7 +66,7 @@ class VolatileFile implements OpenFile {
   readonly #opened: Set<VolatileFile>;
   /** Unsynced writes, in order. */
   #writes: Write[] = [];
-  /** The last requested sync. */
+  /** The promise of the most recently requested sync. The next sync waits for it. */
   #syncing: Promise<void> = Promise.resolve();
   #dead = false;
 
@@ -104,7 +105,7 @@ class VolatileFile implements OpenFile {
     return length;
   }
 
-  /** One at a time, so that the confirmed writes are a prefix. */
+  /** Makes the writes so far durable. Syncs run one at a time, so that the confirmed writes are always a prefix of all writes. */
   sync(): Promise<void> {
     if (this.#dead) return Promise.reject(new Error(POWER_LOST));
     if (this.#ignoresSyncs()) return Promise.resolve();

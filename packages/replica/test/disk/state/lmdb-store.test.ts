@@ -7,9 +7,9 @@ import { join } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import { MemoryStore, type Store, type Write } from "@quorate/machine";
 import { storeConformance } from "@quorate/machine/conformance";
-import { scaled } from "@quorate/test-kit";
+import { scaled, usedBytes } from "@quorate/test-kit";
 import fc from "fast-check";
-import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import { afterAll, beforeAll, describe, expect, it, vi } from "vitest";
 import { LmdbStore, type LmdbStoreOptions } from "../../../src/disk/state/index.ts";
 import { compactState } from "../../../src/disk/state/lmdb-store.ts";
 
@@ -67,6 +67,21 @@ describe("LmdbStore", () => {
     await expect(openAll()).rejects.toMatchObject({ code: "storage-failed" });
     expect(snapshots.length).toBeGreaterThan(1000);
     for (const snapshot of snapshots) snapshot.close();
+    await store.close();
+  });
+
+  it("keeps no flushed commit in memory for a closed snapshot", async () => {
+    const store = openNew();
+    const snapshots: ReturnType<Store["snapshot"]>[] = [];
+    const before = usedBytes();
+    for (let index = 1; index <= 40; index++) {
+      store.commit(index, [["k", Buffer.alloc(1e6, index).toString("latin1")]]);
+      snapshots.push(store.snapshot());
+      snapshots.at(-1)!.close();
+      store.release(index);
+      await store.flush();
+    }
+    expect(usedBytes() - before).toBeLessThan(snapshots.length * 0.5e6);
     await store.close();
   });
 
@@ -224,6 +239,41 @@ describe("LmdbStore", () => {
       await opened.close();
     },
   );
+
+  it("does not postpone the flush of a full store with each further commit", async () => {
+    const store = openNew({ overlayBytesMax: 1, flushEveryMs: 3_600_000 });
+    const timers = vi.spyOn(globalThis, "setTimeout");
+    for (let index = 1; index <= 10; index++) {
+      store.commit(index, [["k", String(index)]]);
+      store.release(index);
+    }
+    const delays = timers.mock.calls.map(([, ms]) => ms);
+    timers.mockRestore();
+    expect(delays).toEqual([0]);
+    await expect.poll(() => store.flushedIndex).toBe(10);
+    await store.close();
+  });
+
+  it("plans no further flush while a flush waits for a slow disk", async () => {
+    let endSync: (() => void) | undefined;
+    const firstSync = (): Promise<void> | undefined =>
+      endSync === undefined ? new Promise((resolve) => (endSync = resolve)) : undefined;
+    const store = openNew({ overlayBytesMax: 1, syncLog: firstSync });
+    const commit = (index: number): void => {
+      store.commit(index, [["k", String(index)]]);
+      store.release(index);
+    };
+    commit(1);
+    await expect.poll(() => endSync).toBeDefined();
+    const timers = vi.spyOn(globalThis, "setTimeout");
+    for (let index = 2; index <= 10; index++) commit(index);
+    const planned = timers.mock.calls.length;
+    timers.mockRestore();
+    endSync!();
+    expect(planned).toBe(0);
+    await expect.poll(() => store.flushedIndex).toBe(10);
+    await store.close();
+  });
 
   it("flushes released commits only, and reports when they are durable", async () => {
     const flushed: number[] = [];

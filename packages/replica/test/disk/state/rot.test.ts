@@ -11,7 +11,10 @@ import { examineState } from "../../../src/disk/state/state-trial.ts";
 
 const CORRUPTION = expect.objectContaining({ code: "corruption" });
 const PAGE_BYTES = 4096;
-/** Positions in a page of LMDB. The page's pointers to its nodes follow the header. */
+/**
+ * The byte offsets of three fields in an LMDB page: its flags, the size of its array of pointers to nodes, and that array, which
+ * follows the page header.
+ */
 const PAGE = { flags: 18, pointerBytes: 20, pointers: 24 };
 const [BRANCH, LEAF] = [1, 2];
 const NODE_HEADER_BYTES = 8;
@@ -38,14 +41,17 @@ async function written(): Promise<{ readonly path: string; readonly file: string
   return { path, file, bytes: readFileSync(file) };
 }
 
-/** Changes the file in place, so that an open store sees the change. */
+/** Overwrites bytes of a file in place, so that an open store sees the change. */
 function put(file: string, position: number, ...bytes: readonly number[]): void {
   const handle = openSync(file, "r+");
   writeSync(handle, Uint8Array.from(bytes), 0, bytes.length, position);
   closeSync(handle);
 }
 
-/** The pages of this kind that contain keys of `ENTRIES`, with the position of each node. */
+/**
+ * Finds the branch or leaf pages, as `kind` selects, that contain the test's keys in the bytes of an LMDB file. Returns the
+ * offset of each page and of its nodes.
+ */
 function pagesOf(bytes: Buffer, kind: number): readonly { readonly at: number; readonly nodes: readonly number[] }[] {
   const starts = Array.from({ length: bytes.length / PAGE_BYTES }, (_, page) => page * PAGE_BYTES);
   return starts
@@ -70,7 +76,10 @@ const READS = ENTRIES.flatMap(([key], nth): ((store: StoreReader) => unknown)[] 
   return [(store) => store.get(key), ...ranges.map((range) => (store: StoreReader) => store.range(range))];
 }).map((read) => ({ read, expected: JSON.stringify(read(MODEL)) }));
 
-/** Counts the reads with a wrong result, and those that report corruption. */
+/**
+ * Runs the test's fixed list of reads on the store. Returns the number of reads with a wrong result, and the number of reads that
+ * report corruption.
+ */
 function readAll(store: LmdbStore): { readonly wrong: number; readonly refused: number } {
   const counts = { wrong: 0, refused: 0 };
   for (const { expected, read } of READS) {

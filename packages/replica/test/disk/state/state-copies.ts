@@ -18,7 +18,10 @@ export class StateCopies {
     mkdirSync(directory, { recursive: true });
   }
 
-  /** Copies the state of a data directory, which may be in use. */
+  /**
+   * Saves a copy of the LMDB store in a replica's data directory, with which a test can later simulate a power loss. The replica
+   * may be running.
+   */
   async take(data: string): Promise<void> {
     const state = stateOf(data);
     if (state === undefined) return;
@@ -32,7 +35,11 @@ export class StateCopies {
     for (const old of this.#copies.splice(0, this.#copies.length - COPIES_MAX)) rmSync(old, { recursive: true });
   }
 
-  /** Replaces the state of a stopped member; returns what it left. */
+  /**
+   * Changes the LMDB store in the data directory of a stopped member to what a power loss might leave. `left` selects the
+   * outcome: unchanged, replaced by an earlier copy, or deleted. Returns the actual outcome, which is "as it was" if there is no
+   * store, or no earlier copy to put in its place.
+   */
   leave(data: string, left: StateLeft): StateLeft {
     const state = stateOf(data);
     const copy = this.#copies[0];
@@ -45,7 +52,7 @@ export class StateCopies {
   }
 }
 
-/** The path of the state in a data directory. */
+/** Returns the path of the state folder in a data directory, or undefined if there is none. */
 export function stateOf(data: string): string | undefined {
   const name = readdirSync(data)
     .sort()

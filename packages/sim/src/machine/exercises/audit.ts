@@ -1,4 +1,5 @@
-// The audit log has exactly one entry for each change of a key with a rule, by any path, and none for a change that was undone.
+// Checks that the audit log has exactly one entry for each change of a key that has an audit rule, whether a command, a script, a
+// transaction or a timer made the change, and no entry for a change that was rolled back.
 import type { Exercise, ExerciseContext, ExerciseEnd } from "../exercise.ts";
 import type { MachineClient, Step } from "../machine-client.ts";
 import { listOf, nested, numberOf, type Words } from "../words.ts";

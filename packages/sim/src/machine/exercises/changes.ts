@@ -7,7 +7,7 @@ import { errorCode, listOf, replyValue } from "../words.ts";
 
 const READERS = 2;
 const PAUSE_MS = 60;
-/** Some pauses are long enough for a short change log to delete unread changes. */
+/** The mean length of a reader's occasional long pause. It is long enough for a short change log to delete unread changes. */
 const LONG_PAUSE_MS = 3_000;
 const LONG_PAUSE_SHARE = 0.05;
 
@@ -36,7 +36,7 @@ export function changes(context: ExerciseContext): Exercise {
     }
   }
 
-  /** Returns the next cursor. */
+  /** Checks a reply of `CHANGES.READ`, records its changes, and returns the next cursor. */
   function readPage(reply: Reply, cursor: number, count: number): number {
     if (reply.kind === "error") {
       counts.compacted += 1;

@@ -12,11 +12,17 @@ type RegisterOperation = "read" | "logged read" | "write" | "cas" | "once";
 export const registers: ExerciseFactory = (context) =>
   registerExercise(context, ["read", "read", "read", "logged read", "write", "write", "cas", "cas", "once"]);
 
-/** Mostly reads outside of the log, so that clients of an isolated replica continue to read. */
+/**
+ * An exercise of reads and writes of single keys, in which most operations are reads that bypass the log. Few clients then get
+ * stuck in a write, so the clients of an isolated replica continue to read.
+ */
 export const readMostly: ExerciseFactory = (context) => registerExercise(context, ["read", "read", "write"]);
 
 function registerExercise(context: ExerciseContext, operations: readonly RegisterOperation[]): Exercise {
-  /** The last known values, for comparisons that can succeed. */
+  /**
+   * The value that the exercise's clients last saw in each key. A compare-and-set expects this value, so that it has a chance to
+   * succeed.
+   */
   const seen = new Map<string, Value>();
 
   function* run(client: MachineClient): Step {
@@ -95,7 +101,7 @@ function holds(reply: Value): boolean {
   return Array.isArray(reply) && reply[0] === 1;
 }
 
-/** Appends and complete reads. The order of the elements shows the order of the appends. */
+/** Creates an exercise that appends to lists and reads whole lists. The order of the elements shows the order of the appends. */
 export function lists(context: ExerciseContext): Exercise {
   function* run(client: MachineClient): Step {
     const key = `${LIST}${client.rng.integer(context.spec.keys)}`;
@@ -121,7 +127,7 @@ export function lists(context: ExerciseContext): Exercise {
 const QUEUE = "queue";
 const QUEUE_BUDGET = 200_000;
 
-/** A queue with several producers and consumers: each element comes out once, in order. */
+/** Creates an exercise on a queue with several producers and consumers. Each element must be popped only once, and in order. */
 export function queues(context: ExerciseContext): Exercise {
   const operations: (QueueOperation & Interval)[] = [];
   const record = (f: QueueOperation["f"], value: number | undefined, start: number, result: Result): void => {
@@ -164,8 +170,9 @@ export function queues(context: ExerciseContext): Exercise {
 }
 
 /**
- * Transactions over several lists. Some watch the keys that they read, and must fail if one has changed. Reads before a watched
- * transaction count as reads at the time of its EXEC.
+ * Creates an exercise of transactions over several lists. Some transactions first read keys and watch them, as with Redis's
+ * WATCH, and must fail if one of these keys has changed. The history records these reads as part of the transaction, as if they
+ * had happened at its EXEC.
  */
 export function transactions(context: ExerciseContext): Exercise {
   const counts = { "watched transactions that failed": 0, "watched transactions": 0 };
@@ -231,8 +238,8 @@ const ACCOUNTS = ["money:0", "money:1", "money:2", "money:3"];
 const BALANCE = 100;
 
 /**
- * Transfers between accounts: the sum of all accounts never changes. Some transfers contain a command that fails, and must have
- * no effect.
+ * Creates an exercise of transfers between accounts, in which the sum of all accounts must never change. Some transfers contain a
+ * command that fails, and must have no effect.
  */
 export function accounts(context: ExerciseContext): Exercise {
   const counts = { transfers: 0, "transfers taken back": 0, audits: 0 };
@@ -287,7 +294,10 @@ export function accounts(context: ExerciseContext): Exercise {
 
 const COUNTS = "once";
 
-/** Commands of a session that are sent several times, to several replicas. Each must add one to its own counter only once. */
+/**
+ * Creates an exercise that sends each command of a session several times, to several replicas. Each command must increment its
+ * own counter only once.
+ */
 export function once(context: ExerciseContext): Exercise {
   const answered = new Set<string>();
   const failed = new Set<string>();

@@ -16,13 +16,17 @@ import { listOf, nested, replyValue, type Words } from "../words.ts";
 interface Deadline {
   readonly key: string;
   readonly at: Millis;
-  /** The commit that set it. */
+  /** The commit that set the deadline. */
   readonly from: CommitIndex;
-  /** The commit that cancelled or replaced it. */
+  /** The commit that cancelled or replaced the deadline, if any. */
   readonly until: CommitIndex | undefined;
 }
 
-/** Compares deadlines with the retained part of the change log, and returns the differences. */
+/**
+ * Checks that each of the expected `deadlines` has its event, such as `expired`, in the change log in exactly the commit in which
+ * it was due, and that no other such event occurred. Returns a message for each difference. Only the commits that the change log
+ * still retains are checked.
+ */
 function checkDeadlines(
   deadlines: readonly Deadline[],
   { events, prefix }: { readonly events: readonly string[]; readonly prefix: string },
@@ -52,7 +56,10 @@ const EXPIRING = "lent:";
 
 const FIELD = ["FIELDS", 1, "value"];
 
-/** Keys with an odd number are hashes, and the value is one of their fields. */
+/**
+ * Returns whether a key of the expiry exercise holds a Redis hash, which is the case if its name ends with an odd number. In such
+ * a key, the value that expires is one field of the hash, instead of the whole key.
+ */
 const isHash = (key: string): boolean => Number(key.slice(EXPIRING.length)) % 2 === 1;
 
 function lend(key: string, value: number, ttlMs: Millis, isOneCommand: boolean): Words {
@@ -60,15 +67,21 @@ function lend(key: string, value: number, ttlMs: Millis, isOneCommand: boolean):
     if (isOneCommand) return ["SET", key, value, "PX", ttlMs];
     return ["TXN", "THEN", ...nested("SET", key, value), ...nested("PEXPIRE", key, ttlMs)];
   }
-  // Without the other field, the key ends with the value.
+  // If the hash has no other field, the whole key disappears when the value expires.
   const other = value % 2 === 0 ? nested("HSET", key, "other", 1) : nested("HDEL", key, "other");
   return ["TXN", "THEN", ...nested("HSET", key, "value", value), ...other, ...nested("HPEXPIRE", key, ttlMs, ...FIELD)];
 }
 
-/** Values with a time to live: once a value has expired, it is gone on every replica, whatever its clock. */
+/**
+ * Creates an exercise that writes values with a time to live. Once a value has expired, it must be gone on every replica,
+ * regardless of the replica's clock.
+ */
 export function expiringKeys(context: ExerciseContext): Exercise {
   const ttls = new Map<Value, Millis>();
-  /** Not in the run's history: other checkers do not know that keys can expire. */
+  /**
+   * The history of this exercise's operations. It is kept apart from the history of the other exercises, because the checkers of
+   * that history do not know that keys can expire.
+   */
   const history = new HistoryRecorder();
   const counts = { "values lent": 0, "found gone": 0 };
 
@@ -127,7 +140,10 @@ export function expiringKeys(context: ExerciseContext): Exercise {
   return { run, check, counts };
 }
 
-/** The deadline that a command of this exercise set. */
+/**
+ * Returns the key and the expiry time that a logged write of the expiry exercise has set, as a list with one element. Returns an
+ * empty list for any other command.
+ */
 function expiryOf({ index, start, words }: LoggedCommand): readonly Omit<Deadline, "until">[] {
   const [name, ...rest] = words;
   const key = name === "SET" ? rest[0] : rest[3];
@@ -141,12 +157,14 @@ const DELAYS_MS: readonly Millis[] = [1, 50, 400, 1_500];
 
 interface Timer {
   readonly value: number;
-  /** The earliest time by the client's clock. */
+  /** The earliest time at which the timer may run, by the client's clock. */
   readonly notBefore: Millis;
   state: "unknown" | "set" | "failed" | "cancelled";
 }
 
-/** Timers that append to a list: each runs once and not early, and not after it was cancelled. */
+/**
+ * Creates an exercise with timers that append to a list. Each timer must run exactly once and not early, unless it was cancelled.
+ */
 export function timers(context: ExerciseContext): Exercise {
   const all = new Map<number, Timer>();
   const reads: { readonly at: Millis; readonly values: readonly Value[] }[] = [];

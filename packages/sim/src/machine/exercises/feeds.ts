@@ -1,5 +1,5 @@
-// Clients change the keys of a feed, and read its stream on changing replicas. The entries have no gap and no half transaction, and a
-// machine that applies them gets the same keys. A retried `ONCE` leaves one element.
+// Clients change the keys of a feed, and read its stream on changing replicas. The entries must have no gap and no partial
+// transaction, and a machine that applies them must get the same keys. A retried `ONCE` must add only one element.
 import { encodeCommand } from "@quorate/core";
 import { createMachine, MemoryStore, type Reply } from "@quorate/machine";
 import { redisModule } from "@quorate/redis/module";
@@ -10,7 +10,11 @@ import { errorCode, listOf, nested, replyValue, type Words, wordsOf } from "../w
 const STREAM = "quorate:feed:copied";
 const [LEFT, RIGHT, ONCE] = ["fed:left", "fed:right", "fed:once"];
 const [LARGE, SMALL] = ["fed:large", "fed:small"];
-/** The sixteenth feed of a database has the smallest limits, and defers a value of this size. */
+/**
+ * The size of a value that is too large for a feed to record together with its change. The feed then writes a `DEFER` entry, and
+ * records the value later. This size is too large only for the sixteenth feed of a database, which has the smallest size limits,
+ * so the exercise first creates 15 unused feeds.
+ */
 const LARGE_BYTES = 1_400_000;
 const CREATE: Words = [
   "TXN",
@@ -23,7 +27,10 @@ const READS: readonly Words[] = [
   ["HMGET", "fed:hash", "f0", "f1", "f2"],
   ...["fed:list", "fed:moved", ONCE].map((key) => ["LRANGE", key, 0, -1]),
 ];
-/** Longer than any run. */
+/**
+ * The time for which the command `ONCE`, which runs another command at most once for each id, remembers an id. It is longer than
+ * any run.
+ */
 const KEEP_MS = 86_400_000;
 
 interface Entry {
@@ -42,7 +49,7 @@ function entriesIn(reply: Reply): readonly Entry[] {
 export function feeds(context: ExerciseContext): Exercise {
   const counts = { "entries of a feed": 0, "entries read from a feed": 0, "keys that a feed has deferred": 0 };
   let exists = false;
-  /** All entries up to the last one that a client has read. */
+  /** The entries of the feed that clients have read so far, from its first entry on. */
   const seen: Entry[] = [];
 
   function commandOf({ rng }: MachineClient): Words {
@@ -115,7 +122,7 @@ export function feeds(context: ExerciseContext): Exercise {
   return { run, check, counts };
 }
 
-/** Applies the entries to a new machine. Returns a function that runs a command there. */
+/** Replays the entries of a feed on a new, empty state machine. Returns a function that runs a command on this copy. */
 function copyOf(entries: readonly Entry[], fail: ExerciseEnd["fail"]): (words: Words) => Reply {
   const machine = createMachine({ store: new MemoryStore(), modules: [redisModule] });
   const plain = { notAfter: Number.MAX_SAFE_INTEGER, session: undefined, user: "", clientSignature: undefined };

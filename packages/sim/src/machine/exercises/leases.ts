@@ -1,5 +1,5 @@
-// Locks, elections and semaphores. Clients hold a lease longer than it lasts, and then continue to write. Every write is fenced and
-// appends to a list, which shows whether a write of an older token came after one of a newer token.
+// Exercises on locks, elections and semaphores. Clients continue to write after their lease has expired. Every write is fenced
+// and appends to a list, which shows whether a write with an older token came after a write with a newer token.
 import type { CommitIndex, Millis } from "@quorate/core";
 import { type Acquisition, checkLeases, type LeaseUse } from "../../checkers/leases.ts";
 import type { Value } from "../../history/event.ts";
@@ -9,12 +9,12 @@ import type { MachineClient, Result, Step } from "../machine-client.ts";
 import { errorCode, listOf, listRead, numberOf, replyValue, type Words } from "../words.ts";
 
 const BUDGET = 200_000;
-/** Longer than any run. */
+/** The time for which a client waits in the queue of a lock or semaphore. It is longer than any run. */
 const WAIT_MS = 24 * 3_600_000;
 const LEASES_MS = [30, 150, 600, 3_000];
 const FENCED = { expects: ["FENCED"] };
 
-/** The commands of a type of lease. */
+/** A type of lease (lock, election or semaphore), with the commands that operate on it. */
 interface LeaseType {
   readonly key: string;
   readonly permits: number;
@@ -69,7 +69,7 @@ function leases(context: ExerciseContext, type: LeaseType): Exercise {
   const guarded = `${LIST}guarded by ${lease}`;
   const acquisitions: Acquisition[] = [];
   const uses: LeaseUse[] = [];
-  /** The token of each fenced write. */
+  /** For each value that a client has written under a lease, the fencing token that it sent with the write. */
   const tokenOf = new Map<Value, number>();
   const tally = { grants: 0, "handed over": 0, "fenced off": 0, "fenced writes": 0, "found taken": 0 };
 
@@ -83,7 +83,7 @@ function leases(context: ExerciseContext, type: LeaseType): Exercise {
     tally.grants += 1;
     const { owner, token } = acquired;
     for (let times = client.rng.integer(4); times > 0 && !context.closing; times--) {
-      // Often longer than the lease.
+      // The pause is often longer than the lease.
       if (client.rng.chance(0.5)) yield* client.sleep(client.rng.next() * 1.5 * acquired.leaseMs);
       client.roam();
       if (client.rng.chance(0.25)) {
@@ -194,7 +194,10 @@ function leases(context: ExerciseContext, type: LeaseType): Exercise {
     });
   }
 
-  /** With a single permit, all writes of a token come before those of a newer one. */
+  /**
+   * Checks the list to which lease holders append, each with its fencing token. If the lease allows only one holder at a time,
+   * all values that were written with one token must come before those with a newer token.
+   */
   function checkOrder(values: readonly Value[]): void {
     let last = 0;
     for (const value of permits === 1 ? values : []) {
@@ -220,18 +223,24 @@ function leases(context: ExerciseContext, type: LeaseType): Exercise {
   };
 }
 
-// A simple model of leases. From the log and the time of every commit it computes the reply of each command. This shows what no
-// client can observe: a lease ends in the first commit whose log time has reached its end, the first in the queue gets it in the
-// same commit, and nothing else ends a lease.
+// A simple model of leases. From the log and the time of every commit it computes the reply of each command. This checks rules
+// that no client can observe: a lease expires in the first commit whose log time has reached its deadline, the first owner in the
+// queue gets the lease in the same commit, and nothing else ends a lease.
 
 interface Holder {
   readonly owner: string;
   endsAt: Millis;
-  /** Unknown until a reply contains it: the machine chooses it. */
+  /**
+   * The holder's fencing token. The checker cannot predict which token the cluster chooses, so it is undefined until a reply
+   * shows it.
+   */
   token: number | undefined;
 }
 
-/** Log time of a commit, and the start of the deadlines of one of its commands. */
+/**
+ * The current time for the reference model of leases. `time` is the log time of the current commit. `start` is the time from
+ * which the lease durations and timeouts of the current command count.
+ */
 interface Now {
   readonly time: Millis;
   readonly start: Millis;
@@ -243,7 +252,10 @@ interface Lease {
   queue: { readonly owner: string; leaseMs: Millis; until: Millis }[];
 }
 
-/** Returns the wrong replies of a log, in order. */
+/**
+ * Replays the lease commands of the log on a simple reference model of leases. Returns a message for each logged reply that
+ * differs from the model's, in order.
+ */
 function checkReplies(commands: readonly LoggedCommand[], times: ReadonlyMap<CommitIndex, Millis>): readonly string[] {
   const all = new Map<string, Lease>();
   const faults: string[] = [];
@@ -261,7 +273,10 @@ function checkReplies(commands: readonly LoggedCommand[], times: ReadonlyMap<Com
   return faults;
 }
 
-/** Ends leases whose time has come, and grants free permits to the queue. */
+/**
+ * Advances the checker's model of a lock or semaphore to the given time. It removes expired holders and waiters, and grants the
+ * free permits to the waiters at the front of the queue.
+ */
 function advance(lease: Lease, { start, time }: Now): void {
   lease.holders = lease.holders.filter(({ endsAt }) => endsAt > time);
   lease.queue = lease.queue.filter(({ until }) => until > time);
@@ -271,7 +286,10 @@ function advance(lease: Lease, { start, time }: Now): void {
   }
 }
 
-/** Applies a command to the model, and compares the reply. */
+/**
+ * Applies a lease command to the reference model of leases. Returns a message if `reply`, the cluster's actual reply, differs
+ * from the model's, and otherwise undefined.
+ */
 function applyCommand(
   all: Map<string, Lease>,
   [name = "", key = "", ...args]: readonly string[],
@@ -331,7 +349,11 @@ function applyCommand(
   }
 }
 
-/** Extends or grants the lease of an owner. Returns undefined if it must wait. */
+/**
+ * Applies an attempt to acquire a lock or semaphore to the checker's model. If `owner` is already a holder, its lease is extended
+ * to `endsAt`; otherwise it becomes a holder if a permit is free and the queue is empty. Returns the holder, or undefined if
+ * `owner` must wait.
+ */
 function grant(lease: Lease, owner: string, endsAt: Millis): Holder | undefined {
   const own = lease.holders.find((holder) => holder.owner === owner);
   if (own !== undefined) own.endsAt = Math.max(own.endsAt, endsAt);

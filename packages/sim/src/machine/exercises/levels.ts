@@ -9,16 +9,23 @@ import { replyValue } from "../words.ts";
 
 export const NEXT_LEVEL: Level = LEVEL_MAX + 1;
 
-/** More than the rest of `tally.fill` allocates. */
+/**
+ * The amount by which the test command `tally.fill` is asked to allocate more or less than the allocation limit of a command. It
+ * is larger than all other allocations of that command, so these cannot change whether the limit is exceeded.
+ */
 const MARGIN_BYTES = 100_000;
 
-/** Reads both records. */
+/** Returns the counter of the test module `tally`. It accepts the storage formats of both the old and the new feature level. */
 function countIn(state: ModuleState): number {
   const record = state.get("count") ?? 0;
   return Number(Array.isArray(record) ? record[0] : record);
 }
 
-/** `since` is the level from which the next build has its new behaviour. */
+/**
+ * Returns `tally`, a module with a counter that is used to test upgrades. `levelMax` is the highest feature level of the
+ * simulated Quorate version. If it is at least `NEXT_LEVEL`, the result is the new version of the module. Once the cluster has
+ * reached the level `since`, that version stores and returns its count in another format, and has an additional command.
+ */
 export function tallyOf(levelMax: Level, since: Level = NEXT_LEVEL): Module {
   const add = (state: ModuleState, isNew: boolean): Json => {
     const count = countIn(state) + 1;
@@ -40,7 +47,10 @@ export function tallyOf(levelMax: Level, since: Level = NEXT_LEVEL): Module {
   return { name, families: [{ ...families[0]!, commands: [changed!, { ...added!, since }, same!] }] };
 }
 
-/** Sends commands that only one of the two builds would stop, or both, or neither. */
+/**
+ * Creates an exercise for an upgrade in which the old and the new version allocate different amounts for the same command. Its
+ * commands exceed the allocation limit in only one of the two versions, in both, or in neither.
+ */
 export function limits(context: ExerciseContext): Exercise {
   const counts = { "stopped by a counter": 0, "not stopped": 0 };
   return {
@@ -54,7 +64,11 @@ export function limits(context: ExerciseContext): Exercise {
   };
 }
 
-/** The count never falls, and no client gets an old reply after another client has got a new one. */
+/**
+ * Creates an exercise that increments and reads the counter of the test module `tally` during an upgrade. The counter must never
+ * decrease. Once any client has got a reply in the format of the new feature level, no later command may get one in the old
+ * format.
+ */
 export function levels(context: ExerciseContext): Exercise {
   const counts = { "replies of the old level": 0, "replies of the new level": 0 };
   let highest = 0;

@@ -11,7 +11,10 @@ const WINDOW_MS = 400;
 
 interface Stock {
   readonly key: string;
-  /** The remaining amount after each confirmed sale. */
+  /**
+   * For each confirmed sale, the number of items that were left in this stock afterwards, as `COUNTER.ADD` replied. If a number
+   * occurs twice, an item was sold twice.
+   */
   readonly left: number[];
   begun: number;
   unknown: number;
@@ -74,12 +77,16 @@ export function limits(context: ExerciseContext): Exercise {
   return { run, check, counts };
 }
 
-/** The limit may be taken at once, and then again in every window. */
+/**
+ * Takes the sorted times of the `RATE.TAKE` commands that were allowed. Returns a message about the first interval in which they
+ * exceed the rate limit, or undefined if there is none. The limit allows a burst of `LIMIT` commands, and then `LIMIT` more in
+ * every `WINDOW_MS`.
+ */
 function firstExcess(taken: readonly Millis[]): string | undefined {
   for (let from = 0; from < taken.length; from++) {
     for (let to = from + LIMIT; to < taken.length; to++) {
       const lasts = taken[to]! - taken[from]!;
-      // One more for rounding.
+      // Allow one more take for rounding.
       const most = LIMIT + (lasts * LIMIT) / WINDOW_MS + 1;
       if (to - from + 1 > most)
         return `${to - from + 1} were taken within ${lasts} ms; the limit is ${LIMIT} per ${WINDOW_MS} ms`;

@@ -1,7 +1,7 @@
-// Votes with all three rules, on which all clients cast ballots at once.
+// An exercise on votes with all three rules. All clients cast ballots concurrently.
 //
-// The check counts the ballots of the log again. Each vote ends once, in the commit and with the result that the count gives. Its
-// commands run once, and no client sees another ending.
+// The check recounts the ballots in the log. Each vote must close once, in the commit and with the result that the recount gives.
+// Its commands must run once, and no client may see a different outcome.
 import { getPublicKey, sign } from "@noble/ed25519";
 import { type CommitIndex, type Millis, toHex } from "@quorate/core";
 import { ballotMessage } from "@quorate/machine";
@@ -13,9 +13,12 @@ import { errorCode, listOf, nested, numberOf, replyValue, type Words } from "../
 
 const DURATIONS_MS: readonly Millis[] = [20, 150, 600, 3_000];
 const VALUES = { approve: ["yes", "yes", "no"], agree: ["x", "x", "y", "z"], median: [1, 2, 3, 40, 500] } as const;
-/** Clients vote on the newest votes, so that their ballots meet. */
+/** The number of newest votes among which a client chooses, so that several clients cast ballots on the same vote. */
 const RECENT = 3;
-/** A signature takes as long as a hundred other commands. */
+/**
+ * The share of votes that have a voter who signs ballots. It is small because a signature takes as long as a hundred other
+ * commands.
+ */
 const SIGNED_SHARE = 0.03;
 const SECRET_KEY = new Uint8Array(32).fill(7);
 
@@ -25,7 +28,10 @@ interface Terms {
   readonly weights: ReadonlyMap<string, number>;
   readonly threshold: number;
   readonly durationMs: Millis;
-  /** The last command for approval fails. */
+  /**
+   * Whether the vote's attached commands are chosen to fail: if the vote is approved, the last command that it runs returns an
+   * error.
+   */
   readonly fails: boolean;
 }
 
@@ -44,7 +50,10 @@ function drawTerms({ rng }: MachineClient, subject: string): Terms {
   return { subject, rule, weights, threshold, durationMs: rng.pick(DURATIONS_MS), fails: rng.chance(0.15) };
 }
 
-/** One transaction creates the panel and opens the vote. The attached commands append to the list with the subject's name. */
+/**
+ * Returns a transaction that creates a panel and opens a vote on it. The commands that the vote runs when it ends append to a
+ * list whose key is the vote's subject, so that the check can see which of them ran.
+ */
 function opening({ subject, rule, weights, threshold, durationMs, fails }: Terms): Words {
   const voters = [...weights].map(([name, weight]) => `${name}=${weight}`);
   const options = [...{ approve: [], agree: ["AGREE"], median: ["MEDIAN", 0] }[rule], "THRESHOLD", threshold];
@@ -56,7 +65,10 @@ function opening({ subject, rule, weights, threshold, durationMs, fails }: Terms
 
 const sum = (numbers: Iterable<number>): number => [...numbers].reduce((left, right) => left + right, 0);
 
-/** The end of a vote that these ballots settle, if they do. */
+/**
+ * Returns the outcome of a vote with these ballots, or undefined if the vote is still open. `isDue` is whether its deadline has
+ * passed.
+ */
 function verdictOf(terms: Terms, ballots: ReadonlyMap<string, string>, isDue: boolean): End | undefined {
   const { rule, weights, threshold } = terms;
   const approved = terms.fails ? "failed" : "approved";
@@ -75,7 +87,7 @@ function verdictOf(terms: Terms, ballots: ReadonlyMap<string, string>, isDue: bo
   return isDue ? { state: "expired" } : undefined;
 }
 
-/** Counts the commands for one vote, whatever their replies were. */
+/** Computes the expected outcome of one vote from its logged commands, without using their replies. */
 function recount(terms: Terms, opened: LoggedCommand, commands: readonly LoggedCommand[], log: CommandLog): End {
   const due = log.commitAt(opened.start + terms.durationMs, opened.index);
   const ballots = new Map<string, string>();
@@ -96,7 +108,7 @@ const idIn = (reply: LoggedCommand["reply"]): number | undefined =>
 export function polls(context: ExerciseContext): Exercise {
   const bySubject = new Map<string, Terms>();
   const known: { readonly id: number; readonly terms: Terms }[] = [];
-  /** The endings that clients have seen, by id. */
+  /** The final states, such as `approved`, in which clients have seen each vote, by vote id. */
   const seen = new Map<number, Set<string>>();
   const counts: Record<string, number> = {};
   const count = (name: string): void => void (counts[name] = (counts[name] ?? 0) + 1);

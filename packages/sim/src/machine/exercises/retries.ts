@@ -5,12 +5,18 @@ import { listOf, numberOf } from "../words.ts";
 
 const KEY = "retried";
 const ATTEMPTS = 3;
-/** Longer than any run. */
+/**
+ * The time for which the command `ONCE`, which runs another command at most once for each id, remembers an id. It is longer than
+ * any run.
+ */
 const KEEP_MS = 86_400_000;
 
 export function retries(context: ExerciseContext): Exercise {
   const counts = { "ids of ONCE": 0, "replies repeated by ONCE": 0 };
-  /** The length of the list after the id was added. */
+  /**
+   * The first reply that a client got for each `ONCE` id. The command appends its id to a list, so the reply is the new length of
+   * that list.
+   */
   const replies = new Map<string, number>();
 
   function* run(client: MachineClient): Step {

@@ -1,12 +1,15 @@
-// A tenant with a quota of keys. Clients fill it, flush it and set timers in it. Its keys have the names that the other exercises
-// use, so their rules fail if a command of the tenant reaches them.
+// An exercise on a tenant with a key quota. Clients fill the tenant, flush it and set timers in it. Its keys have the same names
+// as the keys of other exercises, so the checks of those exercises fail if a command of the tenant reaches their keys.
 import { DATABASES, databasePrefix } from "@quorate/machine";
 import type { Exercise, ExerciseContext, ExerciseEnd } from "../exercise.ts";
 import type { MachineClient, Step } from "../machine-client.ts";
 import { errorCode, numberOf, type Words } from "../words.ts";
 
 const KEYS_MAX = 3;
-/** The first tenant gets the first database after those of SELECT. */
+/**
+ * The word that is put before a command to run it in the tenant's database. The first tenant gets the database number directly
+ * after those that `SELECT` can reach.
+ */
 const TENANT = databasePrefix(DATABASES);
 
 export function tenants(context: ExerciseContext): Exercise {

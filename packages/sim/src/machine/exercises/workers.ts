@@ -1,6 +1,6 @@
-// Programs that hand elements from producers to workers, as programs for Redis do it: with BLMOVE, with a consumer group of a
-// stream, or with the numbered commands of sessions. Workers end while they have an element, connections break, and replies get
-// lost. Each element must still be processed once.
+// Programs that pass elements from producers to workers, as Redis applications do: with BLMOVE, with a consumer group of a
+// stream, or with the numbered commands of sessions. Workers terminate while they hold an element, connections break, and replies
+// get lost. Each element must still be processed once.
 import type { Millis } from "@quorate/core";
 import type { Reply } from "@quorate/machine";
 import { checkElements } from "../../checkers/elements.ts";
@@ -9,49 +9,70 @@ import type { Exercise, ExerciseContext, ExerciseEnd, ExerciseFactory } from "..
 import type { MachineClient, Step } from "../machine-client.ts";
 import { listOf, replyValue, type Words } from "../words.ts";
 
-/** An element that a worker has taken. `id`: its name in the queue. */
+/** An element that a worker has taken. `id` identifies the element in the queue. */
 interface Taken {
   readonly id: Value;
   readonly element: number;
 }
 
-/** `unique` is a number that makes the words of a command unique. */
+/**
+ * The commands with which producers and workers use one kind of work queue. Some methods take a number `unique` to put into the
+ * command, because the checkers identify a command without a session by its words.
+ */
 interface Program {
   readonly name: string;
-  /** Sent before the first element is taken. */
+  /**
+   * The command that a worker sends before it takes its first element from the queue, and the error codes that this command may
+   * return.
+   */
   readonly setUp?: { readonly words: Words; readonly expects: readonly string[] };
   add(element: number): Words;
-  /** Waits for an element. */
+  /** Returns the command with which a worker waits for an element of the queue and takes it. */
   take(worker: string, waitMs: Millis, unique: number): Words;
-  /** Processes an element. */
+  /** Returns the command that marks an element as processed. */
   finish(worker: string, taken: Taken, unique: number): Words;
-  /** The elements in a reply to `take` or `held`. */
+  /**
+   * Extracts the queue's elements from the reply to a command that takes an element (`take`), or that lists the elements that a
+   * worker has taken and not finished (`recovery.held`).
+   */
   taken(reply: Reply): readonly Taken[];
-  /** Undefined: an element is removed when it is taken, so workers number their commands. */
+  /**
+   * The commands with which a worker recovers elements that were taken from the queue, but not finished. It is undefined for a
+   * queue that deletes an element when a worker takes it. The workers of such a queue use a session instead, so that they can get
+   * a lost reply again.
+   */
   readonly recovery?: {
-    /** Reads what a worker has taken and not finished. */
+    /** Returns the command that reads the elements that a worker has taken and not finished. */
     held(worker: string, unique: number): Words;
-    /** Gives a worker an element that an ended worker had. */
+    /** Returns the command that transfers an element from the terminated worker `ended` to `worker`. */
     adopt(ended: string, worker: string): Words;
   };
-  /** All elements by place. */
+  /**
+   * Reads all elements at the end of the run, grouped by the place that holds them, such as the queue or the list of processed
+   * elements.
+   */
   places(query: ExerciseEnd["query"], workers: readonly string[]): ReadonlyMap<string, readonly number[]>;
 }
 
 interface Worker {
   name: string;
-  /** Whether it may have elements that it does not know of, because it did not get a reply. */
+  /**
+   * Whether the worker may have taken elements from the queue without knowing it, because it did not get the reply to a command.
+   */
   isUncertain: boolean;
 }
 
 const WORKERS = 2;
 const PAUSE_MS = 50;
-/** The last one is longer than any run. */
+/** The timeouts of the blocking commands with which workers wait for an element. The last timeout is longer than any run. */
 const WAITS_MS: readonly Millis[] = [40, 400, 24 * 3_600_000];
 const ENDS = 0.1;
 const ADOPTS = 0.3;
 
-/** A timeout in seconds. */
+/**
+ * Formats the timeout of a blocking command in seconds. It adds `unique` microseconds, because the checkers identify a command
+ * without a session by its words, which must therefore be unique in the run.
+ */
 const secondsOf = (waitMs: Millis, unique: number): string => (waitMs / 1000 + unique / 1_000_000).toFixed(6);
 
 function readLists(query: ExerciseEnd["query"], keys: readonly string[]): ReadonlyMap<string, readonly number[]> {
@@ -60,7 +81,10 @@ function readLists(query: ExerciseEnd["query"], keys: readonly string[]): Readon
 
 const FINISH_JOB = "return redis.call('LREM',KEYS[1],1,ARGV[1])>0 and redis.call('RPUSH',KEYS[2],ARGV[1])";
 
-/** A worker moves each element to a list of its own, and removes it from there when it is processed. */
+/**
+ * An exercise on a work queue in which a worker moves each element to its own list, and removes the element from that list after
+ * processing it.
+ */
 export const reliableQueue: ExerciseFactory = exercise({
   name: "jobs",
   add: (element) => ["LPUSH", "jobs", element],
@@ -82,18 +106,21 @@ const FINISH_EVENT = `if redis.call('XACK',KEYS[1],'workers',ARGV[1])>0 then
 redis.call('XDEL',KEYS[1],ARGV[1])
 return redis.call('RPUSH',KEYS[2],ARGV[2])
 end`;
-/** Another worker can take an entry after this time, although its worker may still process it. */
+/** The idle time after which another worker can claim a stream entry, even if the first worker is still processing it. */
 const IDLE_MS = 100;
 
 type StreamEntry = readonly [id: string, fields: readonly [name: string, element: number]];
 
-/** Workers are consumers of a group. They acknowledge an entry when it is processed, and claim the entries of ended workers. */
+/**
+ * An exercise in which workers are consumers of a stream's consumer group. They acknowledge an entry after processing it, and
+ * claim the entries of terminated workers.
+ */
 export const consumerGroup: ExerciseFactory = exercise({
   name: "events",
   setUp: { words: ["XGROUP", "CREATE", "events", "workers", 0, "MKSTREAM"], expects: ["BUSYGROUP"] },
   add: (element) => ["XADD", "events", "*", "n", element],
   take: (worker, waitMs, unique) => [
-    // The last COUNT is valid.
+    // Only the last COUNT applies. The first one makes the words unique.
     ...["XREADGROUP", "GROUP", "workers", worker, "COUNT", unique, "COUNT", 1],
     ...["BLOCK", waitMs, "STREAMS", "events", ">"],
   ],
@@ -126,7 +153,10 @@ export const consumerGroup: ExerciseFactory = exercise({
   },
 });
 
-/** A worker removes an element as it takes it. The session of the worker keeps the reply. */
+/**
+ * An exercise on a work queue in which a worker removes an element as it takes it. The worker's session keeps the reply, so that
+ * the worker can get a lost reply again.
+ */
 export const numberedQueue: ExerciseFactory = exercise({
   name: "tasks",
   add: (element) => ["RPUSH", "tasks", element],
@@ -146,14 +176,17 @@ function exercise(program: Program): ExerciseFactory {
 }
 
 class HandOver implements Exercise {
-  /** The workers, and a client that ends them. */
+  /**
+   * The number of additional simulated clients that this exercise needs: the workers, and one client that stops them at the end
+   * of the run.
+   */
   readonly watchers: number = WORKERS + 1;
   readonly #program: Program;
   readonly #context: ExerciseContext;
-  /** The elements that may have been added, and whether that was acknowledged. */
+  /** The elements that producers may have added to the queue, each with whether the addition was acknowledged. */
   readonly #added = new Map<number, boolean>();
   readonly #workers: string[] = [];
-  /** Workers that ended while they had an element. */
+  /** The names of the workers that terminated while they held an element. */
   readonly #ended: string[] = [];
   readonly #tally = { processed: 0, "lost replies": 0, "looked for elements of ended workers": 0 };
   #watchers = 0;
@@ -186,7 +219,7 @@ class HandOver implements Exercise {
     addVerdict("safety", `elements of ${name}`, checkElements({ added: this.#added, places: found, missingMax }));
   }
 
-  /** Returns whether the element was certainly added. */
+  /** Adds a new element to the queue. Returns whether the element was certainly added. */
   *#add(client: MachineClient): Step<boolean> {
     const element = this.#context.unique();
     // The run may end before the command returns.
@@ -255,7 +288,10 @@ class HandOver implements Exercise {
     return worker;
   }
 
-  /** Adds an element for each worker, which ends when it has processed one. The run reports a worker that is not woken. */
+  /**
+   * Stops the workers at the end of the run. From then on, a worker exits after it has processed one more element, so this adds
+   * an element to the queue for each worker. If a blocked worker is not woken by these elements, the run reports it.
+   */
   *#endWorkers(client: MachineClient): Step {
     while (!this.#context.closing || this.#context.busy) yield* client.sleep(PAUSE_MS);
     for (let sent = 0; this.#working > 0; ) {

@@ -1,4 +1,5 @@
-// Byzantine members follow a plan against the state, the liveness or the resources of the others. Mostly they are one of four.
+// Scenarios in which Byzantine members follow a plan to attack the state, the liveness or the resources of the honest members. In
+// most of them, one of four members is Byzantine.
 import { type AuthorIndex, concatBytes, type Round } from "@quorate/core";
 import {
   BLOCK_KIND,
@@ -63,7 +64,10 @@ function send({ world }: ScenarioRun, to: AuthorIndex, what: Message | Uint8Arra
   world.network.send(BYZANTINE, to, "blocks", what instanceof Uint8Array ? what : encodeMessage(what));
 }
 
-/** Shows the Byzantine member its messages. Its runtime gets those for which `take` returns false. */
+/**
+ * Passes each message that is sent to the Byzantine member, except blocks, to `take`. The member's own replica receives only the
+ * messages for which `take` returns false.
+ */
 function overhear({ world }: ScenarioRun, take: (from: AuthorIndex, message: Message | Frame) => boolean): void {
   world.network.tamper = (frame, from, to) => {
     if (to !== BYZANTINE || frame[0] === BLOCK_KIND) return frame;
@@ -100,7 +104,7 @@ const paddedSignatures = attack({
 
 const replayedCertificates = attack({
   name: "replayed-certificates",
-  about: "a member repeats old certificates, over four regions: the signatures of the present round stay",
+  about: "a member repeats old certificates, over four regions: the signatures of the current round stay",
   adversaries: SILENT,
   rules: { gcDepth: 24, weakDepth: 12 },
   delays: regionDelays(["virginia", "dublin", "tokyo", "frankfurt"]),
@@ -138,7 +142,11 @@ const requestedLogReads = attack({
   check: (run) => expectNote(run, "reads at a time", { least: 1, most: 1 }),
 });
 
-/** The member asks for the next page of a snapshot every 20 s. Without a limit, the logs would hold about 3,000 records. */
+/**
+ * Creates a scenario in which the Byzantine member, as the receiver of a state transfer, requests the next page of the manifest
+ * only every 20 s. A source keeps the blocks that follow a snapshot for its receiver, so the attack aims to stop the other
+ * members from trimming their block logs. If they kept these blocks without a limit, their logs would hold about 3,000 records.
+ */
 function pinnedLog(parts: Pick<Scenario, "name" | "about"> & Partial<Scenario>, values: number): Scenario {
   return attack({
     adversaries: SILENT,
@@ -191,11 +199,14 @@ const slowSnapshotReader = pinnedLog(
 interface Crafted {
   readonly round: Round;
   readonly digest: Uint8Array;
-  /** Sends the block with the signatures that have arrived so far. */
+  /** Sends this crafted block to the members in `to`, with the signatures that have arrived for it so far. */
   send(to: readonly AuthorIndex[]): void;
 }
 
-/** Proposes a block without commands to some members. By default it has the flag `recovered`, and no previous block. */
+/**
+ * Builds a block without commands for a Byzantine author, proposes it to `signers`, and collects their signatures. By default,
+ * the block references no previous block of its author, and has the flag `recovered`, as the first block after a recovery does.
+ */
 function craft(
   { scenario, world }: ScenarioRun,
   header: Pick<BlockHeader, "author" | "round" | "strongParents"> & Partial<BlockHeader>,
@@ -225,7 +236,10 @@ function craft(
   return { round, digest, send: (to) => show(to, encodeSignatures(signatures)) };
 }
 
-/** Reads at member 0, and notes the time until the reply. */
+/**
+ * Performs a linearizable read at member 0, and records the time until the reply as the measurement "read", for the scenario's
+ * check.
+ */
 function noteRead(run: ScenarioRun): void {
   const since = run.now;
   run.world.replicas[0]!.read(
@@ -244,7 +258,7 @@ const unorderedFrontier = attack({
   adversaries: SILENT,
   chaosMs: [5_000, 5_000],
   script: (run) => {
-    // Its answer comes first.
+    // The Byzantine member's answer arrives first.
     run.world.network.slow(BYZANTINE, 0.5);
     run.after(1_500, keepWriting(run, [0]));
     run.after(2_000, () => {
@@ -285,7 +299,7 @@ const listedOldHistory = attack({
       run.after(900, () => {
         const previous = { previous: old.round, previousDigest: old.digest };
         const next = craft(run, { author: 5, round: undecidedRound - 4, strongParents, ...previous }, honest);
-        // The author's newest block leaves the two out, so that no honest member names them.
+        // The author's newest block omits the two earlier blocks, so that no honest member references them.
         run.after(100, () => craft(run, { author: 5, round: undecidedRound - 2, strongParents }, honest));
         run.after(200, () => {
           const round = run.world.replicas[0]!.runtime!.status().round + 1;
@@ -333,7 +347,10 @@ const leftOutBlock = attack({
   check: (run) => expectNote(run, "commits behind", { most: 0 }),
 });
 
-/** Member 2 is away for long. Then it asks member 1, and next the Byzantine member. */
+/**
+ * Returns faults that isolate member 2 for a long time. From the time `at`, it first reaches only member 1, then also the
+ * Byzantine member, and finally all members.
+ */
 function returnInTurn(at: number): Scenario["faults"] {
   return [
     { at: 2_000, fault: { verb: "partition", groups: [[2], [0, 1, BYZANTINE]] } },
@@ -345,7 +362,10 @@ function returnInTurn(at: number): Scenario["faults"] {
   ];
 }
 
-/** The Byzantine member offers the true state. `change` decides what it then sends, and after which time. */
+/**
+ * Creates a scenario in which the Byzantine member offers a correct snapshot, and then tampers with the transfer. `change`
+ * returns the frame to send instead and its delay, or undefined to leave a frame unchanged.
+ */
 function treacherousSource(
   parts: Pick<Scenario, "name" | "about">,
   change: (frame: Frame) => { readonly frame: Frame; readonly afterMs: number } | undefined,
@@ -449,11 +469,15 @@ const unconfirmedPieces = attack({
   ],
 });
 
-/** Member 2 needs a snapshot, and the Byzantine member keeps reporting that it has forgotten the blocks. */
+/**
+ * Creates a scenario in which member 2 returns after a long absence and needs a snapshot. Whenever it asks the Byzantine member
+ * for blocks, that member claims to have deleted them. With `sendsOldState`, the Byzantine member also answers requests for a
+ * snapshot by offering an old one.
+ */
 function falseSource(parts: Pick<Scenario, "name" | "about">, sendsOldState: boolean): Scenario {
   const victim = 2;
   return attack({
-    // Longer than the donor retains its log for the old snapshot.
+    // Member 2 is away for longer than the donor retains its log for the old snapshot.
     faults: returnInTurn(40_000),
     chaosMs: [55_000, 55_000],
     script: (run) => {

@@ -1,4 +1,5 @@
-// Byzantine members: one of four with each behaviour, and cases that random scenarios found.
+// Scenarios with Byzantine members: one scenario for each behaviour, in which one of four members is Byzantine, and regression
+// cases that random scenarios found.
 
 import { BEHAVIOURS, type Behaviour } from "../../adversary/adversary.ts";
 import { withoutDigest } from "../../adversary/attacks.ts";
@@ -22,7 +23,11 @@ const ABOUT: Readonly<Record<Behaviour, string>> = {
   "bad-commands": "submits well-formed commands with bad arguments",
 };
 
-/** Found by a random scenario. Near members get the signatures for a far member's blocks before that member does. */
+/**
+ * A regression scenario with two members that are close to each other and one that is far away. The close members get the
+ * signatures for the distant member's blocks before that member does, and reads must still be linearizable. A random scenario
+ * found this case.
+ */
 const farSignatures = defineScenario({
   name: "far-signatures",
   about: "reads see writes whose blocks other members count on before their authors do",
@@ -51,7 +56,8 @@ const oneOfFour = BEHAVIOURS.map((behaviour) =>
     fault: { crash: 0, byzantine: 1 },
     adversaries: { members: [3], behaviours: [behaviour] },
     rules: { gcDepth: 24, weakDepth: 12, checkpointCommits: 16 },
-    // A member that asks for a snapshot must not keep the blocks for the member that is away.
+    // This limit prevents the others from retaining, for a member that requests a snapshot, the blocks that the absent member
+    // needs.
     tuning: { retainedBytesMax: 100_000 },
     delays: { kind: "even", from: 1, to: 3 },
     noticeMs: [20, 60],
@@ -61,7 +67,8 @@ const oneOfFour = BEHAVIOURS.map((behaviour) =>
       { at: 2_500, fault: { verb: "heal" } },
     ],
     chaosMs: [3_500, 20_000],
-    // A runtime that sees other digests than its own sends no snapshot.
+    // Remove the digests from the frames to the Byzantine member, because a runtime that sees digests that differ from its own
+    // sends no snapshot.
     script: ({ world }) => {
       if (behaviour === "misreport")
         world.network.tamper = (frame, _, to) => (to === 3 ? withoutDigest(frame, 4) : frame);

@@ -10,13 +10,16 @@ import { expectEvents, expectNote, when } from "./expect.ts";
 const ROUND_TRIP_MS: Millis = 276;
 const VALUE = "v".repeat(50_000);
 const VALUES_PER_MB = 20;
-/** A replica that is up to date lacks the commits of about one round trip. */
+/**
+ * The maximum lag at which a replica counts as caught up. Even a replica that is up to date lacks the commits of about one round
+ * trip.
+ */
 const LAG_MS_MAX: Millis = 3 * ROUND_TRIP_MS;
 
 export interface DistantLoad {
   readonly stateMb: number;
   readonly writtenMbPerSecond: number;
-  /** The replica must have caught up so long after its start. */
+  /** The time within which the distant replica must have caught up, counted from the moment at which it returns or joins. */
   readonly withinMs: Millis;
 }
 
@@ -37,10 +40,15 @@ function distant(far: number, parts: Pick<Scenario, "name" | "about"> & Partial<
   });
 }
 
-/** The time in which the near members write the state. */
+/**
+ * Returns the time that the scenario gives the members to write the initial data, before the distant replica goes down or joins.
+ */
 const fillMs = ({ stateMb }: DistantLoad): Millis => 500 + 100 * stateMb;
 
-/** Fills the state, and overwrites its values until `isDone`, which counts from `fromMs` on. */
+/**
+ * Writes `load.stateMb` of data, and then keeps overwriting it until `isDone` returns true. `isDone` is polled only after
+ * `fromMs`. The time from then until it returns true is recorded as the measurement "caught up after".
+ */
 function writeUntil(run: ScenarioRun, load: DistantLoad, fromMs: Millis, isDone: () => boolean): void {
   const keys = load.stateMb * VALUES_PER_MB;
   const write = (nth: number): void => {

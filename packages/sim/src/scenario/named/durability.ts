@@ -3,11 +3,14 @@
 import type { TimedFault } from "../../fault/fault.ts";
 import { DEFAULT_WORKLOAD } from "../../workload/workload.ts";
 import { defineScenario, equalStakes, type Scenario } from "../scenario.ts";
-import { expectNote, expectThat, when } from "./expect.ts";
+import { expectNote, expectThat, keepWriting, noteWrite, when } from "./expect.ts";
 
 const SLOW_DISK = { syncMs: 4, syncTailMs: 4, flushEveryMs: 20 };
 
-/** Crashes all members in turn, each time one crash point later. */
+/**
+ * Returns `count` faults that crash the members in turn. In the first pass over the members, each crashes at its next action (a
+ * disk write, a sync, a sent frame or a commit). In each further pass, it crashes one action later.
+ */
 function crashesAtEveryPoint(members: number, count: number): readonly TimedFault[] {
   return Array.from({ length: count }, (_, nth) => ({
     at: 60 * nth,
@@ -94,7 +97,10 @@ const lostDiskByzantine: Scenario = defineScenario({
   chaosMs: [5_000, 20_000],
 });
 
-/** One member is isolated, and one of the two others loses its disk before the first returns. Then the roles change. */
+/**
+ * A scenario in which one member is isolated, and one of the two others loses its disk before the isolated member returns. Then
+ * the roles rotate.
+ */
 const lostDisksInTurn: Scenario = defineScenario({
   name: "lost-disks-in-turn",
   about: "disks are lost one after another during partitions and crashes: no member equivocates",
@@ -138,8 +144,12 @@ const lostDiskThenFull: Scenario = defineScenario({
 });
 
 /**
- * The disk is lost while the last round is still open. So the horizon of the snapshot is the horizon of all members, and they
- * check the first block after it. The number of writes selects a round in which that happens.
+ * A scenario in which one member restores a snapshot while another member recovers from a lost disk. The cluster must keep
+ * committing.
+ *
+ * The scenario needs the snapshot to have the same horizon as all members, because only then do the other members validate the
+ * first block that follows the restore. For that, the disk must be lost while the slots of the last round are still undecided.
+ * The number of writes in `script` is chosen so that this happens.
  */
 const snapshotDuringRecovery: Scenario = defineScenario({
   name: "snapshot-during-recovery",
@@ -171,9 +181,59 @@ const lostLogEnd: Scenario = defineScenario({
   chaosMs: [5_500, 20_000],
 });
 
+const SLOW_FLUSH_MS = 300;
+
+const longFlush: Scenario = defineScenario({
+  name: "long-flush",
+  about: "one member is dead, and the state disk of another one hangs for eight seconds: the third one still writes",
+  workload: { ...DEFAULT_WORKLOAD, clients: 0 },
+  faults: [{ at: 100, fault: { verb: "crash", member: 2, power: false } }],
+  chaosMs: [12_000, 12_000],
+  script: (run) => {
+    const { disk } = run.world.replicas[1]!;
+    const { model } = disk;
+    run.after(1_000, () => (disk.model = { ...model, unflushedMax: 8, flushMs: 8_000, flushEveryMs: 8_000 }));
+    run.after(5_000, () => (disk.model = model));
+    run.after(11_000, keepWriting(run, [0]));
+    run.after(3_000, () => noteWrite(run, 0, "write during the flush"));
+  },
+  check: (run) => expectNote(run, "write during the flush", { most: 1_000 }),
+});
+
+/**
+ * Creates a scenario in which all members but the first have slow disks for their state, which can store only 27 commits per
+ * second. A client of the first member writes faster than that. The slow members must still answer their own clients.
+ */
+function slowStateDisks(parts: Pick<Scenario, "name"> & Partial<Scenario>): Scenario {
+  return defineScenario({
+    about: "a client of the member with the fastest disk writes without a pause: the other members serve clients too",
+    delays: { kind: "constant", ms: 5 },
+    workload: { ...DEFAULT_WORKLOAD, clients: 0 },
+    faults: [{ at: 20_000, fault: { verb: "crash", member: 2, power: false } }],
+    chaosMs: [40_000, 40_000],
+    script: (run) => {
+      for (const { disk } of run.world.replicas.slice(1))
+        disk.model = { ...disk.model, unflushedMax: 8, flushMs: SLOW_FLUSH_MS, flushEveryMs: 60_000 };
+      run.after(39_000, keepWriting(run, [0]));
+      run.after(8_000, () => noteWrite(run, 1, "write at a slow member"));
+      run.after(20_001, () => noteWrite(run, 0, "write after the crash"));
+      run.after(28_000, () => noteWrite(run, 1, "write at a slow member after the crash"));
+    },
+    check: (run) => [
+      ...expectNote(run, "write at a slow member", { most: 10_000 }),
+      ...expectNote(run, "write after the crash", { most: 2 * SLOW_FLUSH_MS }),
+      ...expectNote(run, "write at a slow member after the crash", { most: 10_000 }),
+    ],
+    ...parts,
+  });
+}
+
 const LARGE_VALUE = "v".repeat(64 * 1024);
 
-/** The copy takes some 40 s. Then only its sources still have the blocks since it began. */
+/**
+ * Creates a scenario in which a member loses its disk and must copy a large state. The copy takes about 40 s. By then, only the
+ * sources of the copy still have the blocks that were made since it began, which the member needs to catch up.
+ */
 function lostDiskOfLargeState(parts: Pick<Scenario, "name" | "about"> & Partial<Scenario>): Scenario {
   return defineScenario({
     rules: { gcDepth: 24, weakDepth: 12, checkpointCommits: 8 },
@@ -250,4 +310,7 @@ export const DURABILITY: readonly Scenario[] = [
   snapshotDuringRecovery,
   lostLogEnd,
   quorumNeedsLateMember,
+  longFlush,
+  slowStateDisks({ name: "slow-state-disks" }),
+  slowStateDisks({ name: "slow-state-disks-byzantine", stakes: equalStakes(4), fault: { crash: 0, byzantine: 1 } }),
 ];

@@ -19,7 +19,7 @@ const NO_CLIENTS = { ...DEFAULT_WORKLOAD, clients: 0 };
 const [A, B, C, D, E] = [0, 1, 2, 3, 4];
 const FIVE = { stakes: equalStakes(5), fault: { crash: 2, byzantine: 0 } };
 const BYZANTINE = { stakes: equalStakes(4), fault: { crash: 0, byzantine: 1 } };
-/** Changes the epoch, and nothing else. */
+/** A command that starts a new epoch and changes nothing else, because it sets the address that the member already has. */
 const NEW_ADDRESS = ["MEMBER.SET", "m0", "ADDRESS", "m0:9000"];
 
 type Change = Extract<Fault, { readonly verb: "change" }>["change"];
@@ -183,7 +183,11 @@ const missedEpochs = defineScenario({
   ],
 });
 
-/** A and C vote for the change in a block of B, but only A gets both votes. So only A has the last commit when it signs. */
+/**
+ * Creates a scenario in which at first only one member can sign the end of the epoch, and the member `lost` then crashes. The
+ * command that ends the epoch is in a block of member B. Members A and C vote for that block, but only A receives both votes. So
+ * when A signs, no other member has the last commit of the epoch.
+ */
 function oneSigner(parts: Pick<Scenario, "name" | "about" | "ending">, lost: MemberNumber): Scenario {
   const faults = [{ at: lost === A ? 12 : 0, fault: { verb: "crash", member: lost, power: false } } as const];
   return defineScenario({
@@ -468,7 +472,11 @@ const falseDirectories = defineScenario({
   check: (run) => [...expectEvents(run, "epoch-started", 3), ...expectEvents(run, "recovery-started", 0, 0)],
 });
 
-/** The k-th action after the promotion of a learner is a crash: of an old member, the learner, or all of them. */
+/**
+ * Creates a scenario in which replicas crash during the change of epoch that makes a learner a member. Each of `members` crashes
+ * at its `action`th disk write, sync, sent frame or commit after that change is committed. `members` may contain old members, the
+ * learner, or all of them.
+ */
 export function crashDuringHandover(action: number, members: readonly MemberNumber[]): Scenario {
   return defineScenario({
     name: "crash-during-handover",
@@ -510,7 +518,11 @@ const removedWithoutLastCommit = defineScenario({
   ],
 });
 
-/** A real replica stops its supervisor inside a commit if a listener cannot read the state. The process ends some time later. */
+/**
+ * Stops the member's runtime from inside the callback of the first commit for which `isDue` returns true, and restarts the member
+ * later. This imitates a real replica on which a listener for commits fails to read the state. That replica also stops in the
+ * middle of the commit, and exits some time later.
+ */
 function stopInsideCommit(run: ScenarioRun, member: MemberNumber, isDue: () => boolean): void {
   const replica = run.world.replicas[member]!;
   replica.onCommit = () => {

@@ -11,7 +11,10 @@ export function expectThat(condition: boolean, kind: Violation["kind"], text: st
   return condition ? [] : [{ kind, text }];
 }
 
-/** Returns a violation if the script did not note the figure, or if it is out of bounds. */
+/**
+ * Returns a violation if the scenario did not record the measurement `name` with `ScenarioRun.note`, or if the value is below
+ * `least` or above `most`.
+ */
 export function expectNote(
   run: Pick<ScenarioRun, "notes">,
   name: string,
@@ -34,24 +37,24 @@ export function expectEvents(
   return expectNote({ notes: new Map([[name, 0], ...recorder.traceEvents.counts]) }, name, { least, most });
 }
 
-/** Calls `then` as soon as the condition is true, and looks once a millisecond. */
+/** Calls `then` as soon as the condition is true. Polls the condition once per millisecond. */
 export function when(run: Pick<ScenarioRun, "after">, condition: () => boolean, then: () => void): void {
   if (condition()) then();
   else run.after(1, () => when(run, condition, then));
 }
 
-/** The first round whose slots the member has not passed. */
+/** Returns the oldest round in which the member has not yet committed or skipped every slot. Returns 0 if the member is down. */
 export function undecidedRoundOf({ world }: ScenarioRun, member: AuthorIndex): Round {
   return world.replicas[member]!.runtime?.status().undecidedRound ?? 0;
 }
 
-/** Writes at a member, and notes the time until the reply under this name. */
+/** Submits a write to a member, and records the time until the reply as the measurement `name`, for the scenario's check. */
 export function noteWrite(run: ScenarioRun, member: AuthorIndex, name: string): void {
   const since = run.now;
   run.submit(member, ["SET", name, 1], () => run.note(name, run.now - since));
 }
 
-/** One client for each of these members writes without a pause. Returns a function that stops the clients. */
+/** Starts one client for each of these members, which writes without a pause. Returns a function that stops the clients. */
 export function keepWriting(run: ScenarioRun, members: readonly AuthorIndex[]): () => void {
   let isWriting = true;
   const write = (member: AuthorIndex): void => {
@@ -67,7 +70,7 @@ export function keepWriting(run: ScenarioRun, members: readonly AuthorIndex[]): 
   };
 }
 
-/** The replica that reaches the trace event first restarts at that moment. */
+/** Returns a fault that restarts the first replica to reach the trace event, at the moment of the event. */
 export const rebootAt = (event: TraceEvent): TimedFault => ({
   at: 0,
   fault: { verb: "aim", event, times: 1, faults: [{ at: 0, fault: { verb: "reboot", member: 0 } }] },

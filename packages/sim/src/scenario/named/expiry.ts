@@ -16,7 +16,7 @@ function holds(run: ScenarioRun, member: number, key: string): boolean {
   return "reply" in answer && answer.reply.kind !== "null";
 }
 
-/** Notes the time until each member has deleted the key. */
+/** Records, for each member, the time from `from` until that member has deleted the key. */
 function watch(run: ScenarioRun, key: string, from: number): void {
   const gone = new Set<number>();
   const look = (): void => {

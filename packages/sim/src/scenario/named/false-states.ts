@@ -37,7 +37,10 @@ import { FAULTY, supplySnapshots, VICTIM } from "./faulty-source.ts";
 
 const HONEST = [1, 2];
 export const FAR_ROUND = 5_000;
-/** Earlier than the answer of the faulty member's own supervisor. */
+/**
+ * The delay after which the scenario delivers a forged answer to a snapshot request of the attacked member. The faulty member's
+ * replica also sends a genuine answer, and this delay is short enough that the forged one arrives first.
+ */
 const REFLECT_MS = 5;
 const CHANGE_MODEL: TimedFault = { at: 300, fault: { verb: "change", change: "model", member: 0 } };
 
@@ -56,8 +59,9 @@ export function forgeState({ world }: ScenarioRun, index: CommitIndex, epoch = 0
 }
 
 /**
- * Whenever the victim asks for a state, the faulty member offers the false one with a valid signature of the new epoch. With
- * `isJoined`, an honest member that has missed the epoch certificate answers the same under the old epoch.
+ * Makes the faulty member offer the forged `state`, with a valid signature of the new epoch, whenever the attacked member asks
+ * for a snapshot. If `isJoined` is true, the same offer also comes from an honest member, signed for the old epoch, as if that
+ * member had missed the epoch certificate.
  */
 function offerAgain(run: ScenarioRun, state: OfferedState, isJoined: boolean): void {
   const { network, replicas } = run.world;
@@ -74,8 +78,9 @@ function offerAgain(run: ScenarioRun, state: OfferedState, isJoined: boolean): v
 }
 
 /**
- * The faulty member changes a value in the commits that it supplies. A second member has attested that before it had the epoch
- * certificate.
+ * Makes the faulty member change a value in the commits that it supplies to the replica `victim`. The forged commits also carry
+ * the signature of an honest member, made for epoch 0. This simulates an honest member that was deceived into signing them
+ * because it had not yet learned, from the epoch certificate, that the cluster has entered Byzantine mode.
  */
 function forgeCommits(run: ScenarioRun, victim: number): void {
   const { network, replicas } = run.world;
@@ -97,7 +102,10 @@ function forgeCommits(run: ScenarioRun, victim: number): void {
   };
 }
 
-/** The victim must refuse stale reads now. */
+/**
+ * Records the measurement "readable", which fails the scenario, if the attacked member would serve stale reads now. Call this at
+ * a moment at which that member must refuse them, because its state may be forged.
+ */
 function noteReadable(run: ScenarioRun): void {
   if (!run.world.replicas[VICTIM]!.runtime!.isStateSuspect) run.note("readable", 1);
 }
@@ -107,7 +115,11 @@ const expectStaleReads = ({ notes, world }: ScenarioRun) => [
   ...expectThat(!world.replicas[VICTIM]!.runtime!.isStateSuspect, "no-progress", "the true state is not readable"),
 ];
 
-/** The faulty member withholds the last commit of the epoch, and asks the victim to attest its state after it has the epoch certificate. */
+/**
+ * Makes the faulty member withhold the last commit of the epoch from the attacked member. Once the attacked member has the epoch
+ * certificate, the faulty member asks it to sign its own state. The attacked member must refuse, because without the last commit
+ * it cannot check its state against the certificate.
+ */
 function askForAttestation(run: ScenarioRun): void {
   const { network, replicas } = run.world;
   const victim = replicas[VICTIM]!;
@@ -127,7 +139,10 @@ function askForAttestation(run: ScenarioRun): void {
   });
 }
 
-/** The checkers see what the victim does after it has given up its last false state. */
+/**
+ * Clears the commits that the checkers have recorded for the replica `victim`, whenever that replica discards a forged state. The
+ * checkers then see only what it does after its last forged state.
+ */
 export function forgetDiscardedStates({ recorder, world }: ScenarioRun, victim: number = VICTIM): void {
   const { onEvent } = recorder;
   recorder.onEvent = (member, event) => {
@@ -147,7 +162,10 @@ export function keepReading(run: ScenarioRun, victim: number = VICTIM): void {
 }
 
 interface Attack extends Pick<Scenario, "name" | "about"> {
-  /** The commits by which the false state claims to be newer than the last epoch certificate. */
+  /**
+   * The number of commits by which the forged state claims to be ahead of the commit that the last epoch certificate names. It is
+   * negative for an older state.
+   */
   readonly ahead: number;
   readonly faults?: readonly TimedFault[];
   readonly reflects?: boolean;
@@ -197,7 +215,11 @@ function falseState({ ahead, asks = false, faults = [], reflects = false, ...par
   });
 }
 
-/** The victim proves a true state, and is killed before that state is durable. Its log keeps the proof. */
+/**
+ * Creates a scenario in which a member has verified a genuine state against an epoch certificate, and is killed before that state
+ * is durable. After the restart, the member is offered forged data. Its block log still records the earlier verification, and
+ * that record must not make the member trust the forged data. `loses` selects what the member's disk loses.
+ */
 function outlivedProof(parts: Pick<Scenario, "name" | "about">, loses: "commits" | "state" | "certificates"): Scenario {
   return defineScenario({
     ...parts,

@@ -1,4 +1,4 @@
-// A script speaks for a faulty member, and chooses the snapshots that a member which is behind gets from it.
+// A script that sends frames on behalf of a faulty member, and chooses the snapshots that a lagging member gets from it.
 import type { Millis, Round } from "@quorate/core";
 import {
   BLOCK_KIND,
@@ -24,24 +24,30 @@ export const VICTIM = 3;
 export const REPORT_EVERY_MS: Millis = 100;
 
 interface Supply {
-  /** The faulty member reports blocks of this round. */
+  /** The round up to which the faulty member claims to have blocks. */
   readonly round: Round;
-  /** Default: `VICTIM`. */
+  /** The member that receives the snapshots. Default: `VICTIM`. */
   readonly victim?: number;
-  /** The time for each page and each answer with chunks. Default: 0. */
+  /** The delay with which the faulty member sends each page of a snapshot's manifest, and each answer with chunks. Default: 0. */
   readonly stallMs?: Millis;
   choose(): OfferedState | undefined;
-  /** Whether the member leaves a request for blocks without an answer. Otherwise it says that they are deleted. */
+  /**
+   * Returns whether the faulty member ignores a request for blocks. If it returns false or is not set, the member answers that it
+   * has deleted those blocks.
+   */
   stalls?(): boolean;
 }
 
-/** Drops all frames of the faulty member's runtime. Returns a function that makes the member honest again. */
+/**
+ * Makes the faulty member offer the snapshots that `supply.choose` returns to the attacked member. All frames that the faulty
+ * member's own replica sends or would receive are dropped. Returns a function that makes the member honest again.
+ */
 export function supplySnapshots(run: ScenarioRun, supply: Supply): () => void {
   const { choose, round, stallMs = 0, stalls, victim = VICTIM } = supply;
   const { committee, events, network, replicas } = run.world;
   const own = new WeakSet<Uint8Array>();
   let isFaulty = true;
-  // In crash mode, the word of the faulty member suffices.
+  // In crash mode, the victim trusts the faulty member's claim alone, so the check of targets would fail.
   run.recorder.transfers.checksTargets = committee.fault.byzantine > 0;
   const source = new ScriptedSource(choose);
   const stall = new Stall(events, stallMs);

@@ -1,4 +1,4 @@
-// A guarded cluster with a Byzantine member that sees every command. Each user appends numbers to a list of its own. At the end, a list
+// A cluster in signed-command mode, with a Byzantine member that sees every command. Each user appends numbers to a list of its own. At the end, a list
 // may contain only numbers that its user has sent, each once, and must contain those that were acknowledged.
 
 import { type Command, encodeCommand, type MemberNumber, toHex, userCommandStatement } from "@quorate/core";
@@ -24,11 +24,14 @@ const USERS = [
   ["eve", "MEMBER", `m${FORGER}`, "+@string", "+@scripting"],
 ];
 const VICTIMS = ["app", "ann"];
-/** The forger also floods from this time on. */
+/**
+ * The time after the start of the clients from which the Byzantine member, besides forging commands of other users, also floods
+ * the cluster with expensive commands.
+ */
 const FLOOD_AT_MS = 1_000;
 
 const plain = machineWorkload({ exercises: [], config: { bytesPerSecond: 400_000, commandBytesMax: 16_384 } });
-const guarded: Workload = {
+const signedCommands: Workload = {
   ...plain,
   createMachine: (cluster, levelMax) => plain.createMachine(cluster && { ...cluster, users: USERS }, levelMax),
 };
@@ -49,7 +52,10 @@ function signed(command: Command, key: Uint8Array, cluster = CLUSTER): Command {
 class Users {
   readonly #run: ScenarioRun;
   readonly #rng: Rng;
-  /** By number: its user, and whether it was acknowledged. */
+  /**
+   * For each write that the scenario has sent, its user and whether it was acknowledged. Each write appends its own index in this
+   * array to a list.
+   */
   readonly #sent: { readonly user: string; isAcknowledged: boolean }[] = [];
   readonly #seen: Command[] = [];
 
@@ -167,7 +173,7 @@ export const forgedUsers: Scenario = defineScenario({
   adversaries: { members: [FORGER], behaviours: [] },
   delays: { kind: "even", from: 1, to: 5 },
   workload: { ...DEFAULT_WORKLOAD, clients: 0 },
-  uses: guarded,
+  uses: signedCommands,
   faults: [{ at: 2 * FLOOD_AT_MS, fault: { verb: "reboot", member: 1 } }],
   chaosMs: [2_500, 2_500],
   script(run) {

@@ -14,10 +14,17 @@ const SHARE_BYTES_PER_SECOND = 100_000;
 const BURST_BYTES = 20_000;
 const PAYLOAD_BYTES_MAX = 10_000;
 const FLOOD_MS = 3_000;
-/** Without a flood, the quiet member gets about 160 replies. */
+/**
+ * The minimum number of replies for the one client of a lightly loaded member, while two other members flood the cluster with
+ * commands. Without the flood, that client gets about 160.
+ */
 const QUIET_REPLIES_MIN = 120;
 const SHARE_BYTES = (SHARE_BYTES_PER_SECOND * FLOOD_MS) / 1000;
-/** The most bytes of one author that a member signs. */
+/**
+ * An upper bound for the bytes of commands that an honest member signs for one author while the scenario floods the cluster with
+ * commands (`FLOOD_MS`). The scenario fails if the Byzantine member gets more bytes into the log than is possible when the honest
+ * members keep to this bound.
+ */
 const SIGNED_BYTES_MAX = 1.25 * SHARE_BYTES + 2 * BURST_BYTES + PAYLOAD_BYTES_MAX;
 
 const setOf = (id: number, bytes: number): Uint8Array =>
@@ -37,7 +44,10 @@ function add(run: ScenarioRun, name: string, amount: number): number {
   return sum;
 }
 
-/** Sends the next command after each answer. */
+/**
+ * Acts as one client that sends commands of the given size to a member, each after the answer to the previous one, until
+ * `FLOOD_MS` have passed since the clients started.
+ */
 function repeat(run: ScenarioRun, member: MemberNumber, bytes: number): void {
   if (!isFlooding(run)) return;
   run.world.replicas[member]!.submit(setOf(add(run, "commands", 1), bytes), ({ kind }) => {
@@ -56,7 +66,7 @@ export const fullBlocks: Scenario = defineScenario({
   tuning: { payloadBurstBytes: BURST_BYTES, payloadBytesPerSecondMin: 1 },
   delays: { kind: "even", from: 1, to: 5 },
   workload: { ...DEFAULT_WORKLOAD, clients: 0 },
-  // The machine has saved more bytes than the run uses, so it postpones nothing.
+  // The machine's rate limit has accumulated more bytes than the run uses, so the machine postpones nothing.
   uses: machineWorkload({ exercises: [], config: { bytesPerSecond: 4 * SHARE_BYTES_PER_SECOND } }),
   chaosMs: [FLOOD_MS, FLOOD_MS],
   script(run) {
@@ -78,7 +88,12 @@ export const fullBlocks: Scenario = defineScenario({
   },
 });
 
-/** Each signer counts only the blocks that it signs, and a block needs two of the three honest members. */
+/**
+ * A variant of the scenario `fullBlocks`, in which a Byzantine member ignores its rate limit. Here it also withholds each
+ * proposal from one of the three honest members, in turn. The signatures of the other two suffice for a certificate. An honest
+ * member counts only the blocks that it signs against the author's rate limit, so each of them misses some blocks, and more bytes
+ * get into the log.
+ */
 export const fullBlocksInTurn: Scenario = {
   ...fullBlocks,
   name: "full-blocks-in-turn",

@@ -1,4 +1,4 @@
-// An administrator sends random commands about members without waiting, so several changes share a commit or a hand-over. No disk is
+// An administrator sends random membership commands without waiting, so several changes share a commit or a hand-over. No disk is
 // lost, so each committee can work when the faults have ended.
 import { type MemberNumber, toHex } from "@quorate/core";
 import { signed } from "../../fault/operator.ts";

@@ -1,5 +1,5 @@
-// Idle clusters send nothing but keep-alives, and answer the next command at once. Delays are constant and disks take no time, so that
-// latencies can be counted in one-way delays.
+// Idle clusters send nothing but keep-alives, and answer the next command immediately. Delays are constant and disks take no
+// time, so that latencies can be counted in one-way delays.
 
 import type { ScenarioRun } from "../../run/scenario-run.ts";
 import { DEFAULT_WORKLOAD } from "../../workload/workload.ts";
@@ -15,7 +15,10 @@ function roundOf(run: ScenarioRun, member: number): number {
   return run.world.replicas[member]!.runtime?.status().round ?? 0;
 }
 
-/** Submits a command, and notes the latency in one-way delays until its member, and until all members, have applied it. */
+/**
+ * Submits a command to `member`, and records two latencies as multiples of the one-way network delay: until that member replies,
+ * and until all members have applied the command. It also records the number of rounds that the command took.
+ */
 function timeCommand(run: ScenarioRun, member: number, name: string): void {
   const from = run.now;
   const roundBefore = roundOf(run, member);

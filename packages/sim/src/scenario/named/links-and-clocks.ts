@@ -1,4 +1,4 @@
-// Late frames, partitions and wrong clocks.
+// Scenarios with late frames, partitions and wrong clocks.
 import { staysDown } from "../../fault/ending.ts";
 import type { TimedFault } from "../../fault/fault.ts";
 import { readMostly } from "../../machine/exercises/data.ts";
@@ -109,7 +109,7 @@ const mix: Scenario = defineScenario({
   chaosMs: [20_000, 60_000],
 });
 
-/** Half a minute: more than any time to live of the exercises. */
+/** The amount by which the scenarios set a clock wrong. It is larger than any time to live in the exercises. */
 const WRONG_MS = 30_000;
 
 const wrongClock: Scenario = defineScenario({
@@ -166,7 +166,10 @@ const allClocksWrongByzantine: Scenario = {
 
 const DAY_MS = 86_400_000;
 
-/** Notes the number that a linearizable read returns. */
+/**
+ * Performs a linearizable read at a member, and records the number that it returns as the measurement `name`, for the scenario's
+ * check.
+ */
 function noteRead(run: ScenarioRun, name: string, member: number, words: readonly string[]): void {
   run.world.replicas[member]!.read(wordsOf(words), (answer) => {
     if (answer.kind === "reply") run.note(name, Number(replyValue(answer.reply)));
@@ -205,7 +208,11 @@ const clockMinority: Scenario = defineScenario({
   ],
 });
 
-/** Notes how long a lock, a key, a key with a Unix time and a timer of two seconds last, without asking for a commit. */
+/**
+ * Measures how long four things last that should each end after two seconds: a lock, a key with a time to live, a key with a Unix
+ * expiry time, and a timer. It creates them, and records each duration for the scenario's check. It polls a replica's state
+ * directly, so the measurement causes no commit.
+ */
 function noteDurations(run: ScenarioRun, name: string): void {
   const since = run.now;
   const note = (kind: string, isOver: () => boolean) => () =>
@@ -237,7 +244,7 @@ function noteDurations(run: ScenarioRun, name: string): void {
   );
 }
 
-/** All members but the last have clocks that are ahead for two seconds. */
+/** Returns faults that set the clocks of all members but the last ahead by `by` milliseconds, for two seconds. */
 function mostAhead(members: number, by: number): readonly TimedFault[] {
   return Array.from({ length: members - 1 }, (_, member): readonly TimedFault[] => [
     { at: 200, fault: { verb: "jump", member, by } },
@@ -300,7 +307,10 @@ const timeReturns: Scenario = defineScenario({
   ],
 });
 
-/** Seed 106 of the scenario `members`. */
+/**
+ * A regression scenario in which a member's clock runs fast during a partition. It reproduces seed 106 of the random scenario
+ * `members`.
+ */
 const fastClockInPartition: Scenario = defineScenario({
   name: "fast-clock-in-partition",
   about: "a clock runs fast in a partition, and two members stay down afterwards: the others sign its blocks at once",

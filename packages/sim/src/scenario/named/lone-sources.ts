@@ -1,4 +1,5 @@
-// A faulty member is the only source of a copy, and answers just before each time-out. The honest members have the state too.
+// Scenarios in which a faulty member is the only source of a snapshot copy, and answers just before each timeout. The honest
+// members have the state too.
 
 import type { Millis } from "@quorate/core";
 import {
@@ -25,7 +26,10 @@ const HONEST = [1, 2];
 const STALL_MS: Millis = 4_500;
 const BACK_MS: Millis = 3_000;
 
-/** The victim returns at `BACK_MS`. `attack` is called before. */
+/**
+ * Creates a scenario in which a faulty member tries to be the only source of a state transfer, and to stall it. The receiving
+ * member is down until `BACK_MS`, and must then catch up within `withinMs`. `attack` is called just before it restarts.
+ */
 function loneSource(
   parts: Pick<Scenario, "name" | "about"> & Partial<Scenario>,
   withinMs: Millis,
@@ -135,7 +139,10 @@ const lastSourceStalls = loneSource(
   },
 );
 
-/** Seed 1677 of the scenario `transfers`. */
+/**
+ * A regression scenario in which a snapshot is signed by one honest member and by a faulty member, which then stalls the
+ * transfer. It reproduces seed 1677 of the random scenario `transfers`.
+ */
 const secondSignerStalls = loneSource(
   {
     name: "second-signer-stalls",
@@ -158,8 +165,12 @@ const secondSignerStalls = loneSource(
 );
 
 /**
- * The faulty member is one of two signers of the first target, and `hold` gets its pages. This is as if the second honest member had
- * passed that state without an offer, which the faulty member can arrange by its timing.
+ * Arranges that the first snapshot which the receiver chooses has only two signers, one of which is the faulty member. That
+ * member's manifest pages are passed to `hold` instead of being delivered.
+ *
+ * To keep the second honest member from becoming a third signer, the function alters that member's offers, so that they name
+ * another commit. A real faulty member can get the same effect through its timing, by making this honest member move past the
+ * commit without offering a snapshot of it.
  */
 function holdPages(run: ScenarioRun, hold: (page: Uint8Array) => void): void {
   const passed = HONEST[1]!;

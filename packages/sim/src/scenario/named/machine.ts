@@ -13,12 +13,15 @@ import { defineScenario, equalStakes, type Scenario, type Violation } from "../s
 import { expectNote, expectThat, when } from "./expect.ts";
 
 const DELTA_MS = 10;
-/** Largest delay of log time: half a second, and some rounds. */
+/**
+ * The longest delay after which a due deadline, such as a timer or the end of a lease, must have taken effect: half a second,
+ * plus the time for some rounds.
+ */
 const LATE_MS = 500 + 10 * DELTA_MS;
 const IDLE = { ...DEFAULT_WORKLOAD, clients: 0 };
 const NO_EXERCISE = machineWorkload({ exercises: [] });
 
-/** Reads the state of a member. */
+/** Runs a read command directly on the local state of a member, and returns the reply as a plain value. */
 function query(
   run: ScenarioRun,
   member: number,
@@ -28,7 +31,10 @@ function query(
   return "reply" in answer ? replyValue(answer.reply) : null;
 }
 
-/** Notes the reply to a command: a number, 1 for OK, or -1 for an error. */
+/**
+ * Returns a callback that records the reply to a command as the measurement `name`, for the scenario's check. It records the
+ * reply's number, 1 for OK, or -1 for an error.
+ */
 function noteReply(run: ScenarioRun, name: string): (reply: Reply) => void {
   return (reply) => run.note(name, errorCode(reply) === undefined ? (numberOf(reply) ?? 1) : -1);
 }
@@ -67,7 +73,11 @@ const idleHandOver: Scenario = defineScenario({
     ]),
 });
 
-/** The holder of a lock writes through a faulty member. Another client gets the lock and writes, and then the fault ends. */
+/**
+ * Returns a scenario script in which the holder of a lock sends a write through a member that `begin` has just paused or delayed.
+ * While the write is stuck, the lock expires, and another client gets it and writes. The scenario's faults then release the stuck
+ * write, which must be refused.
+ */
 function lateWriter(begin: (run: ScenarioRun) => void): (run: ScenarioRun) => void {
   return (run) => {
     run.after(500, () => {
@@ -165,7 +175,7 @@ const sessionExpiryRace: Scenario = defineScenario({
         run.submit(0, ["SESSION.OPEN", "TIMEOUT", TIMEOUT_MS + race], (reply) => {
           const session = { id: String(replyValue(reply)), sequence: 1, acknowledgedUpTo: 0 };
           const words = ["HINCRBY", "races", race, 1];
-          // From before to after the end of the session.
+          // Over all races, the send times range from before to after the expiry of the session.
           for (const [member, later] of [[1, -20] as const, [2, 10] as const]) {
             run.after(TIMEOUT_MS + race + later + 4 * (race - RACES / 2), () =>
               run.submit(member, words, noteReply(run, `race ${race} through replica ${member}`), { session }),

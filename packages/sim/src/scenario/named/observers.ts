@@ -1,4 +1,5 @@
-// Observers in two tiers. The clients of each run use them too, so the checkers cover what they forward.
+// Scenarios with two tiers of observers. The clients of each run also use the observers, so the checkers cover the commands that
+// observers forward.
 import { encodeCommand, type MemberNumber } from "@quorate/core";
 import {
   decodeFrame,
@@ -29,7 +30,10 @@ const change = (at: number, kind: Change, member: MemberNumber = 0): TimedFault 
 const expectEvent = ({ recorder }: ScenarioRun, event: string, least: number, most = Number.POSITIVE_INFINITY) =>
   expectNote({ notes: new Map([[event, 0], ...recorder.traceEvents.counts]) }, event, { least, most });
 
-/** With three members. */
+/**
+ * The replica numbers of two observers in a cluster of three members. `FEEDER` gets its commits from the members, and passes them
+ * on to `FED`.
+ */
 const [FEEDER, FED] = [3, 4];
 const TWO_TIERS = [change(0, "observe"), change(0, "feed")];
 const NO_CLIENTS = { ...DEFAULT_WORKLOAD, clients: 0 };
@@ -133,7 +137,9 @@ const idleObservers = defineScenario({
   ],
 });
 
-/** The commit that has removed the observer, as the first member knows it; otherwise 0. */
+/**
+ * Returns the index of the commit that removed the observer, according to the first member, or 0 if the observer is not removed.
+ */
 const removalOf = ({ world }: ScenarioRun, observer: MemberNumber): number =>
   world.replicas[0]!.machine.membership.observers.find(({ number }) => number === observer)?.removedAt ?? 0;
 

@@ -10,12 +10,18 @@ import { REPORT_EVERY_MS, supplySnapshots, VICTIM } from "./faulty-source.ts";
 
 const B = 1;
 const CHECKPOINT_COMMITS = 64;
-/** The first checkpoints are then more than `gcDepth` rounds old. */
+/**
+ * The number of rounds before the Byzantine member begins to offer old snapshots. After this many rounds, the first checkpoints,
+ * whose snapshots it offers, are more than `gcDepth` rounds old.
+ */
 const ROUNDS = 800;
-/** A member waits 30 s for the blocks from the source of its snapshot. */
+/**
+ * The time for which the faulty member ignores requests for blocks after it has supplied a snapshot. It is just below the 30 s
+ * for which the receiver of a snapshot waits for its source to send the blocks that follow it.
+ */
 const STALL_MS: Millis = 27_000;
 
-/** The list grows by the snapshot of each checkpoint. */
+/** Returns a list to which the snapshot of each checkpoint is appended while the run proceeds. */
 function collectSnapshots(run: ScenarioRun): readonly OfferedState[] {
   const snapshots: OfferedState[] = [];
   run.recorder.onCommit = ({ index }) => {
@@ -30,7 +36,10 @@ function collectSnapshots(run: ScenarioRun): readonly OfferedState[] {
   return snapshots;
 }
 
-/** `lateMs`: the time until the victim reaches B. */
+/**
+ * Creates a scenario in which a Byzantine member offers true but old snapshots to a member that restarts far behind. At first,
+ * that member cannot reach the honest member B. `lateMs` is the time from its restart until it can.
+ */
 function oldSnapshots(parts: Pick<Scenario, "name" | "about">, lateMs: Millis): Scenario {
   return defineScenario({
     ...parts,

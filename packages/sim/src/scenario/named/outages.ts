@@ -17,7 +17,10 @@ const PROGRESS_MS: Millis = 10_000;
 const WRITES_MS: Millis = 2_500;
 const BYZANTINE: Partial<Scenario> = { stakes: equalStakes(4), fault: { crash: 0, byzantine: 1 } };
 
-/** `behind` crashes at the start. Member A writes until the other members have deleted the blocks that `behind` needs. */
+/**
+ * Creates a scenario in which the member `behind` crashes at the start and later needs a snapshot. Member A writes until the
+ * other members have deleted the blocks that `behind` needs.
+ */
 function outage(parts: Pick<Scenario, "name" | "about"> & Partial<Scenario>, behind: AuthorIndex, ending: Ending) {
   return defineScenario({
     rules: { gcDepth: 24, weakDepth: 12, checkpointCommits: 8 },
@@ -57,7 +60,11 @@ const idleOutageByzantine = outage(
   { idleMs: 500, fates: [{ member: B, fate: "silent" }] },
 );
 
-/** Member A loses its state too. That exceeds the fault bounds, but the logs of a quorum and one state are left. */
+/**
+ * A scenario in which one of three members loses power right after it has restored a snapshot. At the same moment, a second
+ * member loses its state, and the third goes down for good. That exceeds the cluster's fault tolerance, but the cluster must
+ * still recover, because the block logs of a quorum and one copy of the state are left.
+ */
 const outageAfterRestore = outage(
   {
     name: "outage-after-restore",
@@ -81,7 +88,10 @@ const outageAfterRestore = outage(
   { fates: [{ member: B, fate: "down" }] },
 );
 
-/** Calls `then` in the same millisecond in which a replica reaches the trace event for the first time, before any sync ends. */
+/**
+ * Calls `then` when a replica first reaches the trace event. The call comes in the same virtual millisecond, before any disk sync
+ * that is in progress can end.
+ */
 function onEvent(run: ScenarioRun, event: string, then: () => void): void {
   const { onEvent: before } = run.recorder;
   run.recorder.onEvent = (member, reached) => {
@@ -191,7 +201,11 @@ const sourceStartsLate = outage(
   { fates: [{ member: B, fate: "silent" }] },
 );
 
-/** The head of B is old for D, so each source reads the large blocks from the horizon of D on, which D has already. */
+/**
+ * A scenario in which member D must catch up, and the members that supply its missing blocks must scan their block logs for a
+ * long time before they find one. D lacks the recent blocks of member B, and the newest block that it has from B is old. So each
+ * scan starts as far back as D's horizon, and first passes over many large blocks of other members that D already has.
+ */
 const longScan = defineScenario({
   name: "source-reads-known-blocks",
   about: "the sources must read their logs for seconds before the first useful block: the quorum still gets its member",

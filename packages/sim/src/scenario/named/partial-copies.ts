@@ -35,7 +35,7 @@ function partialCopy(parts: Pick<Scenario, "name" | "about"> & Partial<Scenario>
   });
 }
 
-/** Changes one of so many keys, which are spread over the state, in each step. */
+/** Overwrites one key every `everyMs` until the clients finish. It cycles through `keys` keys, which are spread over the state. */
 function keepChanging(run: ScenarioRun, keys: number, everyMs: number, nth = 0): void {
   run.submit(0, ["SET", `key${((nth % keys) * 97) % KEYS}`, `${nth}${VALUE}`]);
   if (run.open) run.after(everyMs, () => keepChanging(run, keys, everyMs, nth + 1));

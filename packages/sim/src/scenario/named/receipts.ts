@@ -36,7 +36,7 @@ class LightClient {
     this.#verifier = new ReceiptVerifier(CLUSTER, run.world.first);
   }
 
-  /** Sends commands until the clients end. */
+  /** Sends commands and verifies their receipts until the run's clients finish. */
   start(): void {
     const run = this.#run;
     if (!run.open) return;
@@ -61,7 +61,10 @@ class LightClient {
     });
   }
 
-  /** The member changes the reply, and signs the new head alone. */
+  /**
+   * Returns a receipt that the given member could forge on its own. It has a false reply, and only that member has signed the
+   * resulting head of the receipts' hash chain.
+   */
   #forged(receipt: Receipt, { publicKeys, self }: Replica): Receipt {
     const entry = Uint8Array.of(1, ...encodeUtf8("forged"));
     const head = sha256(headInput(receipt.previous, sha256(leafInput(entry))));

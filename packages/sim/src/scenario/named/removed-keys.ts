@@ -23,7 +23,11 @@ import { expectThat, when } from "./expect.ts";
 const [THIEF, B, C, D, E] = [0, 1, 2, 3, 4];
 const REMOVAL: TimedFault = { at: 100, fault: { verb: "change", change: "remove", member: THIEF } };
 
-/** From the epoch certificate of its last epoch on, only the script speaks for the thief. Returns the function that sends its frames. */
+/**
+ * Lets a scenario's script act as a thief who has the key of a removed member. Once the certificate of that member's last epoch
+ * exists, all frames from and to its real replica are dropped. Those that are meant for its supervisor go to `received` instead.
+ * Returns a function that sends a frame in the removed member's name.
+ */
 export function steal(run: ScenarioRun, received: (from: MemberNumber, frame: Frame) => void) {
   const { network } = run.world;
   const own = new WeakSet<Uint8Array>();
@@ -46,14 +50,16 @@ export function steal(run: ScenarioRun, received: (from: MemberNumber, frame: Fr
 }
 
 /**
- * The replica reaches only the thief at first. Only a member that has missed the last commit asks it for the state, because
- * such a member may have no other source.
+ * Creates a scenario in which an attacker has stolen the key of a removed member, and is at first the only peer that the replica
+ * `victim` can reach. The attacker offers a snapshot that never ends. `asks` says whether the victim is expected to request that
+ * snapshot. That is allowed only for a member that has missed the last commit of the epoch, because a removed member may then be
+ * its only source.
  */
 function endlessCopy(name: string, victim: MemberNumber, faults: readonly TimedFault[], asks: boolean): Scenario {
   return defineScenario({
     name,
     about:
-      "a removed member sends a state that never ends: its receiver does not ask it, or changes to a present member",
+      "a removed member sends a state that never ends: its receiver does not ask it, or changes to a current member",
     stakes: equalStakes(4),
     spares: 1,
     tuning: { chunkBytes: 64 },

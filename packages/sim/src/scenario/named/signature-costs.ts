@@ -1,4 +1,5 @@
-// What signatures and certificates cost a member: in a healthy cluster, far behind, and beside a member that withholds its blocks.
+// Scenarios that measure the cost of signatures and certificates for a member: in a healthy cluster, when the member is far
+// behind, and when another member withholds its blocks.
 import type { AuthorIndex } from "@quorate/core";
 import { BLOCK_KIND, encodeMessage, FETCH, isProposal, SIGNATURE } from "@quorate/engine/internals";
 import type { ScenarioRun } from "../../run/scenario-run.ts";

@@ -1,4 +1,5 @@
-// When a replica reports a stall, and so is not ready: only if the cluster cannot commit, and only until it can.
+// Scenarios that check when a replica reports a stall, and so is not ready: only if the cluster cannot commit, and only until it
+// can commit again.
 import type { Millis } from "@quorate/core";
 import { STALL_CHECK_MS, STALL_MS, StallWatch } from "@quorate/engine";
 import { BEHAVIOURS } from "../../adversary/adversary.ts";
@@ -12,7 +13,10 @@ const NO_CLIENTS = { ...DEFAULT_WORKLOAD, clients: 0 };
 
 const count = (run: ScenarioRun, name: string): void => run.note(name, (run.notes.get(name) ?? 0) + 1);
 
-/** Watches the honest replicas as their processes do. The replicas must not restart. */
+/**
+ * Runs a `StallWatch`, which detects that a replica's commands are not being committed, for each honest replica, as a real
+ * process does. It records the reported stalls for the scenario's check. The replicas must not restart meanwhile.
+ */
 function watch(run: ScenarioRun): void {
   for (const { clock, machine, runtime } of run.replicas) {
     const stallWatch = new StallWatch({ supervisor: runtime!, machine, now: () => clock.monotonic });
@@ -119,7 +123,7 @@ const byzantine = BEHAVIOURS.map((behaviour) =>
     stakes: equalStakes(4),
     fault: { crash: 0, byzantine: 1 },
     adversaries: { members: [3], behaviours: [behaviour] },
-    // Long links keep the number of rounds small.
+    // Long delays keep the number of rounds small.
     delays: { kind: "constant", ms: 100 },
     workload: NO_CLIENTS,
     chaosMs: [LONG_MS, LONG_MS],

@@ -23,11 +23,14 @@ const ATTACK_AT: Millis = 2_000;
 const CRASH: TimedFault = { at: 100, fault: { verb: "crash", member: VICTIM, power: false } };
 
 interface Theft extends Pick<Scenario, "name" | "about"> {
-  /** What happens besides the removal of the thief's member. */
+  /** The faults of the scenario, in addition to the removal of the member whose key is stolen. */
   readonly faults: readonly TimedFault[];
-  /** The victim must take this path. */
+  /** The trace event that must occur at least once, because it shows that the attacked member has rejected the forged state. */
   readonly event: "snapshot-abandoned" | "follower-state-discarded";
-  /** Starts the victim, and calls `leave` when the victim may reach the other members. */
+  /**
+   * Starts the attacked member, which is cut off from the honest members, and offers it the `forged` state. It must call `leave`
+   * when that member may reach the others again.
+   */
   attack(run: ScenarioRun, forged: OfferedState, leave: () => void): void;
 }
 
@@ -63,7 +66,10 @@ function theft({ attack, faults, event, ...parts }: Theft): Scenario {
   });
 }
 
-/** Returns a function that forges the state of the newest epoch certificate. */
+/**
+ * Returns a function that forges a copy of the state at the end of the latest epoch. The copy has an altered value, but the same
+ * checksum as the true state.
+ */
 function forgeLastState({ recorder, world }: ScenarioRun): () => OfferedState {
   const honest = world.replicas[HONEST[0]!]!;
   const { onEvent } = recorder;
@@ -88,7 +94,10 @@ function hasTrueValue({ world }: ScenarioRun): boolean {
   return "reply" in result && replyValue(result.reply) === VALUE;
 }
 
-/** The thief sends the first epoch certificate, and offers its state as a member of the next epoch. */
+/**
+ * Runs an attack with the stolen key of a removed member. The attacker sends its victim, an honest member, the real certificate
+ * that ends epoch 0. It then offers the victim a snapshot of the `forged` state, which it signs for epoch 1 with the stolen key.
+ */
 function showEnd(run: ScenarioRun, forged: OfferedState, leave: () => void): void {
   const { replicas } = run.world;
   const source = new ScriptedSource(() => forged);
@@ -105,7 +114,10 @@ function showEnd(run: ScenarioRun, forged: OfferedState, leave: () => void): voi
   run.after(1_000, leave);
 }
 
-/** The thief hides the epoch certificates, and supplies its state as a member of epoch 0. */
+/**
+ * Runs an attack with the stolen key of a removed member. The thief hides the epoch certificates from the attacked member, which
+ * therefore still takes the thief for a member of epoch 0. The thief then supplies the forged `state` in that role.
+ */
 function hideCertificates(run: ScenarioRun, state: OfferedState, leave: () => void): void {
   const victim = run.world.replicas[VICTIM]!;
   const stop = supplySnapshots(run, { round: FAR_ROUND, choose: () => state });
@@ -120,7 +132,7 @@ function hideCertificates(run: ScenarioRun, state: OfferedState, leave: () => vo
   );
 }
 
-/** A runtime takes only a state with a commit point. */
+/** Adds a commit point to a snapshot that the attacker offers, because a runtime accepts only a snapshot that has one. */
 function withPoint(run: ScenarioRun, { claim, snapshot }: OfferedState): OfferedState {
   return { claim: { ...claim, point: forgeState(run, claim.last).claim.point }, snapshot };
 }
@@ -141,7 +153,7 @@ export const STOLEN_KEYS: readonly Scenario[] = [
     faults: [CRASH, { at: 200, fault: { verb: "change", change: "stake", member: HONEST[0]! } }],
     event: "follower-state-discarded",
     attack(run, { claim }, leave) {
-      // In the epoch that the victim knows, the word of the thief suffices.
+      // In the epoch that the victim knows, the victim trusts the thief's claim alone, so the check of targets would fail.
       run.recorder.transfers.checksTargets = false;
       showEnd(run, forgeState(run, claim.last + 2_000, 1), leave);
     },

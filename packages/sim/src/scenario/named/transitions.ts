@@ -1,4 +1,4 @@
-// Faults in the middle of a recovery, a snapshot or a withdrawal. All members are honest.
+// Scenarios with faults in the middle of a recovery, a snapshot transfer or the withdrawal of a proposal. All members are honest.
 import type { AuthorIndex } from "@quorate/core";
 import type { TimedFault } from "../../fault/fault.ts";
 import type { ScenarioRun } from "../../run/scenario-run.ts";
@@ -19,7 +19,7 @@ import {
 const NO_CLIENTS = { ...DEFAULT_WORKLOAD, clients: 0 };
 const [A, B, C] = [0, 1, 2];
 
-/** Stops and starts a replica in order: the log keeps all records. */
+/** Restarts a replica gracefully, so that its log keeps all records. */
 function restart(run: ScenarioRun, member: AuthorIndex): void {
   const replica = run.world.replicas[member]!;
   replica.disk.sync(() => {
@@ -28,7 +28,11 @@ function restart(run: ScenarioRun, member: AuthorIndex): void {
   });
 }
 
-/** B and C acknowledge a write while A is down. Then B stops, C loses its disk, A starts, and C restarts twice. */
+/**
+ * Creates a scenario with the members A, B and C, in which C restarts twice during its recovery from a lost disk. First, B and C
+ * acknowledge a write while A is down. Then B stops, C loses its disk, and A starts. C must not finish its recovery before B is
+ * back, because only B still has that write.
+ */
 function restartsDuringRecovery(
   parts: Pick<Scenario, "name" | "about"> & Partial<Scenario>,
   before: readonly TimedFault[],
@@ -86,8 +90,9 @@ function isolate({ nemesis }: ScenarioRun, away: AuthorIndex): void {
 }
 
 /**
- * C is away for more than `gcDepth` rounds. Then A is away for 300 rounds, with own blocks that no other member has. Meanwhile a
- * checkpoint lets B and C forget rounds that A still holds. `end` ends the partition.
+ * Creates a scenario in which first member C and then member A is cut off from the others. C is away for more than `gcDepth`
+ * rounds. A is away for 300 rounds, and has blocks of its own that no other member has received. Meanwhile, a checkpoint lets B
+ * and C delete rounds that A still holds. `end` is called to end the partition.
  */
 function movingPartition(
   parts: Pick<Scenario, "name" | "about"> & Partial<Scenario>,
@@ -109,7 +114,7 @@ function movingPartition(
         run.after(500, () => run.note("snapshots of A", run.recorder.restores - restores));
       };
       const move = () => {
-        // The frames that wait are lost with the links.
+        // The held frames of A are lost when its links break.
         run.world.network.hold(A);
         run.after(10, () => {
           isolate(run, A);
@@ -155,7 +160,11 @@ const snapshotKeepsOwnBlocks = movingPartition(
   },
 );
 
-/** The window is about one message delay, so the scenario tries twelve moments around the withdrawal. */
+/**
+ * A scenario in which a proposal gets its certificate just after its author has given up waiting for signatures, and has
+ * withdrawn it. Its command must still be applied only once. The window for this race is about one message delay, so the scenario
+ * tries twelve moments around the withdrawal.
+ */
 const withdrawnAndOrdered = defineScenario({
   name: "withdrawn-and-ordered",
   about: "a proposal gets its certificate just after its author withdrew it: its command is applied once",
@@ -234,7 +243,11 @@ const disksReplacedInTurn = defineScenario({
   check: (run) => expectNote(run, "write at the last member", { most: 200 }),
 });
 
-/** Member 1 recovers from a lost disk while member 0 is away. Then member 0 returns, and the quorum needs both. */
+/**
+ * Creates a scenario with seven members in Byzantine mode, in which member 1 recovers from a lost disk while member 0 is away.
+ * Then member 0 returns and two other members crash, so that a quorum needs both member 0 and member 1. `leave` and `comeBack`
+ * are the faults that take member 0 away and bring it back.
+ */
 function signerAfterLostDisk(name: string, about: string, [leave, comeBack]: readonly TimedFault["fault"][]): Scenario {
   return defineScenario({
     name,
@@ -276,7 +289,10 @@ const signerMeetsOldProposal = signerAfterLostDisk(
   ],
 );
 
-/** After the pause, the member reads keep-alives that have waited for 20 s. Its links break at the same time. */
+/**
+ * A scenario in which a member is paused for 20 s, and then reads the keep-alives that have waited during the pause, just before
+ * its links break. The member must not mistake the pause for the usual delay of messages.
+ */
 const longPause = defineScenario({
   name: "long-pause",
   about: "a member that was paused for long does not take the pause for the usual delay of messages",
@@ -294,10 +310,10 @@ const longPause = defineScenario({
   check: (run) => expectNote(run, "write after the pause", { most: 3_000 }),
 });
 
-const founderLosesPower = defineScenario({
-  name: "founder-loses-power",
+const initialMemberLosesPower = defineScenario({
+  name: "initial-member-loses-power",
   about:
-    "a founder has applied a commit, and loses power before it has synced a block: it has written no state, and needs no recovery",
+    "an initial member has applied a commit, and loses power before it has synced a block: it has written no state, and needs no recovery",
   workload: NO_CLIENTS,
   faults: [
     { at: 0, fault: { verb: "slow", member: C, factor: 1, iterationMs: 0, syncMs: 5_000, forMs: 500 } },
@@ -394,7 +410,7 @@ export const TRANSITIONS: readonly Scenario[] = [
   signerMeetsOldChain,
   signerMeetsOldProposal,
   longPause,
-  founderLosesPower,
+  initialMemberLosesPower,
   restartsAroundSnapshot,
   restartAfterWithdrawal,
   commandsOvertaken,

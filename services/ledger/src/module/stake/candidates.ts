@@ -20,7 +20,7 @@ export function slashedSeats(ledger: Ledger): readonly Seat[] {
   return TERM.get(ledger).seats.filter((seat) => slashed.some(({ replica }) => replica === seat.replica));
 }
 
-/** The members and the observers. */
+/** Returns all replicas of the cluster: the members and the observers. */
 export function replicasOf({ context }: Ledger): readonly EpochMember[] {
   const { roster } = context.membership;
   return [...roster.members, ...presentObservers(roster)];
@@ -29,7 +29,10 @@ export function replicasOf({ context }: Ledger): readonly EpochMember[] {
 export const hasKey = ({ publicKey }: EpochMember, { key }: Pick<Candidate, "key">): boolean =>
   toHex(publicKey) === key;
 
-/** Adds, changes and removes observers. Members change only with a term. */
+/**
+ * Adds, changes and removes observers so that each active candidate without a seat has an observer with its key and address. The
+ * function does not touch members, which change only when a new term begins.
+ */
 export function placeCandidates(ledger: Ledger): void {
   const before = CANDIDATES.get(ledger);
   // A name or a key that one candidate gives up is free for the others.
@@ -56,8 +59,12 @@ function keptReplica(ledger: Ledger, candidate: Candidate): MemberNumber | undef
 }
 
 /**
- * A member of the genesis belongs to the candidate with its name and both of its keys. Any account can register a public Ed25519
- * key. The attestation key shows the consent of the member, because it has signed the account.
+ * Returns the number of the replica for an active candidate that has none yet. That is a newly added observer, or an initial
+ * member that belongs to the candidate. Returns undefined if an unrelated replica has the candidate's name or key.
+ *
+ * An initial member belongs to a candidate if both have the same name, the same Ed25519 key and the same attestation key. The
+ * Ed25519 key alone is not enough, because any account can register a public key that it does not own. The attestation key shows
+ * that the member agrees, because that key has signed the address of the candidate's account.
  */
 function newReplica(
   ledger: Ledger,

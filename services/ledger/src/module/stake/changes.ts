@@ -1,4 +1,4 @@
-// Notes what the end of the commit must examine: the events of the contract, answers, attestations and deadlines.
+// Records the changes that the end of the commit must examine: the events of the contract, answers, attestations and deadlines.
 import { type Address, hashSignature, type Log } from "@quorate/evm";
 import type { Ledger } from "../ledger.ts";
 import { VALIDATORS } from "./settings.ts";
@@ -19,7 +19,10 @@ const [PARAMETERS_CHANGED, CANDIDATE_CHANGED, ALLOWED] = [
 
 const addressIn = (topic: bigint): Address => `0x${topic.toString(16).padStart(40, "0")}`;
 
-/** Equal changes of one commit are one record. */
+/**
+ * Records a change that matters for the selection of members by stake, such as a changed candidate, so that the ledger's hook at
+ * the end of the commit examines it. Equal changes in one commit are recorded once.
+ */
 export function note(ledger: Ledger, change: Change = { kind: "progress" }): void {
   ledger.set(FROM + JSON.stringify(change), "1");
 }
@@ -34,7 +37,11 @@ export function noteEvents(ledger: Ledger, logs: readonly Log[]): void {
   }
 }
 
-/** The transactions of the commit have paid for their number. */
+/**
+ * Returns and removes the changes that `note` has recorded during this commit. These are the changes that can affect the
+ * selection of members by stake, such as that of a candidate. Their number needs no limit, because the transactions that caused
+ * them have paid the steps for processing them.
+ */
 export function takeChanges(ledger: Ledger): readonly Change[] {
   return ledger.records.range({ from: FROM, to: TO, limit: Number.MAX_SAFE_INTEGER }).map(([key]) => {
     ledger.set(key, "");

@@ -30,7 +30,7 @@ const SYSTEM: Address = "0xfffffffffffffffffffffffffffffffffffffffe";
 export const REPLICA_TYPE = "(bytes32,address,string)";
 const CANDIDATE_TYPE = `(string,${REPLICA_TYPE},bool,uint256,(uint128,uint16,bool,bool,uint48,uint48))`;
 
-/** The block of the present commit. */
+/** Returns the block that the current commit is building. */
 const openBlock = (ledger: Ledger): Block =>
   blockAfter(readHead(ledger), ledger.context.now, ledger.definition.settings);
 
@@ -47,7 +47,10 @@ export class Contract {
     this.#block = openBlock(ledger);
   }
 
-  /** Does not keep the changes. */
+  /**
+   * Calls a function of the contract, and returns the result without applying its changes. The caller is the system address, a
+   * reserved address that has no private key.
+   */
   run(
     signature: string,
     values: readonly AbiValue[],
@@ -75,7 +78,7 @@ export class Contract {
     record(this.#ledger, readHead(this.#ledger), { raw, hash: hashOf(raw), from: SYSTEM, transaction }, result);
   }
 
-  /** No state of the contract makes one of these calls fail. */
+  /** Runs a call and asserts that it succeeds. Use it only for calls that cannot fail in any state of the contract. */
   #succeed(signature: string, values: readonly AbiValue[]): ReturnType<Contract["run"]> {
     const result = this.run(signature, values);
     invariant(result.status === "success", () => `${signature} has failed: ${result.status} ${toHex(result.output)}`);
@@ -108,7 +111,10 @@ export class Contract {
     return { weightsAt: Number(this.#block.timestamp), revision: Number(this.view("revision()", "uint48")) };
   }
 
-  /** Of the active candidates. */
+  /**
+   * Returns the weights of the active candidates, by account. The staking contract computes a candidate's weight from its bonded
+   * tokens, and the seats are assigned by weight.
+   */
   weights(): ReadonlyMap<Address, bigint> {
     const [accounts, weights] = this.view<[Address[], bigint[]]>("weights()", "(address[],uint256[])");
     return new Map(accounts.map((account, at) => [account, weights[at]!]));

@@ -1,4 +1,5 @@
-// What a replica writes by itself. Each of the two commands proves itself by a signature, so any member may carry it.
+// The two commands that a replica submits by itself, ETH.READY and ETH.ATTEST. Each is authenticated by a signature, so any
+// member may carry it.
 import type { MemberNumber } from "@quorate/core";
 import {
   type Address,
@@ -18,7 +19,13 @@ import { answerStatement, isAsked, NO_SECRET } from "./roll-call.ts";
 
 export type Duty = { readonly domain: Domain } & (
   | { readonly kind: "attest"; readonly attestation: Attestation }
-  /** `reveals` is the call whose secret the answer reveals. */
+  /**
+   * The duty of a replica to answer a roll call, in which the ledger asks replicas to show that they run and can take a seat.
+   * `call` is the number of the roll call.
+   *
+   * The answers also supply the randomness for the lottery of seats: a replica publishes the hash of a secret in one roll call,
+   * and reveals the secret in a later one. `reveals` is the number of the earlier roll call whose secret this answer must reveal.
+   */
   | { readonly kind: "ready"; readonly call: number; readonly reveals?: number | undefined }
 );
 
@@ -34,7 +41,11 @@ export function dutyOf(ledger: Ledger, replica: MemberNumber): Duty | undefined 
   return { kind: "ready", domain, call: stage.call, reveals };
 }
 
-/** The attestation key and the secrets for the lottery follow from the replica's key. So a lost disk loses neither. */
+/**
+ * Signs a replica's attestations of ledger blocks, and builds its answers to roll calls, by which it shows that it can take a
+ * seat. The attestation key and the secrets for the lottery of seats are derived from the replica's private key, so they need not
+ * be stored and survive the loss of a disk.
+ */
 export class Attester {
   readonly #secret: Hex;
   readonly #signer: Signer;
@@ -48,7 +59,10 @@ export class Attester {
     return this.#signer.address;
   }
 
-  /** Call it only for a finished block of the own state. Any other attestation can be slashed. */
+  /**
+   * Signs an attestation of a ledger block. Call it only for a finished block in this replica's own state. If the replica attests
+   * any other block, its candidate can be slashed.
+   */
   attest(domain: Domain, attestation: Attestation): Hex {
     return this.#signer.sign(hashAttestation(domain, attestation));
   }
@@ -57,7 +71,11 @@ export class Attester {
     return this.#signer.sign(hashPossession(domain, account, key));
   }
 
-  /** The command that fulfils a duty. `sign` uses the Ed25519 key. */
+  /**
+   * Returns the command that a candidate's replica must submit to fulfil `duty`. That is `ETH.ATTEST` to attest a ledger block,
+   * or `ETH.READY` to answer a roll call, which asks whether the replica is ready for a seat. `sign` must sign with the replica's
+   * Ed25519 key.
+   */
   fulfil(duty: Duty, { directory, number, sign }: Responder): readonly string[] {
     if (duty.kind === "attest") return ["ETH.ATTEST", `${number}`, this.attest(duty.domain, duty.attestation)];
     const secretOf = (call: number): Uint8Array => this.#derive(`lottery ${duty.domain.cluster} ${call}`);

@@ -1,5 +1,6 @@
-// Leads from one term to the next. A header names the next committee, and the epoch ends when the present one has attested that
-// header. So each change of the members has a certificate in the state, and no certificate names a committee that never begins.
+// The handover from one term to the next. A header names the next committee, and the epoch ends when the current committee has
+// attested that header. So each change of the members has a certificate in the state, and no certificate names a committee that
+// never begins.
 import type { EpochMember } from "@quorate/core";
 import { fromHex, type Hex, hashAttestation, hashCommittee, isSupermajority, signerOf, toHex } from "@quorate/evm";
 import { type Arguments, OK, type Reply, rangedInteger, SIGNATURE_STEPS } from "@quorate/machine";
@@ -29,7 +30,10 @@ import {
 
 const NO_ACCOUNT = `0x${"0".repeat(40)}`;
 
-/** With the keys and the addresses that the contract has now. */
+/**
+ * Builds the seats of a committee from the selected replicas and their stakes (`places`). It adds the keys and the network
+ * address that each replica currently has in the staking contract.
+ */
 export function seatsOf(ledger: Ledger, places: readonly Place[]): readonly Seat[] {
   const holders = [...CANDIDATES.get(ledger), ...TERM.get(ledger).seats];
   const owners = new Map(replicasOf(ledger).map(({ number, publicKey }) => [toHex(publicKey), number]));
@@ -44,7 +48,7 @@ export function seatsOf(ledger: Ledger, places: readonly Place[]): readonly Seat
 
 export const areEqual = (a: readonly Seat[], b: readonly Seat[]): boolean => JSON.stringify(a) === JSON.stringify(b);
 
-/** From now on, headers name these seats. That cannot be undone. */
+/** Announces the next term: from now on, block headers name its committee. An announcement cannot be undone. */
 export function announce(ledger: Ledger, next: Pick<NextTerm, "basis" | "directories" | "fault" | "seats">): void {
   const present = TERM.get(ledger);
   const term = { ...next, number: present.number + 1, signatures: present.seats.map((): Hex => "0x") };
@@ -53,7 +57,11 @@ export function announce(ledger: Ledger, next: Pick<NextTerm, "basis" | "directo
   openEmptyBlock(ledger);
 }
 
-/** Call it after the block of the commit is finished. The history may lose that block before it is attested. */
+/**
+ * Saves the number, hash and header of the first ledger block that names the committee of the next term. The members must attest
+ * that block, and the ledger may prune the original before they have done so. Call it after the ledger block that the current
+ * commit builds is finished.
+ */
 export function keepAnnouncement(ledger: Ledger): void {
   const next = NEXT_TERM.find(ledger);
   if (next === undefined || next.block !== undefined) return;
@@ -61,7 +69,7 @@ export function keepAnnouncement(ledger: Ledger): void {
   NEXT_TERM.set(ledger, { ...next, block: { number, hash: hexOf(hash), header: hexOf(header) } });
 }
 
-/** ETH.ATTEST. */
+/** Runs `ETH.ATTEST`: verifies and stores a member's attestation of the block that names the next committee. */
 export function attest(ledger: Ledger, [replica, signature]: Arguments): Reply {
   const [term, next] = [TERM.get(ledger), NEXT_TERM.find(ledger)];
   const number = rangedInteger(replica!, 0, Number.MAX_SAFE_INTEGER);
@@ -76,7 +84,11 @@ export function attest(ledger: Ledger, [replica, signature]: Arguments): Reply {
   return OK;
 }
 
-/** Returns false while attestations are missing. */
+/**
+ * Completes the handover to the next term: stores the attestations as its certificate, seats the new members, and begins the
+ * term. Returns false and changes nothing unless members with more than two thirds of the stake have attested the block that
+ * names the new committee.
+ */
 export function handOver(ledger: Ledger, next: NextTerm): boolean {
   const { block, directories, fault, signatures, ...term } = next;
   const committee = committeeOf(TERM.get(ledger));
@@ -105,7 +117,10 @@ export function handOver(ledger: Ledger, next: NextTerm): boolean {
   return true;
 }
 
-/** Also for a selection that has changed no seat. The contract distributes the fees, and frees unbonded tokens. */
+/**
+ * Stores the term as the current one, and reports its seats to the staking contract, which then distributes the fees and releases
+ * unbonded tokens. A new term also begins if the selection of members has left all seats unchanged.
+ */
 export function beginTerm(ledger: Ledger, term: Term): void {
   const candidates = CANDIDATES.get(ledger);
   const hash = hashCommittee(domainOf(ledger), committeeOf(term));

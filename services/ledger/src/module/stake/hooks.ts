@@ -1,4 +1,4 @@
-// Begins a cluster with stake, and advances it at the end of each commit that has noted a change.
+// Initializes stake in a new cluster, and advances the selection at the end of each commit that has recorded a change.
 import { type Address, toHex } from "@quorate/evm";
 import type { Ledger } from "../ledger.ts";
 import { seal } from "../seal.ts";
@@ -11,11 +11,17 @@ import { advanceSelection, endOf, wait } from "./roll-call.ts";
 import { DEPLOYERS, SENDERS } from "./rules.ts";
 import type { StakeSettings } from "./settings.ts";
 
-/** The kind of the deadline. One that is out of date does no harm. */
+/**
+ * The kind of the deadline that moves the selection of members by stake to its next stage. It does no harm if such a deadline
+ * fires when the stage has already ended.
+ */
 export const STAKE_DEADLINE = "ledger.stake";
 const ALLOWED_AT_ONCE = 200;
 
-/** A restored cluster has the contract and its candidates, but other members. Its terms begin at 0 again. */
+/**
+ * Initializes proof of stake in a new or restored cluster, and begins term 0. A cluster that was restored from a backup already
+ * has the staking contract and its candidates. But it has different members, so its terms begin at 0 again.
+ */
 export function begin(ledger: Ledger, settings: StakeSettings): void {
   if (PARAMETERS.find(ledger) === undefined) initialize(ledger, settings);
   const { time } = ledger.context;
@@ -104,7 +110,10 @@ function advance(ledger: Ledger): void {
   ledger.records.setDeadline(STAKE_DEADLINE, "", endOf(ledger, STAGE.get(ledger)));
 }
 
-/** The owner's level waits until all members support it, and until no selection has chosen replicas that may not. */
+/**
+ * Raises the feature level to the one that the owner of the staking contract has set. The level rises only when all members
+ * support it. It also does not rise while newly selected replicas wait for their seats, because they might not support it.
+ */
 function raiseLevel(ledger: Ledger): void {
   const { index, membership } = ledger.context;
   const [{ level }, { start }] = [PARAMETERS.get(ledger), membership.roster];

@@ -41,16 +41,24 @@ import { VALIDATORS } from "./settings.ts";
 
 export interface StakeAlert {
   readonly member: string;
-  /** The member alone has a third of the stake, or more than two thirds; or it keeps its seat after a slash, for this reason. */
+  /**
+   * The problem with the member:
+   * - `can-stop`: the member alone has at least a third of the stake.
+   * - `can-certify`: the member alone has more than two thirds.
+   * - `slashed-…`: the member still has its seat after a slash. The suffix gives the reason.
+   */
   readonly kind: "can-stop" | "can-certify" | `slashed-${Obstacle | "until-selection"}`;
 }
 
 export interface TermReport extends Domain {
   readonly committee: Committee;
-  /** The numbers of the members, in the order of the committee. */
+  /** The member number of the replica in each seat of `committee`, in the order of the seats. */
   readonly replicas: readonly MemberNumber[];
   readonly stage: Stage["kind"] | "handover";
-  /** When the weights of the present stakes were read, and when the next roll call begins. */
+  /**
+   * The time at which the candidates' weights were read to compute the current stakes, in Unix seconds. `nextSelectionAt` is the
+   * time at which the next selection of members begins.
+   */
   readonly weightsAt: number;
   readonly nextSelectionAt: number;
   readonly candidateCount: number;
@@ -58,17 +66,23 @@ export interface TermReport extends Domain {
 }
 
 export interface CandidateReport extends Omit<Candidate, "replica"> {
-  /** `none`: the cluster has not taken its key yet. */
+  /** The role of the candidate's replica. `none` means that the cluster has not accepted the candidate's key yet. */
   readonly role: "member" | "observer" | "none";
   readonly bonded: string;
   readonly weight: string;
   readonly commission: number;
   readonly stake: number;
-  /** Of the weight of all seats, as the last selection has counted it; from 0 to 1. */
+  /**
+   * The weight of the candidate's seat as a fraction of the weight of all seats, from 0 to 1. The weights are those of the last
+   * selection of members.
+   */
   readonly seatedShare: number;
-  /** Whether it has answered the last roll call that is over. */
+  /** Whether the candidate's replica has answered the last completed roll call, and so has shown that it runs and has caught up. */
   readonly isReady: boolean;
-  /** Of a seat in the next selection, if the same candidates answer. For a draw, it is exact only if all answer. */
+  /**
+   * The probability that the candidate gets a seat in the next selection of members, assuming that the same candidates answer the
+   * roll call as last time. If the seats are drawn by lottery, the value is exact only if all candidates answer.
+   */
   readonly chance: number;
 }
 
@@ -85,11 +99,18 @@ export interface StakeReport extends TermReport {
   readonly contract: Address;
   readonly owner: Address;
   readonly parameters: Parameters;
-  /** The cluster is in crash mode, and its users keep it from Byzantine mode. So no selection changes the seats. */
+  /**
+   * Whether the cluster is in crash mode and its users do not meet the requirements of Byzantine mode, such as a key for each
+   * user or a binding to a member. A committee selected by stake needs Byzantine mode, so the seats do not change while this is
+   * true.
+   */
   readonly awaitsUsers: boolean;
-  /** The heaviest first. */
+  /** The candidates, in descending order of weight. */
   readonly candidates: readonly CandidateReport[];
-  /** If the owner is the timelock of a `Governance`: that contract, and its newest proposals. */
+  /**
+   * The address of the `Governance` contract that controls the staking contract through a timelock, or null if the staking
+   * contract has another kind of owner. `proposals` lists the newest proposals of that `Governance` contract.
+   */
   readonly governor: Address | null;
   readonly proposals: readonly ProposalReport[];
 }
@@ -98,10 +119,13 @@ const HANDOVERS_MAX = 32;
 const STATES = ["pending", "active", "canceled", "defeated", "succeeded", "queued", "expired", "executed"];
 const FOREIGN_GAS_MAX = 3_000_000;
 const FOREIGN_BYTES_MAX = 16 * 1024;
-/** To encode a receipt, and to hash its part of both tries. */
+/**
+ * The steps that a receipt proof costs for each transaction of the block. They pay for encoding the transaction's receipt, and
+ * for hashing its part of the transaction trie and of the receipt trie.
+ */
 const PATH_STEPS = 100;
 
-/** Throws unless the ledger has stake, and has begun. */
+/** Returns the ledger after checking that it has stake and that its first term has begun. Otherwise it throws. */
 export function withStake(ledger: Ledger): Ledger {
   if (ledger.definition.settings.stake === undefined) throw errors.noStake();
   if (STAGE.find(ledger) === undefined) throw errors.notBegun();
@@ -179,7 +203,10 @@ function proposalReport([id, title, state, deadline, votesFor, votesAgainst]: Su
   return { id: `${id}`, title, state: STATES[Number(state)] ?? "unknown", deadline: Number(deadline), ...votes };
 }
 
-/** The owner can be any contract, or none. */
+/**
+ * Calls a view function of an untrusted contract, and returns undefined if the call fails or its output is invalid or too large.
+ * It is used for the owner of the staking contract, which can be any contract or a plain account.
+ */
 function viewForeign<Value>(contract: Contract, signature: string, returns: string): Value | undefined {
   const { output, status } = contract.run(signature, [], FOREIGN_GAS_MAX);
   try {
@@ -190,7 +217,10 @@ function viewForeign<Value>(contract: Contract, signature: string, returns: stri
   }
 }
 
-/** The first handovers from this term on. A restored cluster has those of the old one above its own term. */
+/**
+ * Returns up to `HANDOVERS_MAX` handovers, starting with the one that ended `term`. It stops at the current term. A cluster that
+ * was restored from a backup begins again at term 0, so any stored handovers of later terms belong to the old cluster.
+ */
 export function handoversFrom(ledger: Ledger, term: number): readonly Handover[] {
   const length = Math.max(0, Math.min(HANDOVERS_MAX, TERM.get(ledger).number - term));
   return Array.from({ length }, (_, at) => handoverOf(term + at).get(ledger));
@@ -208,7 +238,10 @@ const rawHeader = ({ hash, header, number }: StoredBlock): RawHeader => ({
   header: hexOf(header),
 });
 
-/** The header of a block that has left the history is `0x`. Members still attest its hash, which a slash needs. */
+/**
+ * Returns the header and the hash of a ledger block. If the block has been pruned, the header is `0x`. The hash is still
+ * returned, so that members can attest it: slashing the signers of a forged block needs an attestation of the true one.
+ */
 export function findRawHeader(ledger: Ledger, number: number): RawHeader | undefined {
   const block = readBlock(ledger, number);
   if (block !== undefined) return rawHeader(block);

@@ -4,7 +4,7 @@ import type { Address, Committee, Domain, Handover, Hex } from "@quorate/evm";
 import { type ByteString, u48 } from "@quorate/machine";
 import type { Ledger } from "../ledger.ts";
 
-/** As in the contract, at the end of the last block. Amounts are decimal. */
+/** A copy of the parameters of the staking contract, as of the end of the last ledger block. Amounts are decimal strings. */
 export interface Parameters {
   readonly seats: number;
   readonly isLottery: boolean;
@@ -17,7 +17,7 @@ export interface Parameters {
   readonly minStake: string;
 }
 
-/** The contract's candidate, while it is active or has a seat. */
+/** A copy of a candidate's entry in the staking contract. The ledger keeps the copy while the candidate is active or has a seat. */
 export interface Candidate {
   readonly account: Address;
   readonly name: string;
@@ -26,58 +26,91 @@ export interface Candidate {
   readonly address: string;
   readonly isActive: boolean;
   readonly isSlashed: boolean;
-  /** Its member or observer. Undefined while another replica has its name or its key. */
+  /**
+   * The number of the replica, a member or an observer, that the candidate runs. It is undefined while an unrelated replica has
+   * the candidate's name or key.
+   */
   readonly replica?: MemberNumber | undefined;
 }
 
-/** A member of the genesis may have a seat without being a candidate. */
+/**
+ * The seat of one member in the committee of a term. Normally the member is a candidate, but a member of the genesis may have a
+ * seat without being one.
+ */
 export interface Seat extends Pick<Candidate, "address" | "attester" | "key"> {
   readonly replica: MemberNumber;
   readonly stake: number;
-  /** From which the stake follows. A drawn seat does not have the weight of its candidate. */
+  /**
+   * The weight from which the seat's stake is computed. Usually it is the candidate's weight, which follows from its bonded
+   * tokens. A seat that was drawn by lottery has a weight that the draw assigns instead.
+   */
   readonly weight: string;
 }
 
 export type Place = Pick<Seat, "replica" | "stake" | "weight">;
 
-/** The positions on which stakes rest. */
+/**
+ * Identifies the data from which the members' stakes for a term were computed: the time at which the bonded tokens were read from
+ * the staking contract, and their version at that time.
+ */
 export interface Basis {
-  /** The timestamp at which their weights were read. */
+  /** The block timestamp at which the candidates' weights were read from the staking contract. */
   readonly weightsAt: number;
-  /** As in the contract. */
+  /** The version number of the staking positions (the bonded tokens) in the contract. It changes with each change of a position. */
   readonly revision: number;
 }
 
-/** The seats are the members of the epoch. Unlike an epoch, a term does not end when its rounds run out. */
+/**
+ * A period with a fixed committee, whose seats are the members of the current epoch. A term can span several epochs, because an
+ * epoch also ends when it reaches its maximum number of rounds.
+ */
 export interface Term {
   readonly number: number;
   readonly seats: readonly Seat[];
   readonly basis: Basis;
 }
 
-/** The next term, which waits for the attestations of the present one. */
+/**
+ * The next term, whose committee has been selected and announced, but does not hold the seats yet. It waits until the members of
+ * the current committee have signed the ledger block that names it.
+ */
 export interface NextTerm extends Term {
   readonly fault: FaultBounds;
-  /** Of the new members' block logs. */
+  /** The IDs of the block logs that the new members of this term use, by member number. */
   readonly directories: Readonly<Record<MemberNumber, string>>;
-  /** The first block that names the next term. Undefined until the commit ends. */
+  /**
+   * The first ledger block that names the committee of the next term. It is undefined until the end of the commit that announces
+   * the term.
+   */
   readonly block?: { readonly number: number; readonly hash: Hex; readonly header: Hex };
-  /** In the order of the present seats. A missing one is `0x`. */
+  /**
+   * The signatures with which the members of the current committee have so far attested `block`, one entry for each seat in the
+   * order of the seats. The entry of a member that has not signed is `0x`.
+   */
   readonly signatures: readonly Hex[];
 }
 
 export interface Stage {
   readonly kind: "waiting" | "roll-call" | "confirming";
-  /** Counts the calls of both kinds. */
+  /**
+   * The number of the latest call, in which the cluster asks replicas to show that they are ready for a seat. The counter covers
+   * both roll calls, which ask all candidates, and confirming calls, which ask the selected ones again.
+   */
   readonly call: number;
-  /** The last roll call that is over; 0 before the first one. */
+  /**
+   * The number of the last completed roll call, or 0 if there was none yet. A roll call asks the replicas of all candidates to
+   * show that they are ready for a seat.
+   */
   readonly lastRollCall: number;
-  /** The log time at which the last roll call began. */
+  /**
+   * The log time at which the last roll call began. A roll call asks the replicas of all candidates to show that they are ready
+   * for a seat.
+   */
   readonly openedAt: Millis;
   readonly closesAt: Millis;
-  /** The replicas whose answer the call takes. */
+  /** The replicas that the cluster is currently asking to show, with `ETH.READY`, that they are ready for a seat. */
   readonly asked: readonly MemberNumber[];
-  /** Why the last roll call has given no new committee. */
+  /** The reason why the last selection of members has produced no new committee. */
   readonly obstacle?: Obstacle | undefined;
 }
 
@@ -85,27 +118,40 @@ export type Obstacle = "too-few-answers" | "too-few-candidates" | "awaits-users"
 
 export interface Entrant extends Pick<Candidate, "account" | "key">, Pick<Seat, "replica"> {
   readonly weight: string;
-  /** It has missed a call, has left, or has replaced its replica. */
+  /**
+   * Whether this candidate has dropped out of the running selection of members, and so gets no seat. That happens if its replica
+   * does not answer in time, if it stops being a candidate, or if it replaces its replica.
+   */
   readonly isAbsent?: true;
 }
 
-/** What a selection knows between its calls. */
+/**
+ * The state of a running selection of members. It is kept from the roll call, which asks all candidates whether they are ready,
+ * until the selected candidates have confirmed.
+ */
 export interface Ballot {
   readonly basis: Basis;
-  /** The candidates as they were when the roll call began. */
+  /** The candidates that take part in this selection of members, with the keys and weights that they had when it began. */
   readonly entrants: readonly Entrant[];
-  /** The members that have missed no call. */
+  /**
+   * The current members that have answered every request of this selection so far, such as its roll call. The list starts with
+   * all current members, and a member is removed when it fails to answer.
+   */
   readonly answering: readonly MemberNumber[];
   readonly seed: Hex;
   readonly selected: readonly Place[];
 }
 
-/** The last answer of a replica. */
+/** A replica's last `ETH.READY` answer, with which it showed that it runs and is ready for a seat. */
 export interface Answer {
   readonly call: number;
   readonly key: Hex;
   readonly directory: string;
-  /** The secret that its last roll call has revealed, and the hash of the one for its next roll call. */
+  /**
+   * The secret that the replica revealed in its last answer to a roll call, which is the request that each candidate must answer
+   * when a committee is selected. These secrets make up the random seed with which the seats are drawn. `commitment` is the hash
+   * of the secret that the replica must reveal in its next roll call.
+   */
   readonly revealed: Hex;
   readonly commitment: Hex;
   readonly committedIn: number;
@@ -124,7 +170,7 @@ class Stored<Value> {
     return record === "" ? undefined : JSON.parse(record);
   }
 
-  /** For a record that exists from commit 1 on. */
+  /** Returns the value of a record that must exist. Use it for records that exist from commit 1 on. */
   get(ledger: Ledger): Value {
     return this.find(ledger)!;
   }
@@ -140,12 +186,12 @@ export const TERM: Stored<Term> = new Stored("t");
 export const NEXT_TERM: Stored<NextTerm> = new Stored("n");
 export const STAGE: Stored<Stage> = new Stored("s");
 export const BALLOT: Stored<Ballot> = new Stored("b");
-/** The hash of the committee that the next header names. */
+/** The record with the hash of the committee that the header of the next ledger block will name. */
 export const NAMED: Stored<Hex> = new Stored("x");
 export const answerOf = (replica: MemberNumber): Stored<Answer> => new Stored(`a${replica}`);
-/** Of the end of this term. It is never removed. */
+/** Returns the record of the handover that ended this term. The record is never removed. */
 export const handoverOf = (term: number): Stored<Handover> => new Stored(`h${u48(term)}`);
-/** `list` is as in the contract. */
+/** Returns the record that exists if an account is on an allow-list. `list` is `SENDERS` or `DEPLOYERS`, as in the contract. */
 export const allowed = (list: number, account: Address): Stored<true> => new Stored(`l${list}${account}`);
 
 export function domainOf({ context, definition }: Ledger): Domain {

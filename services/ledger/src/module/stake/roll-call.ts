@@ -34,25 +34,34 @@ import {
 import { draw, heaviest, isPresent, STAKE_TOTAL, type Weighted } from "./selection.ts";
 import { SEATS_MIN } from "./settings.ts";
 
-/** A call lasts a quarter of the period, and at most so long. A member that restarts meanwhile keeps its seat. */
+/**
+ * The longest time that replicas have to answer when the selection of members asks whether they are ready. They get a quarter of
+ * the selection period, up to this limit. A member that restarts and answers within that time keeps its seat.
+ */
 const CALL_MS_MAX: Millis = 300_000;
 const FAULT = { crash: 0, byzantine: (STAKE_TOTAL - 1) / 3 };
 export const NO_SECRET: Hex = `0x${"0".repeat(64)}`;
 
-/** The words that a replica signs with its Ed25519 key. */
+/**
+ * Returns the statement that a replica signs with its Ed25519 key when it reports, with `ETH.READY`, that it is ready for a seat.
+ */
 export const answerStatement = (words: readonly string[]): readonly string[] => ["roll call", ...words];
 
 const periodOf = (ledger: Ledger): Millis => 1000 * PARAMETERS.get(ledger).periodSeconds;
 
 const callMsOf = (ledger: Ledger): Millis => Math.min(CALL_MS_MAX, periodOf(ledger) / 4);
 
-/** The log time at which the stage ends by itself. While a slashed member has a seat, the selection does not wait for the period. */
+/**
+ * Returns the log time at which the current stage of the selection of members ends. The stage `waiting`, which lies between two
+ * selections, normally lasts for the ledger's parameter `periodSeconds`. It is shorter while a slashed member (one that was
+ * penalized for misbehaviour) still has a seat.
+ */
 export function endOf(ledger: Ledger, { closesAt, kind, openedAt }: Stage): Millis {
   if (kind !== "waiting") return closesAt;
   return openedAt + (slashedSeats(ledger).length > 0 ? callMsOf : periodOf)(ledger);
 }
 
-/** The last answer with the present key of the replica. */
+/** Returns the last `ETH.READY` answer of a replica, or undefined if the replica has not answered with its current key. */
 export function lastAnswer(ledger: Ledger, replica: MemberNumber, key: Hex): Answer | undefined {
   const answer = answerOf(replica).find(ledger);
   return answer?.key === key ? answer : undefined;
@@ -62,7 +71,10 @@ export function isAsked(ledger: Ledger, { asked, call, closesAt }: Stage, replic
   return asked.includes(replica) && ledger.context.time < closesAt && answerOf(replica).find(ledger)?.call !== call;
 }
 
-/** ETH.READY. */
+/**
+ * Runs `ETH.READY`: verifies and stores a replica's signed answer that it is ready for a seat in the current selection of
+ * members.
+ */
 export function ready(ledger: Ledger, args: Arguments): Reply {
   const [word, call, directory = "", revealed = "", commitment = "", signature = ""] = args;
   const [stage, number] = [STAGE.get(ledger), rangedInteger(word!, 0, Number.MAX_SAFE_INTEGER)];
@@ -89,7 +101,10 @@ export function ready(ledger: Ledger, args: Arguments): Reply {
   return OK;
 }
 
-/** Takes at most one step. */
+/**
+ * Moves the selection of members to its next stage, if all replicas that were asked have answered or the time of the current
+ * stage is up. It advances by at most one stage.
+ */
 export function advanceSelection(ledger: Ledger): void {
   const stage = STAGE.get(ledger);
   const isOver = ledger.context.time >= endOf(ledger, stage);
@@ -121,11 +136,11 @@ function openRollCall(ledger: Ledger, stage: Stage): void {
 
 function closeRollCall(ledger: Ledger, stage: Stage, ballot: Ballot): void {
   const term = TERM.get(ledger);
-  // Only members contribute: each secret that is withheld gives a choice between two results, and should cost a seat.
+  // Only members contribute to the seed. Withholding a secret gives a choice between two results, so it should cost a seat.
   const secrets = term.seats.map(({ replica }) =>
     ballot.answering.includes(replica) ? answerOf(replica).get(ledger).revealed : NO_SECRET,
   );
-  // The first answer of a key has no secret. It commits to one for the next roll call.
+  // The first answer of a key reveals no secret. It only commits to a secret for the next roll call.
   const isPredictable = isSupermajority(committeeOf(term).stakes, (at) => secrets[at] === NO_SECRET);
   const seed = keccak(encodeAbi("(bytes32,uint64,bytes32[])", [domainOf(ledger).cluster, stage.call, secrets]));
   if (isPredictable && PARAMETERS.get(ledger).isLottery) openRollCall(ledger, stage);
@@ -137,7 +152,11 @@ function ask(ledger: Ledger, stage: Stage): void {
   STAGE.set(ledger, { ...stage, call: stage.call + 1, closesAt });
 }
 
-/** Also without the candidates that have left or have replaced their replica since the weights were read. */
+/**
+ * Returns the state of the running selection of members (`ballot`) with some candidates marked as absent, so that they get no
+ * seat. These are the candidates whose replicas have not answered (`silent`), and those that have withdrawn or replaced their
+ * replica since the selection began.
+ */
 function without(ledger: Ledger, ballot: Ballot, silent: readonly MemberNumber[]): Ballot {
   const candidates = CANDIDATES.get(ledger).filter(({ isActive }) => isActive);
   const stays = ({ key, replica }: Entrant): boolean =>
@@ -146,7 +165,11 @@ function without(ledger: Ledger, ballot: Ballot, silent: readonly MemberNumber[]
   return { ...ballot, entrants, answering: ballot.answering.filter((replica) => !silent.includes(replica)) };
 }
 
-/** Each selected committee is in Byzantine mode. A cluster in crash mode begins to change its digester. */
+/**
+ * Returns whether the cluster is in Byzantine mode or can enter it now. A committee that is selected by stake requires that mode.
+ * As a side effect, a cluster in crash mode begins to switch to the cryptographic state digest that Byzantine mode needs. It does
+ * not if the cluster has users that are not set up for signed-command mode yet (see `mayEnterByzantineMode`).
+ */
 function prepareByzantineMode({ context }: Ledger): boolean {
   return context.membership.isByzantine || context.membership.prepareByzantineMode();
 }
@@ -162,7 +185,8 @@ function select(ledger: Ledger, stage: Stage, ballot: Ballot): void {
     const entrants = ballot.entrants.map((entrant) => ({ ...entrant, weight: BigInt(entrant.weight) }));
     const selected = placesOf(ledger, isLottery ? draw(entrants, seats, ballot.seed) : heaviest(entrants, seats));
     BALLOT.set(ledger, { ...ballot, selected });
-    // An attestation names its term, and so the positions that are liable for it. Other positions need another term.
+    // An attestation names its term, and so the staking positions that are liable for it. Therefore changed positions need a new
+    // term.
     const isSame = ballot.basis.revision === term.basis.revision && areEqual(seatsOf(ledger, selected), term.seats);
     if (isSame) keepSeats(ledger, stage, ballot.basis);
     else ask(ledger, { ...stage, kind: "confirming", asked: selected.map(({ replica }) => replica) });
@@ -176,7 +200,11 @@ function placesOf({ definition }: Ledger, seated: readonly (Weighted & Pick<Plac
     .sort((a, b) => a.replica - b.replica);
 }
 
-/** Without enough candidates, the members stay, also those that are leaving. Slashed ones go if enough others have answered. */
+/**
+ * Handles a selection of members that has too few candidates for a new committee. The current members keep their seats, even
+ * those that want to leave. Only members that were slashed (penalized for misbehaviour) lose their seats. Even that happens only
+ * if enough other members have shown that they run, by answering the roll call of this selection.
+ */
 function dropSlashed(ledger: Ledger, stage: Stage, { answering }: Ballot): void {
   const { basis, seats } = TERM.get(ledger);
   const others = CANDIDATES.get(ledger).flatMap(({ account, isSlashed, replica }) => {

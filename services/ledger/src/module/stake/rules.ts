@@ -12,7 +12,10 @@ export interface Rules {
   mayDeploy(account: Address): boolean;
 }
 
-/** Undefined if the operators have not decided about the account. */
+/**
+ * Returns true if a vote of the operators has admitted the account to `list`, false if a vote has blocked it, and undefined if
+ * there was no such vote. `list` selects the accounts that may send transactions, or those that may deploy contracts.
+ */
 function votedFor(ledger: Ledger, list: number, account: Address): boolean | undefined {
   const record = ledger.get(permitKey(list, account));
   return record === "" ? undefined : record === "yes";

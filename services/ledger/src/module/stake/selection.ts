@@ -3,17 +3,22 @@ import { fromHex, type Hex, keccak, toBigInt } from "@quorate/evm";
 
 export interface Weighted {
   readonly account: Hex;
-  /** Above 0. */
+  /** The candidate's weight, which must be above 0. */
   readonly weight: bigint;
-  /** It can get no seat. */
+  /**
+   * Whether the candidate has dropped out of this selection, for example because its replica did not answer. Such a candidate
+   * gets no seat.
+   */
   readonly isAbsent?: boolean;
 }
 
 export type StakeRule = (seated: readonly Weighted[]) => readonly number[];
 
-/** Of all seats together: 3f + 1. */
+/** The total stake of all seats. It equals 3f + 1, where f is the most stake that may be Byzantine. */
 export const STAKE_TOTAL = 1_000_000;
-/** Below a third, so the committee survives the loss of any one member. */
+/**
+ * The cap on the stake of one seat. It is below a third of the total, so that the committee survives the loss of any one member.
+ */
 const STAKE_CAP = 300_000n;
 
 const compare = (a: bigint | string, b: bigint | string): number => (a < b ? -1 : a > b ? 1 : 0);
@@ -27,7 +32,10 @@ export function heaviest<C extends Weighted>(candidates: readonly C[], seats: nu
   return byWeight(candidates.filter(isPresent)).slice(0, seats);
 }
 
-/** A candidate with the weight of a whole seat, or more, has a certain seat. The others share the `open` seats. */
+/**
+ * Divides the candidates for the lottery of seats into two groups. A candidate whose weight is at least the average weight per
+ * remaining seat is `certain` to get a seat. The `others` compete for the remaining `open` seats.
+ */
 function split<C extends Weighted>(candidates: readonly C[], seats: number) {
   const others = byWeight(candidates);
   const certain: C[] = [];
@@ -40,11 +48,18 @@ function split<C extends Weighted>(candidates: readonly C[], seats: number) {
 }
 
 /**
- * Shuffles the candidates, and takes those at equally spaced points on their summed weights. So each chance is proportional to the
- * weight. A drawn seat has the weight of the space between two points: on average, each candidate gets its own weight.
+ * Selects the candidates that get the seats, and returns each with the weight of its seat. The heaviest candidates are certain to
+ * get a seat (see `split`), and the other seats are drawn by lottery.
  *
- * A candidate can see the seed before it stays away. So absent candidates are drawn too: otherwise they could move the others onto
- * the points. Their seats go to substitutes, in an order that no absence changes. A substitute has only its own weight.
+ * The lottery lays the weights of the other candidates end to end on a line, in random order, and picks the candidates at equally
+ * spaced points on that line. So each candidate's chance is proportional to its weight. Every drawn seat has the same weight, the
+ * distance between two points. So on average, a candidate's seat has the candidate's own weight.
+ *
+ * A candidate can see the random seed before the draw, and can then withdraw by being absent. Its withdrawal must not change
+ * which other candidates the lottery picks. So the lottery keeps absent candidates on the line, because removing one would shift
+ * the others. If the lottery picks an absent candidate, it gives that seat to a substitute, which is a candidate that it has not
+ * picked. The lottery takes the substitutes in an order that does not depend on which candidates are absent. A substitute's seat
+ * has only the substitute's own weight, and not the larger weight of a drawn seat.
  */
 export function draw<C extends Weighted>(candidates: readonly C[], seats: number, seed: Hex): C[] {
   const { certain, others, open, total } = split(candidates, seats);
@@ -70,7 +85,10 @@ export function draw<C extends Weighted>(candidates: readonly C[], seats: number
   return [...seated, ...substitutes.map(({ candidate }) => candidate)].slice(0, seats);
 }
 
-/** The chance of each candidate to get a seat, if all answer the roll call. */
+/**
+ * Returns, for each candidate, the probability that it gets a seat. It assumes that all candidates answer the roll call, in which
+ * they must show that their replicas run and have caught up.
+ */
 export function chancesOf(candidates: readonly Weighted[], seats: number, isLottery: boolean): readonly number[] {
   const { certain, open, total } = isLottery
     ? split(candidates, seats)
@@ -84,15 +102,17 @@ const roundedUp = (dividend: bigint, divisor: bigint): bigint => (dividend + div
 const least = (...values: bigint[]): bigint => values.sort(compare)[0]!;
 
 /**
- * The stakes of 4 to 100 seats: proportional to their weights, at least 1, and at most `STAKE_CAP`. The excess goes to the other
- * seats, but no seat gets more than 5/4 of its share: so a quarter of the weight never has a third of the stake. The heavy seats
- * keep the rest of their excess, above the cap.
+ * Divides the total stake among 4 to 100 seats, in proportion to their weights. Each seat gets at least 1.
+ *
+ * A seat normally gets at most `STAKE_CAP`, and the stake that it would have above that cap goes to the other seats. However, no
+ * seat gets more than 5/4 of its proportional share, so that seats with a quarter of the weight never get a third of the stake.
+ * If the other seats therefore cannot take all of the excess, the rest stays with the heavy seats, which then exceed the cap.
  */
 export function stakesOf(seated: readonly Weighted[]): readonly number[] {
   const [sorted, all, total] = [byWeight(seated), sumOf(seated), BigInt(STAKE_TOTAL)];
   const stakes = new Map<Weighted, bigint>();
   let [left, weightLeft] = [total, all];
-  // From the heaviest seat on, each takes its part of what is left, and leaves 1 for each later seat.
+  // From the heaviest seat on, each seat takes its share of the remaining stake, and leaves at least 1 for each later seat.
   for (const [at, seat] of sorted.entries()) {
     const [part, bound] = [roundedUp(left * seat.weight, weightLeft), roundedUp(5n * total * seat.weight, 4n * all)];
     stakes.set(seat, least(part, bound, STAKE_CAP, left - BigInt(sorted.length - 1 - at)));

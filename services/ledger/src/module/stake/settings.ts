@@ -11,11 +11,11 @@ export interface FirstCandidate {
   readonly account: Address;
   readonly amount: bigint;
   readonly lockSeconds: number;
-  /** Of 10,000. */
+  /** The candidate's commission, in basis points (10,000 is 100%). */
   readonly commission: number;
   readonly key: Hex;
   readonly attester: Address;
-  /** Empty: the configured one. */
+  /** The network address of the candidate's replica. If empty, the configured address applies. */
   readonly address: string;
 }
 

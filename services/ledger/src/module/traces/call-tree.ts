@@ -15,16 +15,19 @@ import { asciiJson, type Output } from "../output.ts";
 import { type Failure, gethWords, parityWords, revertReason } from "./failures.ts";
 
 const REASON_CHARACTER_BYTES = 16;
-/** About the JSON of a call or a log without its data. */
+/** The approximate size of a call or a log in JSON, without its data. */
 const FIELDS_BYTES = 300;
-/** To keep a call, and later to print it. */
+/** The steps for recording one call and printing it later. */
 const CALL_STEPS = 20;
 
 interface Node extends Omit<TracedCall, "input"> {
   readonly input: Hex;
   readonly parent: Node | undefined;
   readonly depth: number;
-  /** `index` counts all logs of the transaction, and `position` the earlier calls of this node. */
+  /**
+   * The event logs that this contract call has emitted. `index` is the position of a log among all logs of the transaction.
+   * `position` is the number of subcalls that this call had made before the log.
+   */
   readonly logs: { readonly log: Log; readonly index: number; readonly position: number }[];
   callCount: number;
   gasUsed: number;
@@ -39,7 +42,7 @@ export class CallTree implements Tracer {
   readonly #output: Output;
   readonly #withLogs: boolean;
   readonly #depthMax: number;
-  /** In the order of their start. */
+  /** The recorded calls, in the order in which they started. */
   readonly #nodes: Node[] = [];
   #open: Node | undefined;
   #depth = -1;
@@ -81,7 +84,10 @@ export class CallTree implements Tracer {
     this.#open!.logs.push({ log, index: this.#logCount++, position: this.#open!.callCount });
   }
 
-  /** The outermost call has the gas of the transaction. `firstLog` is the index of its first log in the block. */
+  /**
+   * Returns the calls as nested JSON, in the format of geth's `callTracer`. The outermost call shows the gas of the whole
+   * transaction. `firstLog` is the index of the transaction's first log in the block.
+   */
   nested(transaction: { readonly gas: number; readonly gasUsed: number; readonly firstLog: number }): string {
     const undone = new Set<Node | undefined>();
     for (const node of this.#nodes) if (node.failure !== undefined || undone.has(node.parent)) undone.add(node);
@@ -115,14 +121,21 @@ export class CallTree implements Tracer {
     return pieces.join("");
   }
 
-  /** The escapes of a reason can be three times as long as its output, and each one takes a step. */
+  /**
+   * Decodes the revert reason from the output of a failed call, and charges for writing it as JSON. The charge is high because
+   * JSON escapes can make the reason three times as long as the output, and each escape costs a step.
+   */
   #reasonIn(output: Hex): string | undefined {
     const reason = revertReason(output);
     this.#output.reserve(FIELDS_BYTES + REASON_CHARACTER_BYTES * (reason?.length ?? 0));
     return reason;
   }
 
-  /** One item for each call, with the fields of `place`. As in Parity, inner calls of precompiles without value are left out. */
+  /**
+   * Returns one JSON item for each contract call, in the trace format of the Parity client. Each item also gets the fields of
+   * `place`, which identify the block and the transaction. As in Parity, inner calls to precompiles are left out unless they
+   * transfer ether.
+   */
   flat(place: object): readonly string[] {
     const isShown = ({ depth, to, value, type }: Node): boolean =>
       depth === 0 || type === "SELFDESTRUCT" || value > 0n || precompileAt(to, false) === undefined;

@@ -29,7 +29,7 @@ export const parityWords = (failure: Failure): string => WORDS[failure].at(-1)!;
 const ERROR_SELECTOR = "0x08c379a0";
 const REASON_DIGITS_MAX = 4096;
 
-/** Undefined if the output of the revert is no `Error(string)`, or a very long one. */
+/** Returns the message in the output of a revert, or undefined if the output is not an `Error(string)` or is very long. */
 export function revertReason(output: Hex): string | undefined {
   if (!output.startsWith(ERROR_SELECTOR) || output.length > REASON_DIGITS_MAX) return undefined;
   try {

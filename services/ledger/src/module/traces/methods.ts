@@ -43,7 +43,7 @@ function replayOf(ledger: Ledger, { block, index, stored }: Included): Subject {
   };
 }
 
-/** An object of which all fields are optional flags. */
+/** Parses an object whose fields are all optional boolean flags. */
 function flagsIn<const Name extends string>(
   given: unknown,
   name: string,
@@ -53,7 +53,10 @@ function flagsIn<const Name extends string>(
   return Object.fromEntries(names.map((each) => [each, flagParameter(fields[each], each)])) as Record<Name, boolean>;
 }
 
-/** Returns a function that gives the JSON of a trace. Steps end each trace within seconds, so `timeout` needs no clock. */
+/**
+ * Parses the options of a trace, and returns a function that produces the trace as JSON. The option `timeout` is ignored, because
+ * the step limit stops each trace within seconds.
+ */
 function tracerOf(ledger: Ledger, given: unknown): (subject: Subject) => string {
   const { tracer, tracerConfig, timeout: _, limit, ...rest } = objectParameter(given ?? {}, "the options");
   const names = ["disableStack", "disableStorage", "enableMemory", "enableReturnData"] as const;

@@ -15,7 +15,7 @@ import { gethWords } from "./failures.ts";
 
 const NAMES = new Map(OPCODES.map(({ code, name }) => [code, name]));
 const WORD_BYTES = 32;
-/** A word in JSON. */
+/** The size of one 32-byte word as a hexadecimal string in JSON. */
 const WORD_TEXT_BYTES = 69;
 
 export interface OpcodeOptions {
@@ -23,18 +23,21 @@ export interface OpcodeOptions {
   readonly withStorage: boolean;
   readonly withMemory: boolean;
   readonly withReturnData: boolean;
-  /** Of entries. */
+  /** The maximum number of entries in the trace. */
   readonly limit: number;
 }
 
-/** An opcode whose cost is not known yet. */
+/** The opcode that is being executed. Its trace entry is incomplete, because its gas cost is known only after it has run. */
 interface Running {
-  /** They change while the opcode runs. */
+  /** The live registers of the interpreter, which change while the opcode runs. */
   readonly registers: Registers;
   readonly code: number;
   readonly fields: { readonly pc: number; readonly op: string; readonly gas: number };
   readonly reserved: number;
-  /** The first two operands. */
+  /**
+   * The top value of the stack before the opcode runs. For `SLOAD` and `SSTORE`, it is the storage slot. The next field, `value`,
+   * is the second value of the stack, which `SSTORE` writes.
+   */
   readonly slot: bigint;
   readonly value: bigint;
 }
@@ -77,7 +80,10 @@ export class OpcodeLog implements Tracer {
     this.#running = { registers, code, fields, reserved, slot: stack[height - 1]!, value: stack[height - 2]! };
   }
 
-  /** As in geth, the cost of a call includes the gas that it passes on, and that of a creation does not. */
+  /**
+   * Called when a contract call or creation begins. Completes the trace entry of the opcode that has started it, by setting its
+   * gas cost. As in geth, the cost of a call includes the gas that it passes on, but the cost of a creation does not.
+   */
   enter({ type, gas }: TracedCall): void {
     this.#finish(type.startsWith("CREATE") ? gas : 0);
   }

@@ -27,7 +27,10 @@ export interface PrestateOptions {
 
 type Storage = Record<Hex, Hex>;
 
-/** Passes reads on to a state, and remembers them. The EVM reads each value before it changes it. */
+/**
+ * A wrapper around the state of the accounts that records every value that a transaction reads. This includes the old value of
+ * everything that the transaction changes, because the EVM reads each value before changing it.
+ */
 export class Prestate implements WorldState {
   readonly read: Map<Address, { readonly account: Account | undefined; readonly storage: Storage }> = new Map();
   readonly #state: WorldState;
@@ -102,7 +105,10 @@ export class Prestate implements WorldState {
     return JSON.stringify({ pre, post });
   }
 
-  /** The old and the new values of each account, without zeros. */
+  /**
+   * Returns, for each account, the old and the new values of the contract storage slots that have changed. Values of zero are
+   * left out.
+   */
   #changedSlots({ slots }: Changes): ReadonlyMap<Address, readonly [Storage, Storage]> {
     const changed = new Map<Address, [Storage, Storage]>();
     for (const [address, slot, value] of slots) {

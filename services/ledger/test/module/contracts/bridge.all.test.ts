@@ -34,7 +34,7 @@ const REVIVE = "revive(uint64,bytes32,uint64)";
 const TRUST_MS = 500 * UNBONDING;
 const payerOf = (secret: number) => ({ signer: new Signer(fromBigInt(BigInt(secret))), gasPriceMax: 1n });
 
-/** A token of the chain `home`, and its bridged form on the chain `away`. */
+/** Sets up two chains with a bridge between them: a token on the chain `home`, and its bridged form on the chain `away`. */
 async function bridge(settings: object = {}) {
   const [home, away] = [HOME, AWAY].map(
     (chainId, at) =>
@@ -58,12 +58,15 @@ async function bridge(settings: object = {}) {
     light: new Contract(away, ends[1].lightClient),
     minted: () => bridged.view("totalSupply()"),
     locked: () => token.view("balanceOf(address)", "uint256", vault.address),
-    /** Returns the transaction. */
+    /** Sends tokens from `home` to `away`, and returns the hash of the transaction. */
     transfer(amount: number): Hex {
       expect(vault.call("crosschainTransfer(bytes,uint256)", [addressOn(AWAY, OWNER), amount])).toBe("ok");
       return vault.hash;
     },
-    /** Gives a seat to this candidate of `home`. */
+    /**
+     * Bonds enough stake for the candidate `name` to win a seat on the chain `home`, and lets that chain select its next
+     * committee.
+     */
     seat(name: string): void {
       home.call(home.party(name).wallet, "bond(uint32)", [0], 5000);
       home.select();
@@ -80,7 +83,7 @@ const certifiedBy = (proof: ReceiptProof, changes: Partial<Certificate>): Receip
   return { ...proof, certificate: { ...proof.certificate, ...changes } };
 };
 
-/** Changes the digit at this distance from the end. */
+/** Returns the hexadecimal string with one digit changed, `back` digits from its end. */
 const altered = (bytes: Hex, back = 1): Hex =>
   `${bytes.slice(0, -back)}${bytes.at(-back) === "1" ? "2" : "1"}${bytes.slice(bytes.length - back + 1)}` as Hex;
 

@@ -12,7 +12,7 @@ const ABI = ["Gateway", "LightClient", "TokenVault", "BridgedToken", "MedianOrac
 export class Contract {
   readonly address: Address;
   readonly #driver: StakeDriver;
-  /** Of the last call. */
+  /** The transaction hash of the last `call`. */
   hash: Hex = "0x";
 
   constructor(driver: StakeDriver, address: Address) {
@@ -26,7 +26,10 @@ export class Contract {
     return new Contract(driver, receipt.contractAddress);
   }
 
-  /** Sends a transaction of the owner. Returns `ok`, or the name of the error. */
+  /**
+   * Calls a function of the contract in a transaction from the account that owns the ledger. Returns `ok`, or the name of the
+   * error with which the contract reverted.
+   */
   call(signature: string, values: readonly AbiValue[] = [], value = 0): string {
     const receipt = transact(this.#driver, { to: this.address, data: toHex(encodeCall(signature, values)), value });
     this.hash = receipt.transactionHash;

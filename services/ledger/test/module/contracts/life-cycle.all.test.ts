@@ -24,7 +24,10 @@ const OTHER: Address = `0x${"11".repeat(20)}`;
 const PAYER = { signer: new Signer(fromBigInt(BigInt(OWNER_SECRET))), gasPriceMax: 1n };
 const LONG_TRUST = { stake: { periodSeconds: 7 * DAY, unbondingSeconds: 14 * DAY } };
 
-/** The steps of "Move to a new bridge". Returns the report before the shortfall is covered. */
+/**
+ * Follows the steps of "Move to a new bridge" in docs/bridge.md. One step computes a report with the shortfall, the amount of
+ * tokens that the bridge's vault lacks, and a later step pays that amount in. Returns this report.
+ */
 async function followRunbook(world: World) {
   const first = world.move();
   const report = await reconcile(world.chains, world.ends[0]);
@@ -42,7 +45,11 @@ async function followRunbook(world: World) {
 }
 
 describe.each(SIDES)("after a restore of ledger %i", (side) => {
-  /** The restore loses a paid transfer of 100. Then the other ledger sends 20. */
+  /**
+   * Returns two bridged ledgers, one of which was restored from an old backup. The backup lacks a transfer of 100 tokens that
+   * this ledger had sent, and that the other ledger has already paid out. After the restore, the other ledger has sent a transfer
+   * of 20 tokens.
+   */
   function restored(): World {
     const world = new World();
     world.send(0, 1000, OTHER);
@@ -104,7 +111,7 @@ describe.each(SIDES)("after a restore of ledger %i", (side) => {
 });
 
 describe("a move", () => {
-  it("pays no transfer twice, also if each one is sent again on each new bridge", () => {
+  it("pays no transfer twice, even if each one is sent again on each new bridge", () => {
     const world = new World();
     world.send(0, 1000);
     world.relay();
@@ -196,7 +203,10 @@ describe("the limit", () => {
   });
 });
 
-/** Delivers to the vault a message that the committee of the other ledger has invented. */
+/**
+ * Simulates an attack by the committee of the other ledger: it signs a block with a bridge message that was never sent. Delivers
+ * this message to the vault, the contract that locks the bridged tokens on their home ledger.
+ */
 function forge(world: World, sequence: number, kind: number, transfer: readonly AbiValue[]): string {
   const away = world.ledgers[1];
   const payload = toHex(encodeAbi(`(uint8,${TRANSFER})`, [kind, transfer]));

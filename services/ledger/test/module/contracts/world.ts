@@ -57,18 +57,21 @@ export const TOKEN = artifactOf(
     }
   }`,
 );
-/** The token refuses to pay it. */
+/** An address to which the test token refuses to pay. */
 export const BLOCKED: Address = `0x${"bad".padStart(40, "0")}`;
 export const [HOME, AWAY] = [1337, 1338];
 export const OWNER = new Wallet(OWNER_SECRET).address;
 export const DAY = 86_400;
 
-/** 0 has the vault, and 1 the bridged token. */
+/**
+ * One of the two ledgers that the bridge connects. Ledger 0 has the vault, the contract that locks the original tokens. Ledger 1
+ * has the token contract that mints their bridged equivalents.
+ */
 export type Side = 0 | 1;
 export const SIDES: readonly Side[] = [0, 1];
 export const otherThan = (side: Side): Side => (side === 0 ? 1 : 0);
 
-/** ERC-7930. */
+/** Encodes a chain id and an address as an ERC-7930 interoperable address. */
 export const addressOn = (chainId: number, address: Address): Hex =>
   `0x0001000002${chainId.toString(16).padStart(4, "0")}14${address.slice(2)}`;
 
@@ -111,7 +114,10 @@ export function deployEnds(home: StakeDriver, away: StakeDriver, gateways: reado
 }
 
 export interface Message {
-  /** The cluster that has sent it. It still proves the message after a restore has replaced it. */
+  /**
+   * The test cluster whose ledger has sent this bridge message. The test keeps it, so that it can still get a proof of the
+   * message after a restore has replaced that cluster by a new one.
+   */
   readonly source: StakeDriver;
   readonly hash: Hex;
   readonly sequence: number;
@@ -158,7 +164,10 @@ export class World {
     return new StakeDriver({ ...options, cluster, settings, ...more });
   }
 
-  /** Returns a function that replaces the ledger by a new cluster with the present data. */
+  /**
+   * Takes a backup of one ledger. Returns a function that restores it, which replaces the ledger by a new cluster with the data
+   * of the backup.
+   */
   backUp(side: Side): () => void {
     const { ownerSigned } = this.ledgers[side];
     const pieces = [...this.ledgers[side].snapshot().pieces];
@@ -170,7 +179,10 @@ export class World {
     };
   }
 
-  /** A restored ledger keeps its chain id. So any account can send the lost transactions of the owner again. */
+  /**
+   * Sends again the signed transactions of the ledger's owner that were lost when the ledger was restored from a backup. Anyone
+   * who has seen them can do that, because a restored ledger keeps its chain id, and so their signatures stay valid.
+   */
   repeatLost(side: Side): void {
     const [ledger, lost] = [this.ledgers[side], this.#lost[side]!];
     for (let nonce = ledger.nonceOf(OWNER); lost.has(nonce); nonce++)
@@ -219,7 +231,10 @@ export class World {
     new Contract(this.ledgers[0], this.token).call("transfer(address,uint256)", [this.ends[0], amount]);
   }
 
-  /** Calls the end of this side. Returns `ok`, or the name of the error. */
+  /**
+   * Calls the bridge's token contract on this side: the vault or the bridged token. Returns `ok`, or the name of the contract's
+   * error.
+   */
   call(side: Side, signature: string, ...values: readonly AbiValue[]): string {
     const end = this.end(side);
     const result = end.call(signature, values);
@@ -231,7 +246,7 @@ export class World {
     return this.call(side, "crosschainTransfer(bytes,uint256)", addressOn([AWAY, HOME][side]!, to), amount);
   }
 
-  /** Notes the messages and the events of a transaction. */
+  /** Records the bridge messages and the transfer events that a transaction has emitted. */
   note(side: Side, hash: Hex): void {
     const source = this.ledgers[side];
     for (const { address, data, topics } of source.rpc("eth_getTransactionReceipt", hash).logs) {
@@ -260,7 +275,10 @@ export class World {
     return result;
   }
 
-  /** Tries each undelivered message once, also those that this causes. Returns the errors. */
+  /**
+   * Acts as the relayer: tries once to deliver each undelivered message of `messages` from index `first` on, including the
+   * messages that these deliveries cause. Returns the errors of the failed deliveries.
+   */
   relay(first = 0): readonly string[] {
     const results: string[] = [];
     for (let at = first; at < this.messages.length; at++)
@@ -268,7 +286,7 @@ export class World {
     return results.filter((result) => result !== "ok");
   }
 
-  /** Makes the calls as the owner of the ledger. */
+  /** Makes these contract calls on one of the two ledgers, as the owner of that ledger. */
   govern = (side: Side, calls: readonly Call[]): void => {
     for (const [to, signature, ...values] of calls) {
       const contract = new Contract(this.ledgers[side], to);
@@ -277,7 +295,10 @@ export class World {
     }
   };
 
-  /** Closes the bridge, and moves both ends to a new one. Returns the place of its first message. */
+  /**
+   * Closes the bridge between the two test ledgers, deploys a new one, and switches the token contract on each ledger to it.
+   * Returns the index in `messages` at which the new bridge's messages begin.
+   */
   move(): number {
     const [first, gateways] = [this.messages.length, this.deployGateways()];
     for (const side of SIDES)

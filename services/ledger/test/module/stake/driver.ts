@@ -46,9 +46,9 @@ const ERRORS = new Map(
 );
 
 export interface StakeOptions extends DriveOptions {
-  /** Of the candidates of the genesis. The first four are the members. */
+  /** The number of tokens that each candidate in the genesis has bonded. The first four candidates are the members. */
   readonly amounts?: readonly (number | bigint)[];
-  /** Candidates and further accounts. */
+  /** The total number of test accounts, including those that start as candidates. */
   readonly parties?: number;
   readonly funds?: bigint;
   readonly stake?: object;
@@ -59,11 +59,17 @@ export interface StakeOptions extends DriveOptions {
 export class StakeDriver extends Driver {
   readonly parties: readonly Party[];
   readonly owner = new Wallet(OWNER_SECRET);
-  /** The names of the replicas that fulfil no duty. */
+  /**
+   * The names of the replicas that the test treats as down. They do not send the commands that a running candidate sends by
+   * itself, such as its answers during the selection of a committee.
+   */
   readonly down = new Set<string>();
-  /** The user of transactions. Duties have none. */
+  /**
+   * The Quorate user as whom the test sends transactions. The commands that replicas send by themselves for the selection of a
+   * committee have no user.
+   */
   sender = "";
-  /** The signed transactions of the owner, by their nonces. */
+  /** The signed transactions of the account that owns the ledger, by their nonces. */
   readonly ownerSigned = new Map<number, Signed>();
   #keys = 1000;
 
@@ -95,7 +101,7 @@ export class StakeDriver extends Driver {
     return this.parties.find((party) => party.name === name)!;
   }
 
-  /** Throws the text of an error. */
+  /** Runs a JSON-RPC method as a query, and returns its result. Throws the text of an error reply. */
   // biome-ignore lint/suspicious/noExplicitAny: JSON
   rpc<Result = any>(method: string, ...parameters: readonly unknown[]): Result {
     const reply = this.query(["ETH.QUERY", method, JSON.stringify(parameters)]);
@@ -135,7 +141,7 @@ export class StakeDriver extends Driver {
     return result;
   }
 
-  /** Returns the receipt, or throws the text of an error. */
+  /** Signs and applies a transaction of this wallet, and returns its receipt. Throws the text of an error reply. */
   transact(wallet: Wallet, fields: Fields) {
     const nonce = this.nonceOf(wallet.address);
     const signed = wallet.sign({ chainId: Number(this.rpc("eth_chainId")), ...fields, nonce });
@@ -153,13 +159,16 @@ export class StakeDriver extends Driver {
     return this.rpc("eth_getTransactionReceipt", hash);
   }
 
-  /** Returns `ok`, or the name of the contract's error. */
+  /** Calls the staking contract in a transaction of this wallet. Returns `ok`, or the name of the contract's error. */
   call(wallet: Wallet, signature: string, values: readonly AbiValue[] = [], value: bigint | number = 0): string {
     const { failure, revertReason = "" } = this.transact(wallet, callOf(signature, values, value));
     return failure === undefined ? "ok" : (ERRORS.get(revertReason.slice(0, 10)) ?? `${failure} ${revertReason}`);
   }
 
-  /** Registers the party with new keys, or replaces its keys if there is no amount. */
+  /**
+   * Registers a test account as a candidate, with new keys for its replica and `amount` tokens of stake. Without an amount, it
+   * only replaces the keys of an existing candidate.
+   */
   enter(party: Party, amount?: number, { lock = 0, commission = 0 } = {}): string {
     const number = ++this.#keys;
     const [key, attester] = [`0x${number.toString(16).padStart(64, "e")}` as const, attesterOf(number)];
@@ -181,7 +190,10 @@ export class StakeDriver extends Driver {
     return this.parties.find((party) => party.key === key)?.attester ?? this.#old.get(key)!;
   }
 
-  /** The commands that the running replicas would write now. */
+  /**
+   * Returns the commands that the running replicas would now send by themselves to advance the selection of the next committee:
+   * answers that show they are alive (`ETH.READY`), and signatures (`ETH.ATTEST`).
+   */
   duties(): string[][] {
     const { members, observers } = this.machine.membership;
     const running = [...members, ...observers].filter(({ name }) => !this.down.has(name));
@@ -192,12 +204,15 @@ export class StakeDriver extends Driver {
     });
   }
 
-  /** Fulfils duties until none is left. */
+  /**
+   * Commits the commands that the running replicas would send by themselves during the selection of a committee, again and again
+   * until they have nothing more to send.
+   */
   settle(): void {
     for (let duties = this.duties(); duties.length > 0; duties = this.duties()) this.commit(duties);
   }
 
-  /** Commits at the next deadline. */
+  /** Advances the time to the next deadline, and applies an empty commit. */
   tick(): void {
     this.time = Math.max(this.time, this.nextDeadline!);
     this.commit([]);
@@ -207,13 +222,15 @@ export class StakeDriver extends Driver {
     while (this.term.stage === "waiting") this.tick();
   }
 
-  /** Runs the next selection to its end. */
+  /** Runs the next selection of the committee to its end. */
   select(): void {
     this.openRollCall();
     for (this.settle(); this.term.stage !== "waiting"; this.settle()) this.tick();
   }
 
-  /** With the signatures of all members. */
+  /**
+   * Returns the header of a block with a certificate that all members have signed. `changes` overrides fields of the certificate.
+   */
   certify(block: unknown, changes: Partial<Certificate> = {}): CertifiedHeader {
     const report = this.term;
     const { header, ...found } = this.rpc<RawHeader>("quorate_getRawHeader", block);
@@ -224,7 +241,10 @@ export class StakeDriver extends Driver {
     return { header, certificate: { committee, number, blockHash, signatures, ...changes } };
   }
 
-  /** A false certificate with the signatures of those attesters that are in the committee. */
+  /**
+   * Returns a certificate for a ledger block that does not exist, as evidence with which a test can slash its signers.
+   * `attesters` are the keys that sign it; those that are not in `committee` are ignored.
+   */
   forge(attesters: readonly Party["attester"][], number = 1, committee: Committee = this.term.committee): Certificate {
     const [report, block] = [this.term, { number, blockHash: word(0xbad) }];
     const signatures = committee.attesters.map(

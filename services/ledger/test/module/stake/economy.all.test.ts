@@ -26,7 +26,7 @@ it.each(Array.from({ length: SEEDS / SLICE }, (_, at) => SEED + at * SLICE))(
   },
 );
 
-/** The source of a contract, in which each first text is replaced by the second one. */
+/** Returns the Solidity source of a contract with the given replacements, each a pair of an old text and a new text. */
 function changed(name: string, ...changes: readonly (readonly [string, string])[]): string {
   let source = readFileSync(new URL(`../../../contracts/${name}.sol`, import.meta.url), "utf8");
   for (const [before, after] of changes) {
@@ -36,7 +36,11 @@ function changed(name: string, ...changes: readonly (readonly [string, string])[
   return source;
 }
 
-/** Gives all the excess of heavy seats to the later ones. The heaviest seat is the first. */
+/**
+ * A deliberately wrong rule for dividing the stake among the seats of a committee, which the tests must detect. It always caps
+ * the stake of a seat at 300,000, and gives all the stake that the cap cuts off to the lighter seats. `seats` is sorted by
+ * weight, heaviest first.
+ */
 const capped: StakeRule = (seats) => {
   let [left, total] = [STAKE_TOTAL, seats.reduce((sum, { weight }) => sum + Number(weight), 0)];
   return seats.map(({ weight }, at) => {
@@ -71,11 +75,11 @@ const CANARIES: Record<string, [() => WorldOptions, RegExp]> = {
       withPools(["if (amount > liable) liable = amount;", "liable = uint128(Math.max(amount, 20 * position.burned));"]),
     /does not lose 5 %/,
   ],
-  "votes follow the present weights": [
+  "votes follow the current weights": [
     () => withPools(["_votes[holder].upperLookupRecent(_past(time))", "_votes[holder].latest()"]),
     /votes are not the weights of the snapshot/,
   ],
-  "fees follow the present weights": [
+  "fees follow the current weights": [
     () =>
       withPools(
         ["_weights[candidate].upperLookupRecent(_countedRevision())", "_weights[candidate].latest()"],

@@ -11,14 +11,23 @@ import type { StakeDriver } from "./driver.ts";
 import { type Call, findGovernor, installGovernor, Proposal, QUORUM_PERCENT } from "./governor.ts";
 
 const STEPS = 40;
-/** The other parties only delegate. */
+/**
+ * The number of candidates, and the total number of accounts. The accounts that are not candidates only delegate their tokens to
+ * candidates.
+ */
 const [CANDIDATES, PARTIES] = [7, 9];
 const MIN_STAKE = 10n ** 18n;
-/** Four candidates stay, so that each holder can leave. */
+/**
+ * The maximum number of candidates that are slashed in one simulated run. A committee needs four members, so at least four
+ * candidates must stay; otherwise not every token holder could withdraw at the end of the run.
+ */
 const SLASHED_MAX = 2;
 const LIMIT = 5000;
 const BURNED = "0x000000000000000000000000000000000000dead";
-/** The driver has rules of its own. Without them, the genesis has the default ones. */
+/**
+ * Genesis settings that cancel the staking rules which the test driver would otherwise set, so that the ledger uses its default
+ * rules.
+ */
 const DEFAULT_RULES = Object.fromEntries(
   ["seats", "requiresApproval", "minStake", "periodSeconds", "unbondingSeconds", "longestLockSeconds"].map((rule) => [
     rule,
@@ -30,26 +39,38 @@ const [UNBONDING, LONGEST_LOCK] = [14 * DAY, 90 * DAY];
 interface Position {
   readonly pool: number;
   readonly holder: number;
-  /** Bonded or unbonding, without a slash. */
+  /** The tokens that this holder has bonded, or is unbonding, with this candidate. Losses from slashing are not subtracted. */
   owed: bigint;
-  /** The most tokens that stood behind one offence. */
+  /**
+   * The amount from which the holder's loss by slashing is computed. For each proven offence of the candidate, the holder had
+   * some tokens bonded with that candidate; this is the largest of these amounts.
+   */
   liable: bigint;
   withdrawals: number[];
-  /** When the last roll call began, and for the present committee. */
+  /**
+   * The weight that this holder's bonded tokens had when the latest selection of a committee began, which is when the ledger
+   * reads all weights. `counted` is the same weight for the selection that chose the current committee.
+   */
   read: bigint;
   counted: bigint;
-  /** The tokens of the weight `read`. */
+  /**
+   * The number of tokens that this holder had bonded with this candidate when the latest selection of a committee began and read
+   * all weights.
+   */
   readAmount: bigint;
   fees: bigint;
 }
 
 interface Term {
   readonly committee: Committee;
-  /** The pools with a seat, without those that were slashed before. */
+  /** The indexes of the candidates that have a seat in this term, except those that were slashed before it. */
   readonly pools: readonly number[];
-  /** Of the positions. */
+  /**
+   * The amounts of bonded tokens from which this term's committee was selected. There is one amount for each pair of a token
+   * holder and a candidate, in the order of `positions` in the test's model of the ledger.
+   */
   readonly amounts: readonly bigint[];
-  /** The pools that are slashed for this term. */
+  /** The indexes of the candidates that have been slashed for an offence in this term. */
   readonly proven: number[];
   lastSeenAt: number;
 }
@@ -60,7 +81,7 @@ interface Model {
   terms: Term[];
   readonly withdrawalCounts: number[];
   readonly supply: bigint;
-  /** The last commit that was checked. */
+  /** The index of the last commit after which the simulation has compared the ledger with this model. */
   observedIndex: number;
   readAt: number;
   countedAt: number;
@@ -82,7 +103,10 @@ const supplyOf = (ledger: StakeDriver): bigint =>
     ),
   );
 
-/** Rejects with the first violated guarantee. Resolves to the actions that had an effect. */
+/**
+ * Runs a random simulation of the staking, governance and bridge contracts, in which honest and hostile accounts act as the seed
+ * determines. Resolves with the names of the kinds of action that had an effect. Rejects at the first violated guarantee.
+ */
 export async function simulateEconomy(seed: number, options: WorldOptions = {}): Promise<ReadonlySet<string>> {
   const economy = new Economy(createRng(`economy ${seed}`), options);
   for (let step = 0; step < STEPS; step++) await economy.step();
@@ -96,7 +120,10 @@ class Economy {
   readonly #world: World;
   readonly #models: Model[];
   readonly #backups: (() => void)[][] = [[], []];
-  /** Restored, and not moved to a new bridge since. */
+  /**
+   * The sides of the bridge whose ledger has been restored from a backup since the token contracts last moved to a new bridge.
+   * The test asserts that such a ledger takes part in no further transfer.
+   */
   readonly #restored = new Set<Side>();
   #hasRestored = false;
   #firstMessage = 0;
@@ -203,7 +230,10 @@ class Economy {
     return true;
   }
 
-  /** A candidate that is not slashed keeps its least stake. */
+  /**
+   * Unbonds the fraction 1 / `divisor` of the tokens that a holder has bonded with a candidate, and returns whether it has
+   * unbonded any. A candidate that is not slashed always keeps its own minimum stake bonded, so that part is excluded first.
+   */
   #unbond(side: Side, position: Position, divisor: bigint): boolean {
     const [ledger, model, { holder, pool }] = [this.#world.ledgers[side], this.#models[side]!, position];
     const amount = (positionOf(ledger, position).amount - this.#keptBy(model, position)) / divisor;
@@ -220,7 +250,7 @@ class Economy {
     return holder === pool && !slashed.includes(pool) ? MIN_STAKE : 0n;
   }
 
-  /** Takes the fees, and the released tokens. */
+  /** Makes a holder withdraw the fees that it has earned with a candidate, and the tokens whose unbonding has finished. */
   #withdraw(side: Side, position: Position): void {
     const ledger = this.#world.ledgers[side];
     const gainOf = (signature: string, value: string | number): bigint | undefined => {
@@ -238,7 +268,10 @@ class Economy {
     });
   }
 
-  /** Within the fault model. A failed member returns if the cluster would otherwise stop. */
+  /**
+   * Takes the replica of a random candidate down, or brings it back if it is down. The replica stays up if members with a third
+   * of the stake would then be down, because that would stop the cluster.
+   */
   #fail(ledger: StakeDriver): void {
     const { name } = this.#rng.pick(ledger.parties.slice(0, CANDIDATES));
     if (!ledger.down.delete(name)) ledger.down.add(name);
@@ -247,7 +280,11 @@ class Economy {
     if (3 * stakeOf(members.filter((each) => ledger.down.has(each.name))) >= stakeOf(members)) ledger.down.delete(name);
   }
 
-  /** In any liable term. An offender may report further offences, to lower its loss. */
+  /**
+   * Picks a member of a current or past committee that can still be slashed for that term, forges its signature of a false block,
+   * and has it slashed. Sometimes the member's offences in all such terms are reported, in either order, as an offender might try
+   * in order to lower its loss. Returns whether there was such a member.
+   */
   #equivocate(side: Side): boolean {
     const [ledger, { positions, slashed, terms }] = [this.#world.ledgers[side], this.#models[side]!];
     const offences = terms
@@ -270,7 +307,11 @@ class Economy {
     return true;
   }
 
-  /** From the first vote on, the holders own the ledger. They then also close and move the bridge. */
+  /**
+   * Lets the token holders vote on a new number of seats, and returns whether the proposal was executed. The first such vote
+   * makes the governance contract the owner of the ledger. From then on, the owner's other actions in this simulation, closing
+   * and moving the bridge, need a vote of the holders too.
+   */
   #vote(side: Side): boolean {
     const [ledger, seats] = [this.#world.ledgers[side], this.#rng.pick([4, 5, 21])];
     const governor = findGovernor(ledger) ?? installGovernor(ledger);
@@ -281,7 +322,10 @@ class Economy {
     return isExecuted;
   }
 
-  /** Holders change their positions after the snapshot. Returns whether the calls are executed. */
+  /**
+   * Proposes the calls to the governance contract, and lets the token holders vote. Between the proposal and the voting, one
+   * holder bonds or unbonds tokens, which must not change its voting weight. Returns whether the calls were executed.
+   */
   #propose(side: Side, governor: Contract, calls: readonly Call[], isUnanimous: boolean): boolean {
     const [rng, ledger, { positions, slashed }] = [this.#rng, this.#world.ledgers[side], this.#models[side]!];
     for (const { holder, pool } of positions.filter(({ pool }) => slashed.includes(pool)))
@@ -312,7 +356,10 @@ class Economy {
     return sum(own.map((each) => positionOf(this.#world.ledgers[side], each).weight));
   }
 
-  /** An attacker may delegate when the roll call has begun. */
+  /**
+   * Advances the time of both ledgers by one day, and lets each select its next committee. Unless `isCalm` is set, a holder may
+   * delegate tokens after the selection has read the weights, as an attacker would.
+   */
   #passPeriod(isCalm = false): void {
     const { ledgers } = this.#world;
     const time = Math.max(...ledgers.map((ledger) => ledger.time)) + 1000 * DAY;
@@ -359,7 +406,11 @@ class Economy {
     return count > 0 && this.#world.call(side, "resend(uint256)", Math.floor(count * this.#rng.next())) === "ok";
   }
 
-  /** What the restores have lost, less what the owner has covered. */
+  /**
+   * The tokens that the bridge has lost because a ledger was restored from an old backup, minus the tokens that the ledger's
+   * owner has paid in to make up for that. A transfer is lost if one ledger has paid it out, although the other ledger no longer
+   * has it or has refunded it.
+   */
   get #loss(): bigint {
     const lost = SIDES.flatMap((side) => {
       const { Refunded, Sent } = this.#models[otherThan(side)]!.transfers;
@@ -394,7 +445,12 @@ class Economy {
       assert(locked >= minted, "an open bridge has minted more than it has locked");
   }
 
-  /** Checks the supply, the fees and the stakes. Follows the selection by its stages, not by the revisions of the contract. */
+  /**
+   * Checks the token supply, the fees and the stakes of a ledger against the simulation's model, and updates that model. The
+   * expected stakes depend on the weights that the candidates had when the committee was selected. The model records these
+   * weights itself, by watching the stages of each selection, and does not use the staking contract's history of the bonded
+   * amounts.
+   */
   #observe(side: Side, isNew = false): void {
     const [ledger, model] = [this.#world.ledgers[side], this.#models[side]!];
     if (!isNew && model.observedIndex === ledger.machine.index) return;
@@ -449,7 +505,10 @@ class Economy {
         );
   }
 
-  /** All holders leave. Only a slashed pool keeps something back, and only the tokens that stay have votes. */
+  /**
+   * Ends the simulation by making all holders unbond and withdraw their tokens. Checks that only the holders of slashed
+   * candidates get back less than they have bonded, and that only the tokens which stay bonded still have voting weight.
+   */
   leave(): void {
     for (const side of SIDES) {
       this.#world.ledgers[side].down.clear();

@@ -39,10 +39,10 @@ let code: Hex | undefined;
 
 interface StakeOptions {
   readonly members: readonly Party[];
-  /** With their amounts. */
+  /** The candidates of the genesis, each with its amount of stake. */
   readonly candidates: readonly (readonly [Party, number | bigint])[];
   readonly funded: readonly Wallet[];
-  /** Of each of these, and of the owner. */
+  /** The initial balance of each wallet in `funded`, and of the owner. */
   readonly funds?: bigint | undefined;
   readonly stake?: object | undefined;
   readonly settings?: object | undefined;
@@ -71,7 +71,7 @@ export function stakeLedger({ candidates, funded, funds, members, settings, stak
   return ledgerOf([new Wallet(OWNER_SECRET), ...funded], more, funds);
 }
 
-/** The fields of a transaction to the contract. */
+/** Returns the fields of a transaction that calls a function of the staking contract. */
 export const callOf = (signature: string, values: readonly AbiValue[] = [], value: bigint | number = 0) => {
   return { to: VALIDATORS as string, data: toHex(encodeCall(signature, values)), value, gas: 10_000_000 };
 };

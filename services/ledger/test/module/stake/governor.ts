@@ -14,7 +14,10 @@ const GOVERNANCE = artifactOf("Governance");
 
 export type Call = readonly [to: Address, signature: string, ...values: AbiValue[]];
 
-/** Undefined while the account of the genesis is the owner. */
+/**
+ * Returns the governance contract through which the token holders own a ledger. Returns undefined as long as the account that the
+ * genesis names is still the owner.
+ */
 export function findGovernor(ledger: StakeDriver): Contract | undefined {
   const owner = ledger.view<Address>("owner()", "address");
   if (owner === ledger.owner.address) return undefined;
@@ -29,7 +32,10 @@ export function installGovernor(ledger: StakeDriver): Contract {
   return governor;
 }
 
-/** Its snapshot is over when the constructor returns. */
+/**
+ * A proposal to the ledger's governance contract. The constructor submits it, and advances the time past the moment at which the
+ * voting weights are fixed, so that voting is open.
+ */
 export class Proposal {
   readonly #ledger: StakeDriver;
   readonly #governor: Contract;
@@ -50,12 +56,15 @@ export class Proposal {
     assert.equal(this.#ledger.transact(voter, { to: this.#governor.address, data }).failure, undefined);
   }
 
-  /** Against the proposal, and for it. */
+  /** The votes against the proposal, followed by the votes for it. */
   get votes(): readonly bigint[] {
     return this.#governor.view("proposalVotes(uint256)", "(uint256,uint256)", this.#id);
   }
 
-  /** Returns the transaction that has executed the calls, or undefined if the proposal is defeated. */
+  /**
+   * Advances time to the end of the governance proposal's voting period, and then past its timelock (the required delay), and
+   * executes the proposal. Returns the hash of the executing transaction, or undefined if the proposal is defeated.
+   */
   finish(): Hex | undefined {
     this.#outlast(VOTING);
     if (this.#governor.call(`queue(${PROPOSAL},bytes32)`, this.#values) !== "ok") return undefined;

@@ -236,7 +236,7 @@ describe("a slash", () => {
     expect([scene.offend("r1", "r2", "r3"), scene.balance(BURNED)]).toEqual(["ok", 135n]);
   });
 
-  it("spares a true attestation, also if an old committee or a minority certifies another hash", () => {
+  it("spares a true attestation, even if an old committee or a minority certifies another hash", () => {
     const scene = new Scene();
     const [honest, { blockHash }] = [scene.certify(1).certificate, scene.forge([])];
     const ofOld = scene.certify(1, { blockHash });
@@ -265,7 +265,7 @@ describe("a slashed member", () => {
     expect(scene.time - start).toBeLessThan(1000 * PERIOD);
   });
 
-  it("loses its seat to four other members, also if some of them are leaving", () => {
+  it("loses its seat to four other members, even if some of them are leaving", () => {
     const scene = new Scene({ amounts: [...MILLIONS, 1e6], stake: { seats: 5 } });
     scene.select();
     scene.unbond("r5", "r5", 1e6);

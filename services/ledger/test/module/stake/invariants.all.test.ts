@@ -17,7 +17,7 @@ interface Withdrawal {
   readonly candidate: Party;
   amount: bigint;
   readonly revision: bigint;
-  /** The earliest time that any rule allows. */
+  /** The earliest time, in Unix seconds, at which the rules allow this withdrawal. */
   readonly notBefore: number;
 }
 
@@ -27,12 +27,15 @@ class Model {
   readonly #rng: Rng;
   readonly #positions = new Map<string, { amount: bigint; lock: number }>();
   readonly #withdrawals = new Map<Party, Withdrawal[]>(this.driver.parties.map((party) => [party, []]));
-  /** The amounts of the positions, by the revision of the contract. */
+  /**
+   * The history of the bonded amounts. The staking contract numbers its changes as revisions. For each revision, this has the
+   * tokens that each holder had bonded with each candidate.
+   */
   readonly #revisions = new Map<bigint, ReadonlyMap<object, bigint>>();
-  /** What each position of a slashed pool still owes. */
+  /** For each holder's stake with a slashed candidate, the part of the penalty that has not been taken from it yet. */
   readonly #debts = new Map<object, bigint>();
   readonly #offences = new Map<Party, bigint>();
-  /** The seconds at which each candidate has got new keys. */
+  /** The times, in Unix seconds, at which each candidate got new keys. */
   readonly #keyTimes = new Map<Party, number[]>(this.driver.parties.map((party) => [party, []]));
 
   constructor(rng: Rng) {
@@ -100,7 +103,12 @@ class Model {
     if (rng.chance(0.7)) driver.settle();
   }
 
-  /** Each new key can end an epoch. A candidate gets its first one, and three in each of two periods that touch. */
+  /**
+   * Registers a candidate or replaces its keys, and checks that the staking contract limits how often a candidate gets new keys.
+   * The limit exists because each new key can end an epoch. The contract allows three new keys in each selection period. A time
+   * span of that length can overlap two periods, so a candidate gets at most seven keys in it: its first key, and three for each
+   * period.
+   */
   #enter(...[party, ...terms]: Parameters<StakeDriver["enter"]>): string {
     const [result, times, now] = [
       this.driver.enter(party, ...terms),
@@ -112,7 +120,7 @@ class Model {
     return result;
   }
 
-  /** Leaves and returns, as often as the contract allows. */
+  /** Makes a candidate drop below the minimum stake and register again, as often as the contract allows. */
   #flicker(party: Party): void {
     const [position, { wallet }] = [this.#position(party, party), party];
     while (position.amount >= 500n) {
@@ -167,7 +175,10 @@ class Model {
     return paid;
   }
 
-  /** The tokens stay, the contract can pay all that it owes, and the weights, the votes and the members follow from the positions. */
+  /**
+   * Checks the invariants of the staking contract: the supply of tokens is unchanged, and the contract can pay all that it owes.
+   * The candidates' weights, the voting weights and the members must also match the tokens that each holder has bonded.
+   */
   check(): void {
     const { driver } = this;
     const { parties, report } = driver;

@@ -10,7 +10,7 @@ let driver: StakeDriver;
 let first: Checkpoint;
 let sent: readonly Signed[];
 let proof: ReceiptProof;
-/** From the committee of term 0. */
+/** A receipt proof that the first committee (term 0) has certified. */
 let oldProof: ReceiptProof;
 
 const newClient = (now = driver.time) => createLightClient(first, { now: () => now });
@@ -67,7 +67,11 @@ function pathsIn(value: unknown, path: Path = []): Path[] {
   return [path, ...inner];
 }
 
-/** For a number: also other types that `BigInt` reads as that number. For a list: one item less. For bytes: a changed digit at several places. */
+/**
+ * Returns altered versions of one field of a proof, which the light client must reject. A number is changed by one, or turned
+ * into another type that `BigInt` would read as the same number. A list loses one item. A hexadecimal string gets a changed
+ * digit, at a different place in each version.
+ */
 function alterationsOf(value: unknown): unknown[] {
   if (typeof value === "number") return [value + 1, value - 1, `${value}`, [value]];
   if (Array.isArray(value)) return [value.slice(1), value.slice(0, -1)];

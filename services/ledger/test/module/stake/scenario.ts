@@ -30,7 +30,11 @@ import { type Fields, Wallet } from "../../wallet.ts";
 import { payments, wallets } from "../exercise.ts";
 import { callOf, certificateValue, OWNER_SECRET, partyOf, SLASH, stakeLedger } from "./genesis.ts";
 
-/** A replica attests the number of its next block; a dead replica seems to answer. */
+/**
+ * A deliberate defect that the scenario must detect. With "attests-early", a replica signs an attestation with the number of a
+ * ledger block that it does not have yet. With "dead-answer", a dead replica seems to answer when the selection of a committee
+ * checks which candidates are running.
+ */
 export type Canary = "attests-early" | "dead-answer";
 
 const PARTIES = Array.from({ length: 9 }, (_, number) => partyOf(number, `m${number}`, toyKey(number, 0)));
@@ -86,7 +90,11 @@ class StakeScript {
   #hasOffended = false;
   #wiped: Replica | undefined;
   #dead: readonly Replica[] = [];
-  /** Answers no call before the deaths. Otherwise one commit could contain all answers, and end the roll call. */
+  /**
+   * The member whose answer to the roll call the scenario holds back. (The selection of a committee begins with a roll call, in
+   * which each running candidate answers.) The answer waits until the scenario has killed the replicas that must die during the
+   * roll call. Otherwise one commit could contain all answers, and end the roll call too early.
+   */
   #late: number | undefined;
 
   constructor(run: ScenarioRun, hasOffender: boolean, canary: Canary | undefined) {
@@ -166,7 +174,10 @@ class StakeScript {
     }
   }
 
-  /** One lost disk at a time is within the bounds of a committee, unless its member has a third of the stake. */
+  /**
+   * Injects a random fault. It wipes only one disk at a time, and never that of a member with a third of the stake, so that the
+   * committee stays within its fault bounds.
+   */
   #causeFault(): void {
     const [rng, { nemesis, replicas }] = [this.#rng, this.#run];
     const [member, restartMs] = [rng.pick(replicas).self, 20 + 600 * rng.next()];
@@ -210,7 +221,10 @@ class StakeScript {
     }
   }
 
-  /** Now, or in a committee that is chosen already. */
+  /**
+   * Whether a member holds a third of the stake now, or might do so in a next committee that is already selected but has not
+   * started yet.
+   */
   #mayHaveThird(member: number): boolean {
     const { candidates = [], stage } = this.#query<StakeReport>("quorate_getStake") ?? {};
     const own = candidates.find(({ name }) => name === PARTIES[member]!.name);
@@ -261,7 +275,12 @@ class StakeScript {
     sign(this.#offender, toHex(keccak(encodeUtf8("false"))));
   }
 
-  /** Brings an attestation that some replica contradicts, or else any attestation. The members certify their own blocks. */
+  /**
+   * Tries to slash a replica for signing a wrong ledger block. It picks one of the attestations that the scenario has collected,
+   * preferably one whose block hash differs from that of the real block. It then submits that attestation to the staking
+   * contract, together with the proof that a slash needs: a certificate that the members sign for the real block with the same
+   * number.
+   */
   #prosecute(): void {
     const report = this.#query<TermReport>("quorate_getTerm");
     if (report === undefined || this.#evidence.length === 0) return;
@@ -294,7 +313,11 @@ class StakeScript {
       this.#evidence.splice(0, this.#evidence.length, ...this.#evidence.filter((each) => each.signature !== signature));
   }
 
-  /** Two candidates without a seat become the heaviest ones, and die with a member while the next roll call is open. */
+  /**
+   * Waits until all replicas are ready, and then gives two candidates without a seat the highest weights, so that they would win
+   * seats. It kills both, together with one member, while the next selection of a committee is checking which candidates are
+   * running.
+   */
   #killWhenCalm(favoured: readonly Replica[] = []): void {
     const run = this.#run;
     const report = this.#query<TermReport>("quorate_getTerm");

@@ -13,7 +13,10 @@ import {
 } from "../../../src/module/stake/selection.ts";
 
 const DRAWS = scaled({ small: 1000, all: 10_000, long: 100_000 });
-/** One percentage point, or four standard deviations of fewer draws. */
+/**
+ * The allowed difference between how often a candidate wins a seat in the random draws and its expected frequency. It is one
+ * percentage point, or four standard deviations if there are so few draws that this is more.
+ */
 const ERROR_MAX = Math.max(0.01, 2 / Math.sqrt(DRAWS));
 const SEATS = 7;
 
@@ -22,10 +25,13 @@ const weighted = (weights: readonly (bigint | number)[]): Weighted[] =>
   weights.map((weight, at) => ({ account: toHex(fromBigInt(BigInt(at + 1), 20)), weight: BigInt(weight) }));
 const sumOf = (list: readonly Weighted[]): bigint => list.reduce((sum, { weight }) => sum + weight, 0n);
 
-/** From 19 to 190. The heaviest has a share of 1/11. */
+/** Twenty candidates with weights from 19 to 190. The heaviest has 1/11 of the total weight. */
 const CANDIDATES = weighted(Array.from({ length: 20 }, (_, at) => 19 + 9 * at));
 
-/** The largest difference between the frequency of a candidate and `SEATS` times its share. */
+/**
+ * Draws a committee `draws` times with different seeds, and measures how often each candidate wins a seat. Returns the largest
+ * difference between such a frequency and the expected one, which is `SEATS` times the candidate's share of the weight.
+ */
 function errorOf(drawWith: (seed: Hex) => readonly Weighted[], draws: number): number {
   const counts = new Map<string, number>();
   for (let at = 0; at < draws; at++)

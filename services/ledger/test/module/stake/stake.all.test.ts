@@ -243,7 +243,7 @@ describe("a hostile candidate", () => {
 describe("users", () => {
   const KEY = "ab".repeat(32);
 
-  it("keep a cluster in crash mode until it would be guarded", () => {
+  it("keep a cluster in crash mode until it would be in signed-command mode", () => {
     const driver = new StakeDriver({ cluster: clusterOf(4) });
     const isByzantine = (line: string): boolean => {
       expect(driver.cli(line)).not.toContain("error");
@@ -254,7 +254,7 @@ describe("users", () => {
     expect(driver.report.awaitsUsers).toBe(true);
     expect(isByzantine(`USER.SET admin KEY ${KEY} +@all`)).toBe(false);
     expect(isByzantine("USER.SET app MEMBER r1")).toBe(true);
-    expect(printReply(driver.query(["USER.GUARDED"]) as Reply)).toBe("(integer) 1");
+    expect(printReply(driver.query(["USER.SIGNED"]) as Reply)).toBe("(integer) 1");
   });
 
   it("stay bound to a candidate that gets a seat, loses it, or replaces its replica", () => {

@@ -19,7 +19,10 @@ import {
 } from "@quorate/machine";
 import { errors } from "../errors.ts";
 
-/** The offset of a bit in the longest allowed string. If `width` is given, `#n` is the n-th field of that width. */
+/**
+ * Parses a bit offset, which must be within the longest allowed string. If `width` is given, `#n` is the offset of the n-th field
+ * of that width.
+ */
 export function bitOffset({ config }: CommandContext, arg: ByteString, width?: number): number {
   const counted = width !== undefined && arg.startsWith("#");
   const position = parseInt64(counted ? arg.slice(1) : arg);
@@ -68,7 +71,10 @@ function overflowArgument(arg: ByteString): Overflow {
   throw errors.overflowType();
 }
 
-/** Parses `i` or `u` and a width. An unsigned field has at most 63 bits, because replies are signed. */
+/**
+ * Parses the type of a BITFIELD field: `i` (signed) or `u` (unsigned), followed by the width in bits. An unsigned field has at
+ * most 63 bits, because integer replies are signed 64-bit numbers.
+ */
 function fieldType(arg: ByteString): { readonly signed: boolean; readonly width: number } {
   const signed = arg.startsWith("i");
   const width = Number(parseInt64(arg.slice(1)) ?? 0);
@@ -76,12 +82,15 @@ function fieldType(arg: ByteString): { readonly signed: boolean; readonly width:
   return { signed, width };
 }
 
-/** A part of a string that is being changed. Offsets count from the start of the string. */
+/**
+ * A copy of the part of a string value that a BITFIELD command reads and changes. Bit offsets count from the start of the whole
+ * string, not of this part.
+ */
 class Window {
   readonly #bytes: Uint8Array;
   readonly #start: number;
 
-  /** `start` is the position of the first byte. */
+  /** Wraps `bytes`, whose first byte is at position `start` of the string. */
   constructor(bytes: Uint8Array, start: number) {
     this.#bytes = bytes;
     this.#start = start;
@@ -108,7 +117,10 @@ class Window {
     return { first: Math.floor(offset / 8), last: Math.floor((offset + width - 1) / 8) };
   }
 
-  /** The bytes from `first` to `last` as a number. Bytes outside of the window are 0. */
+  /**
+   * Returns the string's bytes from `first` to `last`, inclusive, as a big-endian number. Bytes outside the part that this object
+   * holds are read as 0.
+   */
   #word(first: number, last: number): bigint {
     let value = 0n;
     for (let at = first; at <= last; at++) value = (value << 8n) | BigInt(this.#bytes[at - this.#start] ?? 0);
@@ -116,7 +128,10 @@ class Window {
   }
 }
 
-/** The value to store, or undefined if it does not fit and OVERFLOW is FAIL. */
+/**
+ * Applies the operation's OVERFLOW mode to a value. Returns the value to store, or undefined if it does not fit and the mode is
+ * FAIL.
+ */
 function fitted({ signed, width, overflow }: Operation, value: bigint): bigint | undefined {
   const max = (1n << BigInt(signed ? width - 1 : width)) - 1n;
   const min = signed ? -max - 1n : 0n;
@@ -126,7 +141,10 @@ function fitted({ signed, width, overflow }: Operation, value: bigint): bigint |
   return signed ? BigInt.asIntN(width, value) : BigInt.asUintN(width, value);
 }
 
-/** Executes an operation. Returns null if it was refused because of an overflow. */
+/**
+ * Executes one GET, SET or INCRBY operation of BITFIELD, and returns its reply. The reply is null if the new value does not fit
+ * and the OVERFLOW mode is FAIL.
+ */
 function execute(window: Window, operation: Operation): Reply {
   const before = window.read(operation);
   if (operation.name === "get") return integer(before);
@@ -167,7 +185,10 @@ function bitfield(context: CommandContext, key: ByteString, operations: readonly
   return array(replies);
 }
 
-/** The length that a string needs for these fields; nothing if there are none. */
+/**
+ * Returns the length in bytes that a string must have to contain all these BITFIELD fields. The result is a list with that one
+ * number, or an empty list if there are no fields.
+ */
 function bytesNeeded(fields: readonly Field[]): readonly number[] {
   let last = -1;
   for (const { offset, width } of fields) last = Math.max(last, offset + width - 1);

@@ -36,7 +36,10 @@ function bitRange([from = "0", to, unitWord]: Arguments, length: number): BitRan
   return { first: scale * first, count: scale * count };
 }
 
-/** Redis checks the arguments before it reads the key. */
+/**
+ * Throws if the range arguments of a command such as BITCOUNT are invalid. It does not need the key's value, so a command can
+ * call it before it reads the key, which is the order in which Redis reports errors.
+ */
 function checkRange(args: Arguments): void {
   if (args.length > 3) throw syntaxError();
   bitRange(args, 0);
@@ -51,7 +54,10 @@ function byteWithin(value: ByteString, at: number, { first, count }: BitRange, f
   return filler === 0 ? byte & ~outside : byte | outside;
 }
 
-/** For a loop over each byte, and for one that also calls a function. */
+/**
+ * The bytes that a plain loop over a string processes in one step. `COMBINED_BYTES_PER_STEP` applies to a loop that also calls a
+ * function for each byte.
+ */
 const LOOP_BYTES_PER_STEP = 64;
 const COMBINED_BYTES_PER_STEP = 32;
 
@@ -84,7 +90,7 @@ const COMBINE: ReadonlyMap<string, Combine> = new Map([
   ["xor", (left: number, right: number): number => left ^ right],
 ]);
 
-/** Combines strings byte by byte. Shorter strings continue with zeros. */
+/** Combines strings byte by byte. Shorter strings are padded with zeros. */
 function combineStrings(values: readonly ByteString[], combine: Combine): ByteString {
   const [longest = "", ...others] = values.toSorted((left, right) => right.length - left.length);
   const result = bytesOf(longest);

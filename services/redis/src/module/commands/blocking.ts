@@ -1,5 +1,5 @@
-// Commands that wait until a key has elements. The machine never waits: it answers null, and the server runs the command
-// again when one of its keys has changed. So in transactions and scripts these commands return at once, as in Redis.
+// Commands that wait until a key has elements. The machine never waits: it answers null, and the server runs the command again
+// when one of its keys has changed. So in transactions and scripts these commands return immediately, as in Redis.
 import type { Millis } from "@quorate/core";
 import {
   type Arguments,
@@ -19,11 +19,11 @@ import { errors } from "../errors.ts";
 import { endArgument, listCommands } from "./lists.ts";
 import { sortedEndArgument, sortedSetCommands } from "./zsets.ts";
 
-/** All words but the last one, which is the timeout. */
+/** The key positions of a command whose arguments are all keys, except for the timeout at the end. */
 const KEYS_BEFORE_TIMEOUT = { first: 1, last: -2, step: 1 };
 const TIMEOUT_MS_MAX = 2 ** 63;
 
-/** The timeout in milliseconds; 0: none. */
+/** Parses a timeout in seconds, and returns it in milliseconds. 0 means no timeout. */
 function timeoutOf(arg: string | undefined): Millis {
   const seconds = parseDouble(arg ?? "");
   if (seconds === undefined) throw errors.timeoutNotAFloat();
@@ -39,7 +39,10 @@ function run(context: CommandContext, name: string, args: Arguments): Reply {
   return POPS.find((command) => command.name === name)!.run(context, args);
 }
 
-/** Pops from the first key that exists, and returns the key and what was popped. */
+/**
+ * Runs the pop command `name` on the first of the given keys that exists, and returns that key and the popped element. Returns a
+ * null array if none of the keys exists.
+ */
 function popFirst(context: CommandContext, type: "list" | "zset", name: string, args: Arguments): Reply {
   timeoutOf(args.at(-1));
   for (const key of args.slice(0, -1)) {
@@ -52,7 +55,10 @@ function popFirst(context: CommandContext, type: "list" | "zset", name: string, 
 
 const blocksForLast = (args: Arguments): Millis => timeoutOf(args.at(-1));
 
-/** A command may wait before it runs for the first time, so `blocks` checks all arguments. */
+/**
+ * Validates the arguments of BLMOVE and returns its timeout. All arguments are checked here, because the command may wait before
+ * it runs for the first time, and a wrong argument must fail at once.
+ */
 function blocksForMove(args: Arguments): Millis {
   for (const end of args.slice(2, 4)) endArgument(end);
   return blocksForLast(args);
@@ -70,7 +76,7 @@ export const blockingListCommands: readonly CommandDefinition[] = [
     flags: ["write"],
     keys: KEYS_BEFORE_TIMEOUT,
     summary:
-      "Removes the first element of the first list that exists, and returns its key and the element. Waits up to `timeout` seconds for an element; 0: without limit.",
+      "Removes the first element of the first list that exists, and returns its key and the element. Waits up to `timeout` seconds for an element; 0 waits forever.",
     syntax: "BLPOP key [key ...] timeout",
     examples: [
       { run: "RPUSH low a b", reply: "(integer) 2" },
@@ -84,7 +90,7 @@ export const blockingListCommands: readonly CommandDefinition[] = [
     arity: -3,
     flags: ["write"],
     keys: KEYS_BEFORE_TIMEOUT,
-    summary: "As BLPOP, with the last element.",
+    summary: "Like BLPOP, with the last element.",
     syntax: "BRPOP key [key ...] timeout",
     examples: [
       { run: "RPUSH low a b", reply: "(integer) 2" },
@@ -98,7 +104,7 @@ export const blockingListCommands: readonly CommandDefinition[] = [
     arity: -5,
     flags: ["write"],
     keys: countedKeys(2),
-    summary: "As LMPOP. Waits up to `timeout` seconds for an element; 0: without limit.",
+    summary: "Like LMPOP. Waits up to `timeout` seconds for an element; 0 waits forever.",
     syntax: "BLMPOP timeout numkeys key [key ...] <LEFT | RIGHT> [COUNT count]",
     examples: [
       { run: "RPUSH low a b c", reply: "(integer) 3" },
@@ -116,7 +122,7 @@ export const blockingListCommands: readonly CommandDefinition[] = [
     flags: ["write", "grows"],
     keys: TWO_KEYS,
     waitsFor: FIRST_KEY,
-    summary: "As LMOVE. Waits up to `timeout` seconds for an element; 0: without limit.",
+    summary: "Like LMOVE. Waits up to `timeout` seconds for an element; 0 waits forever.",
     syntax: "BLMOVE source destination <LEFT | RIGHT> <LEFT | RIGHT> timeout",
     examples: [
       { run: "RPUSH waiting a b", reply: "(integer) 2" },
@@ -134,7 +140,7 @@ export const blockingListCommands: readonly CommandDefinition[] = [
     flags: ["write", "grows"],
     keys: TWO_KEYS,
     waitsFor: FIRST_KEY,
-    summary: "As RPOPLPUSH. Waits up to `timeout` seconds for an element; 0: without limit.",
+    summary: "Like RPOPLPUSH. Waits up to `timeout` seconds for an element; 0 waits forever.",
     syntax: "BRPOPLPUSH source destination timeout",
     examples: [
       { run: "RPUSH waiting a b", reply: "(integer) 2" },
@@ -155,7 +161,7 @@ export const blockingSortedSetCommands: readonly CommandDefinition[] = [
     flags: ["write", "fast"],
     keys: KEYS_BEFORE_TIMEOUT,
     summary:
-      "Removes the member with the lowest score of the first sorted set that exists, and returns its key, the member and the score. Waits up to `timeout` seconds for a member; 0: without limit.",
+      "Removes the member with the lowest score of the first sorted set that exists, and returns its key, the member and the score. Waits up to `timeout` seconds for a member; 0 waits forever.",
     syntax: "BZPOPMIN key [key ...] timeout",
     examples: [
       { run: "ZADD board 10 ann 20 bob", reply: "(integer) 2" },
@@ -169,7 +175,7 @@ export const blockingSortedSetCommands: readonly CommandDefinition[] = [
     arity: -3,
     flags: ["write", "fast"],
     keys: KEYS_BEFORE_TIMEOUT,
-    summary: "As BZPOPMIN, with the highest score.",
+    summary: "Like BZPOPMIN, with the highest score.",
     syntax: "BZPOPMAX key [key ...] timeout",
     examples: [
       { run: "ZADD board 10 ann 20 bob", reply: "(integer) 2" },
@@ -183,7 +189,7 @@ export const blockingSortedSetCommands: readonly CommandDefinition[] = [
     arity: -5,
     flags: ["write"],
     keys: countedKeys(2),
-    summary: "As ZMPOP. Waits up to `timeout` seconds for a member; 0: without limit.",
+    summary: "Like ZMPOP. Waits up to `timeout` seconds for a member; 0 waits forever.",
     syntax: "BZMPOP timeout numkeys key [key ...] <MIN | MAX> [COUNT count]",
     examples: [
       { run: "ZADD board 10 ann 20 bob", reply: "(integer) 2" },

@@ -24,7 +24,7 @@ interface RestoreOptions {
   readonly absolute: boolean;
 }
 
-/** IDLETIME and FREQ are accepted and have no effect: the key counts as used now. */
+/** Parses the options of RESTORE. IDLETIME and FREQ are accepted but have no effect: the key counts as used now. */
 function restoreOptions(args: Arguments): RestoreOptions {
   let [replace, absolute] = [false, false];
   let statistic: string | undefined;
@@ -48,7 +48,7 @@ function restore(context: CommandContext, [key, ttl, dump, ...options]: Argument
   const before = keys.read(key!);
   if (!replace && before !== undefined) throw errors.busyKey();
   if (int64(ttl!) < 0n) throw errors.restoreTtl();
-  // The checksum, and reading the elements.
+  // Charge for two passes: one for the checksum, and one to read the elements.
   context.meter.chargeScan(2 * dump!.length);
   const content = unsealed(dump!);
   const document = readDocument(context, content);

@@ -17,7 +17,10 @@ const INTSET_ENTRIES_MAX = 512;
 
 const isShort = (text: ByteString): boolean => text.length <= LISTPACK_ELEMENT_BYTES_MAX;
 
-/** The entries of a tree, if there are at most `max` and all of them fit. */
+/**
+ * Returns the entries of `index`, the tree that stores a collection, if there are at most `max` and all of them satisfy `fits`.
+ * Otherwise returns undefined.
+ */
 function entriesIf(index: CountedIndex, max: number, fits: (entry: TreeEntry) => boolean): TreeEntry[] | undefined {
   if (index.size > max) return undefined;
   const entries: TreeEntry[] = [];
@@ -28,7 +31,10 @@ function entriesIf(index: CountedIndex, max: number, fits: (entry: TreeEntry) =>
   return entries;
 }
 
-/** Sorts the tree keys of a small set of integers by value. Returns others as they are. */
+/**
+ * Returns the members of a set in the order in which Redis lists them. The members are given as their keys in the tree that
+ * stores the set. A small set of integers is sorted by numeric value, and any other set is returned unchanged.
+ */
 export function inSetOrder(members: readonly ByteString[]): readonly ByteString[] {
   if (members.length > INTSET_ENTRIES_MAX || !members.every(isInteger)) return members;
   return members
@@ -44,7 +50,10 @@ const intsetEntries = (set: CountedIndex) => entriesIf(set, INTSET_ENTRIES_MAX, 
 const listpackEntries = (byMember: CountedIndex) =>
   entriesIf(byMember, LISTPACK_ENTRIES_MAX, ([key]) => isShort(memberOf(key)));
 
-/** The entries by member of a small set or sorted set, in Redis's order. Undefined for other collections. */
+/**
+ * Returns the entries of a small set or sorted set, keyed by member, in the order that Redis uses. Returns undefined for other
+ * collections.
+ */
 export function smallEntries({ type, index, scores }: Collection): readonly TreeEntry[] | undefined {
   if (type === "set") {
     const entries = intsetEntries(index) ?? listpackEntries(index);
@@ -55,7 +64,7 @@ export function smallEntries({ type, index, scores }: Collection): readonly Tree
   return scores && listpackEntries(scores)?.sort((left, right) => (byScore(left) < byScore(right) ? -1 : 1));
 }
 
-/** For OBJECT ENCODING. */
+/** Returns the name of the encoding that Redis would use for a collection, as OBJECT ENCODING reports it. */
 export function collectionEncoding({ type, index, scores, expiries }: Collection): string {
   switch (type) {
     case "list": {

@@ -10,7 +10,7 @@ export interface TimeForm {
   readonly absolute: boolean;
 }
 
-/** The options of SET and GETEX. */
+/** The expiry options of SET and GETEX, with the form of each option's time argument. */
 export const TIME_OPTIONS: ReadonlyMap<string, TimeForm> = new Map([
   ["ex", { unit: 1000, absolute: false }],
   ["px", { unit: 1, absolute: false }],
@@ -18,7 +18,7 @@ export const TIME_OPTIONS: ReadonlyMap<string, TimeForm> = new Map([
   ["pxat", { unit: 1, absolute: true }],
 ] as const);
 
-/** The log time of a positive argument, as in SET and GETEX. */
+/** Parses an expiry argument that must be positive, as in SET and GETEX, and returns it as log time. */
 export function positiveTime(
   context: CommandContext,
   name: string,
@@ -30,7 +30,7 @@ export function positiveTime(
   return timeOf(context, name, { unit, absolute }, amount);
 }
 
-/** The log time of an argument of EXPIRE and its variants. Zero and negative values are in the past. */
+/** Parses the argument of EXPIRE or one of its variants, and returns it as log time. Zero and negative values are in the past. */
 export function expireTime(context: CommandContext, name: string, form: TimeForm, arg: ByteString): Millis {
   return timeOf(context, name, form, int64(arg));
 }
@@ -44,8 +44,9 @@ function timeOf(context: CommandContext, name: string, { unit, absolute }: TimeF
 }
 
 /**
- * Whether the key expires immediately. A relative time is compared with its start, an absolute one with log time, so
- * that no key expires early.
+ * Whether the new expiry time `at` has already passed, so that the key expires immediately. If the command gave a relative time,
+ * `at` is compared with the time from which it was counted (`context.start`). If it gave an absolute time, `at` is compared with
+ * log time, so that no key expires early.
  */
 export function hasPassed(context: CommandContext, { absolute }: TimeForm, at: Millis): boolean {
   return at <= (absolute ? context.time : context.start);

@@ -2,7 +2,10 @@
 // rounding to nearest, ties to even. They are computed with exact integers, so the results are equal on all machines.
 import { type ByteString, type DeclaredError, kernelErrors, type Meter } from "@quorate/machine";
 
-/** `mantissa * 2 ** exponent`. The mantissa has at most 64 bits. Zero has exponent 0. */
+/**
+ * A finite 80-bit floating-point number with the value `mantissa * 2 ** exponent`. The mantissa has at most 64 bits. Zero has
+ * exponent 0.
+ */
 interface Finite {
   readonly mantissa: bigint;
   readonly exponent: number;
@@ -11,10 +14,16 @@ interface Finite {
 type Extended = Finite | "inf" | "-inf" | "nan";
 
 const MANTISSA_BITS = 64;
-/** The exponents of the lowest bit of the largest and the smallest numbers. */
+/**
+ * The exponent of the lowest mantissa bit in the largest 80-bit floating-point number. `EXPONENT_MIN` is the same for the
+ * smallest such number.
+ */
 const EXPONENT_MAX = 16384 - MANTISSA_BITS;
 const EXPONENT_MIN: number = -16382 - MANTISSA_BITS + 1;
-/** The size of Redis's buffer for parsing and printing numbers. */
+/**
+ * The length from which the text of a number is refused as invalid. It equals the size of Redis's buffer for parsing and printing
+ * numbers.
+ */
 const TEXT_MAX = 5 * 1024;
 const DIGITS_PER_STEP = 4;
 
@@ -36,7 +45,7 @@ export function parseExtended(
   return value;
 }
 
-/** The sum, rounded once. */
+/** Adds two numbers exactly, and rounds the sum once. */
 export function addExtended(left: Extended, right: Extended): Extended {
   if (typeof left === "string" || typeof right === "string") {
     if (typeof left === "string" && typeof right === "string" && left !== right) return "nan";
@@ -86,12 +95,12 @@ function parseHex(text: ByteString): Extended | undefined {
   return inRange(round(mantissa, exponent, 1n));
 }
 
-/** Overflow, and underflow to zero, are out of range for `strtold`. */
+/** Returns the parsed value, or undefined if it overflowed or underflowed to zero. `strtold` treats both as out of range. */
 function inRange(value: Extended): Extended | undefined {
   return typeof value === "string" || value.mantissa === 0n ? undefined : value;
 }
 
-/** `numerator / denominator * 2 ** exponent`, rounded to the nearest number. */
+/** Returns `numerator / denominator * 2 ** exponent`, rounded to the nearest 80-bit number. */
 function round(numerator: bigint, exponent: number, denominator: bigint): Extended {
   if (numerator === 0n) return { mantissa: 0n, exponent: 0 };
   const negative = numerator < 0n;

@@ -42,7 +42,7 @@ import {
 } from "./sorted-set.ts";
 import { addMembers } from "./zsets.ts";
 
-/** Metres per unit. */
+/** The length of each distance unit of the geo commands, in metres. */
 const UNITS: ReadonlyMap<string, number> = new Map([
   ["m", 1],
   ["km", 1000],
@@ -68,7 +68,7 @@ function positionArguments(longitudeWord: ByteString, latitudeWord: ByteString):
   throw errors.geoPosition(sixDigits(longitude), sixDigits(latitude));
 }
 
-/** Formats like C's `%f`. */
+/** Formats a number with six decimal places, like C's `%f`. */
 function sixDigits(value: number): string {
   if (!Number.isFinite(value)) return value > 0 ? "inf" : "-inf";
   if (Object.is(value, -0)) return "-0.000000";
@@ -79,7 +79,7 @@ function lengthArgument(arg: ByteString, what: "radius" | "width" | "height"): n
   return doubleArgument(arg, () => errors.geoLengthNotNumeric(what));
 }
 
-/** A length in the unit of the argument and in metres. */
+/** Parses a radius and its unit. Returns the radius in metres, and the metres per unit. */
 function radiusArgument(
   lengthWord: ByteString,
   unitWord: ByteString,
@@ -95,7 +95,10 @@ function memberPosition(set: SortedSet | undefined, member: ByteString): Positio
   return score === undefined ? undefined : positionOf(score);
 }
 
-/** As `memberPosition`. A missing member is an error, unless the whole set is missing. */
+/**
+ * Returns the position of the sorted-set member that a geo search uses as its centre. Throws if the set exists but lacks the
+ * member. If the set is missing, it returns longitude and latitude 0.
+ */
 function centreMember(set: SortedSet | undefined, member: ByteString): Position {
   const position = memberPosition(set, member);
   if (position === undefined && set !== undefined) throw errors.geoMember();
@@ -121,9 +124,9 @@ interface SearchOptions {
   /** Metres per unit of distances in the result. */
   readonly unit: number;
   readonly order: "ascending" | "descending" | undefined;
-  /** 0: all members. */
+  /** The maximum number of members in the result; 0 means all. */
   readonly count: number;
-  /** Stop at any `count` members, not the closest. */
+  /** Whether to stop at the first `count` matching members instead of finding the closest ones. */
   readonly any: boolean;
   readonly withDistance: boolean;
   readonly withHash: boolean;
@@ -140,7 +143,10 @@ type SearchName =
   | "GEOSEARCH"
   | "GEOSEARCHSTORE";
 
-/** Parses the options after the fixed arguments. `given` follows from the fixed arguments and the command's name. */
+/**
+ * Parses the optional arguments of a geo search command, such as GEORADIUS or GEOSEARCH. `given` holds the settings that the
+ * caller already knows from the command's name and its required arguments, such as the centre and the radius of GEORADIUS.
+ */
 function searchOptions(
   name: SearchName,
   args: Arguments,
@@ -213,13 +219,13 @@ function searchOptions(
 
 interface Found extends ScoredMember {
   readonly position: Position;
-  /** In metres. */
+  /** The distance from the centre of the search, in metres. */
   readonly distance: number;
 }
 
 const POSITION_STEPS = 4;
 
-/** The members inside a shape. Stops after `limit` members; 0: no limit. */
+/** Returns the members inside a shape. Stops after `limit` members, unless `limit` is 0. */
 function membersInside({ meter }: CommandContext, set: SortedSet, shape: Shape, limit: number): Found[] {
   const found: Found[] = [];
   const { index } = set.collection;
@@ -290,7 +296,10 @@ function searchAroundMember(name: SearchName): CommandDefinition["run"] {
   };
 }
 
-/** The searched key, and the last key after STORE or STOREDIST. */
+/**
+ * Returns a function that finds the positions of the keys in a GEORADIUS command: the key that is searched, and the destination
+ * after the last STORE or STOREDIST. `options` is the position of the command's first option.
+ */
 function radiusKeys(options: number): KeySpec {
   return (words) => {
     let target: number | undefined;

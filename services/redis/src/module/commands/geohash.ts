@@ -14,7 +14,7 @@ interface Interval {
 
 const STEPS = 26;
 export const LONGITUDES: Interval = { min: -180, max: 180 };
-/** The limits of the Mercator projection. */
+/** The range of valid latitudes, which are the limits of the Mercator projection. */
 export const LATITUDES: Interval = { min: -85.05112878, max: 85.05112878 };
 const ALL_LATITUDES: Interval = { min: -90, max: 90 };
 
@@ -22,7 +22,7 @@ const EARTH_RADIUS = 6372797.560856;
 const MERCATOR_MAX = 20037726.37;
 const DEGREE: number = Math.PI / 180;
 
-/** A cell of the map, which is divided into 2^step columns and rows. */
+/** A cell of a grid that divides the world map into 2^`step` columns and 2^`step` rows. */
 interface Cell {
   readonly column: number;
   readonly row: number;
@@ -39,7 +39,10 @@ export function scoreOf(position: Position): number {
   return lowestScore(cellAt(position, STEPS));
 }
 
-/** The score of the first position in a cell. */
+/**
+ * Returns the lowest sorted-set score of any position in a grid cell. A score interleaves the bits of the position's column and
+ * row.
+ */
 function lowestScore({ column, row, step }: Cell): number {
   const scale = 2 ** (STEPS - step);
   const [x, y] = [column * scale, row * scale];
@@ -56,7 +59,7 @@ function spread(value: number): number {
   return (bits | (bits << 1)) & 0x55555555;
 }
 
-/** The bits at the even positions of a 32-bit number. */
+/** Packs the bits at the even positions of a 32-bit number into a 16-bit number. It is the inverse of `spread`. */
 function gather(value: number): number {
   let bits = value & 0x55555555;
   bits = (bits | (bits >>> 1)) & 0x33333333;
@@ -65,7 +68,10 @@ function gather(value: number): number {
   return (bits | (bits >>> 8)) & 0xffff;
 }
 
-/** The centre of the smallest cell that has this score. Every score has a position, as in Redis. */
+/**
+ * Decodes a sorted-set score as a geographic position: the centre of the cell of the finest grid that the score stands for. Any
+ * score can be decoded, as in Redis.
+ */
 export function positionOf(score: number): Position {
   const [high, low] = scoreBits(score);
   const column = gather(high >>> 1) * 0x10000 + gather(low >>> 1);
@@ -76,7 +82,10 @@ export function positionOf(score: number): Position {
   return { longitude: centre(longitudes, LONGITUDES), latitude: centre(latitudes, LATITUDES) };
 }
 
-/** The score as a 64-bit integer. Scores of other commands can be negative or too large. */
+/**
+ * Converts a sorted-set score to an unsigned 64-bit integer, and returns its two 32-bit halves. It also handles scores that are
+ * negative or too large for a position, because a command such as ZADD can write any score.
+ */
 function scoreBits(score: number): readonly [high: number, low: number] {
   if (score >= 0 && score < 2 ** 53) return [Math.floor(score / 2 ** 32), Math.floor(score) >>> 0];
   const whole = score >= 2 ** 64 ? 0n : score < -(2 ** 63) ? 2n ** 63n : BigInt.asUintN(64, BigInt(Math.trunc(score)));
@@ -93,7 +102,10 @@ function areaOf({ column, row, step }: Cell): { readonly longitudes: Interval; r
 
 const ALPHABET = "0123456789bcdefghjkmnpqrstuvwxyz";
 
-/** The standard geohash, whose map reaches from pole to pole. The last of the 11 characters is always 0. */
+/**
+ * Returns the standard 11-character geohash of a position. Unlike the scores of the geo commands, it is based on latitudes from
+ * pole to pole. The last character is always 0.
+ */
 export function geohashOf(position: Position): string {
   const score = lowestScore(cellAt(position, STEPS, ALL_LATITUDES));
   let text = "";
@@ -120,7 +132,7 @@ export type Shape =
   | { readonly kind: "circle"; readonly centre: Position; readonly radius: number }
   | { readonly kind: "box"; readonly centre: Position; readonly width: number; readonly height: number };
 
-/** The distance from the centre, or undefined if the position is outside. */
+/** Returns the distance of a position from the centre of the shape, or undefined if the position is outside the shape. */
 export function distanceInside(shape: Shape, position: Position): number | undefined {
   const { centre } = shape;
   if (shape.kind === "circle") {
@@ -132,10 +144,13 @@ export function distanceInside(shape: Shape, position: Position): number | undef
   return across > shape.width / 2 ? undefined : distanceBetween(centre, position);
 }
 
-/** Scores from `min` on, and below `max`. */
+/** A range of scores that includes `min` and excludes `max`. */
 export type ScoreStretch = Interval;
 
-/** The scores of the cell around the centre and of its neighbours, as far as they can be in the shape. */
+/**
+ * Returns the ranges of sorted-set scores that a geo search must read for a shape. Each range is one grid cell: the cell at the
+ * shape's centre, or a neighbouring cell that can overlap the shape.
+ */
 export function scoresAround(shape: Shape): readonly ScoreStretch[] {
   const { longitudes, latitudes } = boundsOf(shape);
   let cell = cellAt(shape.centre, stepFor(shape));
@@ -172,7 +187,10 @@ export function scoresAround(shape: Shape): readonly ScoreStretch[] {
   });
 }
 
-/** In the order in which Redis returns results that are not sorted. */
+/**
+ * The offsets of a grid cell's eight neighbours. They are in the order in which Redis searches the cells, so that unsorted
+ * results have the same order as in Redis.
+ */
 const NEIGHBOURS: readonly (readonly [right: number, up: number])[] = [
   [0, 1],
   [0, -1],
@@ -184,7 +202,7 @@ const NEIGHBOURS: readonly (readonly [right: number, up: number])[] = [
   [-1, -1],
 ];
 
-/** A neighbour. Beyond an edge of the map, it is at the opposite edge. */
+/** Returns the neighbouring cell at the given offset. The map wraps around at its edges. */
 function moved({ column, row, step }: Cell, right: number, up: number): Cell {
   const wrap = (index: number, by: number): number => (by === 0 ? index : (index + by + 2 ** step) % 2 ** step);
   return { column: wrap(column, right), row: wrap(row, up), step };
@@ -203,7 +221,10 @@ function boundsOf(shape: Shape): { readonly longitudes: Interval; readonly latit
   };
 }
 
-/** The smallest cells of which nine usually contain the shape. */
+/**
+ * Chooses the grid for a geo search. Returns the n for which the map is divided into 2^n columns and rows: the finest grid in
+ * which a square of 3 × 3 cells usually contains the shape.
+ */
 function stepFor(shape: Shape): number {
   let range = shape.kind === "circle" ? shape.radius : Math.sqrt((shape.width / 2) ** 2 + (shape.height / 2) ** 2);
   if (range === 0) return STEPS;

@@ -28,12 +28,12 @@ const NOT_MET = integer(0);
 const CHANGED = integer(1);
 const REMOVED = integer(2);
 
-/** Redis's limit, as Unix time: in the year 4199. */
+/** The latest expiry time of a hash field, as Unix time. This is Redis's limit, in the year 4199. */
 export const FIELD_EXPIRE_AT_MAX: Millis = 2 ** 46 - 1;
 
 const CONDITIONS = ["nx", "xx", "gt", "lt"];
 
-/** Parses `FIELDS count field ...`, and returns the keys of the fields in the tree. */
+/** Parses `FIELDS count field ...`, and returns for each field the key under which the hash's tree stores it. */
 export function parseFields([keyword, count = "", ...fields]: Arguments, invalidCount: () => DeclaredError): Arguments {
   if (word(keyword) !== "fields") throw errors.fieldsMissing();
   if (rangedInteger(count, 1, Infinity, invalidCount) !== fields.length) throw errors.fieldCountDiffers();
@@ -124,7 +124,10 @@ const unitName = ({ unit }: TimeForm): string => (unit === 1 ? "milliseconds" : 
 const timeName = (form: TimeForm): string =>
   `${form.absolute ? "expiry as a Unix time" : "time to live"} in ${unitName(form)}`;
 
-/** The command that sets a time of this form, and the one that returns it. */
+/**
+ * Defines two commands for the expiry of hash fields: `setter` sets the time, and `getter` returns it. `form` says whether the
+ * time is in seconds or milliseconds, and whether it is relative or absolute. `time` is a value for the examples.
+ */
 function commandPair(setter: string, getter: string, form: TimeForm, time: number): readonly CommandDefinition[] {
   const set = { run: `${setter} session ${time} FIELDS 1 code`, reply: "1) (integer) 1" };
   return [

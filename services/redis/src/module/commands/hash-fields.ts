@@ -33,17 +33,17 @@ export function allFields(context: CommandContext, hash: Collection): Iterable<T
   return filtered(entries, ([field]) => !hasExpired(context, hash, field));
 }
 
-/** Call it before a field is written: if the field has expired, it is removed, so that it counts as new. */
+/** Removes a field if it has expired. Call it before writing the field, so that an expired field counts as new. */
 export function removeIfExpired(context: CommandContext, hash: Collection, field: ByteString): void {
   if (hasExpired(context, hash, field)) clearExpiry(context, hash, field);
 }
 
-/** Removes the expiry of a field. A field that has expired is removed with it. */
+/** Removes the expiry time of a hash field. If that time has already passed, it also removes the field. */
 export function clearExpiry(context: CommandContext, { index, expiries }: Collection, field: ByteString): void {
   if (expiries !== undefined && isDue(context, expiries.delete(field))) index.delete(field);
 }
 
-/** Changes nothing and returns false if the field is missing or has expired. */
+/** Removes a field and its expiry. If the field is missing or has expired, changes nothing and returns false. */
 export function removeField(context: CommandContext, hash: Collection, field: ByteString): boolean {
   if (hasExpired(context, hash, field)) return false;
   hash.expiries?.delete(field);

@@ -22,10 +22,10 @@ import { clearExpiries, type FieldExpiry, parseFields, parseTime, setExpiries } 
 import { clearExpiry, fieldValue, removeField, removeIfExpired } from "./hash-fields.ts";
 
 interface Options {
-  /** The fields, for HSETEX each with its value. */
+  /** The arguments after `FIELDS numfields`: the fields, or for HSETEX alternating fields and values. */
   words?: Arguments;
   expiry?: FieldExpiry;
-  /** KEEPTTL of HSETEX, or PERSIST of HGETEX. */
+  /** Whether KEEPTTL was given to HSETEX, or PERSIST to HGETEX. */
   hasKeyword?: true;
   condition?: string;
 }
@@ -78,7 +78,7 @@ function setFields(context: CommandContext, [key, ...args]: Arguments): Reply {
   return integer(1);
 }
 
-/** A field that is named twice has a value only the first time. */
+/** Removes fields from a hash and returns their values. A field that is named twice has a value only the first time. */
 function takeFields(context: CommandContext, key: ByteString, hash: Collection | undefined, fields: Arguments): Reply {
   const values = fields.map((field) => {
     const value = fieldValue(context, hash, field);

@@ -18,7 +18,10 @@ const pageOf = (reply: Reply): Page => {
   return { next: cursor.value, found: page.items.map((item) => (item.kind === "bulk" ? item.value : "")) };
 };
 
-/** Scans to the end and calls `between` after each step. */
+/**
+ * Runs the scan command `name`, such as HSCAN, on the key `key` until its cursor returns to 0, and returns all items. It calls
+ * `between` after each page.
+ */
 const scanAll = (driver: Driver, name: string, count: number, between: (step: number) => void): string[] => {
   const found: string[] = [];
   let cursor = "0";

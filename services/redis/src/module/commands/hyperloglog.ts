@@ -21,20 +21,26 @@ const HEADER_BYTES = 16;
 const INDEX_BITS = 14n;
 const REGISTERS = 16_384;
 const DENSE_BYTES: number = HEADER_BYTES + (REGISTERS * 6) / 8;
-/** Redis keeps an estimate in the header. This mark says that it is not valid. */
+/**
+ * The bytes of a HyperLogLog's header that say that it has no valid cached estimate. Redis caches the estimated cardinality in
+ * these bytes.
+ */
 const NO_ESTIMATE = "\0\0\0\0\0\0\0\x80";
-/** Larger sparse values become dense. */
+/** The maximum size of the sparse encoding. A larger HyperLogLog is converted to the dense encoding. */
 const SPARSE_BYTES_MAX = 3000;
 const SPARSE_VALUE_MAX = 32;
 const SPARSE_RUN_MAX = 4;
 const SHORT_GAP_MAX = 64;
 
-/** Reading or writing all registers takes about as long as so many steps. */
+/** The steps for reading or writing all registers of a HyperLogLog. */
 const SKETCH_STEPS = 700;
-/** For one pass over the registers of a result, even if no key exists. */
+/**
+ * The steps for one pass over the registers of the HyperLogLog that PFCOUNT or PFMERGE merges from its keys. They are charged
+ * even if none of the keys exists.
+ */
 const RESULT_STEPS = 80;
 const ELEMENT_STEPS = 7;
-/** The hash computes with large integers. */
+/** The bytes of elements that are hashed in one step. Hashing is slow because it computes with bigints. */
 const HASHED_BYTES_PER_STEP = 2;
 
 interface Sketch {
@@ -69,7 +75,10 @@ function unpackDense(value: ByteString): Uint8Array {
   return registers;
 }
 
-/** The codes: `00` and 6 bits, `01` and 14 bits for runs of zeros; `1`, 5 bits of value and 2 bits of length. */
+/**
+ * Decodes the registers from the sparse encoding. A run of zeros is `00` and 6 bits of length, or `01` and 14 bits of length. A
+ * run of another value is `1`, 5 bits of value and 2 bits of length.
+ */
 function unpackSparse(value: ByteString): Uint8Array {
   const registers = new Uint8Array(REGISTERS);
   let index = 0;
@@ -104,7 +113,7 @@ function packDense(registers: Uint8Array): ByteString {
   return byteString(bytes);
 }
 
-/** Undefined if the registers do not fit. */
+/** Encodes the registers in the sparse encoding. Returns undefined if they do not fit into that encoding. */
 function packSparse(registers: Uint8Array): ByteString | undefined {
   let text = "";
   for (let index = 0; index < REGISTERS; ) {
@@ -128,7 +137,7 @@ const SHIFT = 47n;
 
 const product = (value: bigint): bigint => BigInt.asUintN(64, value * FACTOR);
 
-/** MurmurHash64A. */
+/** Hashes an element with MurmurHash64A. */
 function hashOf(element: ByteString): bigint {
   let hash = SEED ^ product(BigInt(element.length));
   for (let at = 0; at < element.length; at += 8) {
@@ -149,7 +158,7 @@ function hashOf(element: ByteString): bigint {
 function addElement(registers: Uint8Array, element: ByteString): boolean {
   const hash = hashOf(element);
   const index = Number(hash & BigInt(REGISTERS - 1));
-  // The position of the lowest 1 after the index. The highest bit is added, so that there is one.
+  // Find the position of the lowest 1 bit after the index. A top bit is set, so that such a bit always exists.
   let rest = (hash >> INDEX_BITS) | (1n << (64n - INDEX_BITS));
   let position = 1;
   for (; (rest & 1n) === 0n; rest >>= 1n) position++;
@@ -171,7 +180,10 @@ function estimate(registers: Uint8Array): number {
   return Math.min(Math.round((SCALE * REGISTERS * REGISTERS) / sum), Number.MAX_SAFE_INTEGER);
 }
 
-/** The function σ of the paper, for registers that are still 0. */
+/**
+ * Computes the function σ of the HyperLogLog estimator in Otmar Ertl's paper (see the top of this file). It corrects the estimate
+ * for the registers that are still 0, and `part` is their fraction of all registers.
+ */
 function lowCorrection(part: number): number {
   if (part === 1) return Infinity;
   let [power, weight, sum, before] = [part, 1, part, -1];
@@ -184,7 +196,10 @@ function lowCorrection(part: number): number {
   return sum;
 }
 
-/** The function τ of the paper, for registers with the highest value. */
+/**
+ * Computes the correction of the HyperLogLog estimate for registers that have the highest value. It is the function τ in the
+ * paper by Otmar Ertl that the header of this file cites.
+ */
 function highCorrection(part: number): number {
   if (part === 0 || part === 1) return 0;
   let [root, weight, sum, before] = [part, 1, 1 - part, -1];
@@ -197,7 +212,7 @@ function highCorrection(part: number): number {
   return sum / 3;
 }
 
-/** The highest values of the registers of several keys. Missing keys are empty. */
+/** Merges the HyperLogLogs of several keys by taking the maximum of each register. Missing keys count as empty. */
 function merged({ meter, keys }: CommandContext, names: Arguments): Sketch {
   meter.step(RESULT_STEPS);
   const { registers } = emptySketch();

@@ -74,7 +74,10 @@ function flushAll({ databases }: CommandContext, args: Arguments): Reply {
   return OK;
 }
 
-/** Returns 1 if the key was renamed. Returns 0 if the new name is the same, or if `careful` is set and it exists. */
+/**
+ * Renames a key, and replies 1. Replies 0 without a change if the new name equals the old one, or if `careful` is set (RENAMENX)
+ * and a key with the new name exists.
+ */
 function renameKey(context: CommandContext, [key, target]: Arguments, careful: boolean): Reply {
   const { keys } = context;
   const entry = keys.read(key!);
@@ -86,7 +89,10 @@ function renameKey(context: CommandContext, [key, target]: Arguments, careful: b
   return integer(1);
 }
 
-/** Returns the remaining time or the expiry time. The remaining time is an estimate and at least 1. */
+/**
+ * Returns the reply of TTL or PTTL, which is the key's remaining time to live, or with `absolute` that of EXPIRETIME or
+ * PEXPIRETIME. `print` converts milliseconds to the unit of the reply. The remaining time is an estimate, and at least 1.
+ */
 function expiryOf(
   { aheadMs, keys, now }: CommandContext,
   key: string,

@@ -15,7 +15,10 @@ import {
 } from "@quorate/machine";
 import { errors } from "../errors.ts";
 
-/** Consecutive bytes that are in both strings. */
+/**
+ * A run of `length` consecutive bytes that occurs in both strings that LCS compares. `left` and `right` are its positions in the
+ * two strings.
+ */
 interface Match {
   readonly left: number;
   readonly right: number;
@@ -24,7 +27,7 @@ interface Match {
 
 interface CommonSubsequence {
   readonly length: number;
-  /** From the end to the start. */
+  /** The matching parts, ordered from the end of the strings to their start. */
   readonly matches: readonly Match[];
 }
 

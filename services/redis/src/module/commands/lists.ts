@@ -43,7 +43,7 @@ export function endArgument(arg: ByteString): ListEnd {
   throw syntaxError();
 }
 
-/** Adds elements one after the other and returns the new length. */
+/** Adds elements one after the other to the given end of a list, and returns the list's new length as the reply. */
 function pushElements({ keys }: CommandContext, key: ByteString, elements: readonly ByteString[], end: ListEnd): Reply {
   const list = keys.editCollection(key, "list");
   if (end === "left") list.index.prepend(elements);
@@ -52,7 +52,7 @@ function pushElements({ keys }: CommandContext, key: ByteString, elements: reado
   return integer(list.index.size);
 }
 
-/** As `pushElements`, but only if the list exists. */
+/** Adds elements like `pushElements`, but only if the list already exists. */
 function pushToExisting(
   context: CommandContext,
   key: ByteString,
@@ -63,7 +63,11 @@ function pushToExisting(
   return pushElements(context, key, elements, end);
 }
 
-/** For feeds: no command changes the middle of a list by position. */
+/**
+ * Makes feeds report the changes that were just made to a list as one Redis command, `words`, instead of as insertions or
+ * removals at the positions `ranks`. LINSERT and LREM use it, because Redis has no command that inserts or removes an element in
+ * the middle of a list by its position.
+ */
 function describeEdits({ index }: Collection, ranks: readonly number[], ...words: readonly ByteString[]): void {
   if (index.edits !== undefined) index.edits = [{ kind: "command", words, ranks }];
 }
@@ -451,9 +455,9 @@ export const listCommands: CommandFamily = {
 
 interface Search {
   readonly rank: number;
-  /** Undefined: one match, not as an array. 0: all matches. */
+  /** The number of matches that LPOS returns; 0 means all. If undefined, LPOS returns one match, and not as an array. */
   readonly count: number | undefined;
-  /** Maximum number of comparisons; 0: no limit. */
+  /** The maximum number of list elements that LPOS compares (the option MAXLEN); 0 means no limit. */
   readonly lengthMax: number;
 }
 
@@ -482,14 +486,17 @@ function find(index: CountedIndex, element: ByteString, { rank, count, lengthMax
   return take(index.ranksOf(element, rank < 0, most), skipped + wanted).slice(skipped);
 }
 
-/** -2^63 cannot be negated. Redis rejects it with this text. */
+/** Parses a signed 64-bit count. Rejects -2^63 with the same error as Redis, because that value cannot be negated. */
 function signedCount(arg: ByteString): number {
   const rank = int64(arg);
   if (rank === INT64_MIN) throw kernelErrors.notBetween(INT64_MIN + 1n, -(INT64_MIN + 1n));
   return Number(rank);
 }
 
-/** Removes positions in descending order, so that the remaining positions stay valid. */
+/**
+ * Removes the list elements at `positions`. The positions must be in descending order, so that a removal does not shift the
+ * elements that are still to be removed.
+ */
 function removePositions(index: CountedIndex, positions: readonly number[]): void {
   for (let from = 0; from < positions.length; ) {
     let to = from + 1;

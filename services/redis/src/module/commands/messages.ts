@@ -29,7 +29,7 @@ export const messageCommands: CommandFamily = {
       arity: 3,
       flags: ["write", "fast", "changes-no-keys"],
       keys: FIRST_KEY,
-      summary: "As PUBLISH, for clients that use SSUBSCRIBE.",
+      summary: "Like PUBLISH, for clients that use SSUBSCRIBE.",
       syntax: "SPUBLISH shardchannel message",
       examples: [{ run: "SPUBLISH news hello", reply: "(integer) 0" }],
       run(context, [channel, message]) {

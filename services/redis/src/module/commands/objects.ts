@@ -28,7 +28,7 @@ function encodingOf(keys: HostKeys, entry: KeyEntry): string {
   return parseInt64(keys.bodyOf(entry)) === undefined ? "embstr" : "int";
 }
 
-/** A subcommand that describes the value of a key. The reply is null if the key is missing. */
+/** Defines a subcommand of OBJECT that describes the value of a key. The reply is null if the key is missing. */
 function describing(help: string, describe: (context: CommandContext, entry: KeyEntry) => Reply): Subcommand {
   return {
     arity: 3,
@@ -69,10 +69,16 @@ export const objectCommand: CommandDefinition = {
   }),
 };
 
-/** The counter of Redis begins at 5, and reaches 5 + n after about 5 n² uses. */
+/**
+ * Converts the number of times that a key was used to Redis's logarithmic LFU counter, which begins at 5 and reaches 5 + n after
+ * about 5 n² uses.
+ */
 const logarithmic = (uses: number): number => (uses === 0 ? 0 : Math.min(255, 5 + Math.floor(Math.sqrt(uses / 5))));
 
-/** The server answers the other subcommands, which describe one replica. */
+/**
+ * The MEMORY command of the state machine, whose only subcommand is USAGE. The other subcommands of MEMORY describe a single
+ * replica, so that replica's server answers them.
+ */
 export const memoryCommand: CommandDefinition = {
   name: "MEMORY",
   arity: -2,

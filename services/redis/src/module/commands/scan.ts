@@ -1,6 +1,6 @@
-// SCAN, HSCAN, SSCAN and ZSCAN. A cursor is a position in the order of hashes. A step ends between two positions, never
-// inside one. Therefore a scan returns every entry that exists during the whole scan at least once, also if other
-// entries are added or removed.
+// SCAN, HSCAN, SSCAN and ZSCAN. A cursor is a position in the order of hashes. A step ends between two positions, never inside
+// one. Therefore a scan returns every entry that exists during the whole scan at least once, even if other entries are added or
+// removed.
 
 import {
   type Arguments,
@@ -25,7 +25,7 @@ import { errors } from "../errors.ts";
 import { smallEntries } from "./encodings.ts";
 import { hasExpired } from "./hash-fields.ts";
 
-/** The highest cursor position. */
+/** The highest value of a SCAN cursor. A cursor is a 48-bit hash of a key or member, from which the scan continues. */
 export const CURSOR_MAX: number = 2 ** 48 - 1;
 
 interface ScanOptions {
@@ -36,7 +36,10 @@ interface ScanOptions {
   readonly noValues: boolean;
 }
 
-/** Parses a cursor like `strtoul`, except that Redis refuses plain negative numbers. Values above `CURSOR_MAX` are past the end. */
+/**
+ * Parses the cursor of a scan command as an unsigned 64-bit number, like `strtoul`. As in Redis, a plain negative number is an
+ * error. A result above `CURSOR_MAX` means that the scan has nothing left to return.
+ */
 export function parseCursor(arg: string): number {
   const digits = untilZero(arg).replace(/^[ \t-\r]+/, "");
   if ((parseInt64(untilZero(arg)) ?? 0n) < 0n) throw errors.invalidCursor();
@@ -48,7 +51,7 @@ export function parseCursor(arg: string): number {
   return Number(BigInt.asUintN(64, sign === "-" ? -value : value));
 }
 
-/** `scanned` is the type of the key; undefined for SCAN. */
+/** Parses the options of a scan command. `scanned` is the type of the scanned key, or undefined for SCAN. */
 export function parseScanOptions({ meter }: CommandContext, args: Arguments, scanned?: string): ScanOptions {
   let matches = (_: string): boolean => true;
   let type: string | undefined;
@@ -73,7 +76,7 @@ export function parseScanOptions({ meter }: CommandContext, args: Arguments, sca
   return { matches, count, type, noValues };
 }
 
-/** One step over a hash, a set or a sorted set. `print` returns the part of the reply for an entry. */
+/** Runs one call of HSCAN, SSCAN or ZSCAN. `print` returns the part of the reply for an entry. */
 export function scanMembers(
   context: CommandContext,
   [key, cursor, ...options]: Arguments,
@@ -96,8 +99,9 @@ export function scanMembers(
 }
 
 /**
- * The entries from a position on, and the position of the next ones. Entries with the same position are returned
- * together.
+ * Returns about `count` entries of a collection for one call of HSCAN, SSCAN or ZSCAN, and the cursor for the next call. Entries
+ * are ordered by the hash of their member or field, and `position` is the hash at which to start. Entries with the same hash are
+ * always returned in the same call.
  */
 function step(
   collection: Collection,
@@ -107,7 +111,7 @@ function step(
   const entries: TreeEntry[] = [];
   if (position > CURSOR_MAX) return { entries, next: 0 };
   const index = collection.scores ?? collection.index;
-  // Redis also returns small collections at once.
+  // Like Redis, return a small collection in a single call.
   const small = smallEntries(collection) ?? (index.isUnsorted ? [...index.walk()] : undefined);
   if (small !== undefined) return { entries: small.filter(([key]) => readU48(key, 0) >= position), next: 0 };
   let last = -1;

@@ -39,9 +39,12 @@ import {
 import { subcommandSyntaxError } from "./subcommands.ts";
 
 const SCRIPT_KEYS = countedKeys(2);
-/** Steps to hash and compile each byte of a script. */
+/** The steps for compiling each byte of a script. */
 const COMPILE_STEPS = 0.5;
-/** The regular expression for its words needs stack for each character. */
+/**
+ * The maximum length of a script's first line, if that line is a header such as `#!lua flags=no-writes`. It is limited because
+ * the regular expression that splits the line needs stack for each character.
+ */
 const FIRST_LINE_BYTES_MAX = 4096;
 
 function callOf(
@@ -56,14 +59,17 @@ function callOf(
   return { name, keys: rest.slice(0, keyCount), args: rest.slice(keyCount), isReadonly, mayExceedMemory: false };
 }
 
-/** Words of the first line. A value may be in quotation marks. */
+/**
+ * Splits the first line of a script, such as `#!lua flags=no-writes`, into words. Spaces inside double quotation marks do not end
+ * a word, and the quotation marks are removed.
+ */
 function firstWords(source: ByteString): readonly ByteString[] {
   const line = source.slice(0, source.indexOf("\n") >>> 0);
   if (line.length > FIRST_LINE_BYTES_MAX) throw errors.shebangTooLong(FIRST_LINE_BYTES_MAX);
   return (line.match(/(?:[^\s"]|"[^"]*"){1,4096}/g) ?? []).map((text) => text.replaceAll('"', ""));
 }
 
-/** The options in the first line of a script: `#!lua flags=no-writes`. */
+/** Parses the flags in the first line of a script, such as `#!lua flags=no-writes`. */
 function flagsOf(source: ByteString): readonly ByteString[] {
   const [engine = "", ...options] = firstWords(source);
   if (word(engine) !== "#!lua") throw errors.shebangEngine(engine);
@@ -75,7 +81,7 @@ function flagsOf(source: ByteString): readonly ByteString[] {
   return flags;
 }
 
-/** The name in the first line of a library: `#!lua name=maths`. */
+/** Parses the name in the first line of a library, such as `#!lua name=maths`. */
 function libraryNameOf(source: ByteString): ByteString {
   if (!source.startsWith("#!")) throw errors.libraryMetadataMissing();
   const [engine = "", ...options] = firstWords(source.slice(2));
@@ -99,8 +105,8 @@ function evaluate(context: CommandContext, source: ByteString, call: Call): Repl
 }
 
 /**
- * Whether a script with these flags may add data although the state is full. Throws if the state is full and the script needs `allow-oom`
- * or `no-writes` to begin.
+ * Returns whether a script with these flags may add data even if the memory limit is reached. Throws if the limit is reached and
+ * the script has neither `allow-oom` nor `no-writes`.
  */
 function checkMemory({ keys }: CommandContext, flags: readonly ByteString[]): boolean {
   const isAllowed = flags.includes("allow-oom");
@@ -109,8 +115,9 @@ function checkMemory({ keys }: CommandContext, flags: readonly ByteString[]): bo
 }
 
 /**
- * Counts the time to hash a script and to compile it. A replica may have compiled it already, but all have to count the same: so
- * each script is compiled at the cost of the command that brought it.
+ * Charges the steps for hashing a script and, unless the replicated state already stores the script (`isKnown`), for compiling
+ * it. The charge does not depend on whether this replica has a compiled version in its cache, because all replicas must count the
+ * same steps. So the command that introduces a script always pays for its compilation.
  */
 function prepare({ meter }: CommandContext, source: ByteString, isKnown: boolean): void {
   meter.chargeScan(source.length, SHA1_BYTES_PER_STEP);
@@ -204,7 +211,10 @@ function findFunction(context: CommandContext, called: ByteString): FoundFunctio
   return source === undefined ? undefined : { source, flags: functionsOf(context, source).get(name)!.flags };
 }
 
-/** The number of words of each subcommand, as for `arity`. */
+/**
+ * The subcommands of SCRIPT and FUNCTION, each with its number of words, including the command and the subcommand. A negative
+ * number -n means at least n words.
+ */
 const SUBCOMMANDS = {
   SCRIPT: new Map([
     ["load", 3],
@@ -284,7 +294,7 @@ function addLibrary(context: CommandContext, source: ByteString, isReplaced: boo
   return name;
 }
 
-/** The byte before a library in a dump. */
+/** The byte that precedes each function library in the output of FUNCTION DUMP. */
 const LIBRARY = "\xf5";
 const POLICIES = ["flush", "append", "replace"];
 

@@ -36,18 +36,26 @@ import { errors } from "../errors.ts";
 import { inSetOrder } from "./encodings.ts";
 import { scanMembers } from "./scan.ts";
 
-/** The trees of sets; undefined for missing keys. */
+/**
+ * The operands of a set operation such as SINTER: for each key, the tree that stores its set, or undefined if the key is missing.
+ */
 type Sets = readonly (CountedIndex | undefined)[];
 
-/** Members as tree keys, in ascending order. */
+/**
+ * Members of a set, in the form in which the set's tree stores them (a hash followed by the member), in ascending order of that
+ * form.
+ */
 type Members = Iterable<ByteString>;
 
-/** Opens all sets before any operation, so that a key of another type always returns an error. */
+/**
+ * Returns the sets of all given keys. It opens all of them before the set operation starts, so that a key of another type always
+ * causes an error, even if the result would not depend on that key.
+ */
 function openSets({ keys }: CommandContext, names: Arguments): Sets {
   return names.map((name) => keys.readCollection(name, "set")?.index);
 }
 
-/** Merges the sets in pairs, so that no sorting is necessary. */
+/** Returns the union of sets. It merges them in pairs, so that no sorting is necessary. */
 function union(sets: Sets): Members {
   const present = sets.filter((set) => set !== undefined);
   if (present.length === 0) return [];
@@ -56,7 +64,10 @@ function union(sets: Sets): Members {
   return merged(union(present.slice(0, half)), union(present.slice(half)));
 }
 
-/** In ascending order, also for a small set. */
+/**
+ * Yields the members of a set, as the keys under which its tree stores them, in ascending order of those keys. It sorts them
+ * first if the set is small and stored unsorted.
+ */
 function* keysOf(set: CountedIndex): Generator<ByteString> {
   if (set.isUnsorted) yield* Array.from(set.walk(), ([member]) => member).sort();
   else for (const [member] of set.walk()) yield member;
@@ -446,7 +457,7 @@ export const setCommands: CommandFamily = {
   ],
 };
 
-/** 0: no limit. */
+/** Parses the LIMIT option of SINTERCARD. Returns 0 if there is no limit. */
 function limitOf(options: Arguments): number {
   let limit = 0;
   for (let at = 0; at < options.length; at += 2) {

@@ -29,11 +29,11 @@ import { SortedSet } from "./sorted-set.ts";
 
 interface SortOptions {
   readonly by: ByteString | undefined;
-  /** A pattern of BY had no `*`. As in Redis, a later BY does not change that. */
+  /** Whether sorting is skipped because a BY pattern had no `*`. As in Redis, a later BY does not change that. */
   readonly keepsOrder: boolean;
   readonly get: readonly ByteString[];
   readonly offset: number;
-  /** Negative: no limit. */
+  /** The maximum number of elements in the result. A negative number means no limit. */
   readonly limit: number;
   readonly descending: boolean;
   readonly alpha: boolean;
@@ -65,7 +65,10 @@ function sortOptions(args: Arguments, canStore: boolean): SortOptions {
 
 type LookUp = (element: ByteString) => ByteString | undefined;
 
-/** Finds the value that a pattern names: `*` stands for the element, `->` precedes a hash field, `#` is the element itself. */
+/**
+ * Returns a function that looks up the value that a BY or GET pattern names for an element. `*` stands for the element, `->`
+ * precedes a hash field, and `#` is the element itself.
+ */
 function lookUpOf(context: CommandContext, pattern: ByteString): LookUp {
   const { meter, config, keys } = context;
   if (pattern === "#") return (element) => element;
@@ -84,7 +87,10 @@ function lookUpOf(context: CommandContext, pattern: ByteString): LookUp {
   };
 }
 
-/** The elements in the order of the collection, from `offset` on. Sets are in no useful order. */
+/**
+ * Returns the elements of a list or sorted set in the collection's own order, from `offset` on. For a set, returns all members in
+ * no useful order.
+ */
 function elementsOf(
   { keys }: CommandContext,
   entry: KeyEntry,
@@ -103,7 +109,7 @@ function elementsOf(
 
 interface Weighted {
   readonly element: ByteString;
-  /** A number, or a text with ALPHA. Undefined texts are lowest. */
+  /** The value by which the element is sorted: a number, or a string with ALPHA. A missing string is undefined and sorts lowest. */
   readonly weight: number | ByteString | undefined;
 }
 
@@ -120,10 +126,13 @@ function compareWeighted(left: Weighted, right: Weighted): number {
   return right.weight !== undefined && left.weight < right.weight ? -1 : 1;
 }
 
-/** Smaller numbers have less precision. `strtod` reports them as an underflow. */
+/** The smallest normal double. Smaller numbers have less precision, and `strtod` reports them as an underflow. */
 const SMALLEST_NORMAL = 2 ** -1022;
 
-/** Parses a weight like `strtod`, which accepts leading spaces and an empty text. */
+/**
+ * Parses the numeric value by which SORT orders an element. Like `strtod`, it accepts leading spaces and an empty text. Throws if
+ * the text is not a number.
+ */
 function weightOf(text: ByteString): number {
   const number = untilZero(text);
   const value = number === "" ? 0 : parseDouble(number.replace(/^[ \t\n\v\f\r]+/, ""));
@@ -146,7 +155,10 @@ function sortedElements(context: CommandContext, entry: KeyEntry, options: SortO
   return weighted.slice(offset, limit < 0 ? undefined : offset + limit).map(({ element }) => element);
 }
 
-/** Replaces each element by the values that the patterns of GET name. */
+/**
+ * Returns, for each sorted element, the values that the GET patterns of SORT look up for it. Without patterns, it returns the
+ * elements themselves.
+ */
 function selectValues(
   context: CommandContext,
   elements: readonly ByteString[],
@@ -186,7 +198,10 @@ function sort(context: CommandContext, [key, ...args]: Arguments, canStore: bool
   return integer(values.length);
 }
 
-/** The sorted key, and the last key after STORE. The keys that patterns name depend on the elements. */
+/**
+ * Returns the positions of the keys in a SORT command: the key that is sorted, and the destination after the last STORE. The keys
+ * that BY and GET patterns read are left out, because their names depend on the elements.
+ */
 const SORT_KEYS: KeySpec = (words) => {
   let target: number | undefined;
   for (let at = 2; at < words.length; at++) {

@@ -12,7 +12,7 @@ const newSet = (): SortedSet => {
   return new SortedSet(keys.newCollection("zset"));
 };
 
-/** The members in the index of scores. */
+/** Returns the members of a sorted set with their scores. It reads them from the set's index that maps each member to its score. */
 const byMember = ({ collection }: SortedSet): ScoredMember[] =>
   [...collection.scores!.walk()].map(([key, packed]) => ({ member: memberOf(key), score: readScore(packed) }));
 

@@ -47,7 +47,10 @@ export function packScore(score: number): ByteString {
   );
 }
 
-/** Reads the score at the start of a byte string. */
+/**
+ * Decodes the score of a sorted-set member from the first 8 bytes of `text`. They are in the encoding whose byte order equals the
+ * numeric order of the scores.
+ */
 export function readScore(text: ByteString): number {
   let high = readU32(text, 0);
   let low = readU32(text, 4);
@@ -61,7 +64,10 @@ export function readScore(text: ByteString): number {
   return view.getFloat64(0);
 }
 
-/** The smallest byte string above all that start with this score. */
+/**
+ * Returns the exclusive upper bound for the index keys of all sorted-set members with this score. Such a key starts with the
+ * encoded score, and the result is the smallest byte string that is greater than every string with that prefix.
+ */
 export function afterScore(score: number): ByteString {
   return afterPrefix(packScore(score))!;
 }
@@ -76,7 +82,7 @@ export interface ScoredMember {
   readonly score: number;
 }
 
-/** Consecutive members: the rank of the first, and their number. */
+/** A range of consecutive members of a sorted set: the rank of the first member, and the number of members. */
 export interface Stretch {
   readonly first: number;
   readonly count: number;
@@ -137,7 +143,10 @@ export class SortedSet {
     for (const [key] of this.collection.index.walk()) yield unpack(key);
   }
 
-  /** Removes a range. Its scores are removed one by one, or the other scores are rewritten, whichever is faster. */
+  /**
+   * Removes a range of consecutive members from the sorted set. In the index from members to scores, it either deletes their
+   * entries one by one or rebuilds the index from the remaining entries, whichever is faster.
+   */
   deleteStretch({ first, count }: Stretch): void {
     const { index } = this.collection;
     if (!isLargePart(count, index.size)) {
@@ -147,7 +156,10 @@ export class SortedSet {
     index.removeRange(first, count);
   }
 
-  /** Removes the scores of the members between two keys of the index. */
+  /**
+   * Rebuilds the index from members to scores without the members from `from` to `to`, inclusive. Both bounds consist of an
+   * encoded score followed by a member.
+   */
   #keepScoresOutside(from: ByteString, to: ByteString): void {
     const [lowest, highest] = [from.slice(0, SCORE_BYTES), to.slice(0, SCORE_BYTES)];
     this.#scores.replaceAll(
@@ -161,7 +173,7 @@ export class SortedSet {
     );
   }
 
-  /** Replaces the content. The members must be different and in ascending order. */
+  /** Replaces all members of the set. The new members must be distinct and in ascending order. */
   replaceAll(members: readonly ScoredMember[]): void {
     this.collection.index.replaceAll(entriesByScore(members));
     this.#scores.replaceAll(entriesByMember(members));
@@ -172,7 +184,7 @@ export class SortedSet {
   }
 }
 
-/** Changes many scores at once. */
+/** A batch of score changes for one sorted set. It holds all scores in a map, and `save` rewrites the whole set. */
 export class ScoreChanges {
   readonly #set: SortedSet;
   readonly #scores = new ByteMap<number>();
@@ -206,7 +218,10 @@ function* entriesByMember(members: readonly ScoredMember[]): Generator<TreeEntry
   }
 }
 
-/** The ranks of the members, sorted by tree key. */
+/**
+ * Returns the indexes into `members` in the order in which a sorted set's index from members to scores stores them: by the hash
+ * of the member, then by the member.
+ */
 function orderOfKeys(members: readonly ScoredMember[]): Uint32Array {
   const positions = Float64Array.from(members, ({ member }) => cursorOf(member));
   const order = Uint32Array.from(members.keys());
@@ -226,7 +241,7 @@ export function editSortedSet({ keys }: CommandContext, key: ByteString): Sorted
   return new SortedSet(keys.editCollection(key, "zset"));
 }
 
-/** Stores members, which must be different and in ascending order, or removes the key if there are none. */
+/** Stores members as a sorted set, or removes the key if there are none. The members must be distinct and in ascending order. */
 export function storeSortedSet(
   { keys }: CommandContext,
   key: ByteString,
@@ -242,7 +257,7 @@ export function storeSortedSet(
   keys.saveCollection(key, set.collection, event);
 }
 
-/** Compares by score, then by member. */
+/** Compares two members of a sorted set by score, then by name. */
 export function compareScored(left: ScoredMember, right: ScoredMember): number {
   if (left.score !== right.score) return left.score < right.score ? -1 : 1;
   return left.member < right.member ? -1 : left.member > right.member ? 1 : 0;

@@ -63,7 +63,10 @@ function openGroup(context: CommandContext, key: ByteString, name: ByteString): 
   throw errors.noKeyOrGroup(shown(key), shown(name));
 }
 
-/** As `openGroup`, with the errors of XGROUP. */
+/**
+ * Returns a stream and one of its consumer groups, for a subcommand of XGROUP. If either is missing, it throws the error that
+ * XGROUP has for this case.
+ */
 function openForChange(context: CommandContext, key: ByteString, name: ByteString): OpenGroup {
   const stream = readStream(context, key);
   if (stream === undefined) throw errors.groupNeedsStream();
@@ -189,7 +192,7 @@ function pendingReply(context: CommandContext, [key, groupName, ...args]: Argume
 
 interface ClaimOptions {
   readonly deliveredAt: Millis;
-  /** Undefined: one more than before. */
+  /** The delivery count that RETRYCOUNT sets. If undefined, the count increases by one, except with JUSTID. */
   readonly deliveries: number | undefined;
   readonly lastId: StreamId;
   readonly force: boolean;
@@ -226,17 +229,23 @@ function claimOptions({ aheadMs, start }: CommandContext, args: Arguments): Clai
   };
 }
 
-/** Gives pending entries to a consumer, which is created with the first one. */
+/**
+ * The shared logic of XCLAIM and XAUTOCLAIM, which transfer pending entries to a consumer. It creates the consumer if the group
+ * lacks it.
+ */
 class Claimer {
   readonly claimed: StreamId[] = [];
-  /** Pending entries that were removed because the stream no longer contains them. */
+  /**
+   * The IDs that were removed from the group's list of pending entries instead of being claimed, because the stream no longer
+   * contains these entries.
+   */
   readonly deleted: StreamId[] = [];
   readonly #context: CommandContext;
   readonly #open: OpenGroup;
   readonly #name: ByteString;
   readonly #minIdle: number;
   readonly #options: ClaimOptions;
-  /** The group did not have the consumer. */
+  /** Whether the consumer was created by this command. */
   readonly isNew: boolean;
   #consumer: Consumer | undefined;
 

@@ -3,12 +3,12 @@
 import { type ByteString, readU48, U48_MAX, u48, untilZero } from "@quorate/machine";
 import { errors } from "../errors.ts";
 
-/** 16 bytes, big-endian. */
+/** The ID of a stream entry as 16 big-endian bytes: the milliseconds, then the sequence number. */
 export type StreamId = ByteString;
 
 const HALF_BYTES = 8;
 const U64_MAX = 2n ** 64n - 1n;
-/** The longest text that Redis parses. */
+/** The maximum length of an ID's text that Redis parses. */
 const TEXT_MAX = 127;
 
 export const LOWEST_ID: StreamId = "\0".repeat(2 * HALF_BYTES);
@@ -37,7 +37,7 @@ export function previousId(id: StreamId): StreamId | undefined {
   return shifted(id, 0, -1, "\xff");
 }
 
-/** The ID with these differences of time and sequence number. */
+/** Returns the ID that results from adding `ms` to the time and `sequence` to the sequence number. */
 export function movedId(id: StreamId, ms: bigint, sequence: bigint): StreamId {
   return packHalf(readU64(id, 0) + ms) + packHalf(readU64(id, HALF_BYTES) + sequence);
 }
@@ -51,14 +51,17 @@ export function isSameTime(left: StreamId, right: StreamId): boolean {
   return left.slice(0, HALF_BYTES) === right.slice(0, HALF_BYTES);
 }
 
-/** Parses `ms` or `ms-sequence`. */
+/**
+ * Parses a stream ID of the form `ms` or `ms-sequence`. `missing` says whether an omitted sequence number is the lowest or the
+ * highest one.
+ */
 export function parseId(arg: ByteString, missing: "lowest" | "highest" = "lowest"): StreamId {
   const id = findId(arg, missing);
   if (id === undefined) throw errors.invalidStreamId();
   return id;
 }
 
-/** As `parseId`, but returns undefined if the text is not an ID. */
+/** Parses an ID like `parseId`, but returns undefined if the text is not an ID. */
 export function findId(arg: ByteString, missing: "lowest" | "highest" = "lowest"): StreamId | undefined {
   if (arg.length > TEXT_MAX) return undefined;
   const text = untilZero(arg);
@@ -69,14 +72,20 @@ export function findId(arg: ByteString, missing: "lowest" | "highest" = "lowest"
   return time === undefined || sequence === undefined ? undefined : time + sequence;
 }
 
-/** Parses an ID of XADD. With `ms-*`, the stream chooses the sequence number. */
+/**
+ * Parses the ID that XADD is given for a new entry. For the form `ms-*`, `isComplete` is false, which means that the stream must
+ * choose the sequence number.
+ */
 export function parseNewId(arg: ByteString): { readonly id: StreamId; readonly isComplete: boolean } {
   return arg.endsWith("-*")
     ? { id: parseId(arg.slice(0, -2)), isComplete: false }
     : { id: parseId(arg), isComplete: true };
 }
 
-/** Parses a bound of a range: an ID, `-` or `+`. Incomplete IDs include all sequence numbers. */
+/**
+ * Parses the start or the end of a range of stream entries, and returns it as an inclusive ID. The argument is an ID, `-` or `+`,
+ * and the prefix `(` excludes the ID. For an ID without a sequence number, the range includes all entries of that millisecond.
+ */
 export function parseBound(arg: ByteString, end: "start" | "end"): StreamId {
   const missing = end === "start" ? "lowest" : "highest";
   if (arg.startsWith("(") && arg.length > 1) {
@@ -88,7 +97,7 @@ export function parseBound(arg: ByteString, end: "start" | "end"): StreamId {
   return parseIdOrEdge(arg, missing);
 }
 
-/** Parses an ID, `-` or `+`. */
+/** Parses a stream ID, or `-` or `+`, which stand for the lowest and the highest possible ID. */
 export function parseIdOrEdge(arg: ByteString, missing: "lowest" | "highest" = "lowest"): StreamId {
   const text = untilZero(arg);
   return text === "-" ? LOWEST_ID : text === "+" ? HIGHEST_ID : parseId(arg, missing);

@@ -30,7 +30,10 @@ function openStream(context: CommandContext, key: ByteString): Stream {
   return stream;
 }
 
-/** The number of entries that the group has not received, or undefined if entries in between were deleted. */
+/**
+ * Returns the number of stream entries that a consumer group has not received yet. Returns undefined if deleted entries make it
+ * impossible to derive that number from the stream's counters.
+ */
 function lagOf(stream: Stream, { lastId, entriesRead }: Group): number | undefined {
   if (stream.length === 0) return 0;
   if (lastId < stream.firstId && stream.maxDeletedId < stream.firstId) return stream.length;
@@ -38,7 +41,10 @@ function lagOf(stream: Stream, { lastId, entriesRead }: Group): number | undefin
   return read === undefined ? undefined : stream.entriesAdded - read;
 }
 
-/** Redis keeps about this many entries in a node of its tree. Tools only show the number of nodes. */
+/**
+ * The approximate number of stream entries in one node of the radix tree in which Redis stores a stream. Quorate has no such
+ * tree, so XINFO estimates its node counts from this value. An estimate is enough, because tools only display the counts.
+ */
 const ENTRIES_PER_NODE = 100;
 
 function streamReply(context: CommandContext, [key, ...options]: Arguments, typed: ByteString): Reply {

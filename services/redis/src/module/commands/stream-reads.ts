@@ -35,12 +35,12 @@ type Name = "XREAD" | "XREADGROUP";
 interface ReadOptions {
   readonly keys: readonly ByteString[];
   readonly ids: readonly ByteString[];
-  /** 0: all entries. */
+  /** The maximum number of entries to return per stream; 0 means all. */
   readonly count: number;
-  /** How long to wait for entries; 0: without limit, undefined: not at all. */
+  /** How long to wait for entries. 0 means no time limit, and undefined means that the command does not wait. */
   readonly block: Millis | undefined;
   readonly group: { readonly name: ByteString; readonly consumer: ByteString } | undefined;
-  /** XREADGROUP: do not keep the entries as pending. */
+  /** Whether XREADGROUP delivers entries without keeping them as pending (NOACK). */
   readonly noAck: boolean;
 }
 
@@ -81,7 +81,10 @@ function timeout(arg: ByteString): Millis {
   return Number(value);
 }
 
-/** Replaces each ID `$` by the last ID of its stream. Otherwise a repeated XREAD would skip the entries that it waits for. */
+/**
+ * Returns the arguments with which a blocked XREAD is repeated: each ID `$` is replaced by the current last ID of its stream.
+ * Otherwise `$` would refer to the newest entry on each repetition, and the command would skip the entries that it waits for.
+ */
 function fixLastIds(args: Arguments, query: (words: Arguments) => Reply): Arguments {
   const { ids, keys } = readOptions("XREAD", args);
   const fixed = ids.map((id, at) => {
@@ -102,7 +105,10 @@ const STREAM_KEYS: KeySpec = (words) => {
   return Array.from({ length: count }, (_, at) => first + at);
 };
 
-/** A group or a consumer can have the name `streams`. */
+/**
+ * Returns the positions of the keys in an XREADGROUP command, which follow the keyword STREAMS. When it looks for that keyword,
+ * it skips the arguments of GROUP, because a group or a consumer can also have the name `streams`.
+ */
 const GROUP_KEYS: KeySpec = (words) => {
   let at = 1;
   while (at < words.length && word(words[at]) !== "streams") at += word(words[at]) === "group" ? 3 : 1;
@@ -133,7 +139,10 @@ function readNew(context: CommandContext, args: Arguments): Reply {
   return found.length === 0 ? NULL_ARRAY : { kind: "named", entries: found };
 }
 
-/** The entries that no consumer of the group has received. They become pending entries of this consumer. */
+/**
+ * Delivers the entries that no consumer of the group has received yet. Unless NOACK is given, they become pending entries of the
+ * reading consumer.
+ */
 function deliver(context: CommandContext, stream: Stream, group: Group, options: ReadOptions): readonly Entry[] {
   const consumer = stream.seeConsumer(group, options.group!.consumer, context.start, !options.noAck);
   const entries = takeEntries(context, stream.range(nextId(group.lastId)!, HIGHEST_ID), options.count);
@@ -148,7 +157,7 @@ function deliver(context: CommandContext, stream: Stream, group: Group, options:
   return entries;
 }
 
-/** The pending entries of the consumer after an ID. */
+/** Redelivers the consumer's pending entries after the ID `after`, and updates their delivery time and count. */
 function deliverAgain(
   context: CommandContext,
   stream: Stream,
@@ -188,7 +197,8 @@ function readAsGroup(context: CommandContext, args: Arguments): Reply {
     const { consumer } = options.group!;
     const event = stream.consumer(group, consumer) === undefined ? CONSUMER_CREATED : "xreadgroup";
     if (isNew && stream.lastEntryId <= group.lastId) {
-      // A known consumer is not updated: the change would wake the clients that wait, and their next read would do the same.
+      // Do not update a known consumer, because the change would wake the waiting clients, and their next read would wake them
+      // again.
       if (event !== CONSUMER_CREATED) return [];
       stream.createConsumer(group, consumer, context.start);
       stream.save(context, key, event);

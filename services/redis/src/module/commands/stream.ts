@@ -35,12 +35,18 @@ import { formatId, HIGHEST_ID, LOWEST_ID, nextId, type StreamId } from "./stream
 
 const STATE_KEY = "s";
 const ID_BYTES = LOWEST_ID.length;
-/** As a node of a stream in Redis. */
+/**
+ * The maximum number of stream entries that approximate trimming (`~`) treats as one group, which it removes either completely or
+ * not at all. It equals the size of a stream node in Redis.
+ */
 export const BLOCK_ENTRIES = 100;
 
 export interface Entry {
   readonly id: StreamId;
-  /** Fields and values, alternating. Undefined if the entry was deleted, but is still pending. */
+  /**
+   * The fields and values of the stream entry, alternating. Undefined if the entry was deleted from the stream, but a consumer
+   * group still lists it as pending (delivered and not acknowledged).
+   */
   readonly words: readonly ByteString[] | undefined;
 }
 
@@ -48,7 +54,10 @@ export interface Group {
   readonly name: ByteString;
   readonly number: number;
   lastId: StreamId;
-  /** Number of entries up to `lastId` that were ever added, if known. */
+  /**
+   * The number of entries that were ever added to the stream up to `lastId`, the last ID that the consumer group has received.
+   * Undefined if it is not known.
+   */
   entriesRead: number | undefined;
 }
 
@@ -60,19 +69,23 @@ export interface Consumer {
   readonly activeAt: Millis;
 }
 
-/** An entry that was delivered and not acknowledged. */
+/** A pending entry of a stream's consumer group: one that was delivered to a consumer, and is not acknowledged yet. */
 export interface Pending {
   readonly id: StreamId;
-  /** The number of the consumer. */
+  /** The internal number of the consumer to which the entry was delivered. */
   readonly consumer: number;
   readonly deliveredAt: Millis;
   readonly deliveries: number;
 }
 
-/** The event when a group gets a new consumer. */
+/** The keyspace event that is emitted when a group gets a new consumer. */
 export const CONSUMER_CREATED = "xgroup-createconsumer";
 
-/** The values that a reply has for each of these records. */
+/**
+ * The number of values, such as field names and numbers, with which a reply describes one consumer group. Reading a group is
+ * charged as if this many values were decoded. `CONSUMER_VALUES` and `PENDING_VALUES` are the same for a consumer and a pending
+ * entry.
+ */
 const GROUP_VALUES = 16;
 const CONSUMER_VALUES = 12;
 const PENDING_VALUES = 5;
@@ -102,7 +115,10 @@ export class Stream {
     keys.saveCollection(key, this.#collection, event);
   }
 
-  /** Writes the state into the collection. */
+  /**
+   * Writes the stream's last ID, highest deleted ID and counters from this object back to the index that stores the stream's
+   * metadata.
+   */
   pack(): void {
     const numbers = varint(this.entriesAdded) + varint(this.#nextNumber);
     this.#state.put(STATE_KEY, this.lastId + this.maxDeletedId + numbers);
@@ -112,7 +128,7 @@ export class Stream {
     return this.#entries.size;
   }
 
-  /** The approximate size of the entries. */
+  /** The approximate total size of the stream's entries, in bytes. */
   get bytes(): number {
     return this.#entries.bytes;
   }
@@ -169,8 +185,11 @@ export class Stream {
   }
 
   /**
-   * The number of entries in the oldest blocks that contain at most `count`. A block has the places of `BLOCK_ENTRIES` entries, in the
-   * order in which they were added, or of half the entries that should remain, if these are fewer, but at least 2.
+   * Returns how many entries approximate trimming (`~`) removes if exact trimming would remove the oldest `count`. It rounds
+   * `count` down so that only whole groups of entries are removed.
+   *
+   * The entries form groups in the order in which they were added. A group has half as many entries as should remain in the
+   * stream, but at least 2 and at most `BLOCK_ENTRIES`.
    */
   inWholeBlocks(count: number): number {
     if (count === this.length) return count;
@@ -185,18 +204,27 @@ export class Stream {
     this.#entries.removeRange(0, count);
   }
 
-  /** As `trim`, but `bytes` stays exact. */
+  /**
+   * Removes the oldest entries while `isTooLarge` returns true for the number and the total size of the remaining entries. It
+   * reads each entry that it removes, so the stream's recorded size (`bytes`) stays exact, which `trim` does not guarantee.
+   */
   trimWhile(isTooLarge: (length: number, bytes: number) => boolean): void {
     this.#entries.removeWhile(isTooLarge);
   }
 
-  /** Whether an entry at or after `start` was deleted, so that counting the entries after it is not exact. */
+  /**
+   * Whether an entry at or after `start` may have been deleted with XDEL. If so, the number of entries after `start` cannot be
+   * derived from the stream's counters.
+   */
   hasGap(start: StreamId): boolean {
     const { maxDeletedId } = this;
     return this.length > 0 && maxDeletedId !== LOWEST_ID && start <= maxDeletedId;
   }
 
-  /** The number of entries up to this ID that were ever added, or undefined if it cannot be derived. */
+  /**
+   * Returns the number of entries that were ever added to the stream up to this ID, or undefined if it cannot be derived from the
+   * stream's counters.
+   */
   entriesUpTo(id: StreamId): number | undefined {
     const { entriesAdded, length, lastId, maxDeletedId, firstId } = this;
     if (entriesAdded === 0) return 0;
@@ -212,7 +240,7 @@ export class Stream {
     return record === undefined ? undefined : unpackGroup(name, record);
   }
 
-  /** The groups, sorted by name. */
+  /** The consumer groups of the stream, sorted by name. */
   get groups(): readonly Group[] {
     return Array.from(this.#withPrefix("g", GROUP_VALUES), ([name, record]) => unpackGroup(name, record));
   }
@@ -252,7 +280,7 @@ export class Stream {
     return this.#countPrefix(`${membersOf(group)}c`);
   }
 
-  /** Updates when a consumer was last seen, or creates it. `isActive`: it gets entries now. */
+  /** Updates when a consumer was last seen, or creates the consumer. `isActive` is true if the consumer receives entries now. */
   seeConsumer(group: Group, name: ByteString, seenAt: Millis, isActive = false): Consumer {
     const known = this.consumer(group, name);
     if (known === undefined) return this.createConsumer(group, name, seenAt, isActive ? seenAt : 0);
@@ -296,7 +324,10 @@ export class Stream {
       yield consumer === undefined ? unpackPending(id, record) : this.pending(group, id)!;
   }
 
-  /** The first pending entry of a group from an ID on. */
+  /**
+   * Returns the first entry at or after the ID `start` that a consumer of the group has received but not acknowledged, or
+   * undefined if there is none.
+   */
   nextPending(group: Group, start: StreamId): Pending | undefined {
     for (const pending of this.pendingFrom(group, start)) return pending;
     return undefined;
@@ -313,7 +344,7 @@ export class Stream {
     return key.startsWith(prefix) ? key.slice(prefix.length) : undefined;
   }
 
-  /** Adds or replaces a pending entry. `before` is the current one; undefined if it is new. */
+  /** Adds or replaces a pending entry. `before` is the existing pending entry, or undefined if the entry is new. */
   savePending(group: Group, { id, consumer, deliveredAt, deliveries }: Pending, before: Pending | undefined): void {
     const members = membersOf(group);
     // RESTORE accepts no higher count.
@@ -337,7 +368,11 @@ export class Stream {
     return this.#collection.scores!;
   }
 
-  /** The records with this prefix, from `start` on. Keys are returned without the prefix. The caller makes `values` of each. */
+  /**
+   * Yields the key-value pairs of the stream's metadata index whose keys begin with `prefix`. That index stores the groups, the
+   * consumers and the pending entries. The iteration begins at the key `prefix + start`, and the yielded keys do not include the
+   * prefix. `values` is the number of values that the caller decodes from each pair, and the meter is charged for that many.
+   */
   *#withPrefix(
     prefix: ByteString,
     values: number,
@@ -392,10 +427,13 @@ function unpackPending(id: StreamId, record: ByteString): Pending {
   return { id, consumer: unpacker.u48(), deliveredAt: unpacker.u48(), deliveries: unpacker.varint() };
 }
 
-/** Larger numbers of entries are not reached. Records can store all integers up to 2^53. */
+/**
+ * The highest entry count of a stream or consumer group that a command argument can set, such as ENTRIESADDED of XSETID. No real
+ * stream reaches it, and it is safely below 2^53, the limit of the integers that can be stored.
+ */
 const ENTRY_COUNT_MAX = 2 ** 52;
 
-/** A number of entries, as arguments set it. */
+/** Parses an argument that sets an entry count of a stream or group, and caps it at `ENTRY_COUNT_MAX`. */
 export function entryCount(arg: ByteString): number {
   return Math.min(integerArgument(arg), ENTRY_COUNT_MAX);
 }
@@ -417,7 +455,7 @@ export function entryReply({ id, words }: Entry): Reply {
 
 const ENTRY_STEPS = 6;
 
-/** Up to `count` entries; 0: all. Fails as soon as they are too large for a reply. */
+/** Collects up to `count` entries, or all if `count` is 0. Throws as soon as the entries are too large for a reply. */
 export function takeEntries(
   { meter, config }: CommandContext,
   entries: Iterable<Entry>,

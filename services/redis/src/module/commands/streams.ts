@@ -38,24 +38,24 @@ import { infoCommand } from "./stream-info.ts";
 import { readCommands } from "./stream-reads.ts";
 
 interface Trim {
-  /** The number of entries to remove. */
+  /** Returns how many of the oldest entries must be removed from the stream. */
   excess(stream: Stream): number;
 }
 
 interface TrimOptions {
   readonly trim: Trim | undefined;
-  /** XADD: create the stream if it is missing. */
+  /** Whether XADD creates the stream if it is missing. */
   readonly creates: boolean;
-  /** The position after the options. */
+  /** The index of the first argument after the options. */
   readonly end: number;
 }
 
-/** Removed entries with `~` and without LIMIT. */
+/** The maximum number of entries that approximate trimming (`~`) removes if no LIMIT is given. */
 const APPROXIMATE_MAX = 100 * BLOCK_ENTRIES;
 
 /**
- * Parses the options of XTRIM, or those of XADD before the ID. With `~` only whole blocks are removed, so that few commands have to
- * trim.
+ * Parses the options of XTRIM, or those of XADD before the ID. With `~`, entries are removed only in whole groups, so that most
+ * commands have nothing to remove.
  */
 function trimOptions(args: Arguments, isAdd: boolean): TrimOptions {
   let trim: Trim | undefined;
@@ -110,7 +110,10 @@ function trimStream(context: CommandContext, key: ByteString, stream: Stream, tr
   return count;
 }
 
-/** The ID of a new entry. `*` is the Unix time of the commit, or the ID after the last one if that is higher. */
+/**
+ * Returns the ID for a new entry of XADD. `*` becomes the Unix time of the commit, or the successor of the last ID if that is
+ * higher.
+ */
 function newId({ aheadMs, time }: CommandContext, { lastId }: Stream, arg: ByteString): StreamId {
   if (lastId === HIGHEST_ID) throw errors.streamExhausted();
   if (arg === "*") {

@@ -65,7 +65,7 @@ const COMPARISONS = ["ifeq", "ifne"];
 
 interface SetOptions {
   readonly condition?: string | undefined;
-  /** The value of the conditions `ifeq` and `ifne`. */
+  /** The value with which the conditions IFEQ and IFNE compare the current value. */
   readonly compared?: string | undefined;
   readonly get?: boolean;
   readonly keepTtl?: boolean;
@@ -109,7 +109,7 @@ function deleteIf({ keys }: CommandContext, [key, option, compared, ...rest]: Ar
   return integer(1);
 }
 
-/** The positions of the keys of MSETEX; none if their number is invalid. */
+/** Returns the positions of the keys of MSETEX, or an empty list if `numkeys` is invalid. */
 function countedPairs(words: Arguments): readonly number[] {
   const count = /^[0-9]{1,7}$/.test(words[1] ?? "") ? Number(words[1]) : 0;
   return 2 + 2 * count > words.length ? [] : Array.from({ length: count }, (_, at) => 2 + 2 * at);
@@ -204,7 +204,7 @@ export const stringCommands: CommandFamily = {
       arity: 3,
       flags: ["write", "fast"],
       keys: FIRST_KEY,
-      summary: "Removes a string if it has this value. It is the command of Valkey for DELEX with IFEQ.",
+      summary: "Removes a string if it has this value. It is Valkey's equivalent of DELEX with IFEQ.",
       syntax: "DELIFEQ key value",
       examples: [
         { run: "SET owner mine", reply: "OK" },

@@ -15,14 +15,14 @@ import {
 import { errors } from "../errors.ts";
 
 export interface Subcommand {
-  /** Number of words, including the names of the command and the subcommand. Negative: a minimum. */
+  /** The number of words, including the names of the command and the subcommand. A negative number -n means at least n words. */
   readonly arity: number;
   readonly help: string;
-  /** `args` are the words after the subcommand, `typed` is the subcommand as the client wrote it. */
+  /** Runs the subcommand. `args` are the words after the subcommand, and `typed` is the subcommand as the client wrote it. */
   run(context: CommandContext, args: Arguments, typed: ByteString): Reply;
 }
 
-/** The functions of a command with these subcommands, and with HELP. */
+/** Builds the part of a command definition that validates and dispatches these subcommands. It adds the subcommand HELP. */
 export function withSubcommands(
   name: string,
   subcommands: Readonly<Record<string, Subcommand>>,

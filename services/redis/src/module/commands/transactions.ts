@@ -1,8 +1,12 @@
-// The commands of Redis's transactions. A connection runs them (`../transaction.ts`), and sends one command of the kernel.
+// The commands of Redis's transactions. A connection runs them (`../../connection/transaction.ts`), and sends one command of the
+// kernel.
 import { unreachable } from "@quorate/core";
 import { ALL_KEYS, type CommandFamily, NO_KEYS, OK } from "@quorate/machine";
 
-/** The `run` function of commands that the server executes. The runner rejects them before. */
+/**
+ * The placeholder `run` function of commands such as MULTI, which the client's connection executes instead of the state machine.
+ * It is never called, because the state machine rejects these commands before it would run them.
+ */
 const ofConnection = (): never => unreachable("a command of the connection" as never);
 
 export const transactionCommands: CommandFamily = {

@@ -1,19 +1,22 @@
 // Sine, cosine and arcsine with the same result on every machine. Those of `Math` may differ in the last bit between
 // versions of an engine. Addition, multiplication and square root are exact to the last bit everywhere.
 
-/** π/2 in three parts, so that small multiples of the first two are exact. */
+/**
+ * The first of three numbers whose sum is π/2. They are used to reduce an angle to the range around 0. The split keeps small
+ * multiples of the first two numbers exact, so the reduction loses almost no precision.
+ */
 const QUARTER_HIGH = Math.fround(Math.PI / 2);
 const QUARTER_MIDDLE: number = Math.PI / 2 - QUARTER_HIGH;
 const QUARTER_LOW = 6.123233995736766e-17;
 
-/** The reciprocals of factorials, with alternating signs: (−1)^⌊n/2⌋ / n!. */
+/** The coefficients of the Taylor series of sine (odd n) and cosine (even n), indexed by the power n: (−1)^⌊n/2⌋ / n!. */
 const TAYLOR: readonly number[] = Array.from({ length: 19 }, (_, n) => {
   let factorial = 1;
   for (let factor = 2; factor <= n; factor++) factorial *= factor;
   return (n % 4 < 2 ? 1 : -1) / factorial;
 });
 
-/** For angles of a few turns at most. */
+/** Returns the sine of an angle in radians. The angle must be at most a few full turns. */
 export function sine(angle: number): number {
   return turned(angle, 0);
 }
@@ -22,7 +25,7 @@ export function cosine(angle: number): number {
   return turned(angle, 1);
 }
 
-/** The sine of an angle plus some quarter turns. */
+/** Returns sin(`angle` + `quarters` · π/2). */
 function turned(angle: number, quarters: number): number {
   const nearest = Math.round(angle / (Math.PI / 2));
   const rest = angle - nearest * QUARTER_HIGH - nearest * QUARTER_MIDDLE - nearest * QUARTER_LOW;
@@ -43,14 +46,17 @@ function cosineNearZero(angle: number): number {
   return first + (1 - first - square / 2 + square * square * series(18, 4, square));
 }
 
-/** The terms of the Taylor series from `least` to `most`, divided by the power `least`. */
+/**
+ * Evaluates a part of the Taylor series of sine or cosine: the terms with the powers `least`, `least` + 2, and so on up to
+ * `most`. Returns their sum divided by x^least. `square` is x².
+ */
 function series(most: number, least: number, square: number): number {
   let sum = 0;
   for (let n = most; n >= least; n -= 2) sum = sum * square + TAYLOR[n]!;
   return sum;
 }
 
-/** For values from 0 to 1. */
+/** Returns the arcsine of a value from 0 to 1. */
 export function arcsine(value: number): number {
   if (value > 0.5) return Math.PI / 2 - 2 * arcsine(Math.sqrt((1 - value) / 2));
   const square = value * value;

@@ -36,7 +36,7 @@ interface Wanted {
   readonly sources: readonly Source[];
   readonly aggregate: Aggregate;
   readonly withScores: boolean;
-  /** For ZINTERCARD; 0: no limit. */
+  /** The LIMIT of ZINTERCARD, at which counting stops; 0 means no limit. */
   readonly limit: number;
 }
 
@@ -173,12 +173,19 @@ function difference([first = NONE, ...others]: readonly Source[]): ScoredMember[
   return [...first.members()].filter(({ member }) => present.every((other) => other.score(member) === undefined));
 }
 
-/** The sort is stable, so sources of the same size keep their order. */
+/**
+ * Sorts the input sets of a command such as ZUNION by size, smallest first. The sort is stable, so sets of the same size keep
+ * their order.
+ */
 function bySize(sources: readonly Source[]): readonly Source[] {
   return sources.toSorted((left, right) => left.size - right.size);
 }
 
-/** Unlike `Math.min` and `Math.max`, this never returns NaN, and keeps the first of -0 and 0. */
+/**
+ * Returns `value` if `better` is true, and otherwise `target`. It implements AGGREGATE MIN and MAX, where `better` is the result
+ * of comparing the two scores. Unlike `Math.min` and `Math.max`, it ignores a `value` that is NaN, and keeps the first of -0 and
+ * 0.
+ */
 function chosen(better: boolean, target: number, value: number): number {
   return better ? value : target;
 }

@@ -71,7 +71,10 @@ function stretchOfMembers(set: SortedSet, { min, max }: LexRange): Stretch {
   return { first, count: Math.max(0, end - first) };
 }
 
-/** The number of members before a bound (`after`: up to and including it). */
+/**
+ * Returns the number of sorted-set members that sort before a bound of a BYLEX range. If `after` is true, a member that equals
+ * the bound is counted too.
+ */
 function rankOf(set: SortedSet, bound: LexBound, after: boolean): number {
   if (bound.kind === "lowest") return 0;
   if (bound.kind === "highest") return set.size;
@@ -88,8 +91,8 @@ function rankOf(set: SortedSet, bound: LexBound, after: boolean): number {
 }
 
 /**
- * Parses a bound like `strtod`, which accepts more than the parser for scores: leading spaces, an empty text as 0, and
- * overflow as infinity.
+ * Parses the minimum or maximum of a score range, where the prefix `(` excludes the bound. The number is parsed like `strtod`,
+ * which accepts more than the parser for scores does: leading spaces, an empty text as 0, and overflow as infinity.
  */
 function scoreBound(arg: ByteString): ScoreBound {
   const exclusive = arg.startsWith("(");
@@ -116,11 +119,14 @@ function lexBound(arg: ByteString): LexBound {
 
 type RangeKind = "rank" | "score" | "lex";
 
-/** The options that follow from the command's name. Undefined options can be chosen by arguments. */
+/**
+ * The options of a sorted-set range command that its name already fixes. For example, ZREVRANGEBYSCORE selects by score and in
+ * reverse. The command's arguments can choose the options that are undefined here.
+ */
 interface RangeForm {
   readonly kind?: RangeKind;
   readonly reverse?: boolean;
-  /** The result is stored, so WITHSCORES is not allowed. */
+  /** Whether the result is stored in a key. If so, WITHSCORES is not allowed. */
   readonly store?: boolean;
 }
 
@@ -129,7 +135,7 @@ interface RangeOptions {
   readonly reverse: boolean;
   readonly withScores: boolean;
   readonly offset: number;
-  /** Negative: no limit. */
+  /** The maximum number of members in the result. A negative number means no limit. */
   readonly limit: number;
 }
 
@@ -144,7 +150,10 @@ function rangeReply(context: CommandContext, args: Arguments, form: RangeForm): 
   return set === undefined ? EMPTY_ARRAY : membersReply(selection.select(set), selection.withScores);
 }
 
-/** Parses `key start stop [options]`. */
+/**
+ * Parses the arguments `key start stop [options]` of a command such as ZRANGE. Returns a function that selects those members from
+ * a sorted set, and whether the reply includes their scores.
+ */
 function parseSelection([, start, stop, ...rest]: Arguments, form: RangeForm): Selection {
   const options = rangeOptions(rest, form);
   const { kind, reverse, withScores } = options;

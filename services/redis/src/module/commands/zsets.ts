@@ -46,16 +46,16 @@ type AddOptions = Readonly<Record<AddOption, boolean>>;
 
 const OPTIONS: readonly string[] = ["nx", "xx", "gt", "lt", "ch", "incr"] satisfies AddOption[];
 
-/** The result for one member. */
+/** The result of ZADD for one member. */
 interface Outcome {
   readonly kind: "added" | "updated" | "same" | "skipped";
   readonly score: number;
 }
 
-/** To read a score, and to compare it with the one before. */
+/** The steps for each score and member of ZADD: reading the score, and comparing it with the previous score. */
 const PAIR_STEPS = 4;
 
-/** Implements ZADD, and ZINCRBY with `increment`. */
+/** Implements ZADD, and also ZINCRBY if `increment` is true. */
 export function addMembers(context: CommandContext, [key, ...args]: Arguments, increment: boolean): Reply {
   const options = { nx: false, xx: false, gt: false, lt: false, ch: false, incr: increment };
   let at = 0;
@@ -129,7 +129,10 @@ function popReply(context: CommandContext, [key, wanted, ...rest]: Arguments, en
   return array(popped.flatMap(({ member, score }) => [bulk(member), double(score)]));
 }
 
-/** Removes up to `count` members from an end and returns them. */
+/**
+ * Removes up to `count` members from a sorted set, and returns them. `end` selects those with the lowest or those with the
+ * highest scores.
+ */
 function popMembers(
   { keys }: CommandContext,
   key: ByteString,

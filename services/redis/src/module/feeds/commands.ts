@@ -38,7 +38,7 @@ import {
 } from "./feed.ts";
 import { COPY_SHARE, reset } from "./record.ts";
 
-/** In one database. */
+/** The maximum number of feeds in one database. */
 const FEEDS_MAX = 16;
 const NAME = /^[A-Za-z0-9._-]{1,64}$/;
 const LIMIT_MAX = 2 ** 40;
@@ -78,7 +78,10 @@ function optionsOf({ config }: CommandContext, args: Arguments): Options {
 const capturesOf = ({ derivedIndexes }: CommandContext): readonly DerivedIndex[] =>
   derivedIndexes.all.filter(({ module }) => module === MODULE);
 
-/** The permissions decide as if the stream were an argument. */
+/**
+ * Whether the user has `access` to the stream of the feed `name`. The permissions are checked as if the stream's key were an
+ * argument of `command`.
+ */
 function permitsStream(context: CommandContext, command: string, name: ByteString, access: KeyAccess): boolean {
   const entry = { ...context.find(command)!, keys: { first: 1, last: 1, step: 1 }, rules: { keys: [access] } };
   return context.access.permits(entry, [command, streamOf({ name })]);
@@ -92,7 +95,11 @@ function existing(context: CommandContext, command: string, name: ByteString, ac
   return capture;
 }
 
-/** The feed has the permissions of the user, never those of a panel. */
+/**
+ * Checks that the current user has the permissions to own a feed, and throws if not. Returns the fields of the feed's state that
+ * make this user the owner, make the command's member pay for the feed's background work, and mark the feed as running. Even if a
+ * panel has authorized the command, the feed gets only the permissions of the user.
+ */
 function ownership(context: CommandContext, capture: Pick<DerivedIndex, "name" | "prefixes">, refuses: boolean) {
   const { access, author } = context;
   if (!mayOwn(context, access.permissionsOf(access.owner), capture, refuses, context.meter))
@@ -100,7 +107,10 @@ function ownership(context: CommandContext, capture: Pick<DerivedIndex, "name" |
   return { owner: access.owner, payer: author, stop: "" } as const;
 }
 
-/** The stream exists from the start, so that quotas count it and consumer groups can be created. */
+/**
+ * Starts a new feed: creates its empty stream, and begins to copy the existing keys into that stream. The stream is created
+ * before it has entries, so that quotas count it and consumer groups can be created on it.
+ */
 function start(context: CommandContext, capture: DerivedIndex): Reply {
   editStream(context, streamOf(capture)).save(context, streamOf(capture), "xadd");
   reset(context, currentCapture(context, capture));
@@ -111,7 +121,7 @@ function removeStream({ keys }: CommandContext, capture: DerivedIndex): void {
   if (keys.read(streamOf(capture)) !== undefined) keys.remove(streamOf(capture), "del");
 }
 
-/** In all databases. */
+/** Returns the feeds that a user owns, in all databases. */
 export const feedsOfUser = (context: CommandContext, user: number): readonly LocatedDerivedIndex[] =>
   context.databases.derivedIndexesWhere((each) => each.module === MODULE && feedOf(each).owner.id === user);
 
@@ -267,7 +277,7 @@ export const feedCommands: CommandFamily = {
       flags: ["readonly"],
       keys: NO_KEYS,
       summary:
-        "Describes a feed. Its `state` is `copying`, `waiting` (for room in the stream), `following`, `full`, or `stopped` with a `reason`. `entries` is the number of the last entry.",
+        "Describes a feed. Its `state` is `copying`, `waiting` (for space in the stream), `following`, `full`, or `stopped` with a `reason`. `entries` is the number of the last entry.",
       syntax: "FEED.INFO name",
       examples: [{ run: "FEED.INFO users", reply: "(error) ERR there is no feed 'users' in this database" }],
       run: (context, [name]) => infoOf(context, existing(context, "feed.info", name!, "any")),

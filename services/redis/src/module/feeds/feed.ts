@@ -24,15 +24,25 @@ export const MODULE = "redis";
 /** Why a feed has stopped; empty while it runs. */
 export type Stop = "" | "permission" | "stream-changed";
 
-/** How far the existing keys are copied. */
+/** The progress of a feed's initial copy of the existing keys. */
 export interface Copy {
-  /** Keys before this one are complete, in the order of `memberKey`. */
+  /**
+   * The key at which the feed's copy of the existing keys continues, with the key's hash prepended. Keys are copied in the order
+   * of their hashes, and all earlier keys are complete.
+   */
   readonly next: ByteString;
-  /** If that key is copied in part: the first missing element. In a list, the number of copied elements. */
+  /**
+   * The position at which the feed continues to copy the collection at the key `next`, if that collection is only partly copied.
+   * It is the first element that is not copied yet, or for a list the number of copied elements.
+   */
   readonly part: ByteString | undefined;
 }
 
-/** Keys whose changes were too large. The copy lacks them, except for the elements of the first key before `part`. */
+/**
+ * The keys whose changes were too large for the feed to record immediately, so that the feed must copy their whole values later.
+ * Until then, the feed's readers lack the values of these keys. The first key in `keys` may be a collection that is partly
+ * copied: if `part` is set, the elements before that position are already in the feed.
+ */
 interface Deferred {
   readonly keys: readonly ByteString[];
   readonly part: ByteString | undefined;
@@ -42,29 +52,41 @@ export const NONE_DEFERRED: Deferred = { keys: [], part: undefined };
 
 export interface Feed {
   readonly owner: Owner;
-  /** The member that pays for the copy. */
+  /** The member whose rate limit is charged for copying the existing keys to the feed. */
   readonly payer: number;
   readonly lengthMax: number;
   readonly bytesMax: number;
-  /** A full feed refuses writes, instead of removing its oldest entries. */
+  /** Whether a full feed refuses writes, instead of removing its oldest entries. */
   readonly refuses: boolean;
   readonly hasExpiries: boolean;
   readonly stop: Stop;
-  /** Undefined: complete. */
+  /** The progress of copying the existing keys, or undefined if the copy is complete. */
   readonly copy: Copy | undefined;
   readonly deferred: Deferred;
-  /** The two parts of the ID of the last entry. `count` is also the number of all entries so far. */
+  /**
+   * The millisecond part of the stream ID of the feed's last entry. `count` is the sequence part of that ID, and also the number
+   * of entries that the feed has written so far.
+   */
   readonly time: Millis;
   readonly count: number;
-  /** The ID of the last RESET, as text. */
+  /**
+   * The stream ID, as text, of the feed's last RESET entry. Such an entry tells readers that the feed starts over, and copies all
+   * its keys into the stream again.
+   */
   readonly lastReset: string;
-  /** The next entries replace another stream under the feed's key. */
+  /**
+   * Whether the feed's next write may replace the content of the key that holds its stream, even if that key has data that the
+   * feed has not written. If false, the feed stops when it finds such data.
+   */
   readonly replacesStream: boolean;
 }
 
 export const feedOf: (capture: DerivedIndex) => Feed = cached((capture: DerivedIndex) => unpack(capture.state!));
 
-/** Each change of its state makes a new object. */
+/**
+ * Returns the current version of the object that holds a feed's definition and state. Each change of the feed's state replaces
+ * that object, so one that was obtained earlier may be stale.
+ */
 export const currentCapture = ({ derivedIndexes }: CommandContext, { id }: DerivedIndex): DerivedIndex =>
   derivedIndexes.all.find((each) => each.id === id)!;
 
@@ -72,30 +94,46 @@ export function updateFeed(context: CommandContext, capture: DerivedIndex, chang
   context.derivedIndexes.keep(capture, packFeed({ ...feedOf(currentCapture(context, capture)), ...change }));
 }
 
-/** A Byzantine member can state any `aheadMs`. A copy must not lose keys early by it, so that mode records log time. */
+/**
+ * Converts log time to the Unix time that a feed writes into its entries, by subtracting `aheadMs`, the amount by which log time
+ * is ahead of Unix time.
+ *
+ * In Byzantine mode, it returns log time unchanged. A Byzantine member can claim any `aheadMs`, which could make keys expire
+ * early in a database that applies the feed.
+ */
 export const unixTimeOf = ({ aheadMs, membership }: CommandContext, at: Millis): Millis =>
   membership.isByzantine ? at : at - aheadMs;
 
 export const streamOf = ({ name }: Pick<DerivedIndex, "name">): ByteString => FEED_KEYS + name;
 
-/** The feed would create its stream again, and no limit refuses a command that only moves a key. */
+/**
+ * Throws if `key` is the stream of a feed, which must not be renamed or moved. The feed would create its stream again, so
+ * repeated moves could accumulate any amount of data. Memory limits and quotas would not prevent that, because they never refuse
+ * a command that only moves a key.
+ */
 export function checkMovable({ derivedIndexes }: CommandContext, key: ByteString): void {
   if (derivedIndexes.all.some((each) => each.module === MODULE && streamOf(each) === key))
     throw errors.feedStreamMoved(key);
 }
 
-/** The size of the stream, without the changes of this commit. */
+/** Returns the number of entries and the bytes of a feed's stream, without the entries that the current commit will add. */
 export function streamSize({ keys }: CommandContext, capture: DerivedIndex): { size: number; bytes: number } {
   const entry = keys.peek(streamOf(capture));
   return entry?.type === "stream" ? entry.trees!.scores! : { size: 0, bytes: 0 };
 }
 
-/** The limit for the size of the stream. A quota or `maxmemory` can lower it for a feed that trims. */
+/**
+ * Returns the maximum size of a feed's stream, in bytes. It is normally the feed's own limit. If the feed removes its oldest
+ * entries when it is full, a quota or `maxmemory` can lower the limit.
+ */
 export function bytesMaxOf(context: CommandContext, capture: DerivedIndex): number {
   return Math.max(1, Math.min(feedOf(capture).bytesMax, context.derivedIndexes.outputBytesMax(capture)));
 }
 
-/** The used share of the lower limit, with the changes of this commit. */
+/**
+ * Returns how full the feed's stream is, including the changes of this commit: the used fraction of the length limit or of the
+ * size limit, whichever is higher.
+ */
 export function fullness(
   context: CommandContext,
   capture: DerivedIndex,
@@ -107,13 +145,26 @@ export function fullness(
   return Math.max((size + changeRecords.length) / lengthMax, (bytes + (changeRecords.at(-1)?.total ?? 0)) / bytesMax);
 }
 
-/** For a feed that refuses. Commands that add no data also leave entries, so quotas and `maxmemory` do not bound a feed by themselves. */
+/**
+ * Whether a feed that was created with `WHENFULL REFUSE` is full, so that it refuses further writes to its keys. It is full in
+ * two cases:
+ *
+ * - Its stream has reached its length or size limit.
+ * - The entries that the current commit will append use up the bytes that `maxmemory` and the quota still allow.
+ *
+ * The second check is needed because `maxmemory` and quotas refuse only commands that add data. Other commands, such as a
+ * deletion, also create feed entries.
+ */
 export function isFull(context: CommandContext, capture: DerivedIndex): boolean {
   const pendingBytes = context.derivedIndexes.changeRecordsOf(capture).at(-1)?.total ?? 0;
   return fullness(context, capture) >= 1 || pendingBytes >= context.databases.spareBytes;
 }
 
-/** A feed that refuses writes can stop other users, so its owner must be a writer of the prefix too. */
+/**
+ * Whether these permissions suffice to own the feed: they must allow reading all keys with the feed's prefix, and writing the
+ * feed's stream. If the feed refuses writes while it is full, it can block other users' writes to these keys. Its owner must then
+ * also be allowed to write the keys.
+ */
 export function mayOwn(
   context: CommandContext,
   permissions: Pick<Permissions, "denialOf"> | undefined,
@@ -127,8 +178,12 @@ export function mayOwn(
 }
 
 /**
- * A changed user has another object for its permissions. Each feed has its own list of prefixes, which outlives the changes of its
- * state: a miss can take long, so no command of a client may cause one without paying for the same test.
+ * A cache of the results of `mayOwn`, which checks whether a user has the permissions to own a feed. Its keys are two objects,
+ * compared by identity: the user's permissions, and the feed's list of prefixes.
+ *
+ * The check can take long, so a client must not be able to cause cache misses for free. With these keys, only a command that is
+ * charged for the same check can cause one. The permissions object is replaced only when the user is changed. The list of
+ * prefixes belongs to one feed, and stays the same object when the feed's state changes.
  */
 const ownerTestOf = cached((permissions: Pick<Permissions, "denialOf">) =>
   cached((_: DerivedIndex["prefixes"], [context, capture, refuses]: readonly [CommandContext, DerivedIndex, boolean]) =>
@@ -136,7 +191,10 @@ const ownerTestOf = cached((permissions: Pick<Permissions, "denialOf">) =>
   ),
 );
 
-/** Uses no steps, so its cache has no effect on the state. */
+/**
+ * Whether the feed's owner still has the permissions that the feed needs. The result is cached. The check is charged no steps, so
+ * replicas get the same state whether or not they have the result in their cache.
+ */
 export function isPermitted(context: CommandContext, capture: DerivedIndex): boolean {
   const { owner, refuses } = feedOf(capture);
   const permissions = context.access.permissionsOf(owner);

@@ -6,25 +6,38 @@
 // milliseconds and the number of the entry, so a reader sees each gap.
 import type { ByteString } from "@quorate/machine";
 
-/** The beginnings of the keys for the streams of feeds, and for the positions of connectors. No feed records these keys. */
+/**
+ * The key prefix of the streams of feeds. `POSITION_KEYS` is the prefix of the keys in which `quorate forward` stores how far it
+ * has copied. No feed records changes of keys with these prefixes.
+ */
 export const FEED_KEYS = "quorate:feed:";
 export const POSITION_KEYS = "quorate:forward:";
 
 export const isBookkeeping = (key: ByteString): boolean => key.startsWith(FEED_KEYS) || key.startsWith(POSITION_KEYS);
 
-/** The key of a mark is the prefix. All keys under it are gone; the existing ones follow. */
+/**
+ * The command name of the feed entry that tells readers to delete all keys with the feed's prefix. Entries for the existing keys
+ * follow. The `key` field of the entry holds the prefix, as it does in the other control entries (DEFER, READY and STOP).
+ */
 export const RESET = "RESET";
-/** A change was too large for its commit. The argument is its key, which follows as a whole before the next READY. */
+/**
+ * The command name of the feed entry that reports a change that was too large to record in the commit that made it. The entry's
+ * argument is the changed key. The feed sends the whole value of that key later, before its next READY entry.
+ */
 export const DEFER = "DEFER";
-/** All existing keys were recorded. */
+/** The feed entry that reports that all existing keys have been recorded. */
 export const READY = "READY";
-/** Later changes are missing. The argument is the reason. */
+/** The feed entry that reports that the feed has stopped, so later changes are missing. The argument is the reason. */
 export const STOP = "STOP";
 
 export const isMark = (command: ByteString): boolean =>
   command === RESET || command === DEFER || command === READY || command === STOP;
 
-/** `words` are the command, the key and the arguments. */
+/**
+ * Returns the fields of a feed's stream entry, as alternating names and values. `words` are the Redis command that repeats the
+ * change: its name, its key and its arguments. `isLast` says whether this is the last entry of a transaction, and is stored in
+ * the field `last`.
+ */
 export function entryFields(words: readonly ByteString[], isLast: boolean): readonly ByteString[] {
   const fields = ["command", words[0]!, "key", words[1]!];
   for (let at = 2; at < words.length; at++) fields.push(String(at - 1), words[at]!);
@@ -33,7 +46,7 @@ export function entryFields(words: readonly ByteString[], isLast: boolean): read
 }
 
 export interface FeedChange {
-  /** The command, the key and the arguments. */
+  /** The words of the Redis command that describes the change: its name, the key and the further arguments. */
   readonly words: readonly ByteString[];
   readonly isLast: boolean;
 }
@@ -44,7 +57,10 @@ const COMMANDS: ReadonlySet<string> = new Set(
   ),
 );
 
-/** Undefined if no feed writes such an entry. Each of the commands changes only its first key. */
+/**
+ * Parses the fields of a feed entry into the command that repeats the change. Returns undefined if the fields are malformed, or
+ * name a command that feeds never write. Every accepted command changes only its first key.
+ */
 export function changeIn(fields: readonly ByteString[]): FeedChange | undefined {
   const last = fields.at(-1);
   if (fields[0] !== "command" || fields[2] !== "key" || fields.at(-2) !== "last") return undefined;

@@ -20,24 +20,30 @@ import { Stream } from "../commands/stream.ts";
 import { formatId } from "../commands/stream-id.ts";
 import { feedOf, unixTimeOf } from "./feed.ts";
 
-/** A command with more elements is split. */
+/**
+ * The number of words at which a command in a feed entry, such as an HSET with many fields, ends and continues in a new entry.
+ * `BYTES_MAX` limits the total size of the elements in one such command.
+ */
 const WORDS_MAX = 512;
 const BYTES_MAX = 128 * 1024;
 
 const ADD = { hash: "HSET", set: "SADD", zset: "ZADD" } as const;
 const REMOVE = { hash: "HDEL", set: "SREM", zset: "ZREM" } as const;
 
-/** Locks, elections, semaphores and rate limits have a meaning only in their own cluster. */
+/**
+ * Whether feeds record this key. Locks, elections, semaphores and rate limits are not recorded, because they have a meaning only
+ * in their own cluster.
+ */
 export const isRecorded = (entry: KeyEntry | undefined): entry is KeyEntry =>
   entry !== undefined && (entry.trees !== undefined || entry.type === "string" || entry.type === DOCUMENT);
 
 export class KeyWriter {
-  /** The work so far. */
+  /** The steps that the feed entries from this writer have cost so far. */
   steps = 0;
   readonly #context: CommandContext;
   readonly #capture: DerivedIndex;
   readonly #key: ByteString;
-  /** The command that can take more elements. */
+  /** The words of the command that is being built for the next feed entry. More elements can still be appended to it. */
   #open: ByteString[] | undefined;
   #openBytes = 0;
 
@@ -52,14 +58,17 @@ export class KeyWriter {
     this.steps += this.#context.derivedIndexes.addChangeRecord(this.#capture, [command, this.#key, ...args]);
   }
 
-  /** Writes a value, or the elements from a position on. Returns the position at which `stepsMax` was reached; undefined at the end. */
+  /**
+   * Writes the whole value of a key to the feed. For a collection, it starts at the element position `from`, and stops once it
+   * has used `stepsMax` steps. Returns the position at which a later call must continue, or undefined if the key is complete.
+   */
   writeWhole(entry: KeyEntry, from?: ByteString, stepsMax: number = Infinity): ByteString | undefined {
     if (entry.trees !== undefined) return this.#writeElements(entry, from, stepsMax);
     this.#writeValue(entry);
     return undefined;
   }
 
-  /** A string or a document. */
+  /** Writes the value and the expiry of a string or a JSON document to the feed. */
   #writeValue(entry: KeyEntry): void {
     const body = this.#context.keys.bodyOf(entry);
     if (entry.type === DOCUMENT) {
@@ -80,7 +89,7 @@ export class KeyWriter {
     const collection = this.#context.keys.open(entry);
     const tree = collection.scores ?? collection.index;
     const isList = entry.type === "list";
-    // A tree of one node has no order. It is small, and its elements can be written twice.
+    // A tree of one node is unsorted, so start at its beginning. It is small, and writing its elements twice is harmless.
     let rank = from === undefined || tree.isUnsorted ? 0 : isList ? Number(from) : tree.rank(from);
     const first = rank;
     for (const element of tree.walk(rank)) {
@@ -101,7 +110,10 @@ export class KeyWriter {
     return undefined;
   }
 
-  /** Whether `writeEdits` can describe the edits. */
+  /**
+   * Whether these changes of single elements of a collection can be written to the feed as Redis commands with the same effect.
+   * If not, the whole key must be written again. `isPartial` says that the feed has sent only a part of the key so far.
+   */
   canWrite(entry: KeyEntry, edits: readonly TreeEdit[], isPartial: boolean): boolean {
     return edits.every((edit) => {
       if (edit.kind === "all") return false;
@@ -115,7 +127,11 @@ export class KeyWriter {
     });
   }
 
-  /** `part` is the position of `writeWhole` if the copy has only the elements before it. Returns that position afterwards. */
+  /**
+   * Writes changes of single elements of a collection to the feed, as Redis commands. If the feed has sent only a part of the
+   * collection so far, `part` is the position of the first element that it has not sent. Returns that position, adjusted for
+   * inserted and removed elements.
+   */
   writeEdits(entry: KeyEntry, edits: readonly TreeEdit[], part: ByteString | undefined): ByteString | undefined {
     const collection = this.#context.keys.open(entry);
     let position = part;
@@ -143,7 +159,10 @@ export class KeyWriter {
     }
   }
 
-  /** The copy has the first `copied` elements. Returns their number afterwards. */
+  /**
+   * Writes one change of a list to the feed, as far as it affects the first `copied` elements, which are those that the feed has
+   * sent so far. Returns the length of that sent part after the change.
+   */
   #editList(edit: TreeEdit, copied: number): number {
     if (edit.kind === "command") {
       const [command = "", ...args] = edit.words;

@@ -37,18 +37,33 @@ import {
 import { DEFER, entryFields, isBookkeeping, READY, RESET, STOP } from "./format.ts";
 import { isRecorded, KeyWriter } from "./key-writer.ts";
 
-/** The copy leaves the rest of a feed's capacity to new changes. */
+/**
+ * The fraction of the capacity of a feed's stream that the feed may fill while it copies the existing keys. The rest is left for
+ * new changes.
+ */
 export const COPY_SHARE = 0.5;
 const SCANNED_KEYS = 64;
 const KEY_STEPS = 8;
-/** One transaction of the copy. It has about 1 MiB at most, besides its last value. */
+/**
+ * The most steps that a feed spends at a time on copying existing keys to its stream. Readers see each such portion as one
+ * transaction, which has at most about 1 MiB plus its last value.
+ */
 const TURN_STEPS = 8000;
-/** A command leaves a larger key to the end of the commit, where it cannot make the command fail. */
+/**
+ * The size of the largest key that a command copies to a feed itself when the command creates or resets that feed. A larger key
+ * is copied by background work at the end of the commit, where its cost cannot make the command fail.
+ */
 const SMALL_KEY_BYTES = 8192;
-/** For the names of the deferred keys, each with `DEFERRED_KEY_BYTES`. With more of them, the feed copies all keys again. */
+/**
+ * The limit on the total size of the names of the keys that a feed must still copy because their changes were too large to record
+ * immediately. Each name counts `DEFERRED_KEY_BYTES` extra. Above this limit, the feed starts over and copies all keys again.
+ */
 const DEFERRED_BYTES_MAX = 4096;
 const DEFERRED_KEY_BYTES = 64;
-/** Trimming reads the entries. So a stream adapts to a lower limit over several commits. */
+/**
+ * The maximum number of bytes by which a feed's stream shrinks at a time after its size limit was lowered. Trimming has to read
+ * the removed entries, so the work is spread over several commits.
+ */
 const SHRINK_BYTES_MAX = 4 * 1024 * 1024;
 const START: Copy = { next: u48(0), part: undefined };
 
@@ -59,7 +74,7 @@ const mark = (
   ...args: readonly ByteString[]
 ): number => derivedIndexes.addChangeRecord(capture, [name, capture.prefixes[0]!, ...args]);
 
-/** Stops a feed whose owner has lost a permission. */
+/** Returns whether the feed is running. If its owner has lost a permission, this first stops the feed. */
 function isRunning(context: CommandContext, capture: DerivedIndex): boolean {
   if (feedOf(capture).stop !== "") return false;
   if (isPermitted(context, capture)) return true;
@@ -68,7 +83,11 @@ function isRunning(context: CommandContext, capture: DerivedIndex): boolean {
   return false;
 }
 
-/** Starts the copy of the existing keys. The command copies the first ones, so the feed of a small database is ready at once. */
+/**
+ * Writes a RESET entry to a feed, and starts copying the existing keys to the feed. Returns the steps that this costs. If
+ * `copies` is true, the current command copies the first keys itself, so that the feed of a small database is complete
+ * immediately.
+ */
 export function reset(context: CommandContext, capture: DerivedIndex, copies = true): number {
   const { meter, derivedIndexes } = context;
   updateFeed(context, capture, { copy: START, deferred: NONE_DEFERRED, replacesStream: true });
@@ -84,7 +103,10 @@ export function reset(context: CommandContext, capture: DerivedIndex, copies = t
   return steps;
 }
 
-/** How much of a key the feed has recorded: all, nothing, or the elements before a position. */
+/**
+ * Returns how much of a key's value the feed has already copied to its stream: true for all of it, and false for nothing. For a
+ * collection that is partly copied, it returns the position of the first element that is not copied yet.
+ */
 function recordedOf({ copy, deferred }: Feed, key: ByteString): boolean | ByteString {
   if (deferred.keys.includes(key)) return key === deferred.keys[0] && (deferred.part ?? false);
   if (copy === undefined) return true;
@@ -93,7 +115,10 @@ function recordedOf({ copy, deferred }: Feed, key: ByteString): boolean | ByteSt
   return position < copy.next || (position === copy.next && (copy.part ?? false));
 }
 
-/** For a key that is recorded in part. */
+/**
+ * Records how far the feed has copied the collection at `key`, which is too large to be copied at once. `part` is the position of
+ * the element at which the copy continues.
+ */
 function movePart(context: CommandContext, capture: DerivedIndex, key: ByteString, part: ByteString | undefined): void {
   const { copy, deferred } = feedOf(capture);
   updateFeed(
@@ -105,7 +130,7 @@ function movePart(context: CommandContext, capture: DerivedIndex, key: ByteStrin
 
 function onChange(context: CommandContext, capture: DerivedIndex, change: CaptureChange | undefined): number {
   if (change === undefined) {
-    // A transaction can flush many times.
+    // A transaction can flush many times, but one RESET is enough.
     const isReset =
       context.derivedIndexes.changeRecordsOf(capture).at(-1)?.words[0] === RESET &&
       feedOf(capture).copy?.next === START.next;
@@ -138,7 +163,7 @@ function onOverflow(context: CommandContext, capture: DerivedIndex, change: Capt
       return reset(context, capture, false);
     updateFeed(context, capture, { deferred: { ...feed.deferred, keys } });
     context.derivedIndexes.wake(capture);
-    // After a RESET, readers know that keys are missing.
+    // During the copy after a RESET, no DEFER is needed, because readers already know that keys are missing.
     if (feed.copy === undefined) writer.steps += mark(context, capture, DEFER, key);
   }
   writer.write("DEL");
@@ -157,14 +182,18 @@ function writeChange(writer: KeyWriter, { before, entry, edits, event, kind }: C
     writer.writeEdits(entry, edits, undefined);
     if (writer.steps > 0) writer.writeExpiry(entry);
   } else {
-    // SET replaces any key, and JSON.SET a document, but not its expiry.
+    // SET replaces any key. JSON.SET replaces only a document, and keeps its expiry.
     const isDocument = entry.trees === undefined && before?.type === entry.type;
     if (isRecorded(before) && entry.type !== "string" && (!isDocument || isExtended)) writer.write("DEL");
     writer.writeWhole(entry);
   }
 }
 
-/** Returns the position of the copy in the key; undefined if the copy has to start the key again. */
+/**
+ * Writes a change of a collection to the feed while the feed is still copying that collection, and has sent only the elements
+ * before the position `part`. Returns the position at which the copy continues, or undefined if the collection must be copied
+ * again from its start.
+ */
 function writePartialChange(
   writer: KeyWriter,
   { entry, edits, event }: CaptureChange,
@@ -176,7 +205,10 @@ function writePartialChange(
   return undefined;
 }
 
-/** Copies keys until the steps are used, the stream has no room, or a key is larger than `bytesMax`. Returns the steps. */
+/**
+ * Continues copying the existing keys to a feed. It pauses when it has used `stepsMax` steps, when the feed's stream has no more
+ * room for the copy, or at a key that is larger than `bytesMax`. Returns the steps that it has used.
+ */
 function copyKeys(context: CommandContext, capture: DerivedIndex, stepsMax: number, bytesMax = Infinity): number {
   const start = feedOf(capture).copy!;
   const capacity = bytesMaxOf(context, capture);
@@ -187,7 +219,7 @@ function copyKeys(context: CommandContext, capture: DerivedIndex, stepsMax: numb
   };
   for (let position = start.next, isFirst = true; ; isFirst = false) {
     const page = context.keys.walk(position, SCANNED_KEYS);
-    // The first page is free, so that each turn advances.
+    // The first page is free, so that each call makes progress.
     if (!isFirst) steps += KEY_STEPS * SCANNED_KEYS;
     for (const [key, entry] of page.keys) {
       const next = memberKey(key);
@@ -208,7 +240,10 @@ function copyKeys(context: CommandContext, capture: DerivedIndex, stepsMax: numb
   return steps + mark(context, capture, READY);
 }
 
-/** Copies the first deferred key, or a part of it. Returns the steps. */
+/**
+ * Copies the first deferred key to the feed, or as much of its value as `stepsMax` allows. A key is deferred if a change of it
+ * was too large to record immediately. Returns the steps that were used.
+ */
 function copyDeferred(context: CommandContext, capture: DerivedIndex, stepsMax: number): number {
   const [key = "", ...others] = feedOf(capture).deferred.keys;
   // If the key has expired, this changes the feed.
@@ -221,7 +256,13 @@ function copyDeferred(context: CommandContext, capture: DerivedIndex, stepsMax: 
   return writer.steps + (isReady ? mark(context, capture, READY) : 0);
 }
 
-/** The member that has created the feed pays for the copy. Deferred keys do not wait for space in the stream, as no change does. */
+/**
+ * Returns the feed's next background work, or undefined if it has none. The member that created the feed pays for this work. The
+ * work copies either a key whose change was too large to record immediately, or the keys that existed when the feed started.
+ *
+ * The copy of the existing keys pauses while the feed's stream is short of space. The copy of a changed key does not pause,
+ * because it records a change, and no change waits for space.
+ */
 function nextWork(context: CommandContext, capture: DerivedIndex): ScheduledWork | undefined {
   const { copy, deferred, payer, refuses } = feedOf(capture);
   const hasDeferred = deferred.keys.length > 0;
@@ -261,7 +302,8 @@ function onChangeRecords(
   let { count, lastReset } = feed;
   for (let at = 0; at < changeRecords.length; at++) {
     const { transaction, words } = changeRecords[at]!;
-    // The copy would wait for room that entries take which it makes unnecessary.
+    // A RESET makes the older entries unnecessary. Remove them, because otherwise the copy would wait for the space that they
+    // take.
     if (
       words[0] === RESET &&
       !feed.refuses &&

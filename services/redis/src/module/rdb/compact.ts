@@ -25,7 +25,7 @@ export function readListpack(dump: DumpReader): readonly ByteString[] {
 
 interface Element {
   readonly element: ByteString;
-  /** With its code, in bytes. */
+  /** The encoded size of the element in bytes, including its encoding prefix. */
   readonly size: number;
 }
 
@@ -47,7 +47,10 @@ function listpackElement(reader: ByteReader, first: number): Element {
   return { element: reader.signed(integer), size: 1 + integer };
 }
 
-/** After each element follows its size, so that the list can be read backwards. */
+/**
+ * Returns the number of bytes of the back-length field for an element of `size` bytes. In a listpack, this field follows each
+ * element, so that the list can be read backwards.
+ */
 function backLengthBytes(size: number): number {
   if (size < 128) return 1;
   if (size < 16_383) return 2;
@@ -59,14 +62,14 @@ function backLength(size: number): ByteString {
   let text = String.fromCharCode(size % 128);
   let rest = Math.floor(size / 128);
   for (let left = backLengthBytes(size) - 1; left > 0; left--) {
-    // All bytes but the first have a mark.
+    // All bytes but the first have their high bit set.
     text = String.fromCharCode(rest % 128) + String.fromCharCode(text.charCodeAt(0) | 128) + text.slice(1);
     rest = Math.floor(rest / 128);
   }
   return text;
 }
 
-/** A listpack of texts and integers. Redis requires integers in some places of a stream. */
+/** Encodes strings and integers as a listpack. Redis requires integers in some places of a stream. */
 export function writeListpack(elements: readonly (ByteString | bigint)[]): ByteString {
   const parts = elements.map((element) => {
     const code = typeof element === "bigint" ? `\xf4${littleEndian(element, 8)}` : textCode(element.length) + element;

@@ -21,7 +21,7 @@ for (let byte = 0; byte < 256; byte++) {
   LOW[byte] = low;
 }
 
-/** Eight bytes, little-endian. */
+/** Returns the CRC-64 checksum of `bytes` as eight little-endian bytes. */
 export function crc64(bytes: ByteString): ByteString {
   let [high, low] = [0, 0];
   for (let at = 0; at < bytes.length; at++) {

@@ -11,11 +11,15 @@ import { dumpLength, dumpString } from "./writer.ts";
 interface Field {
   readonly key: ByteString;
   readonly value: ByteString;
-  /** 0: never. */
+  /** The expiry of the field as Unix time, or 0 if the field never expires. */
   readonly at: Millis;
 }
 
-/** The general form. A field begins with 0, or with 1 plus the distance of its expiry from the earliest one. */
+/**
+ * Yields the parts of the DUMP payload for a hash whose fields have expiries, in the encoding that Redis uses for large hashes.
+ * Each field is preceded by a number: 0 if it has no expiry, and otherwise 1 plus the milliseconds by which it expires later than
+ * the hash's earliest field.
+ */
 export function* expiringFields(context: CommandContext, hash: Collection): Generator<ByteString> {
   const first = hash.expiries!.at(0);
   yield littleEndian(Math.max(0, first - context.aheadMs), 8) + dumpLength(fieldCount(context, hash));
@@ -39,7 +43,7 @@ export function readFieldTable(context: CommandContext, reader: DumpReader): Col
   return newHash(context, fields);
 }
 
-/** The small form: a listpack with the name, the value and the expiry of each field. */
+/** Reads a hash with field expiries in Redis's compact form: a listpack with the name, the value and the expiry of each field. */
 export function readFieldList(context: CommandContext, reader: DumpReader): Collection {
   reader.take(8);
   const words = readListpack(reader);

@@ -36,7 +36,7 @@ export class ByteReader {
     return value;
   }
 
-  /** A signed number as decimal text. */
+  /** Reads a signed integer of `length` bytes, and returns it as decimal text. */
   signed(length: number): ByteString {
     if (length === 8) {
       const low = BigInt(this.unsigned(4));
@@ -46,7 +46,7 @@ export class ByteReader {
     return String(value < 2 ** (8 * length - 1) ? value : value - 2 ** (8 * length));
   }
 
-  /** Big-endian, up to six bytes exact. */
+  /** Reads an unsigned big-endian integer. The result is exact for up to six bytes. */
   bigEndian(length: number): number {
     let value = 0;
     for (let left = length; left > 0; left--) value = value * 256 + this.byte();
@@ -56,7 +56,7 @@ export class ByteReader {
 
 const INTEGER_BYTES = [1, 2, 4];
 const COMPRESSED = 3;
-/** Three bytes can stand for 264. */
+/** The highest expansion factor of LZF compression: three compressed bytes can stand for 264 bytes. */
 const EXPANSION_MAX = 88;
 
 /** Reads the lengths and strings of a dump. */
@@ -68,19 +68,19 @@ export class DumpReader extends ByteReader {
     this.#context = context;
   }
 
-  /** Counts elements that the caller is about to read. */
+  /** Charges one step for each element that the caller is about to read. */
   count(elements = 1): void {
     this.#context.meter.step(elements);
   }
 
-  /** A length. Up to 2^53 it is exact. */
+  /** Reads a length in the dump's length encoding. The result is exact up to 2^53. */
   length(): number {
     const { length, encoding } = this.#lengthOrEncoding();
     if (encoding !== undefined) throw errors.badFormat();
     return length;
   }
 
-  /** A 64-bit number as eight bytes, big-endian. */
+  /** Reads a 64-bit number in the dump's length encoding, and returns it as eight big-endian bytes. */
   u64(): ByteString {
     const first = this.byte();
     if (first === 0x81) return this.take(8);
@@ -119,7 +119,7 @@ export class DumpReader extends ByteReader {
   }
 }
 
-/** The LZF format: runs of literal bytes, and copies of earlier output. */
+/** Decompresses LZF data, which consists of runs of literal bytes and copies of earlier output. */
 function decompress(bytes: ByteString, size: number): ByteString {
   const output = new Uint8Array(size);
   const reader = new ByteReader(bytes);

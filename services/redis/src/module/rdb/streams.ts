@@ -9,10 +9,13 @@ import { dumpLength, dumpString, dumpU64 } from "./writer.ts";
 
 const ID_BYTES = 16;
 const ENTRIES_PER_NODE = 100;
-/** `entriesRead` of a group that does not know it. */
+/** The value that a DUMP payload has for a consumer group's count of read entries if that count is unknown. */
 const UNKNOWN = "\xff".repeat(8);
 
-/** The flags of an entry in a listpack. */
+/**
+ * The flag of a stream entry in a listpack that marks the entry as deleted. `SAME_FIELDS` marks an entry that has the field names
+ * listed at the start of the listpack.
+ */
 const DELETED = 1;
 const SAME_FIELDS = 2;
 
@@ -46,13 +49,16 @@ export function writeStreamDump({ config }: CommandContext, stream: Stream): Byt
   ].join("");
 }
 
-/** A listpack of entries. It starts with the fields that entries can share; there are none here. */
+/**
+ * Encodes stream entries as one listpack. The listpack starts with the list of fields that its entries share, which is always
+ * empty here.
+ */
 function entriesNode(entries: readonly Entry[]): ByteString {
   const words: (ByteString | bigint)[] = [BigInt(entries.length), 0n, 0n, 0n];
   for (const { id, words: fields = [] } of entries) {
     const distance = idDistance(entries[0]!.id, id);
     words.push(0n, ...distance, BigInt(fields.length / 2));
-    // One by one, because all arguments of a call are on the stack.
+    // Push the fields one by one, because spreading them would put all of them on the stack.
     for (const field of fields) words.push(field);
     words.push(BigInt(fields.length + 4));
   }
@@ -82,7 +88,10 @@ function groupDump(stream: Stream, group: Group): ByteString {
   ].join("");
 }
 
-/** Form 2 (Redis 7.0) added the count of all entries ever added. Form 3 (7.2) added when each consumer last received entries. */
+/**
+ * The version of the stream encoding in a dump. Form 2 (Redis 7.0) added the count of all entries ever added. Form 3 (7.2) added
+ * when each consumer last received entries.
+ */
 type Form = 1 | 2 | 3;
 
 export function readStreamDump({ meter, keys }: CommandContext, reader: DumpReader, form: Form): Collection {
@@ -146,14 +155,14 @@ function safeLength(reader: DumpReader): number {
   return length;
 }
 
-/** A time in milliseconds that records can store. */
+/** Reads a time in milliseconds from a DUMP payload. Throws if it does not fit into the 48 bits in which streams store times. */
 function readTime(reader: DumpReader): number {
   const time = reader.unsigned(8);
   if (time >= 2 ** 48) throw errors.badFormat();
   return time;
 }
 
-/** Redis writes -1 for a consumer that never received an entry. */
+/** Reads when a consumer last received an entry. Redis writes -1 for never, which becomes 0. */
 function readActiveTime(reader: DumpReader): number {
   const time = reader.unsigned(8);
   return time >= 2 ** 48 ? 0 : time;

@@ -24,7 +24,7 @@ import { VERSION_7_4 } from "./seal.ts";
 import { readStreamDump, writeStreamDump } from "./streams.ts";
 import { dumpLength, dumpString, dumpU64 } from "./writer.ts";
 
-/** The type codes, with the names of Redis. */
+/** The codes of the value types in a dump, named as in Redis. */
 const TYPE = {
   string: 0,
   list: 1,
@@ -48,11 +48,15 @@ const TYPE = {
   hashListpackEx: 25,
 } as const;
 
-/** The value of a module: the id of RedisJSON's type in version 3, and the code for a string. */
+/**
+ * The bytes with which the DUMP payload of a JSON document starts. Redis dumps a document as a value of the RedisJSON module, so
+ * they are: the type code for module values, the ID of RedisJSON's data type with encoding version 3, and the code that announces
+ * a string.
+ */
 const DOCUMENT_HEAD = String.fromCharCode(TYPE.module2) + dumpU64("\x45\xe2\x52\x38\xdf\x91\x2c\x03") + dumpLength(5);
 const MODULE_END = dumpLength(0);
 
-/** The text of a JSON document; undefined if the dump has another type. */
+/** Returns the text of the JSON document in a dump, or undefined if the dump has another type. */
 export function readDocument(context: CommandContext, dump: ByteString): ByteString | undefined {
   if (!dump.startsWith(DOCUMENT_HEAD)) return undefined;
   const reader = new DumpReader(dump.slice(DOCUMENT_HEAD.length), context);
@@ -61,7 +65,10 @@ export function readDocument(context: CommandContext, dump: ByteString): ByteStr
   return text;
 }
 
-/** The version of the format that a written value needs; undefined: that of Redis 7.0. */
+/**
+ * Returns the version of the DUMP format that an encoded value needs, or undefined if the format of Redis 7.0 is enough. Only a
+ * hash whose fields have expiry times needs a later version.
+ */
 export const versionOf = (value: ByteString): number | undefined =>
   value.charCodeAt(0) === TYPE.hashMetadata ? VERSION_7_4 : undefined;
 
@@ -121,7 +128,7 @@ function* scoredStrings(set: SortedSet): Generator<ByteString> {
   }
 }
 
-/** The value in a dump: a string, or a new collection. */
+/** Decodes a DUMP payload, without its version and checksum, into a string or a new collection. */
 export function readValue(context: CommandContext, dump: ByteString): ByteString | Collection {
   const reader = new DumpReader(dump, context);
   const type = reader.byte();
@@ -189,7 +196,10 @@ function ziplistElements(reader: DumpReader): readonly ByteString[] {
 const PLAIN = 1;
 const PACKED = 2;
 
-/** Large elements are nodes of their own, the others are in listpacks. */
+/**
+ * Reads the elements of a list in the quicklist encoding. A large element has its own node, and the other elements are in
+ * listpacks.
+ */
 function quicklistElements(reader: DumpReader): readonly ByteString[] {
   const elements: ByteString[] = [];
   for (let left = reader.length(); left > 0; left--) {
@@ -248,7 +258,10 @@ function newSortedSet({ keys }: CommandContext, members: readonly ScoredMember[]
   return checked(set.collection, members.length);
 }
 
-/** A collection without elements or with equal members is not valid. */
+/**
+ * Returns a restored collection after checking that it has `size` elements. Throws if the dump was empty or had duplicate
+ * members.
+ */
 function checked(collection: Collection, size: number): Collection {
   if (size === 0 || collection.index.size !== size) throw errors.badFormat();
   return collection;

@@ -8,7 +8,7 @@ export function dumpLength(length: number): ByteString {
   return dumpU64(littleEndian(length, 8).split("").reverse().join(""));
 }
 
-/** A 64-bit number of eight bytes, big-endian. */
+/** Encodes a 64-bit number, given as eight big-endian bytes, in the dump's length encoding. */
 export function dumpU64(bytes: ByteString): ByteString {
   return `\x81${bytes}`;
 }

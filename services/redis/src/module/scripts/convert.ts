@@ -19,7 +19,11 @@ import { errors } from "../errors.ts";
 
 export type Protocol = 2 | 3;
 
-/** Counts the elements of a reply. A table that contains itself, or another one many times, would not end. */
+/**
+ * A callback that charges the script for each element while a Lua value is converted to a reply, and throws at the script's
+ * limits. Without it, converting a table that contains itself, or that contains another table many times, could take practically
+ * forever.
+ */
 type Visit = (copiedBytes?: number) => void;
 
 const DEPTH_MAX = 100;
@@ -62,7 +66,7 @@ export function toLua(reply: Reply, protocol: Protocol): LuaValue {
   }
 }
 
-/** All items of all groups in one list. */
+/** Converts the items of all groups into one flat Lua list. */
 function list(groups: readonly (readonly Reply[])[], protocol: Protocol): LuaTable {
   const table = new LuaTable();
   let at = 0;
@@ -96,7 +100,10 @@ export function toReply(value: LuaValue, protocol: Protocol, visit: Visit, depth
   return value instanceof LuaTable ? tableReply(value, protocol, visit, depth) : NULL;
 }
 
-/** A table with one of these fields is a reply of that kind. Any other table is an array that ends before the first nil. */
+/**
+ * Converts a Lua table to a reply. A table with a field such as `err`, `ok` or `map` becomes a reply of that kind. Any other
+ * table becomes an array that ends before the first nil.
+ */
 function tableReply(table: LuaTable, protocol: Protocol, visit: Visit, depth: number): Reply {
   const convert = (value: LuaValue): Reply => toReply(value, protocol, visit, depth + 1);
   const failure = table.get("err");
@@ -132,14 +139,17 @@ function entriesOf(table: LuaTable, visit: Visit): (readonly [LuaValue, LuaValue
   return entries;
 }
 
-/** As C converts a double to a signed 64-bit integer on common processors. */
+/** Converts a double to a signed 64-bit integer, as C does on common processors. */
 function truncated(value: number): number | bigint {
   if (Number.isSafeInteger(value)) return value === 0 ? 0 : value;
   if (!(Math.abs(value) < 2 ** 63)) return -(2n ** 63n);
   return BigInt(Math.trunc(value));
 }
 
-/** Redis prints these texts as C strings. */
+/**
+ * Makes a text fit a one-line reply: without line breaks, and cut at the first zero byte, because Redis prints these texts as C
+ * strings.
+ */
 function oneLine(text: ByteString, visit: Visit): ByteString {
   visit(text.length);
   return withoutLineBreaks(untilZero(text));

@@ -1,4 +1,4 @@
-// The table `redis` of scripts. Its functions act for the script that runs now; scripts do not run inside each other.
+// The Lua table `redis` of scripts. Its functions act for the script that is currently running; scripts are never nested.
 
 import {
   FRACTION_STEPS,
@@ -33,19 +33,25 @@ import { type Protocol, toLua } from "./convert.ts";
 
 export interface RunningScript {
   readonly context: CommandContext;
-  /** The script may not write. */
+  /** Whether the script is forbidden to write. */
   readonly isReadonly: boolean;
   protocol: Protocol;
 }
 
-/** An error of a library function. Unlike other errors, its text does not begin with a place in the script. */
+/**
+ * An error that a function of the Lua table `redis`, such as `redis.call`, raises. Unlike other Lua errors, its text does not
+ * begin with a position in the script.
+ */
 export class LibraryError extends LuaError {
   constructor({ text }: ErrorReply) {
     super(text);
   }
 }
 
-/** A command may read each byte of its arguments. */
+/**
+ * A script is charged one step for this many bytes of the arguments of a `redis.call`, because the called command may read each
+ * byte of its arguments.
+ */
 const ARGUMENT_BYTES_PER_STEP = 16;
 const REPLY_TABLE_BYTES = 256;
 
@@ -53,24 +59,30 @@ const LOG_LEVELS = { LOG_DEBUG: 0, LOG_VERBOSE: 1, LOG_NOTICE: 2, LOG_WARNING: 3
 const REPLICATION = { REPL_NONE: 0, REPL_AOF: 1, REPL_SLAVE: 2, REPL_REPLICA: 2, REPL_ALL: 3 };
 const VERSION = { REDIS_VERSION, REDIS_VERSION_NUM };
 
-/** Without administrative commands: the machine refuses those, so that the audit log records the attempt. */
+/**
+ * Whether scripts must not call a command with these flags. It returns false for administrative commands, although scripts cannot
+ * run them either. The state machine refuses those itself, so that the audit log records the attempt.
+ */
 const isForbidden = (flags: readonly CommandFlag[]): boolean =>
   flags.some(
     (flag) => flag === "connection" || flag === "no-multi" || (flag === "no-script" && !flags.includes("admin")),
   );
 
-/** Redis has commands that scripts cannot call, and that are not commands of the state. */
+/** The Redis commands that the server answers instead of the state machine, and that scripts may not call. */
 const OF_SERVER: ReadonlySet<string> = new Set(
   "acl asking auth bgrewriteaof bgsave client cluster config debug failover hello latency module monitor psubscribe psync punsubscribe quit readonly readwrite replconf replicaof reset role save shutdown slaveof slowlog ssubscribe subscribe sunsubscribe swapdb sync unsubscribe wait".split(
     " ",
   ),
 );
 
-/** The table `redis` of a library while its text runs. */
+/** Creates the `redis` table that a function library sees while it is being loaded. */
 export const loadingLibrary = (register: LuaFunction): LuaTable =>
   tableOf({ ...LOG_LEVELS, ...VERSION, log: checkLog, register_function: register });
 
-/** The log of one replica would not help: the script runs on all of them. */
+/**
+ * Implements `redis.log`, which checks its arguments and writes nothing. The log of one replica would not help, because the
+ * script runs on all replicas.
+ */
 const checkLog: LuaFunction = (...args) => {
   if (args.length < 2) throw new LibraryError(errors.logArguments.reply());
   if (!Object.values(LOG_LEVELS).includes(args[0] as number)) throw new LibraryError(errors.logLevel.reply());
@@ -78,8 +90,9 @@ const checkLog: LuaFunction = (...args) => {
 };
 
 /**
- * `running` returns the script that runs now. `charged` runs something whose steps the machine counts, and not the runtime of
- * the script.
+ * Creates the Lua table `redis`, through which scripts call commands. `running` returns the script that is currently running.
+ * `charged` must run a function so that its work is charged to the meter of the current command, instead of being counted by the
+ * Lua runtime.
  */
 export function createRedisLibrary(
   runtime: LuaEngine["runtime"],
@@ -174,7 +187,10 @@ function run({ context, isReadonly }: RunningScript, words: readonly ByteString[
   return context.scripts.call(words);
 }
 
-/** What the rules of a user see of SELECT. The machine has no such command. */
+/**
+ * A stand-in definition of SELECT, against which a user's ACL rules are checked when a script selects a database. It is needed
+ * because SELECT is not a command of the state machine.
+ */
 const SELECT: KnownCommand = {
   name: "SELECT",
   arity: 2,
@@ -189,7 +205,7 @@ const SELECT: KnownCommand = {
   examples: [],
 };
 
-/** For the rest of the script. */
+/** Implements SELECT in a script. The selected database applies for the rest of the script. */
 function select(context: CommandContext, words: readonly ByteString[]): Reply {
   const [, index, ...rest] = words;
   if (index === undefined || rest.length > 0) return errors.arityInScript.reply();

@@ -35,13 +35,16 @@ import { errors } from "../errors.ts";
 import { toReply } from "./convert.ts";
 import { createRedisLibrary, LibraryError, loadingLibrary, type RunningScript } from "./redis-library.ts";
 
-/** Script steps that take as long as a step of the machine. */
+/**
+ * The number of steps of the Lua runtime that take as long as one step of the state machine. The Lua runtime counts work in its
+ * own, smaller steps.
+ */
 const STEPS_PER_STEP = 10;
-/** Steps of a `redis.call`, besides those of the command that it runs. */
+/** The steps that a `redis.call` costs, in addition to those of the command that it runs. */
 const CALL_STEPS = 2;
-/** Size of the strings and tables that a script may create. */
+/** The limit on the total size of the strings and tables that a script may create. */
 export const SCRIPT_MEMORY_BYTES: number = 128 * 1024 * 1024;
-/** Memory of an element of a reply, besides its text. */
+/** The bytes that are charged to a script's memory limit for each element of its reply, in addition to the element's text. */
 const ELEMENT_BYTES = 128;
 
 /** The flags of scripts and functions. */
@@ -53,11 +56,17 @@ export const SCRIPT_FLAGS: readonly string[] = [
   "allow-cross-slot-keys",
 ];
 
-/** The interpreter of all scripts. Each script sets the fields when it begins, so nothing of one script reaches the next. */
+/**
+ * The single Lua interpreter that runs all scripts. Its fields are set anew whenever a script begins, so no state of one script
+ * reaches the next.
+ */
 class Interpreter {
   readonly engine = new LuaEngine();
   running: RunningScript | undefined;
-  /** Steps that the running script had when it got its share of the budget. */
+  /**
+   * The number of Lua steps that the running script had available after the latest call of `grant`. The steps that it has used
+   * since then are derived from this.
+   */
   #granted = 0;
 
   run<Result>(running: RunningScript, run: () => Result): Result {
@@ -69,7 +78,10 @@ class Interpreter {
     }
   }
 
-  /** A script and the commands that it calls share the steps of one command. */
+  /**
+   * Gives the script all steps that the current command has left. A script and the commands that it calls share the step limit of
+   * one command.
+   */
   grant({ meter }: CommandContext): void {
     this.#granted = meter.stepsLeft * STEPS_PER_STEP;
     this.engine.runtime.grant(this.#granted);
@@ -98,7 +110,7 @@ const redis = createRedisLibrary(
 );
 
 export interface Call {
-  /** In error messages: the script's SHA-1, or the function's name. */
+  /** The name that error messages show: the script's SHA-1, or the function's name. */
   readonly name: string;
   readonly keys: readonly ByteString[];
   readonly args: readonly ByteString[];
@@ -108,7 +120,10 @@ export interface Call {
 
 const COMPILED_LIMITS = { entries: COMPILED_MAX, keyBytes: COMPILED_BYTES_MAX };
 
-/** The first line can name the engine. Only that of a function library has the option `name`, which may be in quotation marks. */
+/**
+ * Compiles a Lua script or a function library. A first line that begins with `#!` is not compiled. If that line has the option
+ * `name=`, with or without quotation marks, the source is compiled as a library.
+ */
 function compile(source: ByteString): Script {
   const first = source.startsWith("#!") ? source.slice(0, source.indexOf("\n") >>> 0) : "";
   // The line numbers must not change.
@@ -118,13 +133,19 @@ function compile(source: ByteString): Script {
   );
 }
 
-/** Compiles the text of a script or of a function library. Throws a `LuaSyntaxError`. */
+/**
+ * Compiles the text of a script or of a function library, and caches the result. Throws a `LuaSyntaxError` if the text is not
+ * valid Lua.
+ */
 export const compileScript: (source: ByteString) => Script = cached(compile, {
   ...COMPILED_LIMITS,
   sizeOf: scriptSize,
 });
 
-/** The SHA-1 of a script. Clients send the whole text on each new connection, and some with each call. */
+/**
+ * Returns the SHA-1 of a script. The result is cached, because clients send the whole text on each new connection, and some with
+ * each call.
+ */
 export const shaOfScript: (source: ByteString) => string = cached(sha1, COMPILED_LIMITS);
 
 export function runScript(context: CommandContext, source: ByteString, call: Call): Reply {
@@ -162,12 +183,13 @@ export function runFunction(context: CommandContext, library: ByteString, call: 
   return run(context, { ...script, main: begin }, call, { redis: registration.library, server: registration.library });
 }
 
-/** Redis finds functions by their names in any case. */
+/** Returns the lookup key for a function name. Function names are case-insensitive, as in Redis. */
 const nameOf = (name: ByteString): ByteString => name.toLowerCase();
 
 /**
- * The functions that a library registers, by name in lower case. Throws if it fails. A new library may use
- * only `redis` outside of its functions, as in Redis.
+ * Runs the code of a function library (FUNCTION LOAD), and returns the functions that it registers, by name in lower case. Throws
+ * if the code fails. If the library is being loaded for the first time (`isNew`), its top-level code may use no global except
+ * `redis`, as in Redis.
  */
 export function functionsOf(context: CommandContext, library: ByteString, isNew = false): ByteMap<RegisteredFunction> {
   context.scripts.use(library, shaOfScript);
@@ -198,10 +220,10 @@ export function functionsOf(context: CommandContext, library: ByteString, isNew 
   return functions;
 }
 
-/** Collects the functions of a library while its text runs. */
+/** Collects the functions that a Lua library registers with `redis.register_function` while its top-level code runs. */
 class Registration {
   readonly functions = new ByteMap<RegisteredFunction>();
-  /** The global `redis` until the text of the library has run. */
+  /** The Lua table that the function library's top-level code sees as the global variable `redis`. */
   readonly library: LuaTable;
   isOver = false;
 
@@ -246,7 +268,7 @@ function namedFunction(table: LuaValue): RegisteredFunction {
   const words = runtime.copied(flags?.array ?? []);
   if (!words.every((flag) => SCRIPT_FLAGS.includes(flag as string)))
     throw new LibraryError(errors.registerUnknownFlag.reply());
-  // A new list: the script can change its table afterwards.
+  // Copy the flags, because the script can change its table afterwards.
   return { name: checkedName(name), callback, description, flags: SCRIPT_FLAGS.filter((flag) => words.includes(flag)) };
 }
 
@@ -287,7 +309,7 @@ function limited<Result>(context: CommandContext, run: () => Result, refusal?: (
     meter.step(interpreter.usedSteps);
     return result;
   } catch (error) {
-    // The work counts however the script fails. Otherwise a commit could contain any number of such scripts.
+    // The work counts no matter how the script fails. Otherwise a commit could contain any number of such scripts.
     if (meter.stepsLeft > 0) meter.step(Math.min(meter.stepsLeft, interpreter.usedSteps));
     if (!(error instanceof LimitError)) throw error;
     if (refusal !== undefined) throw new OverBudget(refusal());
@@ -297,7 +319,7 @@ function limited<Result>(context: CommandContext, run: () => Result, refusal?: (
   }
 }
 
-/** The error of Redis: the message, the script, and the line. */
+/** Formats a script's error as Redis does: the message, the script's name, and the line. */
 function failureText(error: LuaError, chunk: string, name: string): ByteString {
   const text = textOf(error.value);
   const line =

@@ -91,7 +91,7 @@ function listUsers(server: ServerView): Reply {
 
 const NOT_DEFAULT = "ERR The 'default' user cannot be removed";
 
-/** For several users. Each one is removed by a command of its own. */
+/** Implements ACL DELUSER for several users. Each user is removed by a separate USER.DROP command. */
 async function removeUsers({ client, server }: CommandCall, names: readonly ByteString[]): Promise<Reply> {
   if (names.includes(DEFAULT_USER)) return error(NOT_DEFAULT);
   // The first removal may change the user of the connection.
@@ -170,7 +170,7 @@ const NO_FILE = error(
 
 type Subcommand = (call: CommandCall, args: readonly ByteString[]) => Reply | Promise<Reply>;
 
-/** By name: the least and the highest number of arguments, and the implementation. */
+/** The subcommands of ACL by name, each with its minimum and maximum number of arguments and its implementation. */
 const SUBCOMMANDS: ReadonlyMap<string, readonly [min: number, max: number, run: Subcommand]> = new Map(
   Object.entries({
     whoami: [0, 0, ({ client }) => bulk(client.connection.user ?? DEFAULT_USER)],
@@ -203,7 +203,10 @@ const SUBCOMMANDS: ReadonlyMap<string, readonly [min: number, max: number, run: 
   } satisfies Record<string, readonly [min: number, max: number, run: Subcommand]>),
 );
 
-/** The other subcommands show or change the users of the cluster. */
+/**
+ * The permission that each of these ACL subcommands needs. All others need `cluster-admin`, because they show or change the users
+ * of the cluster.
+ */
 const NEEDS: ReadonlyMap<string, Need> = new Map([
   ["cat", "rules"],
   ["genpass", "rules"],

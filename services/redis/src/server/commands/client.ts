@@ -20,7 +20,10 @@ import { describeTracking, getRedirect, setCaching, setTracking } from "./tracki
 
 const NAME_BYTES_MAX = 1024;
 
-/** The error for a name that is not short, printable ASCII without spaces. */
+/**
+ * Validates a client name, which must be short, printable ASCII without spaces. Returns the error reply, or undefined if the name
+ * is valid.
+ */
 export function nameRefusal(name: ByteString, subject = "Client names"): Reply | undefined {
   if (name.length > NAME_BYTES_MAX) return error(`ERR ${subject} cannot have more than ${NAME_BYTES_MAX} bytes.`);
   return /^[!-~]*$/.test(name)
@@ -30,12 +33,15 @@ export function nameRefusal(name: ByteString, subject = "Client names"): Reply |
 
 const CLIENT_TYPES: ReadonlySet<string> = new Set(["normal", "master", "slave", "replica", "pubsub"]);
 
-/** The longest timer of Node.js. */
+/** The maximum duration of CLIENT PAUSE: the longest delay that a Node.js timer supports. */
 const PAUSE_MS_MAX = 2 ** 31 - 1;
 
 type Subcommand = (call: CommandCall, args: readonly ByteString[]) => Reply | Promise<Reply>;
 
-/** A longer word matches no address, and another replica need not receive all of it. */
+/**
+ * Truncates the address argument of CLIENT KILL to 128 bytes. A longer argument matches no client's address anyway, and
+ * truncating it keeps the request to other replicas small.
+ */
 const addressOf = (word: ByteString): ByteString => word.slice(0, 128);
 
 function typeOf(word: ByteString): string {
@@ -126,7 +132,10 @@ function pause({ server, onAnswered }: CommandCall, [timeout, mode = "all", ...r
   return OK;
 }
 
-/** By name: the number of arguments (negative: at least that many, plus one), and the implementation. */
+/**
+ * The subcommands of CLIENT by name, each with its number of arguments and its implementation. A negative number stands for a
+ * minimum: -1 allows any number of arguments, -2 requires at least one, and so on.
+ */
 const SUBCOMMANDS: ReadonlyMap<string, readonly [words: number, run: Subcommand]> = new Map(
   Object.entries({
     id: [0, ({ client }) => integer(client.id)],

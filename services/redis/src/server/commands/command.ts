@@ -37,7 +37,7 @@ interface CommandInfo {
   readonly summary: string;
   readonly syntax: string;
   readonly keys: KeySpec;
-  /** In lower case. */
+  /** The names of the subcommands, in lower case. */
   readonly subcommands: readonly string[];
 }
 
@@ -88,7 +88,7 @@ function serverCommandInfo({
   return { name, arity, flags, categories: ["connection"], group, summary, syntax, keys, subcommands };
 }
 
-/** The name can be that of a subcommand: `config|get`. */
+/** Looks up a command by name. The name can also be that of a subcommand, such as `config|get`. */
 function find(server: ServerView, typed: ByteString): CommandInfo | undefined {
   const [name = "", subcommand, ...rest] = typed.split("|");
   const found = findCommand(server, name);
@@ -161,7 +161,9 @@ function document(version: string, { summary, group, syntax }: CommandInfo): Rep
 
 function docs(server: ServerView, names: readonly ByteString[]): Reply {
   const { version } = server.replica.status();
-  const chosen = names.length === 0 ? all(server) : names.flatMap((name) => find(server, name) ?? []);
+  // A repeated name is described once, so that no reply is much larger than the reply for all commands.
+  const distinct = [...new Set(names.map((name) => name.toLowerCase()))];
+  const chosen = names.length === 0 ? all(server) : distinct.flatMap((name) => find(server, name) ?? []);
   return {
     kind: "map",
     entries: chosen.map((command) => [bulk(command.name.toLowerCase()), document(version, command)] as const),
@@ -187,7 +189,10 @@ function list(server: ServerView, [word, by, value, ...rest]: readonly ByteStrin
   }
 }
 
-/** Longer than any name. Bounds the time of matching. */
+/**
+ * The maximum length of a pattern for command or parameter names. It exceeds the length of every name, and bounds the time of
+ * matching.
+ */
 const PATTERN_LENGTH_MAX = 128;
 
 /** Returns a function that tests whether a name matches the pattern. */
@@ -252,8 +257,9 @@ export const command: ServerCommand = {
 };
 
 /**
- * The arguments in a syntax line, for COMMAND DOCS. redis-cli shows them as hints. In a syntax line, words in capitals and signs
- * stand for themselves and other words are arguments. `[optional]`, `{one | of}`, and `...` after what may be repeated.
+ * An argument of a command as COMMAND DOCS describes it, parsed from the command's syntax line. redis-cli shows these arguments
+ * as hints. In a syntax line, words in capitals and signs are literal, and other words are arguments. The notation is
+ * `[optional]`, `{one | of}`, and `...` after a part that may be repeated.
  */
 interface Argument {
   readonly name: string;
@@ -275,7 +281,10 @@ interface Parsed {
   readonly next: number;
 }
 
-/** Parses up to the end of the group. Alternatives become one argument. */
+/**
+ * Parses the tokens of a command's syntax line, from the index `from` up to the next unmatched closing bracket or the end, into
+ * argument descriptions for COMMAND DOCS. Alternatives that are separated by `|` become a single argument of type `oneof`.
+ */
 function parseSequence(tokens: readonly string[], from: number): Parsed {
   const alternatives: Argument[][] = [[]];
   let at = from;

@@ -122,7 +122,7 @@ const wait: ServerCommand = {
   group: "generic",
   need: "rules",
   summary:
-    "Waits until that many other members have this connection's last write, and returns how many have it. An acknowledged write is already on a quorum.",
+    "Waits until the given number of other members have this connection's last write, and returns how many have it. An acknowledged write is already on a quorum.",
   syntax: "WAIT members milliseconds",
   when: "answered",
   inTransaction: "refuse",
@@ -142,7 +142,7 @@ const waitAof: ServerCommand = {
   group: "generic",
   need: "rules",
   summary:
-    "Waits until that many other members have this connection's last write on disk. Returns 1 if this replica has it on disk, and the number of others.",
+    "Waits until the given number of other members have this connection's last write on disk. Returns 1 if this replica has it on disk, and the number of others.",
   syntax: "WAITAOF local members milliseconds",
   when: "answered",
   inTransaction: "refuse",
@@ -201,7 +201,7 @@ const HELLO_FIRST = error(
   "NOAUTH HELLO must be called with the client already authenticated, otherwise the HELLO <proto> AUTH <user> <pass> option can be used to authenticate the client and select the RESP protocol version at the same time",
 );
 
-/** Returns an error reply, or undefined if the client is signed in. */
+/** Authenticates a client. Returns undefined on success, and otherwise the error reply. */
 async function signIn(
   client: ClientView,
   server: ServerView,

@@ -8,7 +8,7 @@ import { readLimit } from "../memory-limit.ts";
 import type { CommandCall, ServerCommand, ServerView } from "../server-command.ts";
 import { modulesOf } from "./modules.ts";
 
-/** A list gives several lines with one name. */
+/** The fields of one INFO section, by name. A list value produces several lines with the same name. */
 type Fields = Readonly<Record<string, string | number | readonly string[]>>;
 type Section = (server: ServerView, call: CommandCall) => Fields;
 
@@ -77,7 +77,7 @@ const memory: Section = ({ replica, statistics }) => {
   };
 };
 
-/** The number of changes so far. */
+/** Returns the latest revision, which is the number of changes so far. */
 function revisionOf(replica: RunningReplica): number {
   const last = replica.changes.last();
   return last.kind === "revision" ? last.revision : 0;
@@ -137,7 +137,7 @@ const cpu: Section = () => {
   return { used_cpu_sys: (system / 1e6).toFixed(6), used_cpu_user: (user / 1e6).toFixed(6) };
 };
 
-/** The time of a command includes the time that other replicas took. */
+/** The `commandstats` section of INFO. The time of a command includes the time that it waited for other replicas. */
 const commandStats: Section = ({ routes }) => {
   const fields: Record<string, string> = {};
   for (const { name, statistics } of routes) {
@@ -150,7 +150,7 @@ const commandStats: Section = ({ routes }) => {
   return fields;
 };
 
-/** In microseconds. */
+/** The `latencystats` section of INFO: the latency percentiles of each command, in microseconds. */
 const latencyStats: Section = ({ routes }) => {
   const fields: Record<string, string> = {};
   for (const { name, statistics } of routes) {
@@ -173,7 +173,10 @@ const modules: Section = (server) => ({
 
 const cluster: Section = () => ({ cluster_enabled: 0 });
 
-/** The number of keys that expire is not counted. Users without the permission for DBSIZE get an empty section. */
+/**
+ * The `keyspace` section of INFO, with the number of keys in each database. It always reports `expires=0`, instead of counting
+ * how many of these keys have an expiry. Users without the permission for DBSIZE get an empty section.
+ */
 const keyspace: Section = ({ replica }, { client, mayRun }) => {
   if (!mayRun("dbsize")) return {};
   const fields: Record<string, string> = {};
@@ -234,7 +237,7 @@ const SECTIONS: ReadonlyMap<string, Section> = new Map([
   ["Quorate", quorate],
 ]);
 
-/** Sections that are only returned on request. */
+/** The sections that INFO leaves out by default, and returns only if its arguments ask for them. */
 const ON_REQUEST: ReadonlySet<string> = new Set(["commandstats", "latencystats"]);
 
 function infoText(call: CommandCall): string {

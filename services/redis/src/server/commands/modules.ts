@@ -2,7 +2,10 @@
 import { array, bulk, error, integer, map } from "../replies.ts";
 import type { ServerCommand, ServerView } from "../server-command.ts";
 
-/** The versions that came with Redis 7.4. */
+/**
+ * The Redis modules that the server can report, with the versions that came with Redis 7.4. `command` is a command whose presence
+ * shows that the machine has the module.
+ */
 const MODULES = [
   { name: "ReJSON", version: 20800, command: "json.set" },
   { name: "search", version: 21005, command: "ft.search" },

@@ -7,7 +7,10 @@ import type { SubscriptionKind } from "../subscriber-counts.ts";
 
 const WORDS: Readonly<Record<SubscriptionKind, string>> = { channel: "", pattern: "p", shard: "s" };
 
-/** Clients get one push message for each name, instead of a reply. */
+/**
+ * Subscribes the client to the given names, or unsubscribes it if `isNew` is false. The client gets one push message for each
+ * name, instead of a reply.
+ */
 function change({ args, client, server }: CommandCall, kind: SubscriptionKind, isNew: boolean): Reply {
   const { subscriptions } = server;
   const event = `${WORDS[kind]}${isNew ? "" : "un"}subscribe`;

@@ -1,5 +1,5 @@
-// SENTINEL, for clients that are configured for Redis Sentinel: every replica answers as a sentinel, and names a replica
-// that serves as the master. So such a client finds a live replica, and another one when that dies.
+// SENTINEL, for clients that are configured for Redis Sentinel: every replica answers as a sentinel, and names a replica that
+// serves as the master. So such a client finds a live replica, and finds another replica when the first one dies.
 
 import { type Reply, utf8 } from "@quorate/machine";
 import type { Address } from "@quorate/server";
@@ -8,7 +8,7 @@ import { DEFAULT_MASTER_NAME } from "../sentinel-events.ts";
 import type { Sentinel } from "../sentinels.ts";
 import type { CommandCall, ServerCommand } from "../server-command.ts";
 
-/** The fields that clients read. */
+/** Builds the reply of SENTINEL MASTER, with the fields that client libraries read. */
 function describeMaster(call: CommandCall, name: string, { host, port }: Address) {
   const { members, quorum } = call.server.replica.status();
   return map({
@@ -55,7 +55,7 @@ function describeSentinel({ name, member, address }: Sentinel): Reply {
 }
 
 const NOT_SERVING = error("ERR No such master with that name");
-/** Subcommands with the name of a master. */
+/** The subcommands of SENTINEL that take the name of a master as their argument. */
 const NAMED: ReadonlySet<string> = new Set(
   "ckquorum failover get-master-addr-by-name master replicas sentinels slaves".split(" "),
 );
@@ -64,10 +64,10 @@ export const sentinel: ServerCommand = {
   name: "SENTINEL",
   arity: -2,
   group: "server",
-  // Without it, a client with Sentinel settings cannot connect at all.
+  // No further permission is needed, because without this command a client with Sentinel settings cannot connect at all.
   need: "sign-in",
   summary:
-    "Names a replica that serves as the master, under any name, and the other replicas as sentinels. For clients that are configured for Sentinel.",
+    "Names a ready replica as the master, under any name, and the other replicas as sentinels. For clients that are configured for Sentinel.",
   syntax: "SENTINEL subcommand [argument ...]",
   subcommands: [...NAMED, "masters", "myid", "help"],
   run(call) {
@@ -104,7 +104,7 @@ export const sentinel: ServerCommand = {
         return error("ERR SENTINEL FAILOVER is refused: there is no leader");
       case "help":
         return help("SENTINEL", {
-          "GET-MASTER-ADDR-BY-NAME <name>": "Return the address of a replica that serves.",
+          "GET-MASTER-ADDR-BY-NAME <name>": "Return the address of a ready replica.",
           "MASTER <name>, MASTERS": "Describe that replica as a master.",
           "CKQUORUM <name>": "Check whether this replica reaches a quorum.",
           "SENTINELS <name>": "List the other replicas that this one reaches.",

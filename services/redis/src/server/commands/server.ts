@@ -111,7 +111,7 @@ const monitor: ServerCommand = {
   },
 };
 
-/** The only event: a command that took longer than `latency-monitor-threshold`. */
+/** The name of the only event that LATENCY reports: a command that took longer than `latency-monitor-threshold`. */
 const COMMAND_EVENT = "command";
 
 function latencyHistograms({ routes }: ServerView, names: readonly ByteString[]): Reply {
@@ -173,7 +173,7 @@ const latency: ServerCommand = {
   },
 };
 
-/** The fields of Redis that have a meaning here, with the values of INFO. */
+/** Implements MEMORY STATS. It returns those fields of Redis that have a meaning here, with the same values as INFO. */
 function memoryStats({ client, server: { replica, statistics } }: CommandCall): Reply {
   if (client.connection.tenant !== 0) return error("NOPERM MEMORY STATS describes the data of all tenants; use DBSIZE");
   const { heapUsed, rss } = process.memoryUsage();
@@ -220,7 +220,10 @@ const memory: ServerCommand = {
   },
 };
 
-/** More than there are parameters. Bounds the work, because each pattern is matched with every name. */
+/**
+ * The maximum number of patterns in one CONFIG GET. It bounds the work, because each pattern is matched against every parameter
+ * name.
+ */
 const PATTERNS_MAX = 32;
 
 function getConfig({ client, server }: CommandCall, patterns: readonly string[]): Reply {
@@ -287,7 +290,8 @@ const cluster: ServerCommand = {
   arity: -2,
   group: "cluster",
   need: "rules",
-  summary: "Refused as by a Redis server without cluster mode: every replica has all keys, so no client is redirected.",
+  summary:
+    "Always fails, as in a Redis server without cluster mode: every replica has all keys, so no client is redirected.",
   syntax: "CLUSTER subcommand [argument ...]",
   subcommands: ["help"],
   run: ({ args: [subcommand] }) =>
@@ -312,12 +316,18 @@ const refused = (name: string, why: string): ServerCommand => ({
 const NO_PRIMARY = "all replicas are equal; change the members with quorate member";
 const OTHER_PROTOCOL = "replicas use their own protocol";
 
-/** Redis commands that may be added later. If the machine has a command of this name, that one runs. */
+/**
+ * The names of the Redis commands that are not supported yet, keyed by their command family. If the state machine has a command
+ * of the same name, that command runs instead.
+ */
 const UNSUPPORTED: Readonly<Record<string, string>> = {
   move: "MIGRATE",
 };
 
-/** The error begins like that for an unknown command, because libraries look for it before they use an alternative. */
+/**
+ * The definitions of the Redis commands that Quorate does not support, which only return an error. That error begins like the
+ * error for an unknown command, because client libraries look for that text before they fall back to another command.
+ */
 export const UNSUPPORTED_COMMANDS: readonly ServerCommand[] = Object.entries(UNSUPPORTED).flatMap(([family, names]) =>
   names.split(" ").map(
     (name): ServerCommand => ({

@@ -5,7 +5,10 @@ import { array, bulk, integer, map, OK, SYNTAX_ERROR, set, wholeNumber } from ".
 import type { CommandCall } from "../server-command.ts";
 import type { TrackingOptions } from "../tracking.ts";
 
-/** The server compares each change with each prefix. */
+/**
+ * The maximum number of prefixes that one client may track. It is limited because the server compares each change with each
+ * prefix.
+ */
 const PREFIXES_MAX = 256;
 const PREFIX_BYTES_MAX = 16 * 1024;
 
@@ -114,7 +117,10 @@ export function setCaching({ client, server }: CommandCall, [word]: readonly Byt
   return OK;
 }
 
-/** The client that gets the messages; 0: the same one; -1: tracking is off. */
+/**
+ * Implements CLIENT GETREDIR. Returns the ID of the client that gets the invalidation messages, 0 if that is this client itself,
+ * or -1 if tracking is off.
+ */
 export const getRedirect = ({ client, server }: CommandCall): Reply =>
   integer(server.tracking.of(client)?.redirect ?? -1);
 

@@ -12,23 +12,30 @@ const sorted = ({ type, value }: Wire): Wire => ({
   value: Array.isArray(value) ? value.toSorted((left, right) => (printWire(left) < printWire(right) ? -1 : 1)) : value,
 });
 
-/** Redis forgets the sign of a zero score only in small sorted sets. The machine always does. */
+/**
+ * Replaces each "-0" in a reply by "0", before Quorate's reply is compared with that of Redis. Quorate always drops the sign of a
+ * zero score, but Redis does so only in small sorted sets.
+ */
 const zeroSign = ({ type, value }: Wire): Wire => {
   if (Array.isArray(value)) return { type, value: value.map(zeroSign) };
   return { type, value: value === "-0" ? "0" : value };
 };
 
-/** For about one double in a thousand, Redis prints a digit more than necessary, or another last digit. The value is the same. */
+/**
+ * Reformats the floating-point numbers with many digits in a reply of Redis as Quorate prints them, so that the replies can be
+ * compared. For about one number in a thousand, Redis prints one digit more than necessary, or another last digit, although the
+ * value is the same.
+ */
 const longDoubles = ({ type, value }: Wire): Wire => {
   if (Array.isArray(value)) return { type, value: value.map(longDoubles) };
   const isLong = typeof value === "string" && /^-?[0-9.]{17,}(?:e[+-][0-9]+)?$/.test(value);
   return { type, value: isLong && Number.isFinite(Number(value)) ? formatDouble(Number(value)) : value };
 };
 
-/** Sets and hashes have no order. */
+/** Compares two replies regardless of the order of their items, because sets and hashes have no order. */
 const unordered: Agreement = (ours, theirs) => equal(sorted(ours), sorted(theirs), []);
 
-/** As `unordered`, for a flat list of fields and values. */
+/** Compares two flat lists of fields and values, regardless of the order of the pairs. */
 const unorderedPairs: Agreement = (ours, theirs) => equal(sorted(paired(ours)), sorted(paired(theirs)), []);
 
 const paired = ({ type, value }: Wire): Wire => {
@@ -38,7 +45,10 @@ const paired = ({ type, value }: Wire): Wire => {
   return { type, value: pairs };
 };
 
-/** The commands run at slightly different times, so a time to live may differ by a second. */
+/**
+ * Returns a function that compares Quorate's and Redis's replies with a time to live. It lets them differ by up to 1.5 s, because
+ * the two systems run the command at slightly different times. `unit` is the unit of the reply in milliseconds.
+ */
 const withinSeconds =
   (unit: number): Agreement =>
   (ours, theirs) => {
@@ -47,7 +57,10 @@ const withinSeconds =
     return Math.abs(left - right) * unit <= 1500;
   };
 
-/** For commands that return one value for each field. */
+/**
+ * Returns a function that compares two array replies item by item with `agreement`. It is for commands that return one value for
+ * each field of a hash.
+ */
 const each =
   (agreement: Agreement): Agreement =>
   (ours, theirs, words) => {
@@ -56,7 +69,7 @@ const each =
     return left.length === right.length && left.every((item, at) => agreement(item, right[at], words));
   };
 
-/** The reply is random. Only its structure is compared. */
+/** Compares only the structure of two replies, for commands whose reply is random. */
 const sameShape: Agreement = (ours, theirs) => {
   if (ours.type !== theirs.type || (ours.value === null) !== (theirs.value === null)) return false;
   if (ours.type === "-") return equal(ours, theirs, []);
@@ -65,17 +78,27 @@ const sameShape: Agreement = (ours, theirs) => {
   return left.length === right.length && left.every((item, at) => sameShape(item, right[at]!, []));
 };
 
-/** As `sameShape`, but a count above the size of the collection returns all elements. */
+/**
+ * Compares Quorate's and Redis's replies to a command that chooses random elements, such as SRANDMEMBER. Only the structure of
+ * the replies must agree. But if the command asks for more elements than the collection has, both replies must contain the same
+ * elements.
+ */
 const chosen: Agreement = (ours, theirs, words) => {
   if (!asksForAll(words[2])) return sameShape(ours, theirs, words);
   const flat = words.length > 3 && Array.isArray(ours.value) && !Array.isArray(ours.value[0]?.value);
   return (flat ? unorderedPairs : unordered)(ours, theirs, words);
 };
 
-/** The collections in these tests have fewer than 1,000 entries. */
+/**
+ * Whether the count argument of a command is large enough for the reply to contain the whole collection. The collections in these
+ * tests have fewer than 1,000 entries.
+ */
 const asksForAll = (count: string | undefined): boolean => Number(count) >= 1000;
 
-/** The size of a step may differ. Errors must be equal, and a step over the whole collection must return everything. */
+/**
+ * Compares Quorate's and Redis's replies to a scan command, such as SSCAN. Their pages may differ in size, so the elements are
+ * compared only if the command asks for the whole collection in one page. Errors must be equal.
+ */
 const aPage: Agreement = (ours, theirs, words) => {
   if (ours.type === "-" || theirs.type === "-") return equal(ours, theirs, words);
   if (!Array.isArray(ours.value) || !Array.isArray(theirs.value) || theirs.value.length !== 2) return false;
@@ -89,7 +112,10 @@ const aPage: Agreement = (ours, theirs, words) => {
   return equal(left[0]!, right[0]!, words) && page(left[1]!, right[1]!, words);
 };
 
-/** The compilers describe syntax errors differently. The line must be the same. */
+/**
+ * Compares Quorate's and Redis's replies to a command that runs or loads a script. For a syntax error, only the line number must
+ * be equal, because the two Lua compilers word such errors differently.
+ */
 const sameLine: Agreement = (ours, theirs, words) => {
   const place = ({ type, value }: Wire): Wire => ({
     type,
@@ -100,7 +126,10 @@ const sameLine: Agreement = (ours, theirs, words) => {
   return (isMap ? unorderedPairs : equal)(place(ours), place(theirs), words);
 };
 
-/** Redis leaves the order of equal texts open, and that of a set that is not sorted. */
+/**
+ * Compares the replies of `SORT`. It ignores the order where Redis leaves it undefined: among equal strings, and for a set that
+ * is not sorted.
+ */
 const sortedAlike: Agreement = (ours, theirs, words) => {
   const options = words.slice(2).map((word) => word.toLowerCase());
   const isOpen = options.some((option, at) => option === "by" && !options[at + 1]?.includes("*"));
@@ -109,14 +138,21 @@ const sortedAlike: Agreement = (ours, theirs, words) => {
   return ours.type === theirs.type && ours.value?.length === theirs.value?.length;
 };
 
-/** Members at the same distance are in no order. With COUNT, any of them may be missing. */
+/**
+ * Compares Quorate's and Redis's replies to a geo search, regardless of the order of the results, because results at the same
+ * distance have no defined order. With COUNT, the two systems may even return different ones of these results, so only the
+ * structure is compared.
+ */
 const aroundAlike: Agreement = (ours, theirs, words) => {
   const options = words.map((word) => word.toLowerCase());
   if (equal(ours, theirs, words)) return true;
   return options.includes("count") ? sameShape(ours, theirs, words) : unordered(ours, theirs, words);
 };
 
-/** Replaces what depends on the clock, and the size of Redis's tree. */
+/**
+ * Returns a reply to a stream command in which a placeholder replaces the values that cannot be equal in Quorate and Redis:
+ * times, and the sizes of Redis's internal radix tree.
+ */
 const withoutTimes = (wire: Wire, name = ""): Wire => {
   if (/^(idle|inactive|seen-time|active-time|radix-tree-.*)$/.test(name) && wire.value !== "-1")
     return { type: ":", value: "?" };
@@ -126,7 +162,10 @@ const withoutTimes = (wire: Wire, name = ""): Wire => {
 };
 const exceptTimes: Agreement = (ours, theirs) => equal(withoutTimes(ours), withoutTimes(theirs), []);
 
-/** As `exceptTimes`. The third value of a pending entry is its idle time. */
+/**
+ * Compares Quorate's and Redis's replies to `XPENDING`, and ignores the values that depend on the clock. These include the idle
+ * time, which is the third value of each pending entry.
+ */
 const pendingAlike: Agreement = (ours, theirs, words) => {
   const withoutIdle = ({ type, value }: Wire): Wire =>
     Array.isArray(value) && words.length > 3
@@ -180,7 +219,10 @@ const AGREEMENTS: ReadonlyMap<string, Agreement> = new Map([
   ["function", sameLine],
 ]);
 
-/** Whether two replies to a command agree. */
+/**
+ * Whether Quorate's reply `ours` to the command `words` matches the reply `theirs` of a real Redis. They must be equal, apart
+ * from the differences that are allowed for this command.
+ */
 export function agree(words: readonly string[], ours: Wire, theirs: Wire): boolean {
   const name = words[0]?.toLowerCase() ?? "";
   const agreement = AGREEMENTS.get(name) ?? equal;

@@ -2,7 +2,10 @@ import type { Chance } from "./chance.ts";
 import type { Generator, Words } from "./compare.ts";
 import { misspoken } from "./sets.ts";
 
-/** Without offsets between 64 MiB and 512 MiB, which only Redis accepts. */
+/**
+ * Returns a random bit offset for a Redis bit command. It avoids offsets between 64 MiB and 512 MiB, which Redis accepts but
+ * Quorate rejects.
+ */
 function offset(chance: Chance): string {
   if (chance.once(25)) return chance.integer().replace(/^214748364.$/, "4294967296");
   return String(chance.once(20) ? chance.below(10_000) : chance.below(200));

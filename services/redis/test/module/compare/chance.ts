@@ -38,22 +38,22 @@ export class Chance {
     throw new Error("no choice");
   }
 
-  /** From `low` to `high` results of `make`. */
+  /** Returns a list of results of `make`, with a random length from `low` to `high`. */
   some<T>(low: number, high: number, make: () => T): T[] {
     return Array.from({ length: this.between(low, high) }, make);
   }
 
-  /** Changes an option to lower case in some cases. */
+  /** Returns the keyword `text` of a command in lower case one time in three, and otherwise unchanged. */
   cased(text: string): string {
     return this.once(3) ? text.toLowerCase() : text;
   }
 
-  /** All families use the same keys, so that commands meet keys of other types. */
+  /** Returns a random key. All command families use the same few keys, so that commands hit keys of other types. */
   key(): string {
     return this.once(200) ? this.pick(["", "\x00", "k\xff\xfe", "x".repeat(1000), "a b\r\nc"]) : `k${this.below(8)}`;
   }
 
-  /** A value, field or member. */
+  /** Returns a random string for use as a value, field or member. */
   value(): string {
     const kind = this.below(12);
     if (kind < 4) return String(this.between(-20, 20));
@@ -64,7 +64,7 @@ export class Chance {
     return "y".repeat(this.below(300));
   }
 
-  /** Usually a small integer, sometimes an extreme or invalid one. */
+  /** Returns a random integer argument: usually a small number, sometimes an extreme or invalid one. */
   integer(): string {
     if (!this.once(8)) return String(this.between(-10, 10));
     return this.pick([
@@ -93,7 +93,7 @@ export class Chance {
     ]);
   }
 
-  /** Usually a small position or count, sometimes an extreme one. */
+  /** Returns a random position or count: usually a small number, sometimes an extreme one. */
   index(): string {
     return this.once(30) ? this.integer() : String(this.between(-12, 12));
   }

@@ -10,7 +10,7 @@ import { type Protocol, printWire, toWire, type Wire } from "./wire.ts";
 
 export type Words = readonly string[];
 
-/** Returns one command of a family, or a few that belong together. */
+/** A function that generates one random command of a family, or a few commands that belong together. */
 export type Generator = (chance: Chance) => readonly Words[];
 
 interface Comparison {
@@ -19,7 +19,7 @@ interface Comparison {
   readonly generators: readonly Generator[];
   readonly seed: number;
   readonly commands: number;
-  /** For a machine that differs from Redis on purpose. */
+  /** Options for Quorate's state machine. A test uses them to make its replies differ from those of Redis on purpose. */
   readonly machine?: DriveOptions;
 }
 
@@ -36,12 +36,22 @@ interface Difference {
   readonly theirs: Wire;
 }
 
-/** Commands after which both sides start again with an empty database. It bounds the search after a difference. */
+/**
+ * The number of random commands after which Quorate and Redis both start again with an empty database. If their replies differ,
+ * the test searches for a short sequence that reproduces the difference, and this limits the length of the sequence with which
+ * that search starts.
+ */
 const BATCH = 1000;
-/** Commands per commit. Not a divisor of `BATCH`, so that the last commit is shorter. */
+/**
+ * The number of random commands that the test puts into one commit. It does not divide `BATCH`, the number of commands in one
+ * sequence, so that each sequence ends with a shorter commit.
+ */
 const COMMIT = 97;
 
-/** Returns the number of compared commands. Throws if a reply differs. */
+/**
+ * Sends the same random commands to the machine and to Redis, and throws if a reply differs. Returns the number of compared
+ * commands.
+ */
 export async function compare({
   port,
   protocol,
@@ -99,10 +109,13 @@ async function firstDifference(
   return undefined;
 }
 
-/** The machine's connections answer these commands. */
+/** The transaction commands that a connection answers, instead of the state machine. */
 const OF_CONNECTIONS: ReadonlySet<string> = new Set(["MULTI", "EXEC", "DISCARD", "WATCH", "UNWATCH"]);
 
-/** Runs the commands in a few commits, or in one commit each if they contain transactions. */
+/**
+ * Runs the commands on Quorate's state machine, and returns their replies. It groups them into a few commits. If they include
+ * transaction commands such as MULTI, it runs them one at a time instead, as a client connection does.
+ */
 function answer(driver: Driver, batch: readonly Words[]): Reply[] {
   const replies: Reply[] = [];
   const connected = batch.some(([name]) => name !== undefined && OF_CONNECTIONS.has(name));
@@ -120,14 +133,20 @@ function agreeOnOne(words: Words, queued: readonly Words[], ours: Wire, theirs: 
   return executed ? agreeOnAll(queued, ours, theirs) : agree(words, ours, theirs);
 }
 
-/** Compares the replies in the reply of EXEC, each by the rule of its command. */
+/**
+ * Whether Quorate's and Redis's replies to EXEC agree. Each item is compared by the rules for the command in `queued` that it
+ * answers.
+ */
 function agreeOnAll(queued: readonly Words[], ours: Wire, theirs: Wire): boolean {
   if (!Array.isArray(ours.value) || !Array.isArray(theirs.value) || ours.type !== theirs.type) return false;
   const [left, right]: (readonly Wire[])[] = [ours.value, theirs.value];
   return left!.length === right!.length && queued.every((words, at) => agree(words, left![at]!, right![at]!));
 }
 
-/** Removes smaller and smaller parts of the sequence while its last command still differs. */
+/**
+ * Shortens a sequence of commands that makes Quorate and Redis give different replies. It tries to remove parts of the sequence,
+ * first large and then smaller ones, and keeps each removal after which the replies still differ.
+ */
 async function shrink(sides: Sides, batch: readonly Words[]): Promise<readonly Words[]> {
   let best = batch;
   for (let size = Math.ceil(best.length / 2); size >= 1; size = size === 1 ? 0 : Math.ceil(size / 2)) {

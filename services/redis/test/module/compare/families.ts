@@ -14,7 +14,10 @@ import { streams } from "./streams.ts";
 import { strings } from "./strings.ts";
 import { zsets } from "./zsets.ts";
 
-/** Values around the sizes from which strings and the roots of trees get their own record. */
+/**
+ * Generates random commands with large values. Their sizes are close to the thresholds above which a string, or the root node of
+ * a collection's tree, is moved out of its key's entry into a separate entry of the store.
+ */
 export const largeValues: Generator = (chance) => {
   const family = chance.pick([strings, bits, keys, lists, hashes, sets, zsets, streams]);
   const longer = (word: string): string =>

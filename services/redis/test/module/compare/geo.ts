@@ -2,7 +2,7 @@ import type { Chance } from "./chance.ts";
 import type { Generator, Words } from "./compare.ts";
 import { misspoken } from "./sets.ts";
 
-/** Half of the positions are close to each other, so that searches find some of them. */
+/** Returns a random longitude and latitude. Half of the positions are close to each other, so that searches find some of them. */
 function position(chance: Chance): string[] {
   if (chance.once(60)) return [chance.float(), chance.float()];
   if (chance.once(60))

@@ -29,7 +29,11 @@ const OWN = [
   "VOTE.OPEN",
 ];
 
-/** Redis checks each command of a script. Here, a server decides before the script enters the log. */
+/**
+ * The commands that run scripts. Quorate gives them the flag "grows", so that they are refused when the memory is full, but Redis
+ * does not give them its equivalent flag `denyoom`. Redis can check each command that a script calls, whereas a Quorate server
+ * must decide before the script enters the log.
+ */
 const SCRIPTS = ["EVAL", "EVALSHA", "FCALL"];
 
 const FORBIDDEN = ["connection", "no-multi", "no-script"] as const;

@@ -21,7 +21,10 @@ function withValues(chance: Chance): string[] {
   return [chance.once(10) ? chance.pick(["WITHVALUE", "", "1"]) : chance.cased("WITHVALUES")];
 }
 
-/** Expiries are far away or have passed, because the two sides have different clocks. */
+/**
+ * Returns a random command that sets or reads the expiry of hash fields. The command runs on both Quorate and Redis, whose clocks
+ * differ, so its expiry times are far in the future or in the past.
+ */
 function expiryWords(chance: Chance, key: string): Words {
   const fields = chance.some(1, 3, () => field(chance));
   const list = [chance.cased("FIELDS"), chance.once(12) ? chance.integer() : String(fields.length), ...fields];

@@ -2,7 +2,7 @@ import type { Chance } from "./chance.ts";
 import type { Generator, Words } from "./compare.ts";
 import { misspoken } from "./sets.ts";
 
-/** Few different elements, so that lists contain duplicates. */
+/** Returns a random list element. There are few different elements, so that lists contain duplicates. */
 function element(chance: Chance): string {
   return chance.weighted([8, () => `e${chance.below(6)}`], [2, () => chance.value()])();
 }
@@ -28,7 +28,10 @@ function lposOptions(chance: Chance): string[] {
     .flat();
 }
 
-/** The arguments of LMPOP and ZMPOP. With 2^63 - 1 keys, Redis reads beyond its arguments. */
+/**
+ * Returns random arguments for LMPOP and ZMPOP. The number of keys is never 2^63 - 1, because Redis would then read beyond its
+ * arguments.
+ */
 export function multiPopWords(chance: Chance, endWord: () => string): string[] {
   const keys = chance.some(1, 4, () => chance.key());
   const number = chance.once(12) ? chance.pick(["0", "-1", "9", "abc", "", "1.0"]) : String(keys.length);
@@ -76,7 +79,10 @@ export const lists: Generator = (chance) => {
   return [[chance.cased(name!), ...rest]];
 };
 
-/** Redis 7.4 uses only 32 bits of the index in a small list. */
+/**
+ * Returns the index for a random LSET command, with any number of ten or more digits replaced by 1000000. In a small list, Redis
+ * 7.4 uses only 32 bits of the index, so its reply to such a number could differ from Quorate's.
+ */
 function lsetIndex(index: string): string {
   return /^-?[0-9]{10,}$/.test(index) ? "1000000" : index;
 }

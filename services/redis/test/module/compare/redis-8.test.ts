@@ -7,7 +7,10 @@ import { hasRedis8, REDIS_8, RedisServer } from "./redis-server.ts";
 
 const COMMANDS = scaled({ small: 2000, all: 8000, long: 100_000 });
 
-/** Times are far away, have passed, or are invalid, because the two sides have different clocks. */
+/**
+ * Returns random expiry options for a command. The command runs on both Quorate and Redis, whose clocks differ, so the times are
+ * far in the future, in the past, or invalid.
+ */
 const expiry = (chance: Chance): Words =>
   chance.pick([
     ...[[], [], ["KEEPTTL"], ["PERSIST"], ["EX", "100000"], ["PX", "200000000"], ["EXAT", "4102444800"]],

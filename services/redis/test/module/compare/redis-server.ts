@@ -10,14 +10,17 @@ const installed = (version: string): string =>
   fileURLToPath(new URL(`../../../../../.campaign/redis-${version}/bin/redis-server`, import.meta.url));
 const INSTALLED = installed("7.4");
 
-/** For the commands and the clients that are newer than Redis 7.4. `.ci/install` installs it. */
+/** The path of a Redis 8 server, for testing commands and clients that are newer than Redis 7.4. `.ci/install` installs it. */
 export const REDIS_8: string = installed("8");
 export const hasRedis8: boolean = existsSync(REDIS_8);
 
-/** Distributions have other versions than the one that Quorate follows. `.ci/run` installs that one in a folder of its own. */
+/**
+ * The reference server program: Redis 7.4 in the folder where `.ci/run` installs it, or else `redis-server` from the PATH. It is
+ * installed separately because distributions ship other versions than the one that Quorate follows.
+ */
 const REDIS_SERVER = existsSync(INSTALLED) ? INSTALLED : "redis-server";
 
-/** Whether the server has the version whose replies Quorate returns. */
+/** Whether the installed redis-server is version 7.4, whose replies Quorate reproduces. */
 export const hasReference = (): boolean => redisVersion()?.startsWith("7.4.") === true;
 
 /** The version of the installed redis-server, or undefined if there is none. */
@@ -26,7 +29,10 @@ export function redisVersion(): string | undefined {
   return /v=(\S+)/.exec(stdout ?? "")?.[1];
 }
 
-/** A random argument can make Redis allocate any amount of memory. With this limit, it exits instead. */
+/**
+ * The memory limit of the Redis process. A random argument can make Redis allocate any amount of memory; with this limit, it
+ * exits instead.
+ */
 const MEMORY_KIB_MAX = 4 * 1024 * 1024;
 
 export class RedisServer {
@@ -49,7 +55,7 @@ export class RedisServer {
     return server;
   }
 
-  /** Ends the server before the end of the test. */
+  /** Kills the server now, instead of at the end of the test. */
   stop(): Promise<void> {
     return endProcess(this.#process, "SIGKILL");
   }

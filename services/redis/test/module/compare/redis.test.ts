@@ -1,5 +1,5 @@
 // Compares the machine with a real Redis 7.4: the same random commands must return the same replies.
-// `TEST_SEED` and `QUORATE_REDIS_COMMANDS` select another run.
+// `TEST_SEED` and `TEST_REDIS_COMMANDS` select another run.
 import { atScale, SEED, scaled } from "@quorate/test-kit";
 import { beforeAll, describe, expect, it } from "vitest";
 import { compare, type Generator } from "./compare.ts";
@@ -8,7 +8,7 @@ import { hasReference, RedisServer, redisVersion } from "./redis-server.ts";
 import { transactions } from "./transactions.ts";
 import type { Protocol } from "./wire.ts";
 
-const COMMANDS = Number(process.env["QUORATE_REDIS_COMMANDS"] ?? scaled({ small: 4_000, all: 16_000, long: 128_000 }));
+const COMMANDS = Number(process.env["TEST_REDIS_COMMANDS"] ?? scaled({ small: 4_000, all: 16_000, long: 128_000 }));
 
 const version = redisVersion();
 const usable = hasReference();

@@ -3,7 +3,10 @@ import { sha1 } from "@quorate/machine";
 import type { Chance } from "./chance.ts";
 import type { Words } from "./compare.ts";
 
-/** Scripts over KEYS[1], KEYS[2], ARGV[1] and ARGV[2]. */
+/**
+ * The Lua scripts that run on both Quorate and Redis, whose replies are then compared. They use KEYS[1], KEYS[2], ARGV[1] and
+ * ARGV[2].
+ */
 const SCRIPTS = [
   "return redis.call('SET', KEYS[1], ARGV[1])",
   "return redis.call('GET', KEYS[1])",

@@ -1,7 +1,7 @@
 import type { Chance } from "./chance.ts";
 import type { Generator, Words } from "./compare.ts";
 
-/** Few different members, so that sets overlap. */
+/** Returns a random set member. There are few different members, so that sets overlap. */
 function member(chance: Chance): string {
   return chance.weighted(
     [6, () => `m${chance.below(12)}`],
@@ -11,14 +11,15 @@ function member(chance: Chance): string {
 }
 
 /**
- * A count of elements to choose. Large negative counts are missing, because Redis would return two billion elements.
+ * Returns a random count for commands that choose random elements. It avoids large negative counts, because Redis would return
+ * two billion elements.
  */
 export function choiceCount(chance: Chance): string {
   const count = chance.once(3) ? chance.integer() : String(chance.between(-6, 12));
   return count === "-2147483649" ? "1000" : count;
 }
 
-/** A cursor and options for scans. COUNT 1000 returns everything in one step. */
+/** Returns a random cursor and options for a scan command. With COUNT 1000, one page has the whole collection. */
 export function scanWords(chance: Chance, pattern: () => string): string[] {
   const option = (): string[] =>
     chance.weighted(
@@ -30,7 +31,7 @@ export function scanWords(chance: Chance, pattern: () => string): string[] {
   return [chance.once(8) ? chance.integer() : "0", ...chance.some(0, 3, option).flat()];
 }
 
-/** Sometimes removes or adds a word. */
+/** Returns the command, occasionally made malformed by removing its last word or adding a word. */
 export function misspoken(chance: Chance, words: Words): Words {
   if (chance.once(50)) return words.slice(0, -1);
   return chance.once(50) ? [...words, "extra"] : words;

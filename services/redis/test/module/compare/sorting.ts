@@ -4,7 +4,10 @@ import { misspoken } from "./sets.ts";
 
 const element = (chance: Chance): string => (chance.once(12) ? chance.float() : String(chance.between(-5, 12)));
 
-/** Redis leaves the order of equal texts open, so such a result is not stored. */
+/**
+ * Returns random options for a SORT command that runs on both Quorate and Redis. With both BY and STORE it omits ALPHA, because
+ * Redis leaves the order of equal strings undefined, and so the two systems could store different results.
+ */
 function sortOptions(chance: Chance): string[] {
   const options = anyOptions(chance);
   const has = (name: string): boolean => options.some((option) => option.toLowerCase() === name);

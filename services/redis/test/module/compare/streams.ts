@@ -4,7 +4,7 @@ import { misspoken } from "./sets.ts";
 
 const HIGHEST = "18446744073709551615";
 
-/** Few streams get most commands, so that they have groups and entries. */
+/** Returns a random key for a stream command. Most commands go to the same two streams, so that these have groups and entries. */
 const streamKey = (chance: Chance): string => (chance.once(6) ? chance.key() : `k${chance.below(2)}`);
 
 function id(chance: Chance): string {
@@ -16,7 +16,7 @@ function id(chance: Chance): string {
   return chance.pick(["", "-", "+", "x", "1-x", "1-2-3", "-5", "$", ">", "1-*", "*", "+5", "1\x00"]);
 }
 
-/** Some IDs, or a range of existing ones. */
+/** Returns either a few random stream IDs, or nine consecutive IDs from the range that existing entries use. */
 function manyIds(chance: Chance): string[] {
   const first = chance.below(50);
   return chance.once(2)
@@ -24,7 +24,11 @@ function manyIds(chance: Chance): string[] {
     : chance.some(9, 9, () => "").map((_, at) => `30-${first + at}`);
 }
 
-/** Mostly the next sequence number of a high time, because lower IDs are refused. `*` would depend on the clock. */
+/**
+ * Returns a random ID argument for XADD. It is usually `30-*`, which means the next sequence number at time 30. That time is
+ * higher than in the test's other IDs, and a stream refuses an ID below its last one. It is never `*`, because the resulting ID
+ * would depend on the clock, and differ between Quorate and Redis.
+ */
 const newId = (chance: Chance): string => (chance.once(6) ? id(chance).replace(/^\*$/, "-") : "30-*");
 
 function bound(chance: Chance, edge: string): string {
@@ -37,7 +41,10 @@ const consumer = (chance: Chance): string => (chance.once(50) ? chance.value() :
 const fields = (chance: Chance): string[] => chance.some(1, 3, () => [`f${chance.below(3)}`, chance.value()]).flat();
 const countWords = (chance: Chance): string[] => (chance.once(3) ? [chance.cased("COUNT"), chance.index()] : []);
 
-/** Without `~`: Redis then removes only whole nodes of its tree. */
+/**
+ * Returns random options that trim a stream. It never uses `~`, because Redis then removes only whole nodes of its internal radix
+ * tree, and so could keep other entries than Quorate.
+ */
 function trimWords(chance: Chance): string[] {
   const equals = chance.once(4) ? ["="] : [];
   const limit = chance.once(25) ? ["LIMIT", chance.index()] : [];
@@ -74,10 +81,17 @@ function claimOptions(chance: Chance): string[] {
     .flat();
 }
 
-/** Delivery times differ by milliseconds, so entries are always or never idle for long enough. */
+/**
+ * Returns a random minimum idle time for a command that claims pending stream entries. Each value is such that all entries reach
+ * it, or none. A value in between could give different results in Quorate and Redis, because their delivery times differ by
+ * milliseconds.
+ */
 const minIdle = (chance: Chance): string => chance.pick(["0", "0", "0", "-5", "1000000", "abc"]);
 
-/** Redis allocates memory for the whole COUNT. */
+/**
+ * Returns a random COUNT option for claiming entries, or none. The count is small, because Redis allocates memory for the whole
+ * COUNT.
+ */
 const claimCount = (chance: Chance): string[] => (chance.once(2) ? ["COUNT", String(chance.between(-1, 5))] : []);
 
 function groupCommand(chance: Chance, key: string): Words {

@@ -1,7 +1,7 @@
 import type { Chance } from "./chance.ts";
 import type { Generator, Words } from "./compare.ts";
 
-/** A time to live that does not end during the test, or an invalid one. */
+/** Returns a random time to live in seconds that outlasts the test, or sometimes an invalid one. */
 export function seconds(chance: Chance): string {
   return chance.once(6) ? badTime(chance) : String(chance.between(1000, 1_000_000));
 }
@@ -10,7 +10,10 @@ export function milliseconds(chance: Chance): string {
   return chance.once(6) ? badTime(chance) : String(chance.between(1_000_000, 1_000_000_000));
 }
 
-/** A Unix time in the distant future, spread over years, so that wrong replies of TTL are visible. */
+/**
+ * Returns a random Unix time in the distant future, or sometimes an invalid time. The times are spread over years, so that wrong
+ * replies of TTL are noticed.
+ */
 export function unixSeconds(chance: Chance): string {
   return chance.once(6) ? badTime(chance) : String(chance.between(4_000_000_000, 5_000_000_000));
 }
@@ -21,7 +24,10 @@ export function unixMilliseconds(chance: Chance): string {
   return `${chance.between(4_000_000_000, 5_000_000_000)}${chance.between(100, 999)}`;
 }
 
-/** Without times between 2^48 ms and 2^63 ms, which Redis accepts and the machine rejects. */
+/**
+ * Returns an invalid or extreme expiry time. It avoids times between 2^48 ms and 2^63 ms, which Redis accepts and Quorate
+ * rejects.
+ */
 function badTime(chance: Chance): string {
   return chance.pick([
     "0",

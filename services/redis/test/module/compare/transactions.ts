@@ -1,12 +1,15 @@
 import type { Chance } from "./chance.ts";
 import type { Generator, Words } from "./compare.ts";
 
-/** These change keys of Redis without an effect on WATCH, or the reverse. */
+/**
+ * The commands that the random transactions never send between WATCH and MULTI, because Quorate and Redis could then differ. In
+ * Redis, these commands can change a key without triggering WATCH, or trigger WATCH without changing the key.
+ */
 const UNWATCHED: ReadonlySet<string> = new Set(
   "BITFIELD XREADGROUP XACK XCLAIM XAUTOCLAIM XGROUP XSETID PFCOUNT".split(" "),
 );
 
-/** Random commands between WATCH, MULTI and EXEC, with some invalid ones. */
+/** Returns a generator of transactions: random commands between WATCH, MULTI and EXEC, some of them invalid. */
 export function transactions(others: readonly Generator[]): Generator {
   // Without FLUSHALL: the machine counts it as a change of all keys, also of missing ones. Redis does not.
   const some = (chance: Chance): Words[] =>

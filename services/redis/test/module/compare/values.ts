@@ -23,7 +23,10 @@ function expiring(fields: readonly string[]): readonly [create: readonly Words[]
   ];
 }
 
-/** Commands that create a value, and a command that reads it. They cover all forms in which Redis 7.4 keeps values. */
+/**
+ * Sample values by name, each with the commands that create it and a command that reads it. The samples cover all encodings in
+ * which Redis 7.4 stores values.
+ */
 export const VALUES: Readonly<Record<string, readonly [create: readonly Words[], read: Words]>> = {
   "a small integer": [[["SET", "v", "-7"]], ["GET", "v"]],
   "a large integer": [[["SET", "v", "-1234567890"]], ["GET", "v"]],

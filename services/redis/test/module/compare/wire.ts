@@ -2,7 +2,7 @@
 import { unreachable } from "@quorate/core";
 import { formatDouble, type Reply } from "@quorate/machine";
 
-/** `type` is the first byte. Maps are flat lists. */
+/** A RESP reply as it is sent. `type` is its first byte. The value of a map is a flat list of keys and values. */
 export interface Wire {
   readonly type: string;
   readonly value: string | null | readonly Wire[];
@@ -10,7 +10,7 @@ export interface Wire {
 
 export type Protocol = 2 | 3;
 
-/** Encodes a reply of the machine. */
+/** Converts a reply of the state machine to the form in which it would be sent in the given version of RESP. */
 export function toWire(reply: Reply, protocol: Protocol): Wire {
   const items = (type: string, replies: readonly Reply[]): Wire => ({
     type,
@@ -58,7 +58,7 @@ export function toWire(reply: Reply, protocol: Protocol): Wire {
   }
 }
 
-/** The text by which replies are compared. */
+/** Formats a reply as the text by which replies are compared. */
 export function printWire({ type, value }: Wire): string {
   if (value === null) return `${type}(nil)`;
   if (typeof value === "string") return type + JSON.stringify(value);

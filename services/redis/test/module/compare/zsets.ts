@@ -3,7 +3,10 @@ import type { Generator, Words } from "./compare.ts";
 import { multiPopWords } from "./lists.ts";
 import { choiceCount, misspoken, scanWords } from "./sets.ts";
 
-/** Few different members, so that sorted sets overlap with each other and with sets. */
+/**
+ * Returns a random member of a sorted set. There are few different members, so that sorted sets overlap with each other and with
+ * sets.
+ */
 function member(chance: Chance): string {
   return chance.weighted(
     [8, () => `m${chance.below(12)}`],
@@ -12,7 +15,7 @@ function member(chance: Chance): string {
   )();
 }
 
-/** Usually a small score, so that some scores are equal; sometimes an extreme one. */
+/** Returns a random score. It is usually small, so that some scores are equal, and sometimes extreme. */
 function score(chance: Chance): string {
   return chance.weighted(
     [10, () => String(chance.between(-5, 5))],
@@ -37,7 +40,7 @@ function lexBound(chance: Chance): string {
   return chance.pick(["[", "("]) + member(chance);
 }
 
-/** LIMIT, WITHSCORES and invalid options. */
+/** Returns random options for a range command: LIMIT, WITHSCORES, the options in `more`, and invalid options. */
 function rangeOptions(chance: Chance, ...more: readonly string[]): string[] {
   return chance
     .some(0, 3, () =>
@@ -52,7 +55,10 @@ function rangeOptions(chance: Chance, ...more: readonly string[]): string[] {
     .map((word) => chance.cased(word));
 }
 
-/** A range whose bounds usually match its options. */
+/**
+ * Returns random bounds and options for a range of a sorted set. The bounds are usually of the kind that the options ask for:
+ * scores with BYSCORE, and otherwise indexes.
+ */
 function rangeWords(chance: Chance): string[] {
   const kind = chance.pick(["", "BYSCORE"]);
   const bound = (): string => {
@@ -64,8 +70,9 @@ function rangeWords(chance: Chance): string[] {
 }
 
 /**
- * BYLEX ranges only on sorted sets with equal scores. For others, the reply of Redis depends on its encoding. These
- * sorted sets have their own keys.
+ * Returns a random command that fills or reads a sorted set for lexicographical (BYLEX) ranges. These sorted sets have their own
+ * keys, and all their scores are equal. With different scores, the reply of Redis would depend on how it stores the set
+ * internally, and could not be compared.
  */
 function lexCommand(chance: Chance): Words {
   const key = `lex${chance.below(3)}`;
@@ -118,7 +125,7 @@ function combineWords(chance: Chance): string[] {
   return [number, ...keys, ...combineOptions(chance, keys.length)];
 }
 
-/** Sums of fractions, whose rounding depends on the order of addition. */
+/** Returns commands that add up fractional scores, whose rounding depends on the order of addition. */
 function sumsOfFractions(chance: Chance): readonly Words[] {
   const keys = ["f1", "f2", "f3", "f4"];
   const fraction = (): string => String(chance.between(-100_000, 100_000) / chance.pick([3, 7, 9, 1e5]));

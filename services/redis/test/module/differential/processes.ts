@@ -1,4 +1,5 @@
-// Applies the same steps in two processes that differ in all that must not change a result, and compares what they return.
+// Applies the same steps in two processes, and compares the results. The processes differ in every setting that must not affect a
+// result.
 import { execFile } from "node:child_process";
 import { mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
@@ -13,11 +14,14 @@ export type Step =
   | { readonly kind: "digest" };
 
 export interface Job {
-  /** Each run begins with an empty machine. */
+  /**
+   * The test sequences that the process runs. Each item of a sequence is a command, a query or a request for the digest. Each
+   * sequence starts on an empty state machine.
+   */
   readonly runs: readonly (readonly Step[])[];
   readonly config: Partial<MachineConfig>;
   readonly cacheBytes: number;
-  /** All runs are applied twice, and only the second time counts. */
+  /** Whether the process warms up first: it runs all test sequences twice, and reports only the results of the second pass. */
   readonly warmsUp: boolean;
 }
 
@@ -29,10 +33,14 @@ interface Variant extends Pick<Job, "cacheBytes" | "warmsUp"> {
   readonly isMinified: boolean;
 }
 
-/** Half of 864 KiB, the default on arm64. The default on x64 is 984 KiB. */
+/** The Node.js flag that sets the stack to half of 864 KiB, the default on arm64. The default on x64 is 984 KiB. */
 const HALF_STACK = "--stack-size=432";
 
-/** Half of the smallest heap that a replica may have, no optimized code, and hardly a cache. Each process has another hash seed. */
+/**
+ * The settings for one of the two processes that run the same commands and must get the same results. This process has the fewest
+ * resources: no optimized code, a tiny cache, half of the default stack, and half of the smallest heap that a replica may have.
+ * In addition, V8 seeds its hash tables differently in each process.
+ */
 export const INTERPRETED: Variant = {
   node: process.execPath,
   flags: ["--jitless", HALF_STACK, "--max-old-space-size=256"],
@@ -41,9 +49,12 @@ export const INTERPRETED: Variant = {
   warmsUp: false,
 };
 
-/** `QUORATE_OTHER_NODE` is the path of another version of Node.js. */
+/**
+ * The settings for one of the two processes that run the same commands and must get the same results. This process has minified
+ * and optimized code, and a large cache. It runs on another version of Node.js if `TEST_OTHER_NODE` gives its path.
+ */
 export const OPTIMIZED: Variant = {
-  node: process.env["QUORATE_OTHER_NODE"] ?? process.execPath,
+  node: process.env["TEST_OTHER_NODE"] ?? process.execPath,
   // Without a second thread, code is optimized at the same point on a busy machine.
   flags: ["--no-concurrent-recompilation"],
   isMinified: true,
@@ -53,10 +64,16 @@ export const OPTIMIZED: Variant = {
 
 export const withHalfStack = (variant: Variant): Variant => ({ ...variant, flags: [...variant.flags, HALF_STACK] });
 
-/** From the root of the workspace: a campaign runs this file from a bundle in another directory. */
+/**
+ * The path of the program that runs the test's commands in a child process. It is relative to the root of the repository, not to
+ * this file, because a campaign runs this file from a bundle in another directory.
+ */
 const PROGRAM = "services/redis/test/module/differential/apply-steps.ts";
 
-/** Returns a line for each step. If the machine throws, the last line begins with "the replica stops". */
+/**
+ * Runs sequences of commands and queries on a state machine in a child process with the given settings. Returns one line of
+ * output for each item of a sequence. If the state machine throws, the last line begins with "the replica stops".
+ */
 export async function applyIn(
   { cacheBytes, flags, isMinified, node, warmsUp }: Variant,
   { config, runs }: Work,
@@ -85,9 +102,12 @@ export async function applyIn(
 }
 
 export interface Comparison {
-  /** Of the first process. */
+  /** The output of the first of the two compared processes, with one line for each command, query or digest. */
   readonly lines: readonly string[];
-  /** The first difference or internal error of each run. */
+  /**
+   * For each sequence of commands that had a problem, the first difference between the two processes, or the first internal
+   * error.
+   */
   readonly problems: readonly { readonly run: number; readonly text: string }[];
 }
 

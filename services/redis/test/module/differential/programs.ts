@@ -5,10 +5,13 @@ import type { Chance } from "../compare/chance.ts";
 import type { Generator } from "../compare/compare.ts";
 import { atDepth, CYCLES, DEEP_STATEMENTS, NESTINGS, nested } from "./recursions.ts";
 
-/** Number, string, table, function, or any value. */
+/** The type of a generated Lua expression: number, string, table, function, or any value. */
 type Type = "n" | "s" | "t" | "f" | "a";
 
-/** Read from the machine, so that a new function is generated too. */
+/**
+ * The names of all library functions that a Lua script can call. The list is produced by a script that runs on a real state
+ * machine, so that the randomly generated programs automatically cover a newly added function.
+ */
 export const LIBRARY_FUNCTIONS: readonly string[] = new Driver()
   .cli(
     `EVAL "local names = {}
@@ -34,7 +37,11 @@ const LAYOUTS = [">d", "<d", "f", ">i4", "<I2", "b", "!8bd", "l"];
 const EVENTS = "index newindex call add concat unm eq lt le tostring".split(" ");
 const OPERATORS = "+ - * / % ^ .. == ~= < <= > >= and or".split(" ");
 
-/** In the templates, `$n` is an expression of the type `n`; `$P`, `$F` and `$L` are a pattern, a format and a layout. */
+/**
+ * The grammar of the random Lua programs: the templates of expressions, for each type of value. In a template, `$n` stands for a
+ * random expression of the type `n` (number), and likewise for the other types. `$P`, `$F` and `$L` stand for a string pattern, a
+ * format string, and a layout for packing binary data.
+ */
 const RULES: Readonly<Record<Type, readonly string[]>> = {
   n: [
     ..."+-*/%^".split("").map((operator) => `($n ${operator} $n)`),
@@ -78,7 +85,7 @@ const RULES: Readonly<Record<Type, readonly string[]>> = {
   a: ["$n", "$n", "$s", "$s", "$t", "$f", "$t[$a]", "$t[$a]", "$a[$a]", "$f($a, $a)", "(not $a)"],
 };
 
-/** The usual arguments of the functions of a library. */
+/** The template of the usual arguments for the functions of each Lua library, keyed by the name of the library. */
 const ARGUMENTS: Readonly<Record<string, string>> = {
   math: "$n, $n",
   bit: "$n, $n",
@@ -113,7 +120,10 @@ end`;
 export class Programs {
   readonly #chance: Chance;
   readonly #commands: Generator;
-  /** The library functions in turn, so that a few programs call all of them. */
+  /**
+   * The position, in the list of all Lua library functions, of the next function that a generated program calls. The functions
+   * are called in turn, so that a few programs cover all of them.
+   */
   #calls: number;
 
   constructor(chance: Chance, commands: Generator) {
@@ -122,7 +132,7 @@ export class Programs {
     this.#calls = chance.below(LIBRARY_FUNCTIONS.length);
   }
 
-  /** The source of a script. It stores its result in its first key. */
+  /** Returns the source of a new random script. The script stores its result in its first key. */
   one(): string {
     const statements = this.#chance.some(6, 12, () => `see(pcall(function() ${this.#compound()} end))`);
     return [HEAD, ...statements, "redis.pcall('SET', KEYS[1], table.concat(seen)) return seen"].join("\n");
@@ -146,7 +156,11 @@ export class Programs {
     return `redis.setresp(${chance.between(2, 3)}) see(redis.${chance.pick(["call", "pcall"])}(${words.join()}))`;
   }
 
-  /** Runs until V8 has optimized the loop, and reports each change of the value. */
+  /**
+   * Returns a Lua loop that evaluates a random expression 3,000 times, which is enough for V8 to optimize the JavaScript that
+   * runs it. The loop records each change of the expression's value, so a change that the optimization causes shows in the
+   * script's result.
+   */
   #hotLoop(): string {
     const value = this.#expand(this.#chance.pick(["cmsgpack.pack($n)", "$s"]), 2);
     return `local before for i = 1, 3000 do local now = ${value} if now ~= before then before = now see(i, now) end end`;

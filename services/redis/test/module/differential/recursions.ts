@@ -7,7 +7,10 @@ const ones = (count: number): string => list(count, () => "1");
 type Cycle = readonly [call: string, setup?: string];
 type Nesting = readonly [open: string, inner: string, close: string];
 
-/** Ways in which the function `f` calls itself. `t` is a table with the metatable `mt`. */
+/**
+ * Lua code for the various ways in which a function `f` can call itself, by name. Each entry has the recursive call, and
+ * optionally setup code. The code may use a table `t` with the metatable `mt`.
+ */
 export const CYCLES: Readonly<Record<string, Cycle>> = {
   "a call without arguments": ["f()"],
   "a call with 3 arguments": ["f(1, 2, 3)"],
@@ -56,7 +59,10 @@ export const CYCLES: Readonly<Record<string, Cycle>> = {
   load: ["load(f)"],
 };
 
-/** Expressions and blocks that can contain themselves. */
+/**
+ * The Lua expressions and blocks that can be nested inside themselves, by name. Each entry has the text that opens a level, the
+ * innermost text, and the text that closes a level.
+ */
 export const NESTINGS: Readonly<Record<string, Nesting>> = {
   parentheses: ["(", "1", ")"],
   calls: ["type(", "1", ")"],
@@ -82,13 +88,16 @@ export const NESTINGS: Readonly<Record<string, Nesting>> = {
   iterators: ["for k in next, {} do ", "", " end"],
 };
 
-/** What a chunk needs in front of a nesting. */
+/**
+ * Returns the prefix that turns a nested Lua construct into a valid program: `return ` if the construct is an expression, and
+ * nothing if it is a block.
+ */
 export const headOf = ([open]: Nesting): string => (/^(?:do|if|while|for) /.test(open) ? "" : "return ");
 
 export const nested = (nesting: Nesting, levels: number): string =>
   headOf(nesting) + nesting[0].repeat(levels) + nesting[1] + nesting[2].repeat(levels);
 
-/** Library functions that recurse as deep as they may. */
+/** Lua statements that make library functions recurse as deeply as their limits allow. */
 export const DEEP_STATEMENTS: readonly string[] = [
   "string.find('', ('a-'):rep(999))",
   "string.gsub('', ('a*'):rep(999), '')",
@@ -100,8 +109,9 @@ export const DEEP_STATEMENTS: readonly string[] = [
 ];
 
 /**
- * Statements that recurse until the stack overflows. Then they recurse again for each of `heights`, and run `leaf` so many calls
- * above the deepest one. A height may use `deepest`, the number of calls that fit.
+ * Returns Lua code that runs the statements `leaf` when the stack is almost full. The code first recurses until the stack
+ * overflows, to learn how many calls fit. For each number in `heights`, it then recurses again, and runs `leaf` that many calls
+ * short of the maximum. A height may also be a Lua expression that uses `deepest`, the number of calls that fit.
  */
 export function atDepth([call, setup = ""]: Cycle, leaf: string, heights: readonly (number | string)[]): string {
   return `local mt, calls, last = {}, 0, 0

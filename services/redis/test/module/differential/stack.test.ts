@@ -7,10 +7,13 @@ import { DEEP_SCRIPTS } from "../worst-scripts.ts";
 import { compareProcesses, OPTIMIZED, type Step, withHalfStack } from "./processes.ts";
 import { atDepth, CYCLES, DEEP_STATEMENTS, headOf, NESTINGS, nested } from "./recursions.ts";
 
-/** The stack has to end these scripts, not their steps. */
+/** Very high step limits, so that the stack limit stops these scripts before the step limit does. */
 const config = { stepsPerCommand: 1e8, stepsPerCommit: 1e8 };
 const SMALLEST = CYCLES["a call with 3 arguments"]!;
-/** `npm test` has the nestings that need the most stack for their estimate. */
+/**
+ * The kinds of nested Lua expressions and blocks to test. The interpreter limits the stack by estimating what each construct
+ * needs. `npm test` runs only the kinds that need the most real stack compared with that estimate.
+ */
 const nestings = Object.entries(NESTINGS)
   .filter(([name]) => atScale("all") || ["conditions on the left", "functions", "calls", "iterators"].includes(name))
   .map(([, nesting]) => nesting);
@@ -21,7 +24,7 @@ const script = (statements: string, ...args: readonly string[]): Step => ({
   words: ["EVAL", `${statements} return deepest`, "0", ...args],
 });
 
-/** The largest number of levels for which the source compiles. */
+/** Returns the deepest nesting, in levels, for which the Lua source from `sourceOf` still compiles. */
 function levelsMax(sourceOf: (levels: number) => string): number {
   const engine = new LuaEngine();
   let levels = 0;

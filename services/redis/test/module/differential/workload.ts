@@ -11,11 +11,17 @@ import { LegalCommands } from "../legal-commands.ts";
 import { compareProcesses, type Step } from "./processes.ts";
 import { Programs } from "./programs.ts";
 
-/** How many of each kind a seed has. */
+/**
+ * The size of the random workload that is generated from one seed: its numbers of ordinary commands, of Lua programs, and of
+ * commands with worst-case arguments (`attacks`).
+ */
 export interface Size {
   readonly commands: number;
   readonly programs: number;
-  /** Most of them run to their limit of steps, which takes the interpreter up to a second. */
+  /**
+   * The number of valid commands with worst-case arguments in the workload. Most of them run until their step limit, which takes
+   * up to a second in a process without optimized code.
+   */
   readonly attacks: number;
 }
 
@@ -27,7 +33,10 @@ function wordsOf(line: string): Words {
   return [...line.matchAll(/"([^"]*)"|\S+/g)].map(([bare, quoted]) => (quoted ?? bare).replace(/[^\0-~]/g, "?"));
 }
 
-/** The examples of a command, with some random arguments. They reach the families that Redis does not have. */
+/**
+ * Generates the documented examples of a randomly chosen command, with some arguments replaced by random values. The other
+ * generators produce only Redis commands, so this one covers the commands that are specific to Quorate.
+ */
 const examples: Generator = (chance) =>
   chance.pick(EXAMPLES).map((words) => words.map((word, at) => (at > 0 && chance.once(10) ? chance.value() : word)));
 
@@ -56,7 +65,10 @@ export function stepsOf(seed: number, { attacks, commands, programs }: Size): re
   return [...steps, { kind: "digest" }];
 }
 
-/** Compares two processes on these seeds. */
+/**
+ * Generates a random workload from each seed, and runs it in two Node.js processes with different settings, which must get the
+ * same results. Returns statistics of the results, and the differences between the processes.
+ */
 export async function compareSeeds(
   seeds: readonly number[],
   size: Size,
@@ -72,7 +84,7 @@ export async function compareSeeds(
     "replies with a limit of the stack": matching(
       /stack overflow|too complex|too many (?:nested|syntax)|excessive depth/i,
     ),
-    "replies with a limit of steps or memory": matching(/exceeds the limit/),
+    "replies with a step or memory limit": matching(/exceeds the limit/),
   };
   return { counts, problems: problems.map(({ run, text }) => `seed ${seeds[run]}, ${text}`) };
 }

@@ -8,7 +8,7 @@ const url = process.env.REDIS_URL;
 const ignore = () => {};
 const CONCURRENCY = 4;
 
-/** A job with the same name is added once. */
+/** The factories of the two job queues, by name. Each queue adds a job only once for the same id. */
 const queues = {
   bull() {
     const settings = { lockDuration: 5000, stalledInterval: 2000, maxStalledCount: 10 };

@@ -16,10 +16,17 @@ import { SearchIndex } from "./search-index.ts";
 
 const SCANNED_KEYS = 64;
 const KEY_STEPS = 8;
-/** The command leaves a larger key to the end of the commit, where it cannot make the command fail. */
+/**
+ * The maximum size of an existing key that FT.CREATE or FT.ALTER indexes within the command itself. A larger key is left to
+ * background work at the end of the commit, where exceeding a limit does not make the command fail.
+ */
 const SMALL_KEY_BYTES = 8192;
 
-/** `add` returns its steps, or undefined if the key has to wait. */
+/**
+ * Continues the scan that adds the existing keys to an index, for about `stepsMax` steps, and returns the steps used. `add`
+ * indexes one key and returns the steps for that. If it returns undefined, the scan stops, and the next call continues with that
+ * key.
+ */
 function scanSlice(
   index: SearchIndex,
   stepsMax: number,
@@ -36,7 +43,7 @@ function scanSlice(
     steps += KEY_STEPS * SCANNED_KEYS;
     for (const [key, entry] of page.keys) {
       if (entry.type !== type || !prefixes.some((prefix) => key.startsWith(prefix))) continue;
-      // Each slice must advance.
+      // The first key ignores the step limit, because each slice must make progress.
       const used = steps >= stepsMax && !isFirst ? undefined : add(key, entry);
       if (used === undefined) return stopAt(memberKey(key));
       [steps, isFirst] = [steps + used, false];
@@ -46,7 +53,10 @@ function scanSlice(
   }
 }
 
-/** The command adds the first keys itself, so the next command finds all keys of a small database. */
+/**
+ * Starts the scan that adds the existing keys to a search index. The current command indexes the first keys itself, and
+ * background work does the rest. So in a small database, the index is complete when the command returns.
+ */
 export function beginBuild({ author, meter, derivedIndexes }: CommandContext, index: SearchIndex): void {
   index.status = { ...index.status, unscanned: u48(0), builder: author + 1 };
   scanSlice(index, Math.min(derivedIndexes.stepsPerCommit, meter.stepsLeft) / 4, (key, entry) =>
@@ -55,7 +65,11 @@ export function beginBuild({ author, meter, derivedIndexes }: CommandContext, in
   if (index.status.unscanned !== undefined) derivedIndexes.wake(index.derivedIndex);
 }
 
-/** The member of the command that began a scan pays for that scan. */
+/**
+ * Returns the next piece of background work for a search index, or undefined if there is none. The work is, in this order:
+ * removing the index entries of a deleted key, reindexing a key that has expired or lost fields, or continuing the scan of the
+ * existing keys. The scan is charged to the member whose command started it.
+ */
 export function nextWork(context: CommandContext, derivedIndex: DerivedIndex): ScheduledWork | undefined {
   const index = new SearchIndex(context, derivedIndex);
   const { removedDocument } = index;
@@ -72,9 +86,12 @@ export function nextWork(context: CommandContext, derivedIndex: DerivedIndex): S
   };
 }
 
-/** A key that needs more than a command may use counts as a failure. */
+/**
+ * Indexes one key as background work, and returns the steps used. If that needs more steps or memory than a command may use, the
+ * key is recorded as an indexing failure instead.
+ */
 function add(turn: Turn, index: SearchIndex, key: ByteString, entry: KeyEntry | undefined): number {
-  // After an exception, the records of `index` would have counted bytes that are undone.
+  // Use a new `SearchIndex`, because after an exception the records of `index` would count bytes that were rolled back.
   const { isDone, steps } = turn.attempt(() => new SearchIndex(index.context, index.derivedIndex).update(key, entry));
   return steps + (isDone ? 0 : index.update(key, entry, true));
 }

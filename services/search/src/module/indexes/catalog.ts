@@ -26,13 +26,16 @@ export function existingIndex(context: CommandContext, name: ByteString): Search
   return index;
 }
 
-/** The permissions decide as if the key were an argument, so one selector must allow both the command and the key. */
+/**
+ * Returns a function that tests whether the user may access a key through `command`. The test acts as if the key were an argument
+ * of the command. So, as in a Redis ACL, the same selector (set of rules) must allow both the command and the key.
+ */
 function keyTest(context: CommandContext, command: string, index: ByteString, access: KeyAccess) {
   const entry = { ...context.find(command)!, keys: { first: 2, last: 2, step: 1 }, rules: { keys: [access] } };
   return (key: ByteString): boolean => context.access.permits(entry, [command, index, key]);
 }
 
-/** Tests whether the user may read a key with this command. Undefined if the user may read all keys. */
+/** Returns a function that tests whether the user may read a key with this command, or undefined if the user may read all keys. */
 export function readFilter(
   context: CommandContext,
   command: string,
@@ -42,8 +45,9 @@ export function readFilter(
 }
 
 /**
- * A user must be a reader and a writer of the prefixes to define or change an index. The counts of an index with a FILTER reveal its
- * keys, and each write pays for all indexes of its key.
+ * Throws unless the user may read and write all keys with the prefixes of an index, which is required for creating or changing
+ * the index. Read access is needed because the document counts of an index with a FILTER reveal facts about the keys' contents.
+ * Write access is needed because an index makes every write to these keys more expensive.
  */
 export function checkPrefixes(
   context: CommandContext,

@@ -72,7 +72,7 @@ function alter(context: CommandContext, args: Arguments): Reply {
   const [before, added] = [index.definition, args.slice(options.at)];
   const definition = before.concat(added);
   countParsing(context, definition.concat(definition));
-  // Errors need the positions of this command.
+  // Parse the new fields from this command's arguments first, so that errors report positions in this command.
   const expected = parseSchema(before);
   readFields(options, expected);
   const names = ({ fields }: typeof expected): string => fields.map(({ name, type }) => name + type).join();
@@ -166,7 +166,7 @@ export const indexCommands: readonly CommandDefinition[] = [
     ...GROWS,
     syntax: "FT.ALIASADD alias index",
     arity: 3,
-    summary: "Gives an index a further name.",
+    summary: "Adds an alias to an index.",
     examples: [CREATE_BOOKS, ["FT.ALIASADD library books", "OK"]],
     run: (context, args) => addAlias(context, "FT.ALIASADD", args),
   }),
@@ -174,7 +174,7 @@ export const indexCommands: readonly CommandDefinition[] = [
     ...GROWS,
     syntax: "FT.ALIASUPDATE alias index",
     arity: 3,
-    summary: "As FT.ALIASADD, but takes the alias from another index that has it.",
+    summary: "Like FT.ALIASADD, but takes the alias from another index that has it.",
     examples: [CREATE_BOOKS, ["FT.ALIASUPDATE library books", "OK"]],
     run: (context, args) => addAlias(context, "FT.ALIASUPDATE", args),
   }),

@@ -12,42 +12,72 @@ import type { Source } from "./source.ts";
 
 const numberOf = ({ number }: Field): ByteString => String.fromCharCode(number);
 
-/** The names of the lists. The comments describe their payloads. */
+/**
+ * The names of the posting lists of a search index. Each list maps the IDs of documents (indexed keys) to a value, called the
+ * payload.
+ */
 export const LIST = {
-  /** The key. The list has all documents that queries can find. */
+  /** The name of the posting list of all documents that queries can find. It stores the key of each document. */
   keys: "k",
-  /** The problem, the name of the field and the key. */
+  /**
+   * The name of the posting list of the keys that could not be indexed. For each of them, it stores the problem, the name of the
+   * field and the key.
+   */
   failures: "f",
-  /** The value of SCORE_FIELD. */
+  /**
+   * The name of the posting list of the documents that have a score of their own. It stores the value of each document's
+   * SCORE_FIELD.
+   */
   scores: "s",
-  /** The number of words of the document. Then the field and the position of each occurrence. */
+  /**
+   * Returns the name of the posting list of the documents that contain a word. For each document, the list stores the document's
+   * number of words, followed by the field and the position of each occurrence.
+   */
   word: (term: ByteString): ByteString => `w${term}`,
-  /** The same for the words that differ from their stem. */
+  /**
+   * Returns the name of the posting list of the documents that contain a word with this stem, other than the stem itself. The
+   * list stores the same data as the list of a word.
+   */
   stem: (stem: ByteString): ByteString => `+${stem}`,
-  /** The empty tag also stands for an empty text. */
+  /**
+   * Returns the name of the posting list of the documents that have this tag in a field. The list stores only their IDs. For a
+   * text field, the list of the empty tag has the documents whose text is empty.
+   */
   tag: (field: Field, tag: ByteString): ByteString => `t${numberOf(field)}${tag}`,
-  /** The numbers of a field, its longitudes and latitudes, or its vectors. */
+  /**
+   * Returns the name of the posting list of a numeric, geo or vector field. For each document, the list stores the field's
+   * numbers, its longitudes and latitudes, or its vectors.
+   */
   numbers: (field: Field): ByteString => `n${numberOf(field)}`,
-  /** The first value of a sortable text or tag. */
+  /**
+   * Returns the name of the posting list of a sortable text or tag field. For each document, the list stores the first value of
+   * the field.
+   */
   sortable: (field: Field): ByteString => `o${numberOf(field)}`,
   missing: (field: Field): ByteString => `m${numberOf(field)}`,
 } as const;
 
-/** Expiry and eviction must be able to remove each document. This limit bounds that work. */
+/**
+ * The maximum number of posting lists in which one document appears. It bounds the work of removing a document from the index,
+ * because expiry and eviction must always be able to remove a key.
+ */
 export const ENTRIES_MAX = 20_000;
 export const TAG_BYTES_MAX = 1024;
-/** Positions between two texts of a document, so that no phrase spans them. */
+/** The number of word positions that are skipped between two texts of a document, so that no phrase spans both texts. */
 const TEXT_GAP = 100;
 const STEM_STEPS = 4;
 
 export type Problem = "text" | "tag" | "number" | "place" | "vector" | "size" | "expression";
 
 export interface Entries {
-  /** `filtered`: the FILTER of the index excludes the key. */
+  /** The outcome of indexing the key. `filtered` means that the FILTER of the index excludes the key. */
   readonly kind: "indexed" | "failed" | "filtered";
-  /** The payloads by the name of their list. */
+  /**
+   * The entries that the key adds to the search index. It maps the name of each posting list that contains the key to the value
+   * that the list stores for it, such as the positions of a word.
+   */
   readonly lists: ByteMap<ByteString>;
-  /** The number of words. */
+  /** The number of indexed words in the document. */
   readonly length: number;
 }
 
@@ -59,7 +89,10 @@ export function failure(key: ByteString, problem: Problem, field = ""): Entries 
 
 export const NO_ENTRIES: Entries = { kind: "filtered", lists: new ByteMap(), length: 0 };
 
-/** Throws only if the budget is used up. */
+/**
+ * Computes the entries that a key has in the posting lists of a search index. A key that does not fit the schema gets an entry in
+ * the list of failures instead of an exception. The function throws only if it exceeds a limit on its work.
+ */
 export function entriesOf(schema: Schema, key: ByteString, source: Source, steps: Steps): Entries {
   try {
     return passesFilter(schema, key, source, steps) ? new Collector(schema, source, steps).collect(key) : NO_ENTRIES;
@@ -97,7 +130,7 @@ class Collector {
   readonly #source: Source;
   readonly #steps: Steps;
   readonly #lists = new ByteMap<ByteString>();
-  /** The occurrences by the name of their list. */
+  /** The encoded occurrences (field and position) of each word or stem in the document, by the name of its posting list. */
   readonly #words = new Map<ByteString, ByteString>();
   readonly #stems = new ByteMap<ByteString>();
   #length = 0;
@@ -207,7 +240,10 @@ class Collector {
     return this.#addPacked(field, components, width) ? undefined : "vector";
   }
 
-  /** Returns false if a number is missing. */
+  /**
+   * Encodes the numbers of a field as floats of `width` bytes, and makes them the document's entry in that field's posting list.
+   * Returns false, and adds nothing, if one of the numbers is undefined.
+   */
   #addPacked(field: Field, numbers: readonly (number | undefined)[], width: number): boolean {
     if (numbers.includes(undefined)) return false;
     if (numbers.length > 0) this.#lists.set(LIST.numbers(field), packNumbers(numbers as number[], width));

@@ -17,16 +17,26 @@ import {
 } from "@quorate/machine";
 import type { Steps } from "../steps.ts";
 
-/** Each change rewrites and hashes a whole head or chunk. A chunk has at most twice this size, or only one entry. */
+/**
+ * The size limit of the head of a posting list, which is the record with the list's newest entries. Above this size, the entries
+ * move to a record of their own, called a chunk. The limit is small because each change rewrites and hashes a whole record. A
+ * chunk has at most twice this size, unless it has only one entry.
+ */
 const HEAD_BYTES_MAX = 768;
-/** To find one chunk costs as much as to read so many in a row. */
+/**
+ * The cost of looking up one chunk (one record of a posting list) by document ID. It is given as the number of chunks that a
+ * sequential read gets for the same cost.
+ */
 const SEEK_CHUNKS = 4;
 const ENTRIES_PER_STEP = 8;
 
-/** Ascending. */
+/** Document ids in ascending order. */
 export type Ids = readonly number[];
 
-/** A position in the entries of a record. A payload lies from `start` to `end`. */
+/**
+ * An iterator over the entries in one record of a posting list. `id` is the document ID of the current entry, and its value is
+ * the part of `record` from `start` to `end`.
+ */
 export class Cursor {
   readonly record: ByteString;
   id = 0;
@@ -47,7 +57,7 @@ export class Cursor {
     return true;
   }
 
-  /** Takes a varint from the beginning of the payload. */
+  /** Reads a varint from the unread part of the current entry's value, and moves `start` past it. */
   number(): number {
     let byte = this.record.charCodeAt(this.start++);
     let value = byte & 0x7f;
@@ -80,7 +90,10 @@ export class Lists {
     this.#steps = steps;
   }
 
-  /** `undefined` removes the entry. */
+  /**
+   * Stores `payload` as the value of the document `id` in the posting list `name`. A payload of `undefined` removes the document
+   * from the list.
+   */
   set(name: ByteString, id: number, payload: ByteString | undefined): void {
     const head = this.#head(name);
     if (id <= head.bound) head.chunks += this.#setInChunk(name, head.bound, id, payload);
@@ -94,13 +107,19 @@ export class Lists {
     this.#records.set(`h${name}`, isEmpty ? undefined : varint(head.bound) + varint(head.chunks) + head.entries);
   }
 
-  /** Returns the change of the number of chunks. */
+  /**
+   * Sets or removes the entry of the document `id` in the chunk (one record of a posting list) whose range of IDs includes it.
+   * Returns by how much the list's number of chunks has changed.
+   */
   #setInChunk(name: ByteString, bound: number, id: number, payload: ByteString | undefined): number {
     const [key, before] = this.#chunkWith(name, id) ?? [chunksOf(name) + u48(bound), ""];
     return this.#putChunks(name, key, withEntry(before, id, payload)) - Number(before !== "");
   }
 
-  /** The last chunk gets the key. Returns the number of chunks. */
+  /**
+   * Stores encoded entries of a posting list as one record (a chunk), or as several if they are too large for one. The last chunk
+   * is stored under `key`. Returns the number of chunks stored.
+   */
   #putChunks(name: ByteString, key: ByteString, entries: ByteString): number {
     const first = entries.length > 2 * HEAD_BYTES_MAX ? lastOf(entries, HEAD_BYTES_MAX) : undefined;
     if (first !== undefined && first.end < entries.length) {
@@ -111,7 +130,10 @@ export class Lists {
     return Number(entries !== "");
   }
 
-  /** Calls `visit` for each entry, or for those with these ids, until it returns true. */
+  /**
+   * Calls `visit` for each entry of the posting list `name`, until `visit` returns true. If `within` is given, only the entries
+   * of those document IDs are visited.
+   */
   visit(name: ByteString, within: Ids | undefined, visit: (entry: Cursor) => unknown): void {
     let wanted = 0;
     for (const record of this.#entryRecords(name, within)) {
@@ -146,13 +168,13 @@ export class Lists {
     yield entries;
   }
 
-  /** The names of the lists that begin with a prefix, in order. */
+  /** Yields the names of the posting lists that begin with `prefix`, in ascending order. */
   *names(prefix: ByteString): Generator<ByteString> {
     for (const page of pagesOf(this.#records, `h${prefix}`, afterPrefix(`h${prefix}`)))
       for (const [key] of page) yield key.slice(1);
   }
 
-  /** Roughly. */
+  /** Returns the approximate size of a posting list, in bytes. */
   bytesOf(name: ByteString): number {
     const { chunks, entries } = this.#head(name);
     return chunks * HEAD_BYTES_MAX + entries.length;
@@ -170,7 +192,10 @@ export class Lists {
   }
 }
 
-/** The first place from `start` on whose id is not lower. A short list must not pay for each id that it skips. */
+/**
+ * Returns the first position in the sorted `ids`, from `start` on, whose ID is at least `id`. It uses a galloping search, so
+ * skipping many IDs does not take time for each of them.
+ */
 function seek(ids: Ids, start: number, id: number): number {
   let at = start;
   for (let stride = 1; at < ids.length && ids[at]! < id; at += stride)
@@ -186,7 +211,10 @@ function withEntry(entries: ByteString, id: number, payload: ByteString | undefi
   return entries.slice(0, before) + entry + entries.slice(cursor.id === id ? cursor.end : before);
 }
 
-/** The last entry that ends within so many bytes, or else the first one. */
+/**
+ * Finds the last entry of an encoded posting list that ends within the first `bytes` bytes, and returns its document ID and its
+ * end offset. If even the first entry is longer, it returns that entry.
+ */
 function lastOf(entries: ByteString, bytes: number): { readonly id: number; readonly end: number } {
   const cursor = new Cursor(entries);
   let [id, end] = [0, 0];

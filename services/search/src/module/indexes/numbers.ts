@@ -4,11 +4,11 @@ import { type ByteString, byteString, formatDouble, parseDouble, writeBytes } fr
 
 export const DIMENSIONS_MAX = 32_768;
 
-/** Holds one payload or vector during a call of this file. */
+/** A reusable buffer for converting between bytes and numbers. Its content is valid only while one function of this file runs. */
 const SCRATCH = new Uint8Array(8 * DIMENSIONS_MAX);
 const SCRATCH_VIEW = new DataView(SCRATCH.buffer);
 
-/** The next call overwrites the result. */
+/** Returns a temporary buffer of at least `bytes` bytes, as a `DataView`. The next call may return the same memory. */
 const viewFor = (bytes: number): DataView =>
   bytes <= SCRATCH.length ? SCRATCH_VIEW : new DataView(new ArrayBuffer(bytes));
 
@@ -20,7 +20,7 @@ function load(bytes: ByteString): DataView {
   return view;
 }
 
-/** `width` is 4 or 8 bytes. */
+/** Encodes numbers as little-endian floats of `width` bytes each. `width` is 4 or 8. */
 export function packNumbers(numbers: readonly number[], width = 8): ByteString {
   const view = viewFor(numbers.length * width);
   for (const [at, number] of numbers.entries()) {
@@ -35,10 +35,10 @@ export function doubleAt(record: ByteString, offset: number): number {
   return SCRATCH_VIEW.getFloat64(0, true);
 }
 
-/** A number in a hash or a query. Longer texts are no numbers. */
+/** Parses a number in a hash or a query. Returns undefined if the text is not a number, or has more than 400 bytes. */
 export const numberIn = (text: ByteString): number | undefined => (text.length > 400 ? undefined : parseDouble(text));
 
-/** As Redis prints the numbers of results: whole numbers exactly, others with twelve digits. */
+/** Formats a number as Redis does in search results: whole numbers exactly, and others with twelve significant digits. */
 export function printNumber(value: number): ByteString {
   if (!Number.isFinite(value)) return formatDouble(value);
   return Number.isInteger(value) && Math.abs(value) < 2 ** 63
@@ -64,7 +64,7 @@ export function metersBetween(one: Place, other: Place): number {
   return 2 * EARTH_RADIUS_METERS * atan2(Math.sqrt(haversine), Math.sqrt(1 - haversine));
 }
 
-/** The float with these upper 16 bits. */
+/** Decodes a BFLOAT16 number, whose bits are the upper 16 bits of a 32-bit float. */
 function floatOf(bits: number): number {
   SINGLE.setUint32(0, bits * 0x10000);
   return SINGLE.getFloat32(0);
@@ -97,7 +97,10 @@ export interface VectorShape {
   readonly metric: (typeof METRICS)[number];
 }
 
-/** A vector of a hash or a query; undefined if it has another size, or a number that is not finite. */
+/**
+ * Decodes a binary vector of a hash or a query. Returns undefined if it has the wrong size, or contains a number that is not
+ * finite.
+ */
 export function vectorIn(bytes: ByteString, { type, dimensions }: VectorShape): number[] | undefined {
   const [width, read] = COMPONENTS[type];
   if (bytes.length !== width * dimensions) return undefined;
@@ -107,10 +110,13 @@ export function vectorIn(bytes: ByteString, { type, dimensions }: VectorShape): 
   return vector.every(Number.isFinite) ? vector : undefined;
 }
 
-/** Lists have floats of this size. */
+/** Returns the number of bytes, 4 or 8, in which the index stores each component of a vector of this type. */
 export const storedWidth = ({ type }: VectorShape): number => (type === "FLOAT64" ? 8 : 4);
 
-/** The function returns the distance from `query` to the nearest vector of a payload. L2 is the square of the distance. */
+/**
+ * Returns a function that takes the encoded vectors of one document, and computes the distance from `query` to the nearest of
+ * them. For the metric L2, the result is the square of the distance.
+ */
 export function distanceFrom(query: readonly number[], shape: VectorShape): (payload: ByteString) => number {
   const [{ dimensions, metric }, width] = [shape, storedWidth(shape)];
   const own = Float64Array.from(query);

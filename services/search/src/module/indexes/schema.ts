@@ -12,7 +12,10 @@ const FIELDS_MAX = 128;
 const PREFIX_BYTES_MAX = 1024;
 const DEFINITION_BYTES_MAX = 32 * 1024;
 
-/** The flags of each type. Those that only make Redis faster have no effect. */
+/**
+ * The flags that each field type accepts in FT.CREATE. Flags that in Redis only affect performance are accepted, but have no
+ * effect in Quorate.
+ */
 const FLAGS = {
   TEXT: ["SORTABLE", "UNF", "NOSTEM", "NOINDEX", "WITHSUFFIXTRIE", "INDEXEMPTY", "INDEXMISSING"],
   TAG: ["CASESENSITIVE", "SORTABLE", "UNF", "NOINDEX", "WITHSUFFIXTRIE", "INDEXEMPTY", "INDEXMISSING"],
@@ -23,20 +26,20 @@ const FLAGS = {
 export type FieldType = keyof typeof FLAGS;
 export type Flag = (typeof FLAGS)[FieldType][number];
 
-/** The field of a hash, or the path in a document. */
+/** The location of a value in a key: a field of a hash, or a path in a JSON document. */
 export interface Locator {
   readonly identifier: ByteString;
   readonly path: Path | undefined;
 }
 
 export interface Field extends Locator {
-  /** Its place in the schema. */
+  /** The position of the field in the schema, from 0. */
   readonly number: number;
   readonly name: ByteString;
   readonly type: FieldType;
   readonly flags: Set<Flag>;
   weight: number;
-  /** Empty: a value is one tag. */
+  /** The character that separates the tags in a value. If it is empty, each value is one tag. */
   separator: ByteString;
   vector?: VectorShape & { readonly algorithm: string };
 }
@@ -47,10 +50,13 @@ export interface Schema {
   language: Language;
   score: number;
   filter?: Expression;
-  /** By option: LANGUAGE_FIELD, SCORE_FIELD and PAYLOAD_FIELD. */
+  /**
+   * The hash fields or JSON paths from which each document's language, score and payload are read. The keys are the options of
+   * FT.CREATE that name them: LANGUAGE_FIELD, SCORE_FIELD and PAYLOAD_FIELD.
+   */
   readonly special: Map<string, Locator>;
   stopWords: ByteSet;
-  /** The options without a value. */
+  /** The given options of FT.CREATE that take no value, such as SKIPINITIALSCAN. */
   readonly flags: string[];
   readonly fields: Field[];
   readonly byName: ByteMap<Field>;
@@ -63,7 +69,7 @@ export const locatorOf = ({ isJson }: Pick<Schema, "isJson">, identifier: ByteSt
   path: isJson ? parsePath(identifier) : undefined,
 });
 
-/** `args` are those of FT.CREATE. */
+/** Parses the arguments of FT.CREATE into a schema. */
 export function parseSchema(args: Arguments): Schema {
   checkSize(args.reduce((bytes, { length }) => bytes + length + 1, 0) <= DEFINITION_BYTES_MAX);
   const options = new Options(args, 1);
@@ -133,11 +139,14 @@ function readField(options: Options, schema: Schema): Field {
 
 const AFTER_IDENTIFIER = ["AS", ...Object.keys(FLAGS)];
 
-/** A field can have the name of an option, as in `weight NUMERIC`, or that of a type, as in `SORTABLE text TEXT`. */
+/**
+ * Whether the next arguments begin a new field, and are not an option of the previous field. It looks ahead because a field can
+ * have the name of an option, as in `weight NUMERIC`, or of a type, as in `SORTABLE text TEXT`.
+ */
 const beginsField = (options: Options): boolean =>
   AFTER_IDENTIFIER.includes(options.peek(1)) && !AFTER_IDENTIFIER.includes(options.peek(2));
 
-/** The attributes that tune an approximate search. Here each search is exact. */
+/** The attributes that tune an approximate vector search. They are accepted and ignored, because each search here is exact. */
 const TUNING = ["INITIAL_CAP", "BLOCK_SIZE", "M", "EF_CONSTRUCTION", "EF_RUNTIME", "EPSILON"];
 
 function readVector(options: Options): NonNullable<Field["vector"]> {

@@ -35,9 +35,13 @@ import { Source } from "./source.ts";
 const COUNTS = ["lastId", "indexed", "failed", "filtered", "length", "entries", "builder"] as const;
 
 /**
- * `length` and `entries` are sums over all documents. `unscanned` is the position at which the scan of the keys that existed
- * before the index continues; undefined after that scan. `builder` is the member that began the scan, plus 1. `lastFailure` has
- * the form of a payload of the failures.
+ * The counters and the build progress of a search index.
+ *
+ * - `length` is the number of words in all documents, and `entries` the number of their entries in the posting lists.
+ * - `unscanned` is the position at which the scan of the keys that existed before the index continues. It is undefined after that
+ *   scan.
+ * - `builder` is the number of the member that began the scan, plus 1.
+ * - `lastFailure` describes the last key that could not be indexed, in the same encoding as an entry of `LIST.failures`.
  */
 export type Status = Record<(typeof COUNTS)[number], number> & {
   unscanned: ByteString | undefined;
@@ -46,19 +50,28 @@ export type Status = Record<(typeof COUNTS)[number], number> & {
 
 const NUMBERS = ["id", "length", "removalSteps", "expireAt", "fieldExpiry"] as const;
 
-/** A time is 0 if there is none. */
+/** The record that an index keeps for one key. `expireAt` and `fieldExpiry` are 0 if nothing expires. */
 type StoredDocument = Record<(typeof NUMBERS)[number], number> & Pick<Entries, "kind">;
 
 const KINDS = ["indexed", "failed", "filtered"] as const;
 const KEPT_PAYLOAD_BYTES = 64;
-/** About what the records of one changed entry cost. */
+/** The approximate cost, in steps, of changing one entry of a posting list, including the records that must be rewritten. */
 const ENTRY_STEPS = 40;
-/** For parsing, because enough definitions defeat the cache. */
+/**
+ * The steps for parsing one byte of an index definition. They are charged even if the parsed definition is cached, because a
+ * client can cause cache misses by using many indexes.
+ */
 const DEFINITION_STEPS_PER_BYTE = 2;
-/** A parsed definition can take 400 times its size. */
+/**
+ * The limit on the total size of the index definitions whose parsed form is cached. It is small because the parsed form can take
+ * 400 times as much memory as the text.
+ */
 const CACHED_DEFINITION_BYTES = 128 * 1024;
 
-/** By the record of their definition. A command costs the same steps with and without this cache. */
+/**
+ * Parses the stored arguments of FT.CREATE into a schema, and caches the result. A command costs the same steps whether or not
+ * the cache has the schema.
+ */
 const schemaOf = cached((record) => parseSchema(new Unpacker(record).list()), {
   entries: 1000,
   keyBytes: CACHED_DEFINITION_BYTES,
@@ -127,7 +140,11 @@ export class SearchIndex {
     this.#records.save();
   }
 
-  /** Returns the work in steps. Only new content can take more than the change allows, so each key can expire and be removed. */
+  /**
+   * Updates the search index after a change of a key, and returns the work in steps. The work may exceed `stepsMax` only if the
+   * key has new content to index. If removing a key would cost more than `stepsMax`, most of the removal is left to background
+   * work, so that a key can always expire or be deleted.
+   */
   follow({ key, entry, kind, stepsMax }: IndexedChange): number {
     if (entry === undefined) return this.#remove(key, stepsMax);
     if (kind === "content") return this.update(key, entry);
@@ -137,7 +154,7 @@ export class SearchIndex {
     return ENTRY_STEPS;
   }
 
-  /** Makes the index agree with a key; `entry` is undefined if the key is gone. Returns the work in steps. */
+  /** Indexes the current content of a key, or removes the key from the index if `entry` is undefined. Returns the work in steps. */
   update(key: ByteString, entry: KeyEntry | undefined, isTooLarge = false): number {
     if (entry === undefined) return this.#remove(key, 0);
     let work = 0;
@@ -167,12 +184,18 @@ export class SearchIndex {
     return ENTRY_STEPS;
   }
 
-  /** The record of the first removed document that has left entries. */
+  /**
+   * The record of the first document whose key was deleted, but whose entries are still in the posting lists. Background work
+   * removes these entries.
+   */
   get removedDocument(): Entry | undefined {
     return this.#records.range({ from: "x", to: `x${u48(1)}`, limit: 1 })[0];
   }
 
-  /** Removes the entries of that document. Returns the work in steps. */
+  /**
+   * Removes a deleted document from the posting lists, and returns the number of steps that this took. The argument is the store
+   * entry that `removedDocument` has returned for the document.
+   */
   purge([name, record]: Entry): number {
     this.#records.set(name, undefined);
     return this.#setEntries(readU48(name, 7), { kind: "indexed", length: new Unpacker(record).varint() }, undefined);
@@ -208,7 +231,10 @@ export class SearchIndex {
     this.#save(`k${key}`, document && packDocument(document));
   }
 
-  /** The keys that the index contains, and those that do not fit its schema. */
+  /**
+   * Yields the keys that are in the search index, and also the keys that could not be indexed because their content does not fit
+   * the schema. It omits the keys that the FILTER of the index excludes.
+   */
   *keys(): Generator<ByteString> {
     for (const page of pagesOf(this.#records, "k", "l"))
       for (const [name, record] of page) if (unpackDocument(record).kind !== "filtered") yield name.slice(1);
@@ -223,14 +249,20 @@ export class SearchIndex {
     return record === undefined ? undefined : unpackDocument(record);
   }
 
-  /** The first key that must be read again. */
+  /**
+   * The first key whose entries in the search index are out of date, because the key or one of its fields has expired. The key
+   * must be indexed again. Undefined if there is no such key.
+   */
   get staleKey(): ByteString | undefined {
     return this.#records.range({ from: "r", to: `r${u48(this.context.time + 1)}`, limit: 1 })[0]?.[1];
   }
 
   /**
-   * A commit does limited work for expired keys and fields, so a search can meet the others. This function indexes the hashes with
-   * such fields again. It returns the number of words of each expired or removed document, by id.
+   * Returns the documents that are still in the index although their keys have expired or were deleted. A search must ignore
+   * them. The result maps the ID of each such document to its number of words.
+   *
+   * The method also reindexes the hashes that have expired fields. Both steps are needed because each commit cleans up only a
+   * limited number of expired keys and fields, so the index can be out of date.
    */
   expired(): ReadonlyMap<number, number> {
     const { keys, time } = this.context;
@@ -267,7 +299,10 @@ const packEntries = (lists: Entries["lists"]): ByteString =>
     ([name, payload]) => sized(name) + sized(payload.length > KEPT_PAYLOAD_BYTES ? "" : `=${payload}`),
   ).join("");
 
-/** A long payload is only in its list, and undefined here. */
+/**
+ * Decodes the record that lists the posting lists in which a document appears. Returns the document's value in each list, by the
+ * name of the list. A long value is not repeated in this record, and is undefined in the result.
+ */
 function unpackEntries(record: ByteString): ByteMap<ByteString | undefined> {
   const lists = new ByteMap<ByteString | undefined>();
   for (const from = new Unpacker(record); !from.done; ) {

@@ -28,7 +28,7 @@ export class Source {
     this.#hash = entry.type === "hash" ? context.keys.open(entry) : undefined;
   }
 
-  /** The value of a field, or those that a path selects. */
+  /** Returns the value of a hash field, or the values that a path selects in a document. */
   matches({ identifier, path }: Locator): readonly Json[] {
     if (this.#hash === undefined) {
       this.#root ??= [parseJson(this.#context.keys.bodyOf(this.#entry), this.#steps)];
@@ -40,14 +40,20 @@ export class Source {
     return value === undefined ? [] : [value];
   }
 
-  /** As `matches`, without null. The steps include the items of arrays, because a path can select one array many times. */
+  /**
+   * Returns the non-null values of a hash field, or those that a JSON path selects in a document. It charges steps for each
+   * value, and for each item of a value that is an array, because one path can select the same array many times.
+   */
   values(locator: Locator): readonly Json[] {
     const values = this.matches(locator).filter((value) => value !== null);
     for (const value of values) this.#steps.step(Array.isArray(value) ? 1 + ITEM_STEPS * value.length : 1);
     return values;
   }
 
-  /** The first value as results show it. `asList`: all values of a path, as a JSON array. */
+  /**
+   * Returns the first value of a hash field or a JSON path as text, in the form in which search results show it. With `asList`,
+   * it returns all values of a path as a JSON array.
+   */
   text(locator: Locator, asList = false): ByteString | undefined {
     const values = this.matches(locator);
     const value = asList && this.#hash === undefined && values.length > 0 ? [...values] : values[0];
@@ -57,7 +63,11 @@ export class Source {
     return printJson(value, { steps: this.#steps, bytesMax: this.#context.config.replyBytesMax });
   }
 
-  /** The fields of a hash, or the document under the name `$`. */
+  /**
+   * Returns the whole content of the key as pairs of name and value. For a hash, these are its fields that have not expired. For
+   * a JSON document, there is one pair with the name `$` and the document's text, which is wrapped in a JSON array if `asList` is
+   * true.
+   */
   all(asList = false): (readonly [ByteString, ByteString])[] {
     if (this.#hash === undefined) {
       const text = this.#context.keys.bodyOf(this.#entry);
@@ -68,7 +78,7 @@ export class Source {
     );
   }
 
-  /** The log time at which the next field expires; 0: none. */
+  /** The log time at which the next field of the hash expires, or 0 if no field will expire. */
   get nextFieldExpiry(): number {
     const expiries = this.#hash?.expiries;
     return expiries?.at(expiries.countDue(this.#context.time)) ?? 0;

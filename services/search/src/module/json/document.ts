@@ -20,7 +20,7 @@ export class Document {
   readonly #text: ByteString;
   #root: Json | undefined;
 
-  /** Undefined if the key is missing. */
+  /** Reads the JSON document at a key. Returns undefined if the key does not exist. */
   static read(context: CommandContext, key: ByteString): Document | undefined {
     const entry = context.keys.readAs(key, DOCUMENT);
     return entry && new Document(context, key, entry.body, entry.expireAt);
@@ -33,7 +33,7 @@ export class Document {
     this.#expireAt = expireAt;
   }
 
-  /** As it was read. */
+  /** The JSON text of the document as it was read, without later changes. */
   get text(): ByteString {
     return this.#text;
   }
@@ -51,7 +51,10 @@ export class Document {
     return select(this.root, segments, this.#context.meter);
   }
 
-  /** The missing members that a path names, as matches with the value null. Only the last segment of the path may be missing. */
+  /**
+   * Returns the places at which a write to this path would add a new field to a JSON object, as matches with the value null.
+   * These are the objects that the path selects without its last segment, and that lack the field that the last segment names.
+   */
   vacancies({ segments }: Path): Match[] {
     const last = segments.at(-1);
     const selector = last?.isRecursive === false && last.selectors.length === 1 ? last.selectors[0]! : undefined;
@@ -68,7 +71,10 @@ export class Document {
     else container.set(key as ByteString, value);
   }
 
-  /** Removes values below the root. Returns their number, without those inside another one. */
+  /**
+   * Removes the matched values, which must be below the root. Returns their number, without counting values inside another
+   * removed value.
+   */
   remove(matches: readonly Match[]): number {
     const { meter } = this.#context;
     const removed = new Map<Container, ByteSet>();
@@ -98,7 +104,7 @@ export class Document {
     }).length;
   }
 
-  /** The key keeps its expiry. */
+  /** Writes the document back to its key. The key keeps its expiry. */
   save(event: string): void {
     const { meter, config, keys } = this.#context;
     const body = printJson(this.root, { steps: meter, bytesMax: config.valueBytesMax, isStored: true });

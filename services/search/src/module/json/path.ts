@@ -14,7 +14,7 @@ export interface Path {
 }
 
 export interface Segment {
-  /** `..`: the selectors apply to all values below, too. */
+  /** Whether the segment begins with `..`, so that its selectors also apply to all nested values. */
   readonly isRecursive: boolean;
   readonly selectors: readonly Selector[];
 }
@@ -38,7 +38,7 @@ export type Condition =
   | { readonly kind: "or" | "and"; readonly parts: readonly Condition[] }
   | { readonly kind: "not"; readonly part: Condition }
   | { readonly kind: "exists"; readonly operand: Operand }
-  /** `regex` is the parsed pattern, if that is a literal. */
+  /** A test with the operator `=~`. `regex` is the parsed pattern, if the pattern is a literal. */
   | { readonly kind: "matches"; readonly left: Operand; readonly right: Operand; readonly regex: Regex | undefined }
   | { readonly kind: "compares"; readonly left: Operand; readonly right: Operand; readonly operator: Comparison };
 

@@ -1,5 +1,5 @@
-// Regular expressions for the operator `=~` of paths. Those of JavaScript can take exponential time, and count no steps.
-// Here each part of an expression maps the offsets at which it may begin to those at which it can end.
+// Regular expressions for the operator `=~` of paths. JavaScript's own regular expressions can take exponential time, and count
+// no steps. Here each part of an expression maps the offsets at which it may begin to the offsets at which it can end.
 import type { ByteString } from "@quorate/machine";
 import { errors } from "../errors.ts";
 import { type Grammar, Scanner } from "../scanner.ts";
@@ -30,7 +30,10 @@ const CLASSES = new Map(
 );
 const CONTROLS = new Map([..."nrt"].map((letter, at) => [letter, "\n\r\t".charCodeAt(at)]));
 
-/** The result tests whether the expression occurs anywhere in a text. `(?i)` at the beginning ignores case. */
+/**
+ * Compiles a pattern into a function that tests whether the pattern occurs anywhere in a text. With `(?i)` at the beginning, the
+ * test ignores case.
+ */
 export function parseRegex(pattern: ByteString): Regex {
   const from = new Scanner(pattern, GRAMMAR);
   const ignoresCase = from.takeHere("(?i)");
@@ -100,7 +103,10 @@ function readAtom(from: Scanner, ignoresCase: boolean): Part {
   };
 }
 
-/** As the first test of a class: the others must fail. */
+/**
+ * A marker for a negated character class, such as `[^a-z]`. A class is a list of tests. If this marker is the first of them, a
+ * character matches only if all the other tests fail.
+ */
 const NEGATION: Test = () => false;
 
 function readTests(from: Scanner, ignoresCase: boolean): Test[] {

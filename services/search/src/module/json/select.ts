@@ -8,12 +8,15 @@ import { entriesOf, isContainer, isEqual, isNumber, isObject, type Json } from "
 
 export interface Match {
   readonly value: Json;
-  /** The container of the value; undefined for the root. */
+  /** The match of the array or object that contains the value. Undefined for the root. */
   readonly parent: Match | undefined;
   readonly key: ByteString | number;
 }
 
-/** These steps also limit the memory of the matches. */
+/**
+ * The steps charged for each value that a JSON path selects. Through the step limit, this charge also bounds the memory that the
+ * selected values take.
+ */
 const MATCH_STEPS = 2;
 
 export function select(root: Json, segments: readonly Segment[], steps: Steps): Match[] {
@@ -47,13 +50,16 @@ class Selection {
     if (!isContainer(value)) return [];
     this.#steps.step(MATCH_STEPS * (Array.isArray(value) ? value.length : value.size));
     return Array.from(entriesOf(value), ([key, child]) => {
-      // A command that changes the match looks its name up again.
+      // Charge for the name, because a command that changes the match looks the name up again.
       if (typeof key === "string") stepName(this.#steps, key);
       return { value: child, parent, key };
     });
   }
 
-  /** Only containers, because no selector finds anything in a scalar. */
+  /**
+   * Returns the matched values together with all arrays and objects that are nested in them, for the `..` operator of JSONPath.
+   * Nested scalars are left out, because the next part of the path can select nothing inside a scalar.
+   */
   #withDescendants(matches: readonly Match[]): Match[] {
     const found: Match[] = [];
     const waiting = matches.toReversed();
@@ -134,7 +140,10 @@ class Selection {
   }
 }
 
-/** `order` is negative if the left value is the smaller one. */
+/**
+ * Whether a comparison is true for two values, given their `order`. `order` is negative if the left value is smaller, and 0 if
+ * the values are equal.
+ */
 export function holdsFor(operator: Comparison, order: number): boolean {
   if (operator === "!=") return order !== 0;
   return order === 0 ? operator.endsWith("=") : operator.startsWith(order < 0 ? "<" : ">");

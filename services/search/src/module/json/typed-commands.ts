@@ -39,18 +39,24 @@ const NUMBER: Type<bigint | number> = { name: "number", has: isNumber };
 
 interface Operation<Value extends Json, Result> {
   readonly type: Type<Value>;
-  /** Only for writes. */
+  /** The keyspace event that the operation emits. It is set only for writes. */
   readonly event?: string;
-  /** A missing key gives null, and no error. Default: only for reads with a legacy path. */
+  /**
+   * Whether a missing key gives null instead of an error. By default, it does so only for reads with a legacy path (a path that
+   * does not begin with `$`).
+   */
   readonly allowsNoKey?: boolean;
-  /** The same for a legacy path that selects nothing. */
+  /** Whether the reply is null instead of an error if a legacy path (a path that does not begin with `$`) selects nothing. */
   readonly allowsNoPath?: boolean;
   apply(value: Value, replace: (next: Json) => void): Result;
 }
 
 const RESULT_STEPS = 2;
 
-/** One result for a legacy path, otherwise all. A result is undefined if its value has another type. */
+/**
+ * The results of a JSON command for the values that its path selects. A path that begins with `$` gives one result for each
+ * value, and a legacy path (without `$`) gives a single result. A result is undefined if its value has the wrong type.
+ */
 type Results<Result> = { readonly one: Result | undefined } | { readonly all: readonly (Result | undefined)[] };
 
 function resultsOf<Value extends Json, Result>(
@@ -132,8 +138,10 @@ function clear(context: CommandContext, [key, pathText = "$"]: Arguments): Reply
   const path = pathArgument(context.meter, pathText);
   const document = Document.read(context, key!);
   if (document === undefined) throw errors.noKey();
-  const cleared = document.select(path).filter((match) => {
-    const { value } = match;
+  const matches = document.select(path);
+  // Numbers come first, because writing one into a container that is already empty would add it again.
+  for (const match of matches) if (isNumber(match.value)) document.replace(match, 0n);
+  const cleared = matches.filter(({ value }) => {
     const size = isNumber(value)
       ? Number(value)
       : !isContainer(value)
@@ -141,8 +149,7 @@ function clear(context: CommandContext, [key, pathText = "$"]: Arguments): Reply
         : isObject(value)
           ? value.size
           : value.length;
-    if (isNumber(value)) document.replace(match, 0n);
-    else if (isObject(value)) value.clear();
+    if (isObject(value)) value.clear();
     else if (Array.isArray(value)) value.length = 0;
     return size !== 0;
   });

@@ -7,7 +7,10 @@ import { type Grammar, Scanner } from "../scanner.ts";
 import { BYTES_PER_STEP, type Steps, stepBytes, stepName } from "../steps.ts";
 import { widthAt } from "../text/unicode.ts";
 
-/** A bigint is an integer of 64 bits. A number was written with a fraction or an exponent. Strings are UTF-8. */
+/**
+ * A parsed JSON value. A 64-bit integer is a `bigint`, and a number that was written with a fraction or an exponent is a
+ * `number`. Strings hold UTF-8 bytes.
+ */
 export type Json = null | boolean | bigint | number | ByteString | Container;
 export type Container = Json[] | ByteMap<Json>;
 
@@ -24,7 +27,10 @@ export function typeOf(value: Json): string {
 
 const DEPTH_MAX = 128;
 const GRAMMAR: Grammar = { error: errors.jsonSyntax, bytesMax: Number.POSITIVE_INFINITY, depthMax: DEPTH_MAX };
-/** These steps also limit the memory of a document: an empty object takes 250 bytes, and a short array 180. */
+/**
+ * The steps for parsing a JSON object; `ARRAY_STEPS` is the same for an array. They are high so that the step limit also bounds
+ * the memory of a parsed document, in which an empty object takes 250 bytes, and a short array 180.
+ */
 const OBJECT_STEPS = 10;
 const ARRAY_STEPS = 7;
 
@@ -65,7 +71,10 @@ function readName(from: Scanner, steps: Steps): ByteString {
   return name;
 }
 
-/** Reads a scalar, or the first character of a container. */
+/**
+ * Reads a JSON scalar, or the opening bracket of an array or an object. After a bracket, it returns an empty array or object for
+ * the caller to fill.
+ */
 function beginValue(from: Scanner, steps: Steps): Json {
   const next = from.peek();
   steps.step(next === "{" ? OBJECT_STEPS : next === "[" ? ARRAY_STEPS : 1);
@@ -89,7 +98,10 @@ export function readLiteral(from: Scanner): Json {
 
 const PIECES_MAX = 4096;
 
-/** A text of many pieces. A short piece takes more memory than its bytes until it is joined. */
+/**
+ * Builds a text from many pieces. It joins them in batches, because a short piece takes more memory than its bytes until it is
+ * joined.
+ */
 class Pieces {
   #joined = "";
   #pieces: ByteString[] = [];
@@ -107,7 +119,10 @@ class Pieces {
 
 const UNESCAPED = new Map([..."\"\\/'bfnrt"].map((letter, at) => [letter, "\"\\/'\b\f\n\r\t"[at]!]));
 
-/** The next character is the quote. Paths also have single quotes. */
+/**
+ * Reads a quoted string, and resolves its escapes. The next character must be the opening quote, which in a path can also be a
+ * single quote.
+ */
 export function readString(from: Scanner, steps?: Steps): ByteString {
   const { text } = from;
   const quote = text.charCodeAt(from.at);
@@ -154,7 +169,10 @@ export const COMPACT: Format = { indent: "", newline: "", space: "" };
 export interface PrintLimits {
   readonly steps: Steps;
   readonly bytesMax: number;
-  /** A reply can wrap the values of a document in further levels. */
+  /**
+   * Whether the JSON text will be stored as a document, so that the limit on the nesting depth applies. Text for a reply has no
+   * such limit, because a reply may wrap a document of the maximum depth in a further array or object.
+   */
   readonly isStored?: boolean;
 }
 
@@ -215,7 +233,10 @@ export function printJson(
 export const entriesOf = (container: Container): IterableIterator<readonly [ByteString | number, Json]> =>
   Array.isArray(container) ? container.entries() : container[Symbol.iterator]();
 
-/** `JSON.stringify` leaves the characters from 0x7f to 0xff as they are. */
+/**
+ * Returns the JSON text of a scalar. A string holds one UTF-8 byte per character. Its bytes stay intact, because `JSON.stringify`
+ * does not escape the characters from 0x7f to 0xff.
+ */
 function printScalar(value: Exclude<Json, Container>, steps: Steps): ByteString {
   if (typeof value === "string") return JSON.stringify(value);
   if (typeof value !== "number") return String(value);
@@ -224,7 +245,7 @@ function printScalar(value: Exclude<Json, Container>, steps: Steps): ByteString 
   return /[.e]/.test(text) ? text : `${text}.0`;
 }
 
-/** The order of the members of objects does not count. 3 and 3.0 differ, as in Redis. */
+/** Whether two JSON values are deeply equal. The order of an object's members does not matter. 3 and 3.0 differ, as in Redis. */
 export function isEqual(one: Json, other: Json, steps: Steps): boolean {
   const waiting: (readonly [Json, Json | undefined])[] = [[one, other]];
   for (let pair = waiting.pop(); pair !== undefined; pair = waiting.pop()) {

@@ -27,7 +27,10 @@ import { COMPACT, entriesOf, type Format, isContainer, isObject, type Json, pars
 
 export const SET_USER = ['JSON.SET user $ {"name":"Ada","visits":1,"tags":["a","b"],"active":true}', "OK"] as const;
 
-/** Returns false if the path selects nothing that the condition allows. */
+/**
+ * Sets the values that a path selects, as JSON.SET does. Returns false if the path selects nothing that the condition (NX or XX)
+ * allows.
+ */
 function set(context: CommandContext, [key, pathText, text]: Arguments, condition?: "NX" | "XX"): boolean {
   const { meter } = context;
   const [path, value] = [pathArgument(meter, pathText!), parseJson(text!, meter)];
@@ -48,7 +51,7 @@ function set(context: CommandContext, [key, pathText, text]: Arguments, conditio
   return true;
 }
 
-/** RFC 7396. Changes `target`, if that is an object. */
+/** Applies a JSON merge patch (RFC 7396), and returns the result. If `target` is an object, it is changed in place. */
 function merged(target: Json | undefined, patch: Json, steps: Steps): Json {
   if (!isObject(patch)) return patch;
   const objectOf = (value: Json | undefined) => (isObject(value) ? value : new ByteMap<Json>());
@@ -85,7 +88,10 @@ function merge(context: CommandContext, [key, pathText, text]: Arguments): Reply
   return OK;
 }
 
-/** For a legacy path the first value, which may be missing; otherwise the list of all values. */
+/**
+ * Returns the list of all values that a JSON path selects. If `asList` is false, it returns only the first value, or undefined if
+ * there is none. That is the default for a legacy path (a path that does not begin with `$`).
+ */
 function valueAt(document: Document, path: Path, asList = !path.isLegacy): Json | undefined {
   const values = document.select(path).map(({ value }) => value);
   return asList ? values : values[0];
@@ -129,7 +135,7 @@ function remove(context: CommandContext, [key, pathText = "$", ...rest]: Argumen
   return integer(count);
 }
 
-/** The code that handles replies is recursive. */
+/** The maximum nesting depth of a JSON.RESP reply. It is limited because the code that handles replies is recursive. */
 const RESP_DEPTH_MAX = 32;
 const RESP_LIST_STEPS = 6;
 
@@ -205,7 +211,7 @@ export const wholeCommands: readonly CommandDefinition[] = [
     syntax: "JSON.MGET key [key ...] path",
     arity: -3,
     keys: { first: 1, last: -2, step: 1 },
-    summary: "Returns the values of a path in each key, or null if the key is no document.",
+    summary: "Returns the values of a path in each key, or null if the key is not a document.",
     examples: [SET_USER, ["JSON.MGET user missing $.visits", '1) "[1]"\n2) (nil)']],
     run(context, args) {
       const path = pathArgument(context.meter, args.at(-1)!);

@@ -24,7 +24,7 @@ import { PAIR_STEPS, readWanted, type Wanted } from "./search.ts";
 import { IndexView } from "./view.ts";
 
 interface Row {
-  /** The document; 0 for a group. */
+  /** The id of the row's document, or 0 if the row is a group. */
   readonly id: number;
   readonly values: ByteMap<Value>;
 }
@@ -34,7 +34,10 @@ interface Order {
   readonly isDescending: boolean;
 }
 
-/** These steps also limit the memory of the rows. */
+/**
+ * The steps charged for each row of an FT.AGGREGATE. Through the step limit, this charge also bounds the memory that the rows
+ * take.
+ */
 const ROW_STEPS = 10;
 
 const valueIn = ({ values }: Row, name: ByteString): Value => values.get(name) ?? null;
@@ -45,10 +48,10 @@ class Aggregation {
   readonly #request: Request;
   #rows: Row[] = [];
   #total = 0;
-  /** The properties that the rows have. */
+  /** The names of the properties (columns) that the rows of the aggregation currently have. */
   #names = new ByteSet();
   #areDocuments = true;
-  /** After `LOAD *`, a row can have any property. */
+  /** Whether `LOAD *` has run, after which a row can have any property. */
   #hasAll = false;
 
   constructor(context: CommandContext, index: ByteString) {
@@ -145,13 +148,19 @@ class Aggregation {
       );
   }
 
-  /** The total is the number of rows without LIMIT and MAX. */
+  /**
+   * Replaces the current rows of the aggregation with `rows`. `total` is the count for the reply: the number of rows that there
+   * would be without the LIMIT and MAX clauses.
+   */
   #keep(rows: Row[], total = rows.length): void {
     this.#view.steps.step(this.#rows.length >>> 3);
     [this.#rows, this.#total] = [rows, total];
   }
 
-  /** Rows do not show a missing value. */
+  /**
+   * Sets the property `name` in all rows of the aggregation: row i gets `values[i]`. A value of null removes the property from
+   * its row, because the reply leaves out missing values.
+   */
   #set(name: ByteString, values: readonly Value[]): void {
     this.#view.steps.step((2 + (name.length >>> 6)) * values.length);
     this.#names.add(name);
@@ -175,7 +184,10 @@ class Aggregation {
     this.#set(as, name === "__key" ? this.#view.keysOf(ids) : this.#view.valuesOf(this.#request.field(name), ids));
   }
 
-  /** `undefined`: all fields. */
+  /**
+   * Runs a LOAD clause of FT.AGGREGATE: adds the wanted fields of the documents to the rows, or all fields if `wanted` is
+   * undefined.
+   */
   #load(wanted: readonly Wanted[] | undefined): void {
     const view = this.#view;
     if (!this.#areDocuments) throw errors.loadAfterGroups();
@@ -201,7 +213,7 @@ class Aggregation {
     }
   }
 
-  /** The first `count` rows in an order. */
+  /** Returns the first `count` rows when sorted by `orders`. */
   #first(rows: readonly Row[], orders: readonly Order[], count: number): Row[] {
     const { schema, steps } = this.#view;
     steps.step(orders.length * rows.length);
@@ -258,7 +270,10 @@ class Aggregation {
     this.#areDocuments = this.#hasAll = false;
   }
 
-  /** A row with a list belongs to one group for each item. */
+  /**
+   * Returns the GROUPBY keys of a row, each a list with one value for each property in `names`. Usually there is one key. If a
+   * property holds a list, the row belongs to one group for each item of that list.
+   */
   #groupKeys(row: Row, names: readonly ByteString[]): (readonly Value[])[] {
     let keys: (readonly Value[])[] = [[]];
     let size = 1;

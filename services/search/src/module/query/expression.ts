@@ -15,7 +15,7 @@ type Evaluate = (read: (name: ByteString) => Value, steps: Steps) => Value;
 
 export interface Expression {
   readonly text: ByteString;
-  /** The properties that it reads, in order. */
+  /** The names of the properties that the expression reads, in the order of their occurrence. */
   readonly names: readonly ByteString[];
   readonly evaluate: Evaluate;
 }
@@ -40,13 +40,13 @@ function numberOf(value: Value): number {
   return number;
 }
 
-/** The steps for a loop over the content of a value. */
+/** Returns the cost, in steps, of processing a value once. It grows with the length of a text and with the items of a list. */
 export function sizeOf(value: Value): number {
   if (isList(value)) return value.reduce((sum: number, item) => sum + 1 + sizeOf(item), 0);
   return typeof value === "string" ? value.length >>> 3 : 0;
 }
 
-/** A number and a text that contains a number are compared as numbers. */
+/** Returns the function for a comparison operator. A number and a text that contains a number are compared as numbers. */
 function compare(operator: Parameters<typeof holdsFor>[0]): Operator {
   return (left, right) => {
     if (left === null || right === null) return Number(left === right ? holdsFor(operator, 0) : operator === "!=");
@@ -64,7 +64,10 @@ const arithmetic =
   (left, right = 0) =>
     left === null || right === null ? null : compute(numberOf(left!), numberOf(right));
 
-/** With their precedence. An operator precedes those that it begins with. */
+/**
+ * The binary operators, each with its precedence and its function. An operator such as `<=` must be listed before its prefix `<`,
+ * because the parser takes the first match.
+ */
 const OPERATORS = new Map<string, readonly [number, Operator]>([
   ["||", [1, (left, right) => Number(isTrue(left!) || isTrue(right!))]],
   ["&&", [2, (left, right) => Number(isTrue(left!) && isTrue(right!))]],
@@ -104,7 +107,7 @@ function geodistance(...parts: ByteString[]): Value {
   return one === undefined || other === undefined ? null : Math.round(100 * metersBetween(one, other)) / 100;
 }
 
-/** With the least and the most arguments. */
+/** The functions of expressions by name, each with its minimum and maximum number of arguments. */
 const FUNCTIONS = new Map<string, readonly [number, number, Operator]>([
   ["exists", [1, 1, (value) => Number(value !== null)]],
   ["case", [3, 3, (condition, then, otherwise) => (isTrue(condition!) ? then! : otherwise!)]],
@@ -153,7 +156,10 @@ function apply(operator: Operator, values: Value[], steps: Steps): Value {
   return result;
 }
 
-/** Reads operands with the operators of at least this precedence between them. */
+/**
+ * Parses a sequence of operands and binary operators, and returns a function that evaluates it. It stops at the first operator
+ * whose precedence is below `lowest`.
+ */
 function readOperation(from: Scanner, names: ByteString[], lowest: number): Evaluate {
   from.enter();
   const first = readOperand(from, names);

@@ -8,7 +8,7 @@ import { type Language, type Token, tokensOf } from "../text/tokens.ts";
 import type { Node } from "./node.ts";
 import { textNodesOf } from "./words.ts";
 
-/** Undefined: all text fields. */
+/** The names of the fields to which an option applies. Undefined means all text fields. */
 type Names = readonly ByteString[] | undefined;
 
 export class Highlighter {
@@ -20,7 +20,7 @@ export class Highlighter {
     return this.#tags !== undefined || this.#summary !== undefined;
   }
 
-  /** Returns false if the next argument is neither option. */
+  /** Reads a HIGHLIGHT or SUMMARIZE option. Returns false if the next argument is neither. */
   readOption(options: Options): boolean {
     const option = options.takeOne(["HIGHLIGHT", "SUMMARIZE"]);
     if (option === undefined) return false;
@@ -79,7 +79,11 @@ export class Highlighter {
       .join("");
   }
 
-  /** The first and last token of the first passages with a word of the query; without one, of the beginning of the text. */
+  /**
+   * Chooses the passages of a text for SUMMARIZE: the earliest ones that contain a word of the query. `isFound` says for each
+   * word of the text whether it matches. Each passage is a pair with the indexes of its first and its last word. If no word
+   * matches, the only passage is the beginning of the text.
+   */
   #passages(isFound: readonly boolean[]): (readonly [number, number])[] {
     const { passages, words } = this.#summary!;
     const found: (readonly [number, number])[] = [];

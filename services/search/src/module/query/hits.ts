@@ -16,7 +16,10 @@ export function add({ ids, scores }: Hits, id: number, score: number): void {
 
 export const unscored = (ids: Ids): Hits => ({ ids: [...ids], scores: ids.map(() => 0) });
 
-/** Merges two sets, and adds the scores of a document that both have. `both`: the intersection. `left`: only documents of the first. */
+/**
+ * Merges two sets of hits, and adds the scores of a document that is in both. `keeps` selects the result: `both` is the
+ * intersection, `left` has the documents of the first set, and `all` is the union.
+ */
 export function merge(left: Hits, right: Hits, keeps: "both" | "left" | "all", steps: Steps): Hits {
   stepNumbers(steps, left.ids.length + right.ids.length);
   const merged = noHits();
@@ -32,7 +35,10 @@ export function merge(left: Hits, right: Hits, keeps: "both" | "left" | "all", s
   return merged;
 }
 
-/** Merges sets of similar size first, and keeps few of them in memory. */
+/**
+ * Computes the union of many sets of search hits as they are added. Whenever two sets have a similar size, it merges them, so
+ * only a few sets are in memory at a time.
+ */
 export class Union {
   readonly #sets: Hits[] = [];
   readonly #steps: Steps;
@@ -63,7 +69,10 @@ export function kept(hits: Hits, keeps: (id: number) => boolean, steps: Steps): 
   return rest;
 }
 
-/** The first `wanted` of the numbers below `count`, in an order. Of two equal ones, the lower comes first. */
+/**
+ * A partial sort: orders the indexes from 0 to `count - 1` by `compare`, and returns the first `wanted` of them. If two indexes
+ * compare as equal, the lower one comes first.
+ */
 export function firstOf(
   count: number,
   wanted: number,

@@ -11,7 +11,10 @@ import type { Node, VectorSearch } from "./node.ts";
 import type { IndexView } from "./view.ts";
 import { keepNear, matchText, type Scorer } from "./words.ts";
 
-/** The parts of an intersection run in this order. Short lists of tags come before all of them. */
+/**
+ * The order in which the operands of an AND query are evaluated, by their kind. An operand that asks for a single tag that few
+ * documents have is evaluated before all of these.
+ */
 const ORDER: readonly Node["kind"][] = [
   ...(["word", "pattern", "weighted", "and", "or", "tags", "missing", "range", "circle"] as const),
   ...(["sphere", "not", "all", "optional"] as const),
@@ -20,7 +23,7 @@ const DISTANCE_STEPS = 2;
 const SHORT_LIST_BYTES = 16 * 1024;
 
 export class Matcher {
-  /** By the name under which results have them, and by document. */
+  /** The vector distances that the query has computed, by their name in the results and then by document id. */
   readonly distances: ByteMap<Map<number, number>> = new ByteMap();
   readonly #view: IndexView;
   readonly #scorer: Scorer;
@@ -30,7 +33,10 @@ export class Matcher {
     this.#view = view;
   }
 
-  /** `within` is undefined for all documents. The result can contain documents that the view hides. */
+  /**
+   * Returns the documents that match a node of the query tree, among those in `within`, or among all documents if `within` is
+   * undefined. The result can still contain documents that have expired or that the user may not read.
+   */
   match(node: Node, within: Ids | undefined): Hits {
     const { steps } = this.#view;
     steps.step(2);
@@ -110,7 +116,10 @@ export class Matcher {
     return union.hits;
   }
 
-  /** The documents with a value that fits. A value has `width` bytes. */
+  /**
+   * Returns the documents in which a value of a numeric or geo field passes the test `fits`. The index stores each value in
+   * `width` bytes, and `fits` gets the stored bytes and the offset of the value.
+   */
   #numbers(
     field: Field,
     within: Ids | undefined,
@@ -144,7 +153,7 @@ export class Matcher {
     return nearness === undefined ? hits! : keepNear(hits!, parts, nearness, this.#view);
   }
 
-  /** With the distances as scores. */
+  /** Returns the documents that have a vector in the field, with their distance from the query's vector as the score. */
   #distances({ field, vector }: VectorSearch, within: Ids | undefined): Hits {
     const { lists, steps } = this.#view;
     const [distanceTo, hits] = [distanceFrom(vector, field.vector!), noHits()];
@@ -155,7 +164,10 @@ export class Matcher {
     return hits;
   }
 
-  /** Keeps some of these documents, and notes their distances for the results. */
+  /**
+   * Filters the hits of a vector search, whose scores are distances, by the test `keeps`. It records the distances of the
+   * remaining documents, so that the reply can show them.
+   */
   #noted({ as }: VectorSearch, { ids, scores }: Hits, keeps: (distance: number, at: number) => boolean): Hits {
     const distances = (as === undefined ? undefined : this.distances.get(as)) ?? new Map<number, number>();
     if (as !== undefined) this.distances.set(as, distances);

@@ -3,14 +3,17 @@ import type { ByteString } from "@quorate/machine";
 import type { Place } from "../indexes/numbers.ts";
 import type { Field } from "../indexes/schema.ts";
 
-/** The terms or tags that begin with `prefix` and pass the test. */
+/**
+ * A search pattern, such as a wildcard. It matches the indexed words or tags that begin with `prefix` and pass the test
+ * `matches`.
+ */
 export interface Pattern {
   readonly text: ByteString;
   readonly prefix: ByteString;
   matches(term: ByteString): boolean;
 }
 
-/** Words must occur with at most `slop` other words between them. */
+/** A proximity condition: words must occur with at most `slop` other words between them. */
 export interface Nearness {
   readonly slop: number;
   readonly isOrdered: boolean;
@@ -19,13 +22,13 @@ export interface Nearness {
 export interface VectorSearch {
   readonly field: Field;
   readonly vector: readonly number[];
-  /** The name under which results have the distance. */
+  /** The name of the property under which each search result shows the distance of its vector from the query's `vector`. */
   readonly as: ByteString | undefined;
 }
 
 export type Node =
   | { readonly kind: "all" }
-  /** `stem` is undefined if only this form of the word counts. */
+  /** A search for one word. `stem` is undefined if only this exact form of the word matches. */
   | {
       readonly kind: "word";
       readonly fields: readonly Field[];
@@ -55,7 +58,7 @@ export const NOTHING: Node = { kind: "or", parts: [] };
 export const partsOf = (node: Node): readonly Node[] =>
   "parts" in node ? node.parts : "part" in node ? [node.part] : [];
 
-/** For FT.EXPLAIN: one line for each node. */
+/** Returns the tree of a query as text for FT.EXPLAIN, with one line for each node. */
 export function explain(node: Node, indent = ""): ByteString {
   const inner = partsOf(node).map((part) => explain(part, `${indent}  `));
   return `${indent}${labelOf(node)}${inner.length === 0 ? "" : ` {\n${inner.join("")}${indent}}`}\n`;

@@ -13,7 +13,7 @@ const GRAMMAR: Grammar = { error: errors.querySyntax, bytesMax: 1024 * 1024, dep
 const NAME = /[\w\x80-\xff]+/y;
 export const METERS: ReadonlyMap<string, number> = new Map(Object.entries({ m: 1, km: 1000, mi: 1609.34, ft: 0.3048 }));
 
-/** A field where the query names it. */
+/** A field that a query names, with the offset of the name in the query. */
 export interface Named {
   readonly field: Field;
   readonly at: number;
@@ -35,7 +35,7 @@ export class FieldParser {
     this.#steps = steps;
   }
 
-  /** After `@`. */
+  /** Reads the name of a field, after its `@`. Throws if the schema has no such field. */
   field(): Named {
     const { from } = this;
     const { at } = from;
@@ -55,7 +55,7 @@ export class FieldParser {
     return field;
   }
 
-  /** The value of a parameter, if one is next. */
+  /** Reads a reference to a parameter (`$name`) and returns its value. Returns undefined if no parameter is next. */
   parameter(): ByteString | undefined {
     const { from } = this;
     if (!from.take("$")) return undefined;
@@ -67,7 +67,10 @@ export class FieldParser {
     return value;
   }
 
-  /** A parameter, a name or a number. */
+  /**
+   * Reads the next word of the query, such as a name or a number, and returns it as text. For a parameter (`$name`), it returns
+   * the parameter's value. If there is no word, it throws a syntax error; `expected` describes the missing word for that error.
+   */
   word(expected: string): ByteString {
     return this.parameter() ?? this.from.need(/[\w.+\x80-\xff-]+/y, expected);
   }
@@ -82,7 +85,9 @@ export class FieldParser {
     return value >= min && value <= max ? value : from.fail(`<${min}..${max}>`, at);
   }
 
-  /** After `{`. */
+  /**
+   * Parses the rest of a tag filter such as `@field:{a | b}`, after its opening `{`. Returns the query node with the listed tags.
+   */
   tags(named: Named): Node {
     const field = this.typed(named, "TAG");
     const tags: (ByteString | Pattern)[] = [];
@@ -109,7 +114,7 @@ export class FieldParser {
     return tag;
   }
 
-  /** After `[`. */
+  /** Reads a numeric range, a geo radius or a vector range, after its opening `[`. */
   brackets(named: Named): Node {
     const { from } = this;
     const { field } = named;
@@ -145,7 +150,10 @@ export class FieldParser {
     return operator === "!=" ? { kind: "not", part: range } : range;
   }
 
-  /** After `=>[`. */
+  /**
+   * Parses a KNN (nearest neighbors) clause, after its opening `=>[`. `part` is the query before the clause, which selects the
+   * documents among which to search.
+   */
   nearest(part: Node): Node {
     const { from } = this;
     from.need(/KNN\b/iy, "KNN");

@@ -12,12 +12,15 @@ import { fuzzyPattern, literally, wildcardPattern } from "./patterns.ts";
 
 export interface QuerySettings {
   readonly parameters: ByteMap<ByteString>;
-  /** In dialect 1, `|` binds more strongly than a space, and a field applies to all words after it. */
+  /**
+   * The version of the query syntax, as in Redis. In dialect 1, `|` (OR) binds more tightly than a space (AND), and `@field:`
+   * applies to all words after it.
+   */
   dialect: number;
   language: Language;
   isVerbatim: boolean;
   keepsStopWords: boolean;
-  /** The text fields of words without a field. */
+  /** The text fields in which a word of the query is searched, unless the query itself restricts that word to certain fields. */
   fields: readonly Field[];
   slop: number | undefined;
   isOrdered: boolean;
@@ -87,7 +90,10 @@ class QueryParser {
     );
   }
 
-  /** A text field changes the scope. */
+  /**
+   * Parses one operand of a query: a word, a phrase, a field filter or a group in parentheses, with any `-` or `~` before it. If
+   * the operand names the text fields to search, as in `@title:word`, the method stores them in `scope.fields`.
+   */
   #unit(scope: { fields: readonly Field[] }): Node | undefined {
     const from = this.#from;
     this.#steps.step(4);
@@ -105,7 +111,10 @@ class QueryParser {
     return this.#withAttributes(part);
   }
 
-  /** Undefined if text follows. */
+  /**
+   * Parses what follows `@field` in a query: a comparison, a list of tags or a range. If search words follow instead, it stores
+   * the named text fields in `scope.fields`, returns undefined, and leaves the words to the caller.
+   */
   #filter(first: Named, scope: { fields: readonly Field[] }): Node | undefined {
     const from = this.#from;
     const operator = from.takeOne(["==", "!=", "<=", ">=", "<", ">"]);
@@ -166,7 +175,11 @@ class QueryParser {
     );
   }
 
-  /** Tokens without a separator between them are the characters of a Chinese word. `before` and `after` are `*` or empty. */
+  /**
+   * Builds the query node for an unquoted word, which may consist of several tokens. Tokens without a separator between them are
+   * the characters of a Chinese word, so a document matches only if it has them next to each other. `before` and `after` are the
+   * wildcards around the word: `*` or empty.
+   */
   #words(fields: readonly Field[], text: ByteString, before: string, after: string): Node | undefined {
     const { isVerbatim, language } = this.#settings;
     const tokens = tokensOf(text, language, this.#steps);
@@ -189,7 +202,10 @@ class QueryParser {
     );
   }
 
-  /** Reads `=> { $name: value; ... }`, if that is next. */
+  /**
+   * Parses the attributes `=> { $name: value; ... }` that may follow a part of a query, and returns that part (`plain`) with the
+   * attributes applied.
+   */
   #withAttributes(plain: Node | undefined): Node | undefined {
     const from = this.#from;
     from.peek();
@@ -214,5 +230,5 @@ class QueryParser {
   }
 }
 
-/** The last ones tune an approximate search. */
+/** Matches the name of a query attribute. The last four names tune an approximate vector search, and have no effect here. */
 const ATTRIBUTE = /\$(?:weight|slop|inorder|yield_distance_as|epsilon|ef_runtime|hybrid_policy|batch_size)\b/iy;

@@ -5,7 +5,7 @@ import { type Steps, stepNumbers, stepParsing } from "../steps.ts";
 import { pointsOf } from "../text/unicode.ts";
 import type { Pattern } from "./node.ts";
 
-/** `*` stands for any bytes, and `?` for one, unless a backslash precedes it. */
+/** Compiles a wildcard pattern. `*` matches any bytes and `?` matches one byte, unless a backslash precedes the character. */
 export function wildcardPattern(text: ByteString, steps: Steps): Pattern {
   stepParsing(steps, text.length);
   const matches = globOf(
@@ -16,10 +16,10 @@ export function wildcardPattern(text: ByteString, steps: Steps): Pattern {
   return { text, prefix: unescaped(firstWildcard < 0 ? text : text.slice(0, firstWildcard)), matches };
 }
 
-/** A literal text as a part of such a pattern. */
+/** Escapes a text, so that it matches literally inside a wildcard pattern. */
 export const literally = (text: ByteString): ByteString => text.replace(/[*?\\]/g, "\\$&");
 
-/** The words that differ from this one by at most so many inserted, removed or replaced characters. */
+/** Returns a pattern for the words that differ from `term` by at most `edits` inserted, removed or replaced characters. */
 export function fuzzyPattern(term: ByteString, edits: number, steps: Steps): Pattern {
   const wanted = pointsOf(term);
   const matches = (other: ByteString): boolean => {

@@ -5,9 +5,9 @@ import { stepSort } from "../steps.ts";
 import { asNumber, isList, textOf, type Value } from "./expression.ts";
 
 export interface Reducer {
-  /** The property that it reads; COUNT has none. */
+  /** The property that the reducer reads. Undefined for COUNT. */
   readonly name: ByteString | undefined;
-  /** FIRST_VALUE can order the rows. */
+  /** The order in which FIRST_VALUE picks the first row, if it has a BY clause. */
   readonly by?: { readonly name: ByteString; readonly isDescending: boolean };
   reduce(values: readonly Value[]): Value;
 }
@@ -19,7 +19,7 @@ export const REDUCERS = [
 
 export const propertyIn = (options: Options): ByteString => options.name().replace(/^@/, "");
 
-/** Equal values have the same identity. */
+/** Returns a string that is the same for equal values, for use as a map key. */
 export function identityOf(value: Value): ByteString {
   if (isList(value)) return `l${sized(value.map(identityOf).join(""))}`;
   return value === null ? "-" : typeof value === "number" ? `n${value};` : `s${sized(textOf(value))}`;
@@ -40,7 +40,7 @@ function deviation(all: readonly number[]): number {
   return all.length < 2 ? 0 : Math.sqrt(sum(all.map((value) => (value - mean) * (value - mean))) / (all.length - 1));
 }
 
-/** These give null for a group without numbers. */
+/** The reducers that compute a statistic of numbers. Each gives null for a group without numbers. */
 const OF_NUMBERS: Readonly<Record<string, (all: readonly number[]) => number>> = {
   MIN: (all) => all.reduce((one, other) => Math.min(one, other)),
   MAX: (all) => all.reduce((one, other) => Math.max(one, other)),
@@ -48,7 +48,7 @@ const OF_NUMBERS: Readonly<Record<string, (all: readonly number[]) => number>> =
   STDDEV: deviation,
 };
 
-/** `args` are the arguments of the function. */
+/** Builds the reducer for the function `kind` of a REDUCE clause. `args` are the arguments of that function. */
 export function readReducer(context: CommandContext, kind: string, args: Options): Reducer {
   if (kind === "COUNT") return { name: undefined, reduce: ({ length }) => length };
   const name = propertyIn(args);

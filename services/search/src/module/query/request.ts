@@ -37,7 +37,7 @@ export class Request {
     };
   }
 
-  /** Returns false if the next argument is no shared option. */
+  /** Reads one of the options that the query commands share. Returns false if the next argument is not such an option. */
   readOption(options: Options): boolean {
     const { settings } = this;
     this.view.steps.step(12);
@@ -54,7 +54,7 @@ export class Request {
       settings.fields = [...new Set(options.list().map((name) => this.field(name, "TEXT")))];
     else if (options.take("SCORER"))
       this.#scorer = options.oneOf(["BM25STD", "BM25", "TFIDF", "TFIDF.DOCNORM", "DOCSCORE"]);
-    // The limit of steps takes the place of a time, which would differ between replicas.
+    // TIMEOUT is ignored. The step limit replaces it, because elapsed time would differ between replicas.
     else if (options.take("TIMEOUT")) options.integer(0, COUNT_MAX);
     else return false;
     return true;
@@ -83,7 +83,10 @@ export class Request {
     return { ids, scores: scores.map(scoreOf), distances: matcher.distances };
   }
 
-  /** The keys by which values are sorted. Texts are compared in lower case, unless their field has the flag UNF. */
+  /**
+   * Converts the values of a field to the keys by which results are sorted. Texts are converted to lower case, unless the field
+   * has the flag UNF or CASESENSITIVE, or is not in the schema.
+   */
   sortKeys(values: readonly Value[], field: Field | undefined): (number | ByteString | null)[] {
     const keepsCase = field === undefined || field.flags.has("UNF") || field.flags.has("CASESENSITIVE");
     return values.map((value) => {
@@ -94,7 +97,7 @@ export class Request {
     });
   }
 
-  /** `rows` has the items of RESP2, and `results` those of RESP3. */
+  /** Builds the reply of a query for both protocol versions. `rows` has the items for RESP2, and `results` has those for RESP3. */
   reply(total: number, rows: readonly Reply[], results: readonly Reply[]): Reply {
     const warning = array(this.view.isPartial ? [bulk("The index does not cover all keys yet; see FT.INFO")] : []);
     const fields = {
@@ -108,10 +111,10 @@ export class Request {
   }
 }
 
-/** Texts with the same beginning count as equal. */
+/** The number of leading bytes by which texts are sorted. Texts that agree in these bytes count as equal. */
 const SORTED_BYTES = 512;
 
-/** Missing values come last in both directions, and numbers before texts. */
+/** Compares two sort keys. Missing values come last in both directions. In ascending order, numbers come before texts. */
 export function compareKeys(
   one: number | ByteString | null,
   other: number | ByteString | null,

@@ -27,17 +27,20 @@ import { METERS } from "./parse-fields.ts";
 import { COUNT_MAX, compareKeys, type Found, Request } from "./request.ts";
 import { IndexView } from "./view.ts";
 
-/** For a name and its value in a reply. */
+/** The steps for adding one name and its value to a reply. */
 export const PAIR_STEPS = 4;
 
-/** A value that a result shall contain. `locator` is undefined if the key cannot have it. */
+/**
+ * A field that RETURN or LOAD requests for each result. `locator` says where to find the field in a hash or a JSON document. It
+ * is undefined if the name cannot refer to a value in any indexed key.
+ */
 export interface Wanted {
   readonly name: ByteString;
   readonly as: ByteString;
   readonly locator: Locator | undefined;
 }
 
-/** The arguments of RETURN and LOAD. */
+/** Parses the arguments of RETURN or LOAD. */
 export function readWanted(group: Options, { schema, steps }: IndexView): Wanted[] {
   const wanted: Wanted[] = [];
   while (!group.isDone) {
@@ -144,7 +147,10 @@ class Search {
     return this.#request.reply(found.ids.length, rows, results);
   }
 
-  /** Without SORTBY, the nearest vector or the highest score comes first. */
+  /**
+   * Returns the comparison function that sorts the search results. Its arguments are indexes into `ids`. Without SORTBY, the
+   * nearest vector or the highest score comes first.
+   */
   #comparison({ distances, ids, scores }: Found): (one: number, other: number) => number {
     const query = this.#query;
     const order = this.#order ?? (query.kind === "nearest" ? { name: query.as!, isDescending: false } : undefined);

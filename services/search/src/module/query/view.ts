@@ -11,7 +11,7 @@ import { type Steps, stepSort } from "../steps.ts";
 import type { Value } from "./expression.ts";
 import { type Hits, kept } from "./hits.ts";
 
-/** To find and open a key that is not in the cache. */
+/** The steps for finding and opening a key that is not in the cache. */
 const KEY_STEPS = 16;
 
 export class IndexView {
@@ -20,9 +20,9 @@ export class IndexView {
   readonly lists: Lists;
   readonly steps: Steps;
   readonly size: number;
-  /** The number of words of a document. */
+  /** The average number of words in a document of the index. */
   readonly averageLength: number;
-  /** The index does not cover all keys yet. */
+  /** Whether the index is still being built, and so does not cover all keys yet. */
   readonly isPartial: boolean;
   readonly #expired: ReadonlyMap<number, number>;
   readonly #mayRead: ((key: ByteString) => boolean) | undefined;
@@ -55,7 +55,9 @@ export class IndexView {
     return kept(hits, (id) => readable.get(id) === true, this.steps);
   }
 
-  /** The payloads of these documents in a list. The ids may have any order. */
+  /**
+   * Returns the values that the posting list `name` stores for the given documents, by document ID. The IDs may be in any order.
+   */
   #payloads(name: ByteString, ids: Ids): Map<number, ByteString> {
     stepSort(this.steps, ids.length);
     const payloads = new Map<number, ByteString>();
@@ -75,7 +77,10 @@ export class IndexView {
     return new Source(context, context.keys.read(key)!, this.steps);
   }
 
-  /** The first value of a field in each document. Numbers and sortable fields need no look at the keys. */
+  /**
+   * Returns the first value of a field in each document. Numeric and sortable fields come from the index, without reading the
+   * keys.
+   */
   valuesOf(field: Field, ids: Ids): Value[] {
     if (field.type === "NUMERIC") {
       const payloads = this.#payloads(LIST.numbers(field), ids);

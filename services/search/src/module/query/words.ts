@@ -11,11 +11,15 @@ import type { IndexView } from "./view.ts";
 
 type TextNode = Node & { readonly kind: "word" | "pattern" };
 
-/** The constants of BM25. */
+/** The parameter k1 of BM25, which limits the effect of repeated words. `LENGTH_SHARE` is the parameter b. */
 const SATURATION = 1.2;
 const LENGTH_SHARE = 0.75;
 
-/** `share` turns the weighted occurrences in a document into a number that adds up over the forms of a word. */
+/**
+ * A formula for the relevance of a word in a document, such as BM25. The relevance is computed in three stages. First, `share`
+ * converts the frequency of each inflected form of the word in the document to a number. Then `score` is applied to the sum of
+ * these numbers. Finally, the result is multiplied by `rarity`, the word's inverse document frequency.
+ */
 export interface Scorer {
   share(frequency: number, length: number, average: number): number;
   rarity(matches: number, all: number): number;
@@ -34,7 +38,10 @@ export const TFIDF: Scorer = {
   score: (share) => share,
 };
 
-/** The lists of a node, each with the fields that count. No occurrence is in two of them. */
+/**
+ * Yields the names of the posting lists to read for a word or a pattern of a query. Each comes with the fields in which an
+ * occurrence from that list is a match. The lists do not overlap, so no occurrence is counted twice.
+ */
 function* listsOf(node: TextNode, view: IndexView): Generator<readonly [ByteString, readonly Field[]]> {
   const { fields } = node;
   if (node.kind === "pattern") {
@@ -49,7 +56,7 @@ function* listsOf(node: TextNode, view: IndexView): Generator<readonly [ByteStri
   yield [LIST.word(term), fields.filter(({ flags }) => flags.has("NOSTEM"))];
 }
 
-/** By the number of the field; -1 for fields that do not count. */
+/** Returns the weights of the schema's fields, indexed by field number. A field that is not in `fields` has the weight -1. */
 function weightsOf(fields: readonly Field[], { schema, steps }: IndexView): Float64Array {
   steps.step(1 + (schema.fields.length >>> 4));
   const weights = new Float64Array(schema.fields.length).fill(-1);
@@ -57,7 +64,11 @@ function weightsOf(fields: readonly Field[], { schema, steps }: IndexView): Floa
   return weights;
 }
 
-/** All forms of a word, and all words of a pattern, count as one word. Hidden documents do not count for its rarity. */
+/**
+ * Finds and scores the documents that contain a word or a pattern of a query. For the score, all inflected forms of the word, or
+ * all words that match the pattern, count as one word. Documents that have expired or that the user may not read are not counted
+ * in the word's document frequency.
+ */
 export function matchText(node: TextNode, view: IndexView, scorer: Scorer): Hits {
   const { averageLength, lists, steps } = view;
   const union = new Union(steps);
@@ -82,7 +93,7 @@ export function matchText(node: TextNode, view: IndexView, scorer: Scorer): Hits
   return { ids, scores: scores.map((share) => rarity * scorer.score(share)) };
 }
 
-/** The words and patterns that a document must or may contain. */
+/** Returns the nodes of a query tree that search for a word or a pattern, except for those under a negation. */
 export function textNodesOf(root: Node): TextNode[] {
   const found: TextNode[] = [];
   for (const waiting = [root]; waiting.length > 0; ) {
@@ -93,7 +104,7 @@ export function textNodesOf(root: Node): TextNode[] {
   return found;
 }
 
-/** The positions of any of these nodes in each document, ascending. */
+/** Returns, for each document in `ids`, the word positions at which any of these words or patterns occurs, in ascending order. */
 function positionsOf(nodes: readonly TextNode[], ids: Ids, view: IndexView): Map<number, number[]> {
   const positions = new Map<number, number[]>();
   for (const node of nodes)
@@ -116,7 +127,10 @@ function positionsOf(nodes: readonly TextNode[], ids: Ids, view: IndexView): Map
   return positions;
 }
 
-/** Keeps the documents in which the parts are near each other. Parts without words, and optional ones, do not count. */
+/**
+ * Filters search hits by proximity: keeps the documents in which the words of the query's `parts` occur as near to each other as
+ * `nearness` requires. Optional parts, and parts without words, are ignored.
+ */
 export function keepNear(hits: Hits, parts: readonly Node[], nearness: Nearness, view: IndexView): Hits {
   const groups = parts
     .filter(({ kind }) => kind !== "optional")
@@ -132,7 +146,14 @@ export function keepNear(hits: Hits, parts: readonly Node[], nearness: Nearness,
   return kept(hits, keeps, view.steps);
 }
 
-/** Moves one cursor through each list. The lowest position is never part of a better choice, so its cursor advances. */
+/**
+ * Whether the words of a query occur near each other in a document. Each list has the ascending positions of one word. The result
+ * is true if one position can be chosen from each list with at most `slop` other words between them, and in the order of the
+ * lists if `isOrdered` is set.
+ *
+ * The function keeps one cursor in each list. If the current positions are too far apart, it advances the cursor with the lowest
+ * position, because the other cursors can only move further away from that position.
+ */
 function areNear(lists: readonly (readonly number[])[], { slop, isOrdered }: Nearness): boolean {
   const cursors = lists.map(() => 0);
   for (;;) {

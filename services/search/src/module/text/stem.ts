@@ -3,7 +3,7 @@
 
 type Suffixes = readonly (readonly [suffix: string, replacement: string])[];
 
-/** From `suffix>replacement`, the longest first. */
+/** Parses space-separated rules of the form `suffix>replacement`, and returns them with the longest suffix first. */
 const suffixes = (rules: string): Suffixes =>
   rules
     .split(" ")
@@ -23,7 +23,7 @@ const DERIVATIONS = suffixes(
 );
 const ADJECTIVES = suffixes("tional>tion ational>ate alize>al icate>ic iciti>ic ical>ic ful ness ative");
 const ENDINGS = suffixes("al ance ence er ic able ible ant ement ment ent ism ate iti ous ive ize ion");
-/** These suffixes are removed only after certain letters. */
+/** The suffixes that are removed only after certain letters, each with those letters. */
 const PRECEDING = new Map([
   ["ogi", "l"],
   ["li", "cdeghkmnrt"],
@@ -33,7 +33,7 @@ const PRECEDING = new Map([
 const VOWEL = /[aeiouy]/;
 const SHORT_SYLLABLE = /^[aeiouy][^aeiouy]$|[^aeiouy][aeiouy][^aeiouywxY]$/;
 
-/** The offset after the first consonant that follows a vowel. */
+/** Returns the start of a Porter2 region: the offset after the first consonant that follows a vowel, searching from `from`. */
 function regionAfter(word: string, from: number): number {
   const found = word.slice(from).search(/[aeiouy][^aeiouy]/);
   return found < 0 ? word.length : from + found + 2;
@@ -74,7 +74,7 @@ function withoutTense(word: string, region: number): string {
   return /(?:at|bl|iz)$/.test(rest) || (rest.length === region && SHORT_SYLLABLE.test(rest)) ? `${rest}e` : rest;
 }
 
-/** Replaces the longest suffix, if it lies in the region. */
+/** Replaces the longest suffix that has a rule, if that suffix begins at or after the offset `region`. */
 function replaced(word: string, rules: Suffixes, region: number): string {
   if (word.length <= region + 1) return word;
   const rule = rules.find(([suffix]) => word.endsWith(suffix));

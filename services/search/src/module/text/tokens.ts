@@ -9,18 +9,18 @@ export const LANGUAGES = ["ENGLISH", "CHINESE"] as const;
 export type Language = (typeof LANGUAGES)[number];
 
 export interface Token {
-  /** In lower case. */
+  /** The word in lower case. */
   readonly term: ByteString;
   readonly start: number;
   readonly end: number;
 }
 
-/** Longer words are equal if they begin with the same bytes. */
+/** The length to which words are truncated. Longer words count as equal if they begin with the same bytes. */
 const TERM_BYTES_MAX = 128;
 const TOKEN_STEPS = 4;
 const BACKSLASH = 0x5c;
 
-/** The default of Redis. */
+/** The default stop words, which are those of Redis. */
 export const STOP_WORDS: readonly string[] =
   "a an and are as at be but by for if in into is it no not of on or such that the their then there these they this to was will with".split(
     " ",
@@ -29,7 +29,7 @@ export const STOP_WORDS: readonly string[] =
 export const termOf = (word: ByteString): ByteString =>
   folded(unescaped(word.slice(0, 2 * TERM_BYTES_MAX))).slice(0, TERM_BYTES_MAX);
 
-/** A separator after a backslash is part of its word. */
+/** Splits a text into its words. A separator after a backslash is part of its word. */
 export function tokensOf(text: ByteString, language: Language, steps: Steps): Token[] {
   steps.step(text.length >>> 4);
   const tokens: Token[] = [];

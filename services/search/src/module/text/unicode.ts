@@ -1,4 +1,4 @@
-// The facts of Unicode that search needs, as fixed tables. Those of JavaScript change with the version of Node.js.
+// The Unicode data that search needs, as fixed tables, because JavaScript's own tables change with the version of Node.js.
 import { type ByteString, utf8 } from "@quorate/machine";
 
 /** The number of bytes of the UTF-8 character at an offset; 0 if the bytes are invalid. */
@@ -14,7 +14,10 @@ export function widthAt(text: ByteString, at: number): number {
   return isValid ? width : 0;
 }
 
-/** An invalid byte counts as U+FFFD. */
+/**
+ * Returns the code point of the UTF-8 character of `width` bytes at an offset. An invalid byte, which has the width 0, gives
+ * U+FFFD.
+ */
 export function pointAt(text: ByteString, at: number, width: number): number {
   if (width < 2) return width === 0 ? 0xfffd : text.charCodeAt(at);
   let point = text.charCodeAt(at) & (0xff >> (width + 1));
@@ -34,7 +37,7 @@ type Ranges = readonly (readonly [first: number, last: number])[];
 const isIn = (ranges: Ranges, point: number): boolean =>
   ranges.some(([first, last]) => point >= first && point <= last);
 
-/** Spaces and punctuation. */
+/** The ranges of non-ASCII code points that separate words: spaces and punctuation. */
 const SEPARATORS: Ranges = [
   [0x80, 0xa9],
   [0xab, 0xb1],
@@ -56,7 +59,7 @@ const SEPARATORS: Ranges = [
   [0xff5b, 0xff65],
 ];
 
-/** Han, Hiragana and Katakana: scripts without spaces between words. */
+/** The code point ranges of the scripts without spaces between words: Han, Hiragana and Katakana. */
 const UNSPACED: Ranges = [
   [0x3005, 0x3007],
   [0x3040, 0x30ff],
@@ -72,7 +75,10 @@ export const isSeparator = (point: number): boolean => (point < 0x80 ? !ASCII_LE
 
 export const isUnspaced = (point: number): boolean => point >= 0x3005 && isIn(UNSPACED, point);
 
-/** Capitals of Latin, Greek, Cyrillic and Armenian, and wide letters and digits. With the stride 2, capitals and small letters alternate. */
+/**
+ * The ranges for case folding: the capitals of Latin, Greek, Cyrillic and Armenian, and full-width letters and digits. Adding
+ * `distance` gives the folded code point. In a range with the stride 2, capitals and small letters alternate.
+ */
 const FOLDS: readonly (readonly [first: number, last: number, distance: number, stride: 1 | 2])[] = [
   [0x41, 0x5a, 32, 1],
   [0xc0, 0xd6, 32, 1],
@@ -114,7 +120,7 @@ for (const [first, last, distance, stride] of FOLDS)
 
 const NOT_ASCII = /[\x80-\xff]/;
 
-/** In lower case. */
+/** Returns a UTF-8 text in lower case. */
 export function folded(text: ByteString): ByteString {
   if (!NOT_ASCII.test(text)) return text.toLowerCase();
   const parts: ByteString[] = [];

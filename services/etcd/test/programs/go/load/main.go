@@ -44,7 +44,7 @@ func must[T any](result T, err error) T {
 
 func milliseconds(duration time.Duration) float64 { return float64(duration.Microseconds()) / 1000 }
 
-// together calls request with the numbers from 0 on, from so many callers, until it returns false.
+// together calls request with the numbers from 0 on, from this many callers, until it returns false.
 func together(callers int, request func(client *clientv3.Client, caller, number int) bool) {
 	var next atomic.Int64
 	var group sync.WaitGroup

@@ -1,0 +1,137 @@
+// The settings that are part of the replicated state, because all replicas must apply the same limits. `CONFIG SET maxmemory` of the
+// Redis server uses these commands too.
+
+import { STEP_LIMIT_MIN } from "../../access/step-limits.ts";
+import { STEP_LIMIT_MAX } from "../../accounts/budget.ts";
+import { rangedInteger, word } from "../../base/arguments.ts";
+import type { ByteString } from "../../base/byte-string.ts";
+import { type Arguments, NO_KEYS } from "../../base/command.ts";
+import { isTenant } from "../../base/database-names.ts";
+import { errors, wrongArity } from "../../base/errors.ts";
+import { array, bulk, integer, OK, type Reply } from "../../base/reply.ts";
+import { dataBytes } from "../../keys/databases.ts";
+import { EVICTION_POLICIES } from "../../keys/key-uses.ts";
+import type { BuiltInFamily, KernelContext } from "../../run/kernel-context.ts";
+
+interface Setting {
+  readonly name: string;
+  /** The number of values that `SETTING.SET` needs for this setting, and passes to `set`. */
+  readonly valueCount: number;
+  /** Whether the users of tenants may read the setting. The other settings describe the whole cluster. */
+  readonly isForTenants?: boolean;
+  get(context: KernelContext): Reply;
+  set(context: KernelContext, values: Arguments): void;
+}
+
+/**
+ * The lowest value to which the cluster's rate limit for bytes can be set. The members share this rate, so with a lower value,
+ * each of a hundred members could write only a few commands a second.
+ */
+const BYTES_PER_SECOND_MIN = 64 * 1024;
+const BYTES_PER_SECOND_MAX = 2 ** 40;
+
+/** Parses a step limit. 0 selects the default. */
+export function stepLimitArgument(arg: ByteString): number {
+  if (arg === "0") return 0;
+  return rangedInteger(arg, STEP_LIMIT_MIN, STEP_LIMIT_MAX, () => errors.stepLimit(STEP_LIMIT_MIN, STEP_LIMIT_MAX));
+}
+
+const SETTINGS: readonly Setting[] = [
+  {
+    name: "memory-limit",
+    valueCount: 2,
+    get: ({ meta }) =>
+      array([
+        integer(meta.dataBytesMax),
+        bulk(EVICTION_POLICIES[meta.evictionPolicy]!),
+        integer(dataBytes(meta)),
+        integer(meta.evictedCount),
+      ]),
+    set({ meta }, [bytes, policy]) {
+      const limit = rangedInteger(bytes!, 0, 2 ** 48 - 1, errors.evictionLimit);
+      const code = (EVICTION_POLICIES as readonly string[]).indexOf(word(policy));
+      if (code < 0) throw errors.evictionPolicy(EVICTION_POLICIES.join(", "));
+      Object.assign(meta, { dataBytesMax: limit, evictionPolicy: code });
+      if (limit === 0) meta.isFull = 0;
+    },
+  },
+  {
+    name: "step-limit",
+    isForTenants: true,
+    valueCount: 1,
+    get: ({ author, meta, stepLimits, user }) =>
+      array([integer(stepLimits.ofCommand(user, author).steps), integer(meta.stepsMax)]),
+    set({ meta }, [steps]) {
+      meta.stepsMax = stepLimitArgument(steps!);
+    },
+  },
+  {
+    name: "rate-limit",
+    valueCount: 1,
+    get: ({ rateLimits }) => integer(rateLimits.bytesPerSecond),
+    set({ rateLimits }, [bytes]) {
+      rateLimits.setBytesPerSecond(rangedInteger(bytes!, BYTES_PER_SECOND_MIN, BYTES_PER_SECOND_MAX));
+    },
+  },
+];
+const NAMES = SETTINGS.map(({ name }) => name);
+
+function settingOf(arg: ByteString): Setting {
+  const setting = SETTINGS[NAMES.indexOf(word(arg))];
+  if (setting === undefined) throw errors.unknownSetting(NAMES.join(", "));
+  return setting;
+}
+
+export const settingCommands: BuiltInFamily = {
+  name: "settings",
+  title: "Settings of the cluster",
+  isForTenants: true,
+  commands: [
+    {
+      name: "SETTING.GET",
+      arity: 2,
+      flags: ["readonly", "fast"],
+      keys: NO_KEYS,
+      summary:
+        "Returns a setting of the cluster. `memory-limit` returns the limit in bytes, the eviction policy, the current size of the keys and values, and the number of evicted keys; a key counts with its name, its value and 64 bytes. `step-limit` returns the limit of the calling user, and the setting of the cluster. In Byzantine mode, the default step limit depends on the member's stake, and a read shows the limit of an average member. `rate-limit` returns the bytes per second.",
+      syntax: `SETTING.GET <${NAMES.join(" | ")}>`,
+      examples: [
+        { run: "SET a 1", reply: "OK" },
+        {
+          run: "SETTING.GET memory-limit",
+          reply: '1) (integer) 0\n2) "noeviction"\n3) (integer) 66\n4) (integer) 0',
+        },
+        { run: "SETTING.GET rate-limit", reply: "(integer) 8388608" },
+      ],
+      run(context, [name]) {
+        const setting = settingOf(name!);
+        if (setting.isForTenants !== true && isTenant(context.meta.database)) throw errors.noPermission("setting.get");
+        return setting.get(context);
+      },
+    },
+    {
+      name: "SETTING.SET",
+      arity: -3,
+      flags: ["write", "admin"],
+      rules: { alias: "config|set" },
+      keys: NO_KEYS,
+      summary:
+        "Changes a setting on all replicas. `memory-limit` limits the size of the keys and values; 0 means no limit. Above the limit, the policy `noeviction` refuses commands that add data. The other policies remove keys from random samples: the least recently used (`lru`), the least frequently used (`lfu`), those that expire first (`ttl`), or any. `volatile` policies remove only keys with an expiry, and no policy removes a lock. `step-limit` limits the work of one command, script or transaction; 0 selects the default, and `USER.SET` sets a lower limit for one user. A step takes about half a microsecond. In Byzantine mode, `rate-limit` limits the bytes that all members together may write in a second, from the next commit on. The share of each member is proportional to its stake. The permission rule `+config|set` covers this command too.",
+      syntax: `SETTING.SET {memory-limit bytes <${EVICTION_POLICIES.join(" | ")}> | step-limit steps | rate-limit bytes}`,
+      examples: [
+        { run: "SETTING.SET memory-limit 1000000 allkeys-lru", reply: "OK" },
+        { run: "SETTING.SET memory-limit 0 noeviction", reply: "OK" },
+        { run: "SETTING.SET rate-limit 1000000", reply: "OK" },
+        { run: "SETTING.SET step-limit 1000000", reply: "OK" },
+        { run: "SETTING.GET step-limit", reply: "1) (integer) 1000000\n2) (integer) 1000000" },
+        { run: "SETTING.SET step-limit 0", reply: "OK" },
+      ],
+      run(context, [name, ...values]) {
+        const setting = settingOf(name!);
+        if (values.length !== setting.valueCount) throw wrongArity("SETTING.SET");
+        setting.set(context, values);
+        return OK;
+      },
+    },
+  ],
+};

@@ -1,0 +1,149 @@
+// Clients that write raw bytes: pipelined requests of all kinds, tiny chunks, and WebSockets that ignore a close frame.
+import { once } from "node:events";
+import type { Socket } from "node:net";
+import { scaled, usedBytes } from "@quorate/test-kit";
+import fc from "fast-check";
+import { expect, it, onTestFinished } from "vitest";
+import { WebSocket } from "ws";
+import { openServer, readToEnd } from "./open-server.ts";
+
+const HOST = "Host: localhost\r\n";
+const POST = `POST /v1/commands HTTP/1.1\r\n${HOST}Content-Type: application/json\r\n`;
+const BODY = JSON.stringify({ words: ["PING"] }).padEnd(1000);
+const upgrade = (path: string): string =>
+  `GET ${path} HTTP/1.1\r\n${HOST}Connection: Upgrade\r\nUpgrade: websocket\r\nSec-WebSocket-Version: 13\r\nSec-WebSocket-Key: ${"A".repeat(22)}==\r\n\r\n`;
+
+const REQUESTS = {
+  probe: `GET /livez HTTP/1.1\r\n${HOST}\r\n`,
+  withoutHost: "GET / HTTP/1.1\r\n\r\n",
+  command: `${POST}Content-Length: ${BODY.length}\r\n\r\n${BODY}`,
+  continued: `${POST}Expect: 100-continue\r\nContent-Length: ${BODY.length}\r\n\r\n${BODY}`,
+  unknownExpectation: `${POST}Expect: more\r\nContent-Length: 0\r\n\r\n`,
+  unfinished: `${POST}Content-Length: ${2 * BODY.length}\r\n\r\n${BODY}`,
+  closing: `GET /livez HTTP/1.1\r\n${HOST}Connection: close\r\n\r\n`,
+  watch: `GET /v1/watch HTTP/1.1\r\n${HOST}\r\n`,
+  socket: upgrade("/v1/ws"),
+  otherUpgrade: upgrade("/livez"),
+  connect: `CONNECT localhost:1 HTTP/1.1\r\n${HOST}\r\n`,
+  garbage: "\0\r\n\r\n",
+};
+const NAMES = Object.keys(REQUESTS) as (keyof typeof REQUESTS)[];
+
+const write = (socket: Socket, bytes: string | Buffer): Promise<unknown> =>
+  new Promise((resolve) => socket.write(bytes, resolve));
+
+it("no sequence of pipelined requests causes an error in the server, or keeps a share of its limits", async () => {
+  // The limit leaves room for exactly one largest body, with its two values.
+  const { connect, fetch, lines } = await openServer({ limits: { bodyBytesTotalMax: 2 * BODY.length + 2 * 128 } });
+  const sequences = [
+    ...NAMES.flatMap((first) => NAMES.map((second) => [first, second])),
+    ...fc.sample(fc.array(fc.constantFrom(...NAMES), { maxLength: 6 }), scaled({ small: 20, all: 200, long: 5000 })),
+  ];
+  for (const sequence of sequences) {
+    const socket = connect();
+    const ended = readToEnd(socket);
+    socket.write(sequence.map((name) => REQUESTS[name]).join(""));
+    // The server has read the sequence when it answers a later connection.
+    await fetch("/livez");
+    socket.destroy();
+    await ended;
+  }
+  const headers = { "content-type": "application/json" };
+  const largest = () => fetch("/v1/commands", { method: "POST", headers, body: BODY.padEnd(2 * BODY.length) });
+  await expect.poll(async () => (await largest()).status).toBe(200);
+  expect(lines.filter((line) => line.includes('"level":"error"'))).toEqual([]);
+});
+
+it("a body in chunks of one byte takes little more memory than its size", async () => {
+  const { connect, fetch } = await openServer();
+  const socket = connect();
+  const chunks = Buffer.from("1\r\n \r\n".repeat(200_000));
+  const before = usedBytes();
+  await write(socket, `${POST}Transfer-Encoding: chunked\r\n\r\n`);
+  await write(socket, chunks);
+  for (let turn = 0; turn < 20; turn++) await fetch("/livez");
+  // A list of the chunks would take 38 MB.
+  expect(usedBytes() - before).toBeLessThan(15e6);
+});
+
+it("a WebSocket that ignores the close frame cannot fill the memory", async () => {
+  const { connect } = await openServer();
+  const socket = connect();
+  socket.write(REQUESTS.socket);
+  await once(socket, "data");
+  // The server closes a WebSocket that sends a binary frame.
+  socket.write(Buffer.of(0x82, 0x80, 0, 0, 0, 0));
+  await once(socket, "data");
+  const payloadBytes = 500_000;
+  // A masked text frame with a length of eight bytes, and a mask of zeros.
+  const frame = Buffer.concat([Buffer.of(0x81, 0xff), Buffer.alloc(12), Buffer.alloc(payloadBytes, "a")]);
+  frame.writeUInt32BE(payloadBytes, 6);
+  const before = usedBytes();
+  for (let sent = 0; sent < 120; sent++) await write(socket, frame);
+  expect(usedBytes() - before).toBeLessThan(20e6);
+  socket.destroy();
+});
+
+/** The total memory that the server's clients may hold in the tests of waiting requests. */
+const HELD_BYTES = 8e6;
+const BLOCKING = { words: ["BLPOP", "missing", 0] };
+const manyWords = (count: number) => ({ words: Array(count).fill(1) });
+/**
+ * Returns a text of `length` characters that takes about twice as many bytes on the heap as in UTF-8. Its first character is
+ * outside Latin-1, which makes V8 store every character in two bytes.
+ */
+const wideText = (length: number): string => "\u0100".padEnd(length, "a");
+
+it("requests that wait behind a blocking command take no more memory than the limit for bodies", async () => {
+  const { connect, fetch } = await openServer({ limits: { bodyBytesTotalMax: HELD_BYTES } });
+  const body = JSON.stringify({ commands: [BLOCKING, manyWords(20_000)] });
+  const before = usedBytes();
+  for (let sent = 0; sent < 30; sent++) {
+    await write(connect(), `${POST}Content-Length: ${body.length}\r\n\r\n${body}`);
+    await fetch("/livez");
+  }
+  // The words of all requests would take 66 MB.
+  expect(usedBytes() - before).toBeLessThan(3 * HELD_BYTES);
+});
+
+it("a request with too many values is refused, and commas in a text are not values", async () => {
+  const { command, fetch } = await openServer();
+  const refused = await fetch("/v1/commands", { method: "POST", json: manyWords(2 ** 18) });
+  expect(refused.json).toMatchObject({ code: "TOOLARGE", detail: expect.stringContaining("at most 262144") });
+  expect((await command("STRLEN", "k", `\\"${",".repeat(2 ** 18)}`)).json.detail).toMatch(/wrong number of arguments/);
+});
+
+it.each([
+  ["command", { kind: "command", ...manyWords(5000) }],
+  ["auth", { kind: "auth", secret: wideText(16_000) }],
+  ["long auth", { kind: "auth", secret: wideText(100_000) }],
+  ["watch", { kind: "watch", key: wideText(16_000) }],
+  ["invalid", { kind: "command", words: [], [wideText(100_000)]: 1 }],
+])("%s messages that wait on WebSockets take little more memory than the limit", async (_, message) => {
+  const { fetch, port } = await openServer({ limits: { heldBytesMax: HELD_BYTES } });
+  const before = usedBytes();
+  for (let opened = 0; opened < 16; opened++) {
+    const socket = new WebSocket(`ws://127.0.0.1:${port}/v1/ws`).on("error", () => {});
+    onTestFinished(() => socket.terminate());
+    await once(socket, "open");
+    socket.send(JSON.stringify({ id: 0, kind: "command", ...BLOCKING }));
+    // The client stops when the server no longer reads, so that the client's own buffer stays small.
+    for (let id = 1; id < 250 && socket.bufferedAmount === 0 && socket.readyState === socket.OPEN; id++) {
+      socket.send(JSON.stringify({ id, ...message }));
+      if (id % 8 === 0) await fetch("/livez");
+    }
+  }
+  expect(usedBytes() - before).toBeLessThan(5 * HELD_BYTES);
+});
+
+it("a WebSocket cannot take a connection that is reserved for probes", async () => {
+  const { connect } = await openServer({ limits: { connectionsMax: 1 } });
+  const answerTo = async (request: string): Promise<string> => {
+    const socket = connect();
+    socket.write(request);
+    return String(await once(socket, "data"));
+  };
+  expect(await answerTo(REQUESTS.socket)).toMatch(/^HTTP.1.1 101/);
+  expect(await answerTo(REQUESTS.socket)).toMatch(/^HTTP.1.1 503/);
+  expect(await answerTo(REQUESTS.probe)).toMatch(/^HTTP.1.1 200/);
+});
