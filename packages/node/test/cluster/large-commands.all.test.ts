@@ -102,19 +102,36 @@ const cpuTicks = (pid: number): number =>
   Number(readFileSync(`/proc/${pid}/task/${pid}/stat`, "latin1").split(") ")[1]!.split(" ")[11]);
 
 /**
- * Resolves when the first replica is inside a long command, or when `reply` has arrived. The replica is inside one if it works for
- * 0.1 s without answering a `PING`. CPU time alone is no proof, because the replica also works for its other clients.
+ * Stops the first replica for `ms` as soon as it is inside a long command. The replica is inside one if it works for 0.1 s without
+ * answering a `PING`. CPU time alone is no proof, because the replica also works for its other clients. If `reply` arrives first,
+ * the replica is stopped then.
  */
-async function untilBlocked(cluster: ProcessCluster, probe: RespClient, reply: Promise<unknown>): Promise<void> {
-  const pid = cluster.process(0).pid!;
-  let isOver = false;
-  void reply.then(() => (isOver = true));
-  while (!isOver) {
-    const before = cpuTicks(pid);
-    let isAnswered = false;
-    void probe.run("PING").then(() => (isAnswered = true));
-    for (; !isAnswered; await pause(5)) if (cpuTicks(pid) >= before + 10) return;
+async function stopInsideCommand(cluster: ProcessCluster, probe: RespClient, reply: Promise<unknown>, ms: number) {
+  const replica = cluster.process(0);
+  const stop = async (): Promise<void> => {
+    replica.kill("SIGSTOP");
+    await pause(ms);
+    replica.kill("SIGCONT");
+  };
+  const isOver = settled(reply);
+  while (!isOver()) {
+    const before = cpuTicks(replica.pid!);
+    const pong = probe.run("PING");
+    const isAnswered = settled(pong);
+    while (!isAnswered() && cpuTicks(replica.pid!) < before + 10) await pause(5);
+    const isInside = !isAnswered();
+    if (isInside) await stop();
+    expect(await pong).toBe("PONG");
+    if (isInside) return;
   }
+  await stop();
+}
+
+/** Returns a function that says whether the promise has settled. The caller must still await the promise to see its error. */
+function settled(promise: Promise<unknown>): () => boolean {
+  let isSettled = false;
+  void Promise.allSettled([promise]).then(() => (isSettled = true));
+  return () => isSettled;
 }
 
 // A stopped process stands for a loaded machine: the other replicas see no difference.
@@ -128,10 +145,7 @@ it.runIf(process.platform === "linux")(
       // The first script of a replica is slow even if it is short, and would be mistaken for the long command.
       expect(await client.run(...loop(1e6))).toBe(":1");
       const reply = client.run(...loop(3e7));
-      await untilBlocked(cluster, probe, reply);
-      cluster.process(0).kill("SIGSTOP");
-      await pause(12_000);
-      cluster.process(0).kill("SIGCONT");
+      await stopInsideCommand(cluster, probe, reply, 12_000);
       expect(await reply).toBe(":1");
     });
   },
