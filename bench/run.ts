@@ -15,6 +15,8 @@
 //   npm run bench -- storage           the block log
 //   npm run bench -- evm               transactions compared with EthereumJS, and the time of a step in the slowest contracts
 //   npm run bench -- compare           writes and reads compared with etcd, three runs (`compare 1`: one run)
+//   npm run bench -- writes            only the writes of 1 and 64 connections
+//   npm run bench -- slow-syncs        those writes if each sync takes 2 ms longer (`slow-syncs 5`: 5 ms); needs strace
 //   npm run bench -- etcd              the etcd API compared with etcd: rates, and the pause after a kill, five runs; needs Go
 //   npm run bench -- etcd-large        the longest write during a long list, a revocation, a deletion and a compaction, five runs
 //   npm run bench -- jobs              jobs of BullMQ compared with a Redis server, three runs
@@ -59,7 +61,7 @@ import { benchSize } from "./cluster/size.ts";
 import { benchStart } from "./cluster/start.ts";
 import { benchVotes } from "./cluster/votes.ts";
 import { benchByzantine, benchFive, benchKilled, benchValidators } from "./compare/committees.ts";
-import { benchCompare } from "./compare/compare.ts";
+import { benchCompare, WRITES } from "./compare/compare.ts";
 import { benchEncryption } from "./compare/encryption.ts";
 import { benchFeeds } from "./compare/feeds.ts";
 import { benchJobs } from "./compare/jobs.ts";
@@ -81,6 +83,7 @@ const MILLION = 1_000_000;
 const FAILOVER_RUNS = 5;
 const COMPARE_RUNS = 3;
 const ENCRYPTION_PAIRS = 5;
+const SYNC_DELAY_MS = 2;
 const HOUR_MIN = 60;
 const LARGE_MIB = 2048;
 const VALUE_MIB = 8;
@@ -119,6 +122,8 @@ const sections: Readonly<
     return several({ execution: await benchExecution(), steps: benchSteps() });
   },
   compare: (runs) => benchCompare(runs === undefined ? COMPARE_RUNS : Number(runs)),
+  writes: (runs) => benchCompare(Number(runs ?? COMPARE_RUNS), WRITES),
+  "slow-syncs": (ms) => benchCompare(COMPARE_RUNS, WRITES, Number(ms ?? SYNC_DELAY_MS)),
   etcd: async (runs) => (await import("./compare/etcd-api.ts")).benchEtcdApi(Number(runs ?? FAILOVER_RUNS)),
   "etcd-large": async (runs) =>
     (await import("./compare/etcd-api.ts")).benchEtcdLargeWork(Number(runs ?? FAILOVER_RUNS)),

@@ -11,6 +11,7 @@ import { etcdVersion, startEtcd } from "../cluster/etcd.ts";
 import { medianOf } from "../cluster/median.ts";
 import { type Members, startReplicas } from "../cluster/members.ts";
 import { type Network, onLoopback } from "../cluster/network.ts";
+import { withSlowSyncs } from "../cluster/slow-syncs.ts";
 import { warmUntilSteady } from "../cluster/steady.ts";
 import type { LoadOptions, LoadResult } from "./messages.ts";
 
@@ -25,6 +26,8 @@ const LOADS: readonly Load[] = [
   { connections: 1, pipeline: 1, operation: "read" },
   { connections: 64, pipeline: 1, operation: "read" },
 ];
+/** The loads of the shorter comparisons, which show the effect of another disk or another Node.js. */
+export const WRITES: readonly Load[] = [1, 64].map((connections) => ({ connections, pipeline: 1, operation: "write" }));
 const WARM_UP_MS = 500;
 /** The duration of one measured run. Replicas write their state every few seconds, so a shorter run could miss that work. */
 const MEASURED_MS = 6_000;
@@ -50,30 +53,37 @@ interface Measured extends LoadResult {
   readonly cpu: number;
 }
 
-/** Compares Quorate with etcd under each load. Each figure is the median of `runs` runs. */
-export function benchCompare(runs: number): Promise<Findings> {
+/**
+ * Compares Quorate with etcd under each load. Each figure is the median of `runs` runs. Each sync of both systems takes
+ * `syncDelayMs` longer than the disk needs.
+ */
+export function benchCompare(runs: number, loads: readonly Load[] = LOADS, syncDelayMs = 0): Promise<Findings> {
   const exit = (): never => process.exit(130);
   process.once("SIGINT", exit).once("SIGTERM", exit);
   return withBoth(async (systems) => {
     const rows: object[] = [];
-    for (const load of LOADS) {
+    for (const load of loads) {
       rows.push(rowOf(load, await measureInTurns(systems, load, runs)));
       console.error(JSON.stringify(rows.at(-1)));
     }
     return { tables: { "": rows }, notes: [`etcd ${etcdVersion() ?? "is not installed"}`] };
-  });
+  }, syncDelayMs);
 }
 
 /** Starts Quorate, and etcd if it is installed, writes all keys to both, and calls `use`. Stops both systems afterwards. */
-export async function withBoth<T>(use: (systems: readonly System[]) => Promise<T>): Promise<T> {
+export async function withBoth<T>(use: (systems: readonly System[]) => Promise<T>, syncDelayMs = 0): Promise<T> {
+  const newNetwork = async (): Promise<Network> => {
+    const network = await onLoopback(3);
+    return syncDelayMs === 0 ? network : withSlowSyncs(network, syncDelayMs);
+  };
   const bundle = await copyBundle();
   process.once("exit", bundle.remove);
   const systems: System[] = [];
   try {
-    const network = await onLoopback(3);
+    const network = await newNetwork();
     systems.push({ name: "redis", network, members: await startReplicas(network, bundle) });
     if (etcdVersion() !== undefined) {
-      const other = await onLoopback(3);
+      const other = await newNetwork();
       systems.push({ name: "etcd", network: other, members: await startEtcd(other) });
     }
     for (const system of systems) await warmUp(system);

@@ -9,9 +9,11 @@ import { onLoopback } from "../cluster/network.ts";
 import { warmUntilSteady } from "../cluster/steady.ts";
 import { measure, type System, warmUp } from "./compare.ts";
 import { writeAll } from "./medium-values.ts";
+import { fillScattered, writeScattered } from "./scattered.ts";
 
 const PAIRS = 7;
 const MEASURED_MS = 3_000;
+const MILLION = 1_000_000;
 
 export type Run = (system: System, pair: number) => Promise<{ readonly cpu: number; readonly perSecond: number }>;
 
@@ -19,13 +21,6 @@ export const small =
   (operation: "read" | "write", connections: number): Run =>
   (system, pair) =>
     measure(system, { connections, pipeline: 1, operation }, MEASURED_MS, pair);
-
-const LOADS: Readonly<Record<string, Run>> = {
-  "writes, 1 connection": small("write", 1),
-  "writes, 64 connections": small("write", 64),
-  "reads, 64 connections": small("read", 64),
-  "writes of 100 KiB": writeAll,
-};
 
 /**
  * Compares the CPU time per command and the throughput of this version of Quorate with those of another version, under several
@@ -42,10 +37,16 @@ export async function benchVersions(otherEntry: string | undefined): Promise<obj
       await warmUp(systems.at(-1)!);
     }
     const rows: object[] = [];
-    for (const [load, run] of Object.entries(LOADS)) {
+    const add = async (load: string, run: Run): Promise<void> => {
       rows.push({ load, ...(await compare(systems, run)) });
       console.error(rows.at(-1));
-    }
+    };
+    await add("writes, 1 connection", small("write", 1));
+    await add("writes, 64 connections", small("write", 64));
+    await add("reads, 64 connections", small("read", 64));
+    for (const system of systems) await fillScattered(system, MILLION);
+    await add("writes to a million keys, 64 connections", (system) => writeScattered(system, MILLION));
+    await add("writes of 100 KiB", writeAll);
     return rows;
   } finally {
     await Promise.all(systems.map(({ members }) => members.close()));
