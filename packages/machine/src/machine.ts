@@ -391,8 +391,9 @@ export class Machine {
     if (this.#index === 0 && this.#modules.some(({ begin }) => begin)) return meta.time + 1;
     if (this.#isChangingDigester || this.awaitsFirstUsers) return meta.time + 1;
     const garbageAt = suspensions.has(SUBJECTS.garbage) ? Number.POSITIVE_INFINITY : garbage.dueAt;
-    const next = isEvicting(meta) ? 0 : Math.min(nextDeadline(this.#runner), garbageAt, derivedIndexes.dueAt);
-    return next === Number.POSITIVE_INFINITY ? undefined : pacedAt(meta, next);
+    const workAt = isEvicting(meta) ? 0 : Math.min(garbageAt, derivedIndexes.dueAt);
+    const next = Math.min(nextDeadline(this.#runner), pacedAt(meta, workAt));
+    return next === Number.POSITIVE_INFINITY ? undefined : next;
   }
 
   /** Whether the data exceed `maxmemory`, and nothing can be evicted. */
@@ -548,9 +549,9 @@ export class Machine {
 
   *#runWork({ chainDigest }: ApplyContext, groups: readonly CommandGroup[]): Generator<undefined, Reply[][]> {
     const runner = this.#runner;
-    const { budget, log, meta, derivedIndexes } = this.#parts;
+    const { budget, keys, log, meta, derivedIndexes } = this.#parts;
     const { deadlinesPerCommit, deadlinesPerCommand, reclaimPerCommit, reclaimPerCommand } = this.config;
-    const [{ garbageNext }, indexStepsBefore] = [meta, derivedIndexes.steps];
+    const [{ garbageNext }, { copiedExpiries }, indexStepsBefore] = [meta, keys, derivedIndexes.steps];
     const bytesBefore = meta.dataBytesMax > 0 ? dataBytes(meta) : Number.POSITIVE_INFINITY;
     const commandCount = groups.reduce((count, { payload }) => count + payload.length, 0);
     const backgroundCount = Math.min(commandCount, BACKGROUND_COMMANDS_MAX);
@@ -586,7 +587,7 @@ export class Machine {
 
     const indexWork = derivedIndexes.steps - indexStepsBefore - done.indexSteps;
     const indexSteps = share.indexSteps + indexWork;
-    const caused = causedItems(budget);
+    const caused = causedItems(budget, keys.copiedExpiries - copiedExpiries);
     if (done.count >= share.count || done.indexSteps >= share.indexSteps) {
       const count = caused - Math.min(done.count, ofCommands);
       if (count > 0) yield* runDueDeadlines(runner, { count, indexSteps, timerCount: 0 });
@@ -604,12 +605,12 @@ export class Machine {
     if (runner.reads.size > 0) yield* countUses(runner);
     if (meta.dataBytesMax > 0) {
       const changed = log.savepoint;
-      const evicted = yield* evict(runner, `${chainDigest}/eviction`, {
+      const removed = yield* evict(runner, `${chainDigest}/eviction`, {
         bytesBefore,
         caused: { keys: CAUSED_ITEMS_MAX + changed, indexSteps: CAUSED_STEPS_MAX + indexWork },
         share: { keys: pace.shareOf(deadlinesPerCommit) + changed, indexSteps },
       });
-      pace.count(Math.max(0, evicted - changed), deadlinesPerCommit);
+      pace.count(Math.max(0, removed - changed), deadlinesPerCommit);
     }
     if (derivedIndexes.changeRecordCount > 0) yield* deliverChangeRecords(runner);
     // One command can remove many large values. Each of them is one entry of the garbage list.

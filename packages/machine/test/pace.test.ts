@@ -1,5 +1,6 @@
 // Background work leaves time for clients, and keeps up with them.
 import { Driver } from "@quorate/test-kit/driver";
+import fc from "fast-check";
 import { expect, it } from "vitest";
 
 const KEYS = 6000;
@@ -100,4 +101,66 @@ it.each([
   expect(driver.cli(`SETTING.SET memory-limit ${bytes + 100} allkeys-random`)).toBe("OK");
   for (let commit = 0; commit < count; commit++) driver.run("SET", `large:${commit}`, "v".repeat(valueBytes));
   expect(driver.machine.stats.data.bytes).toBeLessThan(bytes + 100);
+});
+
+it.each(Object.keys(WORK))("the end of a lock gets a commit inside a gap of %s", (name) => {
+  const driver = new Driver();
+  WORK[name]!(driver);
+  driver.commit([
+    ["LOCK.WAIT", "l", "first", "2", "60000"],
+    ["LOCK.WAIT", "l", "second", "1000", "60000"],
+  ]);
+  expect(driver.machine.nextDeadline).toBe(driver.time + 2);
+});
+
+const expiringHash = (key: string, count: number, ms: number): string[][] => [
+  [
+    "HSETEX",
+    key,
+    "PX",
+    `${ms}`,
+    "FIELDS",
+    `${count}`,
+    ...Array.from({ length: 2 * count }, (_, at) => at.toString(36)),
+  ],
+  ["HSET", key, "permanent", "v"],
+];
+
+it("expiry keeps up with copies of hashes whose fields expire", () => {
+  const driver = new Driver();
+  const sizes = [0, 1].map(() => {
+    for (let commit = 0; commit < 6; commit++) {
+      const key = `h${driver.time}`;
+      driver.commit([...expiringHash(key, 500, 5), ...[..."abcdef"].map((copy) => ["COPY", key, key + copy])]);
+      driver.passDeadlines(20);
+    }
+    return driver.machine.stats.data.bytes;
+  });
+  expect(sizes[1]).toBeLessThan(1.2 * sizes[0]!);
+});
+
+it("no key is evicted and no write is refused while the data that have not expired fit", () => {
+  const loads = fc.record({
+    policy: fc.constantFrom("noeviction", "allkeys-lru", "allkeys-random", "volatile-ttl"),
+    keys: fc.constantFrom(0, 2000),
+    hashes: fc.constantFrom(1, 4),
+    pausesMs: fc.array(fc.nat(20), { minLength: 2, maxLength: 8 }),
+  });
+  const property = fc.property(loads, ({ hashes, keys, pausesMs, policy }) => {
+    const driver = new Driver();
+    const bytes = (): number => driver.machine.stats.data.bytes;
+    driver.commit([setKeys("live", 200, ", 'EX', 1000")]);
+    const liveBytes = bytes();
+    driver.commit([setKeys("k", keys, ", 'PX', 100")]);
+    for (let nth = 0; nth < hashes; nth++) driver.commit(expiringHash(`h${nth}`, 1000, 100));
+    expect(driver.cli(`SETTING.SET memory-limit ${bytes() + 100} ${policy}`)).toBe("OK");
+    const value = "v".repeat(Math.floor((0.8 * (bytes() - liveBytes)) / pausesMs.length));
+    driver.time += 100;
+    for (const [nth, ms] of pausesMs.entries()) {
+      expect(driver.cli(`SET large:${nth} ${value}`)).toBe("OK");
+      driver.passDeadlines(ms);
+    }
+    expect(driver.machine.stats.data.evicted).toBe(0);
+  });
+  fc.assert(property, { numRuns: 10 });
 });

@@ -1,7 +1,8 @@
 // Keeps keys and values below a limit, for clusters that are used as a cache.
 //
-// Each commit that exceeds the limit ends with the removal of keys. They are chosen from random samples, as in Redis, and the
-// log seeds the random numbers: all replicas remove the same keys at the same point. key-uses.ts describes how reads count.
+// Each commit that exceeds the limit ends with the removal of keys. Expired keys go first. Further keys are chosen from random
+// samples, as in Redis, and the log seeds the random numbers: all replicas remove the same keys at the same point. key-uses.ts
+// describes how reads count.
 
 import type { Millis } from "@quorate/core";
 import type { Meta } from "../accounts/meta.ts";
@@ -83,7 +84,8 @@ export class Eviction {
   readonly #parts: EvictionParts;
   readonly #random: Random;
   readonly #limits: EvictionLimits;
-  #removed = 0;
+  /** The number of evicted keys, and of expired keys and fields, that were removed to make room. */
+  removed = 0;
   /**
    * The total steps that had been spent on updating derived indexes when this eviction began. Evicting a key can update such
    * indexes, and the increase of the total shows how many steps the eviction has caused in this way.
@@ -115,8 +117,22 @@ export class Eviction {
     return this.#parts.derivedIndexes.steps - this.#stepsBefore < this.#limit.indexSteps;
   }
 
+  /**
+   * The next portion of the work, or undefined if the data fit or the commit's limit is reached. The portion ends when the
+   * data have shrunk to `untilBytes`, because another limit applies from then on.
+   */
+  get portion(): (EvictionWork & { readonly untilBytes: number }) | undefined {
+    const { meta, derivedIndexes } = this.#parts;
+    const [bytes, { bytesBefore }] = [dataBytes(meta), this.#limits];
+    const untilBytes = Math.max(meta.dataBytesMax - EMPTY_BYTES, bytes > bytesBefore ? bytesBefore : 0);
+    // Each key or field has at least one byte.
+    const keys = Math.min(this.#limit.keys - this.removed, bytes - untilBytes);
+    const indexSteps = this.#limit.indexSteps - (derivedIndexes.steps - this.#stepsBefore);
+    return keys > 0 && indexSteps > 0 ? { keys, indexSteps, untilBytes } : undefined;
+  }
+
   get continues(): boolean {
-    return exceedsLimit(this.#parts.meta) && this.#canRemove && this.#hasIndexSteps && this.#removed < this.#limit.keys;
+    return this.#canRemove && this.portion !== undefined;
   }
 
   /** Evicts the best candidates of one random sample of keys. */
@@ -131,7 +147,7 @@ export class Eviction {
       parts.derivedIndexes.transaction++;
       parts.keys.remove(key, "evicted");
       meta.evictedCount++;
-      this.#removed++;
+      this.removed++;
       if (!this.#hasIndexSteps) break;
     }
   }

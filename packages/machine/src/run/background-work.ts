@@ -6,8 +6,11 @@ import { SUBJECTS } from "../accounts/suspensions.ts";
 import type { ByteString } from "../base/byte-string.ts";
 import { tenantOf } from "../base/database-names.ts";
 import { Random } from "../base/random.ts";
+import { dataBytes } from "../keys/databases.ts";
 import { isCapture, isDue } from "../keys/derived-indexes.ts";
 import { applyReads, Eviction, type EvictionLimits } from "../keys/eviction.ts";
+import { EXPIRY } from "../keys/keyspace.ts";
+import { runDueDeadlines } from "./due-deadlines.ts";
 import type { BuiltInModule, KernelContext } from "./kernel-context.ts";
 import { runTurn } from "./scheduled-work.ts";
 import { CAPTURE } from "./stages/tenant.ts";
@@ -136,14 +139,24 @@ export function* countUses(context: KernelContext): Steps {
   }
 }
 
-/** Evicts keys while the data exceeds `maxmemory`, up to the limits for this commit. Returns the number of evicted keys. */
+/**
+ * Removes keys while the data exceeds `maxmemory`, up to the limits for this commit. Returns the number of removed keys and fields.
+ *
+ * Expired keys count as data until their deadlines have run, and expiry may be behind because of its pace. So those deadlines run
+ * first. Otherwise the cluster would evict live keys, or refuse writes, although all live keys fit.
+ */
 export function* evict(context: KernelContext, seed: string, limits: EvictionLimits): Generator<undefined, number> {
-  const { evictedCount } = context.meta;
   const eviction = new Eviction(context, new Random(seed), limits);
+  for (let { portion } = eviction; portion !== undefined; { portion } = eviction) {
+    const { indexSteps, keys: count, untilBytes } = portion;
+    const admits = (kind: string): boolean => kind === EXPIRY && dataBytes(context.meta) > untilBytes;
+    eviction.removed += (yield* runDueDeadlines(context, { count, indexSteps, timerCount: 0, admits })).count;
+    if (dataBytes(context.meta) > untilBytes) break;
+  }
   const task = { kind: "eviction", run: () => eviction.removeSome() };
   while (eviction.continues && run(context, SUBJECTS.eviction, task)) yield;
   eviction.end(context.suspensions.has(SUBJECTS.eviction));
-  return context.meta.evictedCount - evictedCount;
+  return eviction.removed;
 }
 
 /**

@@ -10,6 +10,7 @@ import { sized, Unpacker, varint } from "../base/packing.ts";
 import { NO_MEMBER } from "../cluster/rate-limits.ts";
 import type { KernelContext, RegisteredDeadline } from "./kernel-context.ts";
 import type { Progress } from "./module.ts";
+import { pacedAt } from "./pace.ts";
 import { billOneOf } from "./scheduled-work.ts";
 
 export interface Pass {
@@ -30,6 +31,8 @@ export interface Pass {
    * and the rate limits already limit the commands of these deadlines.
    */
   readonly timerCount: number;
+  /** Is asked before each deadline, with the name of its kind. If it returns false, that timer queue waits for a later pass. */
+  readonly admits?: (kind: string) => boolean;
 }
 
 /**
@@ -86,11 +89,15 @@ function readyAt(context: KernelContext, timerQueue: TimerQueue): Millis {
   );
 }
 
-/** The log time at which the first deadline can run; `Infinity` if there is none. */
+/**
+ * The log time at which a deadline next needs a commit; `Infinity` if there is none. Each timer queue is paced by itself, so that
+ * an overdue queue, which waits for the end of a gap, does not hide a lock that ends within that gap.
+ */
 export function nextDeadline(context: KernelContext): Millis {
   let next = Infinity;
   for (const timerQueue of context.deadlines.timerQueues)
-    if (timerQueue.next < next) next = Math.min(next, Math.max(timerQueue.next, readyAt(context, timerQueue)));
+    if (timerQueue.next < next)
+      next = Math.min(next, pacedAt(context.meta, Math.max(timerQueue.next, readyAt(context, timerQueue))));
   return next;
 }
 
@@ -116,7 +123,8 @@ export function* runDueDeadlines(context: KernelContext, pass: Pass): Generator<
     const isAtLimit = isTimer
       ? timerCount >= pass.timerCount || budget.isSpent
       : count >= pass.count || indexWork >= pass.indexSteps;
-    if (isAtLimit || bytes >= config.writtenBytesPerCommit) late.push(queue);
+    if (isAtLimit || bytes >= config.writtenBytesPerCommit || pass.admits?.(queue.kind.name) === false)
+      late.push(queue);
     else if (readyAt(context, queue.timerQueue) > context.time) {
       // A timer queue that waits only for the shared rate limit keeps its claim to the next turn.
       if (context.rateLimits.readyAt(NO_MEMBER) > context.time) late.push(queue);

@@ -105,10 +105,14 @@ export class Pace {
 /**
  * Estimates how many items of background work the commands of this commit can have caused, from the steps and bytes that they
  * have used. An item is, for example, a key that must be removed when it expires. The result is an upper bound, and at most
- * `CAUSED_ITEMS_MAX`.
+ * `CAUSED_ITEMS_MAX`. `copied` is the number of items that the commands have copied as parts of whole records, which costs fewer
+ * steps than the bound assumes.
  */
-export const causedItems = ({ usedBytes, usedSteps }: Budget): number =>
-  Math.floor(Math.min(CAUSED_ITEMS_MAX, usedSteps / STEPS_PER_CAUSED_ITEM, usedBytes / BYTES_PER_CAUSED_ITEM));
+export const causedItems = ({ usedBytes, usedSteps }: Budget, copied: number): number =>
+  Math.min(
+    CAUSED_ITEMS_MAX,
+    copied + Math.floor(Math.min(usedSteps / STEPS_PER_CAUSED_ITEM, usedBytes / BYTES_PER_CAUSED_ITEM)),
+  );
 
 /**
  * Returns the log time at which a commit is needed for background work that is due at `dueAt`. Work that is already overdue waits
