@@ -119,14 +119,11 @@ export class Leases {
    * seconds.
    */
   grant(id: ByteString, ttl: number, secondsLeft: number = ttl): void {
-    const [{ context, records }, stored, before] = [this.#store, this.#clock, this.find(id)];
+    const [{ context }, stored, before] = [this.#store, this.#clock, this.find(id)];
     // The first commit after a pause may have had no room for the tick. That pause must not extend this lease.
     const clock = withPause(stored, context.time);
     const endsAt = context.start - clock.pausedMs + 1000 * secondsLeft;
-    if (before !== undefined) records.delete(this.#endOf(before));
-    const lease = { id, ttl, endsAt };
-    records.put(this.#keyOf(id), varint(ttl) + u48(endsAt));
-    records.put(this.#endOf(lease), "");
+    this.#replace(before, { id, ttl, endsAt });
     const tickAt = context.start + untilTick(1000 * secondsLeft);
     if (clock.tickAt === 0 || tickAt < clock.tickAt) this.#setClock({ ...clock, tickAt });
     else if (clock !== stored) this.#setClock(clock);
@@ -146,12 +143,19 @@ export class Leases {
     for (const [key] of entriesOf(this.#store.records, this.#ends, EVERY_END)) {
       const leftMs = Math.max(0, readU48(key, 0) + pausedMs - time);
       const isImporting = state.phase !== "serving";
-      const id = key.slice(END_BYTES);
-      if (leftMs > 0 || items >= itemsMax || isImporting || this.#store.isBusy || this.#store.isCovered(ALL_KEYS, id)) {
+      if (leftMs > 0 || items >= itemsMax || isImporting) {
         this.#setClock({ pausedMs, tickAt: time + (isImporting ? IMPORT_PAUSE_MS : untilTick(leftMs)) });
         break;
       }
-      items += 1 + this.revoke(this.existing(id));
+      const lease = this.existing(key.slice(END_BYTES));
+      if (this.#store.mustWait(lease.id)) {
+        // The lease lasts a little longer, so that it does not hold up the leases behind it. The check has read many keys, so
+        // those leases follow in the next commit.
+        this.#replace(lease, { ...lease, endsAt: time - pausedMs + TICK_MS });
+        this.#setClock({ pausedMs, tickAt: time });
+        break;
+      }
+      items += 1 + this.revoke(lease);
     }
     return items;
   }
@@ -178,6 +182,13 @@ export class Leases {
     const bounds = this.#store.boundsOf(id);
     if (bounds === undefined || permits.has(bounds, access)) return;
     for (const key of this.#store.keysOf(id)) permits.check(rangeOf(key), access);
+  }
+
+  #replace(before: Lease | undefined, lease: Lease): void {
+    const { records } = this.#store;
+    if (before !== undefined) records.delete(this.#endOf(before));
+    records.put(this.#keyOf(lease.id), varint(lease.ttl) + u48(lease.endsAt));
+    records.put(this.#endOf(lease), "");
   }
 
   get #clock(): Clock {

@@ -253,7 +253,7 @@ export class Store {
    * Whether a further large deletion would be refused. A large deletion writes its delete events over several commits, and at
    * most `PENDING_MAX` deletions may be doing so at a time.
    */
-  get isBusy(): boolean {
+  get #isBusy(): boolean {
     return this.state.deletions.length >= PENDING_MAX;
   }
 
@@ -262,13 +262,21 @@ export class Store {
    * keys in the store until it has written their delete events. The new deletion must wait if it would have to skip more than
    * `COVERED_KEYS_MAX` of those keys before it finds one that still exists.
    */
-  isCovered(range: KeyRange, lease: ByteString): boolean {
+  #isCovered(range: KeyRange, lease: ByteString): boolean {
     if (this.state.deletions.length === 0) return false;
     let seen = 0;
     for (const key of this.#candidates(range, lease)) {
       if (this.find(key) !== undefined) return false;
       if (++seen > COVERED_KEYS_MAX) return true;
     }
+    return false;
+  }
+
+  /** Whether `deleteLazily` may refuse to delete the keys of this lease now, because of earlier large deletions. */
+  mustWait(lease: ByteString): boolean {
+    if (!this.#isBusy) return this.#isCovered(ALL_KEYS, lease);
+    let seen = 0;
+    for (const _ of this.#candidates(ALL_KEYS, lease)) if (++seen > KEYS_PER_STEP) return true;
     return false;
   }
 
@@ -459,7 +467,7 @@ export class Store {
    * commits write the rest. Returns the number of events that this call has written.
    */
   deleteLazily(range: KeyRange, lease: ByteString = NO_LEASE): number {
-    if (this.isCovered(range, lease)) throw errors.coveredByDeletion();
+    if (this.#isCovered(range, lease)) throw errors.coveredByDeletion();
     let [count, seen] = [0, 0];
     for (const key of this.#candidates(range, lease)) {
       // Only a deletion that has found a key gets a revision.
@@ -624,7 +632,7 @@ export class Store {
 
   #postpone(range: KeyRange, lease: ByteString, next: ByteString, count: number): void {
     const { context, state } = this;
-    if (this.isBusy) throw errors.tooManyDeletions(PENDING_MAX);
+    if (this.#isBusy) throw errors.tooManyDeletions(PENDING_MAX);
     if (state.deletions.length === 0) this.records.setDeadline(DELETION, "", context.time);
     state.deletions = [...state.deletions, { revision: state.revision, range, lease, user: context.user, next, count }];
   }

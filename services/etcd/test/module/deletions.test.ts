@@ -185,6 +185,21 @@ it("a ninth large deletion is refused without an effect, and a lease ends when t
   expect([driver.status("keys"), driver.cli("WORK.LIST")]).toEqual([0, "(empty array)"]);
 });
 
+it.each([
+  ["covers the keys of an earlier lease", ["k"]],
+  ["is one of eight", [..."kabcdefg"]],
+])("a small lease ends on time while a pending deletion %s", (_, prefixes) => {
+  const driver = withKeys(0);
+  for (const line of ["ETCD.GRANT 2 ID 8", "ETCD.GRANT 2 ID 9", "ETCD.PUT z v LEASE 9"]) driver.must("", line);
+  driver.commit(putsOf("k", 3000, "v", "LEASE", "8"));
+  for (const prefix of prefixes.slice(1)) driver.commit(putsOf(prefix, 300, "v"));
+  driver.passDeadlines(1999);
+  driver.commit(prefixes.map((prefix) => ["ETCD.DELETE", prefix, "END", `${prefix}z`, "LAZY"]));
+  expect(driver.names).toEqual(["z"]);
+  driver.passDeadlines(100);
+  expect(driver.names).toEqual([]);
+});
+
 it("the audit log names the user of a large deletion for each key, even if another user writes the key first", () => {
   const driver = withKeys(400);
   driver.must("", `USER.SET root HASH ${HASH} +@all`);
