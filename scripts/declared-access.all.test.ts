@@ -117,6 +117,8 @@ it("no route shows a password user the data of others in signed-command mode, an
     expect(marksIn((await textOf(anonymous)) + (await textOf(shop))), entry).toEqual([]);
     expect(anonymous.status === 401, entry).toBe(need !== "none");
     if (need !== "rules") expect(shop.status === 403, entry).toBe(need === "cluster-admin");
+    // Another member can repeat the sign-in of a key user.
+    if (need === "replica-admin") expect((await admin.fetch(url, { method })).status, entry).toBe(403);
     if (method === "GET") for (const mark of marksIn(await textOf(await admin.fetch(url)))) shownToAdmin.add(mark);
   }
   expect([...shownToAdmin]).toEqual(expect.arrayContaining([VALUE, HASH, HOST]));

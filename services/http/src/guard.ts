@@ -6,8 +6,6 @@ import type { WebSocket } from "ws";
 import type { Exchange, ServerContext } from "./exchange.ts";
 import { type HttpProblem, problem, WRONG_SECRET } from "./problem.ts";
 
-const READS: ReadonlySet<string | undefined> = new Set(["GET", "HEAD"]);
-
 const quoted = (text: string): string => JSON.stringify(text.slice(0, 100));
 
 /**
@@ -90,8 +88,8 @@ export function checkNeed({ need, request, server: { access, replica }, signIn }
     if (need === "sign-in" || need === "rules") throw problem(code, message);
     throw problem("NOPERM", `only administrators may do this (${message})`);
   }
-  // No signed command covers such a change. Another member may have seen the signed sign-in, and can repeat it.
-  if (need === "replica-admin" && !READS.has(request.method) && isKeySignIn(request) && hasSignedCommands(replica))
+  // No signed command covers such a request. Another member may have seen the signed sign-in, and can repeat it.
+  if (need === "replica-admin" && isKeySignIn(request) && hasSignedCommands(replica))
     throw problem(
       "NOPERM",
       `this needs an administrator of this replica; sign in as a password user that is bound to ${replica.name}`,
