@@ -60,7 +60,7 @@ function limits(): readonly string[] {
       [
         "a key",
         size(machine.keyBytesMax),
-        "`ERR key exceeds the maximum …`; for a read or a deletion, the key is missing",
+        "`ERR key exceeds the maximum …`; for a deletion, or a read that does not block, the key is missing",
       ],
       [
         "a value",
