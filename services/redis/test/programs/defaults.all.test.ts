@@ -7,7 +7,7 @@ import { beforeAll, describe, expect, it } from "vitest";
 import { readPage } from "../../../../packages/node/test/cli/page-shell.ts";
 import { startSecure } from "../../../../packages/node/test/cli/secure-cluster.ts";
 import { hasRedis8, REDIS_8, RedisServer } from "../module/compare/redis-server.ts";
-import { CLIENTS, testFailover } from "./failover.ts";
+import { type AfterKill, CLIENTS, testFailover } from "./failover.ts";
 import { begin, run } from "./tools.ts";
 
 const INSTALL_MS = 600_000;
@@ -89,6 +89,15 @@ async function startBoth() {
   return { ca: join(dir, "ca.crt"), flush, ports: [redis, tlsPort], token };
 }
 
+/** Changes the keys that rueidis has cached: first from the killed replica, and then from its new replica. */
+const changeCached: AfterKill = async (other, echo) => {
+  for (const value of ["foreign 1", "foreign 2"]) {
+    const pairs = Array.from({ length: 100 }, (_, at) => [`cached:${at}`, value]);
+    expect(await other.run("MSET", ...pairs.flat())).toBe("OK");
+    await echo(value);
+  }
+};
+
 for (const { clients, command, install, isLarge, name } of LANGUAGES) {
   const isMissing = (isLarge && !WITH_LARGE_PROGRAMS) || spawnSync(install("")[0]!, ["--help"]).error !== undefined;
   describe.skipIf(isMissing || !hasRedis8)(name, () => {
@@ -113,6 +122,7 @@ for (const { clients, command, install, isLarge, name } of LANGUAGES) {
     });
 
     if (clients.includes("rueidis"))
-      describe("the cache of rueidis", () => testFailover(() => [join(directory, "defaults")], ["sentinel"]));
+      describe("the cache of rueidis", () =>
+        testFailover(() => [join(directory, "defaults")], ["sentinel"], changeCached));
   });
 }

@@ -16,19 +16,26 @@ const REPLICAS = [0, 1, 2];
 const HANGS_MS = 60_000;
 const KILLS = scaled({ small: 1, all: 1, long: 3 });
 
+/** Runs right after each kill. `other` is connected to a live replica, and `echo` passes a line through the client. */
+export type AfterKill = (other: RespClient, echo: (word: string) => Promise<void>) => Promise<void>;
+
 /**
  * Defines tests which check that a Redis client continues on another replica after its own has been killed. `command` returns the
  * command line of the client. There is one test for each way of finding a replica in `modes`: through the Sentinel protocol, or
  * through HAProxy.
  */
-export function testFailover(command: () => readonly string[], modes: readonly string[] = ["sentinel", "proxy"]): void {
+export function testFailover(
+  command: () => readonly string[],
+  modes: readonly string[] = ["sentinel", "proxy"],
+  afterKill?: AfterKill,
+): void {
   for (const mode of modes)
     it.runIf(mode !== "proxy" || hasHaproxy)(`finds a live replica through a ${mode}`, () =>
-      expectFailover(command(), mode),
+      expectFailover(command(), mode, afterKill),
     );
 }
 
-async function expectFailover(command: readonly string[], mode: string): Promise<void> {
+async function expectFailover(command: readonly string[], mode: string, afterKill?: AfterKill): Promise<void> {
   const cluster = await startProcessCluster();
   const ports = mode === "proxy" ? [await startHaproxy(cluster)] : REPLICAS.map((index) => cluster.redisPort(index));
   const child = startProcess([...command, mode, ...ports.map(String)], { cwd: CLIENTS, stdio: "pipe" });
@@ -44,7 +51,10 @@ async function expectFailover(command: readonly string[], mode: string): Promise
   for (let kills = 0; kills < KILLS; kills++) {
     await waitUntil(() => areLinked(cluster), "the links between all replicas");
     const index = await replicaOfClient(cluster, echo);
+    const other = await RespClient.connect(cluster.redisPort((index + 1) % REPLICAS.length));
     await cluster.kill(index);
+    await afterKill?.(other, echo);
+    other.close();
     await echo(`without r${index + 1}`);
     await cluster.start(index);
   }

@@ -103,6 +103,18 @@ describe("CLIENT TRACKING", () => {
     expect(await messages()).toEqual(['>["invalidate" ["a"]]', '>["invalidate" ["b"]]']);
   });
 
+  it.each([
+    ["a declared", "KEYS[1]", "1"],
+    ["an undeclared", "ARGV[1]", "0"],
+  ])("tracks %s key that a script writes and then reads with OPTOUT NOLOOP", async (_, key, keyCount) => {
+    const { cache, messages, writer } = await openClients();
+    const script = `redis.call('SET', ${key}, 'own') return redis.call('GET', ${key})`;
+    await cache.run(...TRACKING, "OPTOUT", "NOLOOP");
+    expect([await cache.run("EVAL", script, keyCount, "a"), await messages()]).toEqual(['"own"', []]);
+    await writer.run("SET", "a", "foreign");
+    expect(await messages()).toEqual(['>["invalidate" ["a"]]']);
+  });
+
   it("reports a change during a read after the reply", async () => {
     const { cache, replica, writer } = await openClients();
     await cache.run("CLIENT", "TRACKING", "ON");

@@ -3,6 +3,7 @@ import { type Input, RLP } from "@ethereumjs/rlp";
 import {
   type AbiValue,
   type Certificate,
+  encodeAbi,
   encodeCall,
   fromBigInt,
   fromHex,
@@ -21,6 +22,7 @@ import { describe, expect, it } from "vitest";
 import { artifactOf } from "../../../contracts/compile.mjs";
 import { certifiedValue, committeeValue, GATEWAY_ARGUMENTS, HAND_OVER, RENEW } from "../../../src/bridge/gateway.ts";
 import { deployGateways, openGateways, presentCheckpoint, Relayer } from "../../../src/bridge/index.ts";
+import { TRANSFER } from "../../../src/bridge/reconcile.ts";
 import { word } from "../../wallet.ts";
 import { StakeDriver, UNBONDING } from "../stake/driver.ts";
 import { attesterOf, OWNER_SECRET } from "../stake/genesis.ts";
@@ -207,6 +209,26 @@ describe("the gateway", () => {
       expect(outbox.call(SEND, [wrong, "0x", []])).toBe("WrongDestination");
     expect(outbox.view("sentCount()")).toBe(0n);
   });
+
+  it("refuses to repeat a message with another sender", async () => {
+    const { outbox, vault } = await bridge();
+    const to = addressOn(AWAY, OWNER);
+    expect(outbox.call(SEND, [to, "0x", []])).toBe("ok");
+    const repeatAs = (sender: Hex) => outbox.call(REPEAT, [1, addressOn(HOME, sender), to, "0x"]);
+    expect([repeatAs(vault.address), repeatAs(OWNER)]).toEqual(["UnknownMessage", "ok"]);
+  });
+});
+
+it("the vault pays only for a message that its gateway delivers from the bridged token", async () => {
+  const { away, bridged, home, inbox, locked, outbox, transfer, vault } = await bridge();
+  expect(deliver(inbox, 1, home.prove(transfer(5)))).toBe("ok");
+  const payload = toHex(encodeAbi(`(uint8,${TRANSFER})`, [0, [word(0), 7, OWNER, OWNER, 5]]));
+  const direct = [word(1), addressOn(AWAY, bridged.address), payload];
+  expect(vault.call("receiveMessage(bytes32,bytes,bytes)", direct)).toBe("ERC7786RecipientUnauthorizedGateway");
+  expect(inbox.call(SEND, [addressOn(HOME, vault.address), payload, []])).toBe("ok");
+  expect([deliver(outbox, 1, away.prove(inbox.hash)), locked()]).toEqual(["RecipientFailed", 5n]);
+  expect(bridged.call("crosschainTransfer(bytes,uint256)", [addressOn(HOME, OWNER), 5])).toBe("ok");
+  expect([deliver(outbox, 2, away.prove(bridged.hash)), locked()]).toEqual(["ok", 0n]);
 });
 
 describe("the relayer", () => {

@@ -3,11 +3,12 @@ import { encodeAbi, fromBigInt, fromHex, hashSignature, keccak, Signer, toHex } 
 import fc from "fast-check";
 import { beforeEach, expect, it } from "vitest";
 import { artifactOf } from "../../../contracts/compile.mjs";
-import { CHAIN_ID } from "../../wallet.ts";
+import { CHAIN_ID, word } from "../../wallet.ts";
 import { StakeDriver } from "../stake/driver.ts";
 import { Contract } from "./contract.ts";
 
 const MAX_AGE = 60;
+const CURVE_ORDER = 0xfffffffffffffffffffffffffffffffebaaedce6af48a03bbfd25e8cd0364141n;
 const signers = [1n, 2n, 3n, 4n, 5n, 6n].map((secret) => new Signer(fromBigInt(secret)));
 const [stranger, ...reporters] = signers.toSorted((a, b) => (a.address < b.address ? -1 : 1)) as [Signer, ...Signer[]];
 let driver: StakeDriver;
@@ -74,6 +75,18 @@ it("the oracle refuses too few, repeated, foreign, altered and old reports", () 
   expect(oracle.call("latestAnswer()")).toBe("StalePrice");
   expect(() => deploy(reporters.slice(0, 4), 2)).toThrow("InvalidReporters");
   expect(() => deploy([stranger, stranger, stranger], 1)).toThrow("InvalidReporters");
+});
+
+it("the oracle refuses a mirrored or empty signature", () => {
+  const first = report(reporters[0]!, 100n);
+  const [second, third] = [report(reporters[1]!, 100n), report(reporters[2]!, 100n)];
+  // With the negated `s` and the other `v`, `ecrecover` returns the same signer.
+  const signature = String(first[2]);
+  const s = word(CURVE_ORDER - BigInt(`0x${signature.slice(66, 130)}`)).slice(2);
+  const mirrored = first.with(2, `0x${signature.slice(2, 66)}${s}${signature.endsWith("1b") ? "1c" : "1b"}`);
+  expect(submit(first, mirrored, second)).toBe("UnknownReporter");
+  expect(submit(first.with(2, "0x"), second, third)).toBe("UnknownReporter");
+  expect(submit(first, second, third)).toBe("ok");
 });
 
 it("a false reporter can keep an honest price in use for twice the age limit, and no longer", () => {

@@ -1,7 +1,8 @@
 // The guarantees at the start of docs/reference/stake.md: the accounts that get stake and fees, and those that bear a slash.
 import { describe, expect, it } from "vitest";
+import { word } from "../../wallet.ts";
 import { LONGEST_LOCK, PERIOD, StakeDriver, UNBONDING } from "./driver.ts";
-import type { Party } from "./genesis.ts";
+import { type Party, REGISTER } from "./genesis.ts";
 
 const BURNED = "0x000000000000000000000000000000000000dead";
 const MILLIONS = [1e6, 1e6, 1e6, 1e6];
@@ -134,6 +135,32 @@ describe("a slash", () => {
     scene.time += 1000 * UNBONDING;
     expect(["r2", "r8"].map((name) => scene.gainOf(name, "withdraw(uint256)", 0))).toEqual([855n, 600n]);
     expect([scene.of("r8", "r2").amount, scene.balance(BURNED)]).toEqual([445n, 100n]);
+  });
+
+  it("reaches an offender that has replaced its keys, left and registered again", () => {
+    const scene = new Scene();
+    scene.select();
+    const [offender, forged] = [scene.party("r1"), scene.forge([scene.attester("r1")])];
+    expect(scene.enter(offender)).toBe("ok");
+    scene.select();
+    scene.unbond("r1", "r1", 1000);
+    scene.select();
+    expect([scene.enter(offender, 100), scene.slash(forged)]).toEqual(["ok", "ok"]);
+    expect([scene.balance(BURNED), scene.enter(offender, 1000)]).toEqual([50n, "Banned"]);
+  });
+
+  it("cannot be moved to another account by registering the offender's old attester", () => {
+    const scene = new Scene();
+    const [old, { wallet }, key] = [scene.attester("r1"), scene.party("r7"), word(0x77)];
+    const forged = scene.forge([old]);
+    expect(scene.enter(scene.party("r1"))).toBe("ok");
+    scene.select();
+    const register = (attester: Party["attester"]) => {
+      const proof = attester.provePossession(scene.term, wallet.address, key);
+      return scene.call(wallet, REGISTER, ["r7", [key, attester.address, "host:9001"], proof, 0, 0], 100);
+    };
+    expect([register(old), register(scene.attester("r7")), scene.slash(forged)]).toEqual(["KeyUsed", "ok", "ok"]);
+    expect(["r1", "r7"].map((name) => scene.of(name, name).amount)).toEqual([950n, 100n]);
   });
 
   it("spares tokens that were released, or left before the term, or came after its selection", () => {

@@ -9,6 +9,7 @@ import (
 	"log"
 	"os"
 	"strconv"
+	"strings"
 	"sync"
 	"time"
 
@@ -82,6 +83,28 @@ func changeCached(client rueidis.Client, value string) {
 	fmt.Println(value)
 }
 
+// expectCached prints the value that another client has written to the 100 keys. It exits if the cache returns an old
+// value after the invalidations are due: an uncached read has returned the new value, and a later PING has its reply.
+func expectCached(client rueidis.Client, value string) {
+	for text := ""; text != value; time.Sleep(10 * time.Millisecond) {
+		text, _ = client.Do(ctx, client.B().Get().Key("cached:0").Build()).ToString()
+	}
+	for client.Do(ctx, client.B().Ping().Build()).Error() != nil {
+		time.Sleep(10 * time.Millisecond)
+	}
+	for number := range 100 {
+		key := "cached:" + strconv.Itoa(number)
+		for isHit := false; !isHit; {
+			result := client.DoCache(ctx, client.B().Get().Key(key).Cache(), time.Hour)
+			if text, err := result.ToString(); (err == nil || result.IsCacheHit()) && text != value {
+				log.Fatalf("%s is %q, expected %q", key, text, value)
+			}
+			isHit = result.IsCacheHit()
+		}
+	}
+	fmt.Println(value)
+}
+
 func main() {
 	switch os.Args[1] {
 	case "go-redis":
@@ -90,11 +113,17 @@ func main() {
 		useRueidis(os.Args[2])
 	case "sentinel":
 		options := rueidis.ClientOption{Sentinel: rueidis.SentinelOption{MasterSet: "quorate"}}
+		// Use one connection, because expectCached depends on the order of replies and invalidations.
+		options.PipelineMultiplex = -1
 		for _, port := range os.Args[2:] {
 			options.InitAddress = append(options.InitAddress, "127.0.0.1:"+port)
 		}
 		client := must(rueidis.NewClient(options))
 		for lines := bufio.NewScanner(os.Stdin); lines.Scan(); {
+			if strings.HasPrefix(lines.Text(), "foreign") {
+				expectCached(client, lines.Text())
+				continue
+			}
 			// The test finds the client's replica by this command.
 			client.Do(ctx, client.B().Blpop().Key("none").Timeout(0.001).Build())
 			changeCached(client, lines.Text())
