@@ -41,8 +41,8 @@ function forging(transport: Transport): Transport {
 describe("observers", () => {
   it(`follow a cluster in two tiers, ${FEEDERS! + FED!} of them, and one refuses a forged commit`, async () => {
     const refused = new Set<unknown>();
-    const warn = ({ event, member }: { event?: string; member?: string }) =>
-      void (event === "follower-refused" && refused.add(member));
+    const warn = ({ event, peer }: { event?: string; peer?: string }) =>
+      void (event === "follower-refused" && refused.add(peer));
     const log = { debug() {}, info() {}, warn, error() {} };
     const cluster = await startCluster({
       logger: log,

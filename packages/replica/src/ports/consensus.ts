@@ -537,7 +537,8 @@ export class Consensus {
     const { peers, self } = this.#supervisor;
     const name = member !== undefined && [self, ...peers].find((known) => known?.number === member)?.name;
     this.#traceLogger[TRACE_EVENTS[event].level](
-      { event, ...(name && { member: name }), ...facts },
+      // In every line of the log, the field `member` names this replica.
+      { event, ...(name && { peer: name }), ...facts },
       TRACE_EVENTS[event].text,
     );
   }
