@@ -15,7 +15,7 @@ const KEYS = 1_000_000;
 const WRITING_MS = 10_000;
 const KEYS_PER_COMMAND = 500;
 const PUTS_PER_COMMAND = 100;
-const FILLERS = 4;
+const FILLERS = 6;
 const LOAD_CONNECTIONS = 16;
 const VALUE = "v".repeat(100);
 /**
@@ -186,25 +186,36 @@ class Run {
     }
   }
 
+  /**
+   * Writes the data for a measurement. The clients wait for each other after each command. Otherwise two replicas would leave the
+   * third one behind, until the commands of its client time out.
+   */
   async #fill(count: number, perCommand: number, command: (from: number, count: number) => string[]): Promise<void> {
-    let next = 0;
-    await this.#withClients(FILLERS, async (client) => {
-      while (next < count) await send(client, command((next += perCommand) - perCommand, perCommand));
+    await this.#withClients(FILLERS, async (clients) => {
+      for (let from = 0; from < count; from += FILLERS * perCommand) {
+        const needed = clients.slice(0, Math.ceil((count - from) / perCommand));
+        await Promise.all(needed.map((client, nth) => send(client, command(from + nth * perCommand, perCommand))));
+      }
     });
     await this.#quiet();
   }
 
-  #addKeys(prefix: string): Promise<void> {
+  async #addKeys(prefix: string): Promise<void> {
     const end = now() + this.#writingMs;
     let next = 0;
-    return this.#withClients(LOAD_CONNECTIONS, async (client) => {
+    const write = async (client: RedisClient): Promise<void> => {
       while (now() < end) await send(client, ["SET", `${prefix}:${next++}`, VALUE]);
-    });
+    };
+    await this.#withClients(LOAD_CONNECTIONS, (clients) => Promise.all(clients.map(write)));
   }
 
-  async #withClients(count: number, use: (client: RedisClient) => Promise<void>): Promise<void> {
+  async #withClients(count: number, use: (clients: readonly RedisClient[]) => Promise<unknown>): Promise<void> {
     const clients = numbers(0, count).map((nth) => this.#client(nth % this.#cluster.size));
-    await Promise.all(clients.map((client) => use(client).finally(() => client.close())));
+    try {
+      await use(clients);
+    } finally {
+      for (const client of clients) client.close();
+    }
   }
 
   #run(...words: readonly string[]): Promise<Reply> {
