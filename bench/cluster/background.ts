@@ -7,7 +7,7 @@ import { beginScope, endScope, startProcess, temporaryDirectory } from "@quorate
 import { type ProcessCluster, quorateCommand, startProcessCluster } from "@quorate/test-kit/process-cluster";
 import type { Findings } from "../../packages/sim/src/cli/experiment.ts";
 import { now, pause } from "./load/clock.ts";
-import { RedisClient, type Reply } from "./load/redis.ts";
+import { RedisClient, type Reply, RespError } from "./load/redis.ts";
 import { medianOf } from "./median.ts";
 
 const KEYS = 1_000_000;
@@ -16,6 +16,7 @@ const WRITING_MS = 10_000;
 const KEYS_PER_COMMAND = 500;
 const PUTS_PER_COMMAND = 100;
 const FILLERS = 6;
+const ATTEMPTS_MAX = 5;
 const LOAD_CONNECTIONS = 16;
 const VALUE = "v".repeat(100);
 /**
@@ -132,8 +133,8 @@ class Run {
 
     await this.#measure(`\`FLUSHALL\` of about ${counted(keys)} keys`, () => this.#run("FLUSHALL"));
 
-    // Each key has a second record for its expiry, so this fill takes longer than the first one.
-    const expiresAt = Date.now() + Math.ceil(2 * fillMs) + 2 * QUIET_MS;
+    // Each key has a second record for its expiry, so this fill takes up to three times as long as the first one.
+    const expiresAt = Date.now() + Math.ceil(4 * fillMs) + 2 * QUIET_MS;
     await this.#fill(keys, KEYS_PER_COMMAND, (from, count) =>
       script(`redis.call('SET', 'key:' .. i, '${VALUE}', 'PXAT', '${expiresAt}')`, from, count),
     );
@@ -188,13 +189,15 @@ class Run {
 
   /**
    * Writes the data for a measurement. The clients wait for each other after each command. Otherwise two replicas would leave the
-   * third one behind, until the commands of its client time out.
+   * third one behind, and it would still catch up during the measurement.
    */
   async #fill(count: number, perCommand: number, command: (from: number, count: number) => string[]): Promise<void> {
     await this.#withClients(FILLERS, async (clients) => {
       for (let from = 0; from < count; from += FILLERS * perCommand) {
         const needed = clients.slice(0, Math.ceil((count - from) / perCommand));
-        await Promise.all(needed.map((client, nth) => send(client, command(from + nth * perCommand, perCommand))));
+        await Promise.all(
+          needed.map((client, nth) => sendUntilAnswered(client, command(from + nth * perCommand, perCommand))),
+        );
       }
     });
     await this.#quiet();
@@ -228,8 +231,19 @@ class Run {
   }
 }
 
-async function send(client: RedisClient, words: readonly string[]): Promise<Reply> {
-  const reply = await client.run(words);
+const send = async (client: RedisClient, words: readonly string[]): Promise<Reply> =>
+  checked(words, await client.run(words));
+
+/** Repeats a command of a fill if it times out. A fill writes faster than the disk, so its commands wait for whole flushes. */
+async function sendUntilAnswered(client: RedisClient, words: readonly string[]): Promise<Reply> {
+  for (let attempt = 1; ; attempt++) {
+    const reply = await client.run(words);
+    const hasTimedOut = reply instanceof RespError && reply.code === "INDETERMINATE";
+    if (!hasTimedOut || attempt === ATTEMPTS_MAX) return checked(words, reply);
+  }
+}
+
+function checked(words: readonly string[], reply: unknown): Reply {
   if (reply === null || typeof reply !== "object" || Array.isArray(reply)) return reply as Reply;
   throw new Error(`${words[0]} failed: ${JSON.stringify(reply)}`);
 }
