@@ -71,7 +71,7 @@ import {
 import { nextDeadline, runDueDeadlines } from "./run/due-deadlines.ts";
 import type { CommandTable } from "./run/kernel-context.ts";
 import type { CaptureCounts, Module } from "./run/module.ts";
-import { CAUSED_ITEMS_MAX, CAUSED_STEPS_MAX, causedItems, Pace, pacedAt } from "./run/pace.ts";
+import { CAUSED_ITEMS_MAX, CAUSED_STEPS_MAX, causedItems, Pace, pacedAt, SCAN_SLOWNESS } from "./run/pace.ts";
 import { type OpenParts, openParts } from "./run/parts.ts";
 import { isStackOverflow } from "./run/pipeline.ts";
 import { Runner, type WorkObserver } from "./run/runner.ts";
@@ -595,7 +595,7 @@ export class Machine {
     if (meta.derivedIndexes.size > 0) {
       const before = derivedIndexes.steps;
       yield* continueDerivedIndexes(runner, indexSteps);
-      pace.count(Math.max(0, derivedIndexes.steps - before - indexWork), derivedIndexes.stepsPerCommit);
+      pace.count(Math.max(0, derivedIndexes.steps - before - indexWork), derivedIndexes.stepsPerCommit, SCAN_SLOWNESS);
     }
     for (const module of this.#modules) {
       if (module.endCommit === undefined || !runner.modulesInUse.has(module.name)) continue;
@@ -610,7 +610,7 @@ export class Machine {
         caused: { keys: CAUSED_ITEMS_MAX + changed, indexSteps: CAUSED_STEPS_MAX + indexWork },
         share: { keys: pace.shareOf(deadlinesPerCommit) + changed, indexSteps },
       });
-      pace.count(Math.max(0, removed - changed), deadlinesPerCommit);
+      pace.count(Math.max(0, removed - changed), deadlinesPerCommit, SCAN_SLOWNESS);
     }
     if (derivedIndexes.changeRecordCount > 0) yield* deliverChangeRecords(runner);
     // One command can remove many large values. Each of them is one entry of the garbage list.

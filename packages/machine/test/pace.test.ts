@@ -35,7 +35,8 @@ it.each(Object.keys(WORK))("%s does little in each commit while a client writes,
   const driver = new Driver();
   const left = WORK[name]!(driver);
   const done: number[] = [];
-  for (let commit = 0; commit < 100; commit++, driver.time++) {
+  // The gaps of eviction are four times as long.
+  for (let commit = 0; commit < 100; commit++, driver.time += name === "eviction" ? 4 : 1) {
     const before = left();
     driver.run("PUBLISH", "channel", "message");
     done.push(before - left());
@@ -44,6 +45,7 @@ it.each(Object.keys(WORK))("%s does little in each commit while a client writes,
   expect(Math.max(...done)).toBeLessThanOrEqual(160);
   expect(done.filter((count) => count > 40).length).toBeGreaterThan(3);
   expect(done.filter((count) => count > 40).length).toBeLessThan(10);
+  expect(done.filter((count) => count <= 16).length, "commits inside gaps").toBeGreaterThan(90);
 });
 
 it.each(Object.keys(WORK))("%s uses its full limit when no client has written for a second", (name) => {
@@ -111,6 +113,19 @@ it.each(Object.keys(WORK))("the end of a lock gets a commit inside a gap of %s",
     ["LOCK.WAIT", "l", "second", "1000", "60000"],
   ]);
   expect(driver.machine.nextDeadline).toBe(driver.time + 2);
+});
+
+it("a small write removes few tombstones when the changes of a large expiry have become too old", () => {
+  const driver = new Driver({ config: { logAgeMsMax: 60_000 } });
+  WORK["expiry"]!(driver);
+  driver.commit([]);
+  driver.passDeadlines(120_000);
+  for (let commit = 0; commit < 1000 && recordCount(driver) > KEYS / 2; commit++) {
+    const before = recordCount(driver);
+    driver.run("SET", "small", "v");
+    expect(before - recordCount(driver)).toBeLessThan(100);
+  }
+  expect(recordCount(driver)).toBeLessThanOrEqual(KEYS / 2);
 });
 
 const expiringHash = (key: string, count: number, ms: number): string[][] => [

@@ -31,6 +31,12 @@ interface Change {
 }
 
 const RECORD_BYTES_MAX = 32 * 1024;
+/**
+ * The most removals of keys in one record. When the record leaves the log, the tombstone of each such key is read and deleted, so
+ * this number bounds how long that takes.
+ */
+const RECORD_REMOVALS_MAX = 64;
+const REMOVED = EFFECTS.indexOf("removed");
 const COMPACTED_RECORDS = 8;
 /** The number of fields of a `Change`. Decoding one change is charged as decoding this many values. */
 const CHANGE_VALUES = 6;
@@ -125,28 +131,34 @@ export class ChangeLog {
     let records = 0;
     for (let start = 0; start < this.#lines.length; records++) {
       let bytes = 0;
+      let removals = 0;
       let end = start;
-      while (end < this.#lines.length && (end === start || bytes < RECORD_BYTES_MAX))
-        bytes += this.#lines[end++]!.length;
+      while (end < this.#lines.length && bytes < RECORD_BYTES_MAX && removals < RECORD_REMOVALS_MAX) {
+        const line = this.#lines[end++]!;
+        bytes += line.length;
+        if (line.charCodeAt(0) === REMOVED) removals++;
+      }
       const count = end - start;
       const head = varint(count) + varint(index) + varint(time);
       this.#batch.put(logKey(revision), head + this.#lines.slice(start, end).join(""));
       revision += count;
       start = end;
     }
-    meta.logEntries += this.#lines.length;
+    const added = this.#lines.length;
+    meta.logEntries += added;
     this.#lines = [];
-    this.#compact(time, COMPACTED_RECORDS + 2 * records);
+    this.#compact(time, COMPACTED_RECORDS + 2 * records, 2 * added);
   }
 
   /**
    * Removes the oldest records of the change log, as long as the log is too long or its oldest record is too old. It removes at
-   * most `budget` records, which the caller derives from the number that the commit has added. Without this limit, the first
-   * commit after a long idle period could have to remove the whole log.
+   * most `budget` records, and stops after the record with which it exceeds `tombstones` tombstones. The caller derives both from
+   * the changes that the commit has added. Without these limits, a small write could have to wait for the removal of the whole
+   * log, for example when the changes of a large expiry become too old together.
    */
-  #compact(time: Millis, budget: number): void {
+  #compact(time: Millis, budget: number, tombstones: number): void {
     const meta = this.#meta;
-    for (; budget > 0 && meta.logEntries > 0; budget--) {
+    for (; budget > 0 && tombstones >= 0 && meta.logEntries > 0; budget--) {
       const key = logKey(meta.firstRevision);
       const record = this.#batch.get(key);
       invariant(record !== undefined, "the change log does not begin where it says");
@@ -161,10 +173,12 @@ export class ChangeLog {
       meta.logEntries -= head.count;
       meta.firstRevision += head.count;
       for (let revision = first; revision < meta.firstRevision; revision++) {
-        const isRemoval = EFFECTS[unpacker.byte()] === "removed";
+        const isRemoval = unpacker.byte() === REMOVED;
         unpacker.skipSized();
-        if (isRemoval) this.#removeTombstone(unpacker.sized(), revision);
-        else unpacker.skipSized();
+        if (isRemoval) {
+          this.#removeTombstone(unpacker.sized(), revision);
+          tombstones--;
+        } else unpacker.skipSized();
       }
     }
   }

@@ -46,8 +46,7 @@ const POSITIONS = 2 ** 48;
 /** The size with which a state without keys counts against `maxmemory`. With a limit below it, no command can add data. */
 const EMPTY_BYTES = 64;
 
-const excessBytes = (meta: Meta): number => EMPTY_BYTES + dataBytes(meta) - meta.dataBytesMax;
-const exceedsLimit = (meta: Meta): boolean => excessBytes(meta) > 0;
+const exceedsLimit = (meta: Meta): boolean => EMPTY_BYTES + dataBytes(meta) > meta.dataBytesMax;
 
 /** Whether the data exceed `maxmemory` and can be evicted, so that later commits will remove more keys. */
 export function isEvicting(meta: Meta): boolean {
@@ -140,7 +139,9 @@ export class Eviction {
     const parts = this.#parts;
     const { meta } = parts;
     parts.databases.select(chooseDatabase(meta, this.#random));
-    const sample = rank(sampleKeys(parts, this.#random), this.#policy, meta.time);
+    const { keys, untilBytes } = this.portion!;
+    const excessKeys = ((dataBytes(meta) - untilBytes) * parts.keys.count) / Math.max(1, meta.dataBytes);
+    const sample = rank(sampleKeys(parts, this.#random, Math.min(keys, excessKeys)), this.#policy, meta.time);
     this.#failures = sample.length === 0 ? this.#failures + 1 : 0;
     for (const [key] of sample.slice(0, Math.ceil(sample.length * REMOVED_SHARE))) {
       if (!exceedsLimit(meta)) break;
@@ -172,11 +173,11 @@ function chooseDatabase(meta: Meta, random: Random): number {
 /**
  * Returns a random sample of the selected database's keys, from which eviction chooses. Keys are stored in the order of their
  * hashes, so consecutive keys at a random position form such a sample. If many keys must be evicted, the sample combines several
- * positions, because the keys at a single position may all be ones that the eviction policy would rather keep.
+ * positions, because the keys at a single position may all be ones that the eviction policy would rather keep. `wanted` is
+ * the number of keys that this commit should still evict, so that a commit with a small share reads a small sample.
  */
-function sampleKeys({ keys, meta, derivedIndexes }: EvictionParts, random: Random): readonly Candidate[] {
-  const excessKeys = (excessBytes(meta) * keys.count) / Math.max(1, meta.dataBytes);
-  const places = Math.min(PLACES_MAX, Math.ceil(excessKeys / (SAMPLE * REMOVED_SHARE)));
+function sampleKeys({ keys, derivedIndexes }: EvictionParts, random: Random, wanted: number): readonly Candidate[] {
+  const places = Math.min(PLACES_MAX, Math.ceil(wanted / (SAMPLE * REMOVED_SHARE)));
   const sample = new ByteMap<KeyEntry>();
   for (let place = 0; place < places; place++) {
     const after = keys.walk(u48(random.below(POSITIONS)), SAMPLE).keys;

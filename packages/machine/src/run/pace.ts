@@ -25,6 +25,13 @@ const FULL_STEPS = 100_000;
 const WRITING_MS = 1000;
 
 /**
+ * How many times longer eviction and the scheduled work of derived indexes take than their steps suggest, in a large state. Both
+ * read several keys from the store for each one that they change. With the usual gap, the next share would begin before the last
+ * one has ended, and the slowest replica would fall behind.
+ */
+export const SCAN_SLOWNESS = 4;
+
+/**
  * The pace of background work in three situations: `idle` if no client has written recently, `writing` if one has, and `gap`
  * during a pause in background work. `steps` is the amount of background work that a commit may do. A pause follows each commit
  * that does such work. It lasts one millisecond of log time for every `stepsPerMs` steps that the commit has used. For
@@ -84,10 +91,12 @@ export class Pace {
    * pauses after the commit. `work` is the amount, and `limit` is the most that any commit may do of this kind, in the same unit.
    *
    * At most `shareOf(limit)`, the part of the limit that is granted to this commit, is recorded. Work beyond that was needed only
-   * to keep up with the commit's commands, and so does not lengthen the pause.
+   * to keep up with the commit's commands, and so does not lengthen the pause. While clients write, the pause for this work is
+   * multiplied by `slowness`.
    */
-  count(work: number, limit: number): void {
-    this.#usedSteps += Math.min(this.#share.steps, Math.floor((work * FULL_STEPS) / limit));
+  count(work: number, limit: number, slowness = 1): void {
+    const factor = this.#share === SHARES.writing ? slowness : 1;
+    this.#usedSteps += factor * Math.min(this.#share.steps, Math.floor((work * FULL_STEPS) / limit));
   }
 
   /**
