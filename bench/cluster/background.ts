@@ -109,12 +109,13 @@ class Run {
     await this.#measure("a state transfer to another member", () => cluster.start(2));
 
     await this.#measure(`none, but ${LOAD_CONNECTIONS} connections add keys`, () => this.#addKeys("more"));
-    const used = /used_memory:(\d+)/.exec(String(await this.#run("INFO", "memory")))![1]!;
+    const used = await this.#info("used_memory_dataset");
     await this.#run("CONFIG", "SET", "maxmemory-policy", "allkeys-lru");
     await this.#measure("eviction of a tenth of the data, under that load", async () => {
-      await this.#run("CONFIG", "SET", "maxmemory", String(Math.floor(0.9 * Number(used))));
+      await this.#run("CONFIG", "SET", "maxmemory", String(Math.floor(0.9 * used)));
       await this.#addKeys("evicting");
     });
+    if (!((await this.#info("evicted_keys")) > keys / 20)) throw new Error("the cluster has evicted too few keys");
     await this.#run("CONFIG", "SET", "maxmemory", "0");
     await this.#run("CONFIG", "SET", "maxmemory-policy", "noeviction");
 
@@ -219,6 +220,10 @@ class Run {
     } finally {
       for (const client of clients) client.close();
     }
+  }
+
+  async #info(field: string): Promise<number> {
+    return Number(new RegExp(`^${field}:(\\d+)`, "m").exec(String(await this.#run("INFO")))?.[1]);
   }
 
   #run(...words: readonly string[]): Promise<Reply> {
