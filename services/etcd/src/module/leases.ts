@@ -29,7 +29,15 @@ import {
 import { errors } from "./errors.ts";
 import { ALL_KEYS, rangeOf } from "./key-range.ts";
 import { Permits } from "./roles.ts";
-import { COLLECTED_STEPS, entriesOf, NO_LEASE, openForReads, openForWrites, Store } from "./store.ts";
+import {
+  COLLECTED_STEPS,
+  EXPIRED_PENDING_MAX,
+  entriesOf,
+  NO_LEASE,
+  openForReads,
+  openForWrites,
+  Store,
+} from "./store.ts";
 import { Words } from "./words.ts";
 
 /** The minimum time to live of a lease, in seconds. It and `TTL_MAX` are etcd's limits. */
@@ -155,7 +163,7 @@ export class Leases {
         this.#setClock({ pausedMs, tickAt: time });
         break;
       }
-      items += 1 + this.revoke(lease);
+      items += 1 + this.revoke(lease, EXPIRED_PENDING_MAX);
     }
     return items;
   }
@@ -164,9 +172,9 @@ export class Leases {
    * Removes a lease and deletes its keys in one revision. Returns the number of keys whose delete events it has written. If the
    * lease has many keys, later commits write the remaining events.
    */
-  revoke(lease: Lease): number {
+  revoke(lease: Lease, pendingMax?: number): number {
     const [store, { id }] = [this.#store, lease];
-    const count = store.deleteLazily(ALL_KEYS, id);
+    const count = store.deleteLazily(ALL_KEYS, id, pendingMax);
     store.records.delete(this.#keyOf(id));
     store.records.delete(this.#endOf(lease));
     if (this.ids().next().done === true) this.#setClock(undefined);

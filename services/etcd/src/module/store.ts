@@ -82,7 +82,10 @@ const PAGE = 256;
  * each portion of background work. One such portion takes about 10 ms.
  */
 export const KEYS_PER_STEP = 256;
+/** The number of large deletions that may still have to write their events. A command that would add another one is refused. */
 const PENDING_MAX = 8;
+/** The same limit for a lease that has expired. It is higher, so that the deletions of clients cannot keep that lease waiting. */
+export const EXPIRED_PENDING_MAX: number = PENDING_MAX + 1;
 /**
  * The maximum number of keys that a new range deletion skips, while it looks for its first key, because an earlier large deletion
  * has already deleted them. Such keys are still stored until that deletion has written their delete events. If there are more of
@@ -250,14 +253,6 @@ export class Store {
   }
 
   /**
-   * Whether a further large deletion would be refused. A large deletion writes its delete events over several commits, and at
-   * most `PENDING_MAX` deletions may be doing so at a time.
-   */
-  get #isBusy(): boolean {
-    return this.state.deletions.length >= PENDING_MAX;
-  }
-
-  /**
    * Whether a deletion of this range, or of this lease's keys, must wait for earlier large deletions. A large deletion leaves its
    * keys in the store until it has written their delete events. The new deletion must wait if it would have to skip more than
    * `COVERED_KEYS_MAX` of those keys before it finds one that still exists.
@@ -272,9 +267,9 @@ export class Store {
     return false;
   }
 
-  /** Whether `deleteLazily` may refuse to delete the keys of this lease now, because of earlier large deletions. */
+  /** Whether `deleteLazily` may refuse to delete the keys of this expired lease now, because of earlier large deletions. */
   mustWait(lease: ByteString): boolean {
-    if (!this.#isBusy) return this.#isCovered(ALL_KEYS, lease);
+    if (this.state.deletions.length < EXPIRED_PENDING_MAX) return this.#isCovered(ALL_KEYS, lease);
     let seen = 0;
     for (const _ of this.#candidates(ALL_KEYS, lease)) if (++seen > KEYS_PER_STEP) return true;
     return false;
@@ -466,12 +461,13 @@ export class Store {
    * All keys are gone at once, but if there are many, this call writes the delete events of only the first ones, and later
    * commits write the rest. Returns the number of events that this call has written.
    */
-  deleteLazily(range: KeyRange, lease: ByteString = NO_LEASE): number {
+  deleteLazily(range: KeyRange, lease: ByteString = NO_LEASE, pendingMax: number = PENDING_MAX): number {
     if (this.#isCovered(range, lease)) throw errors.coveredByDeletion();
     let [count, seen] = [0, 0];
     for (const key of this.#candidates(range, lease)) {
       // Only a deletion that has found a key gets a revision.
       if (seen++ >= KEYS_PER_STEP && count > 0) {
+        if (this.state.deletions.length >= pendingMax) throw errors.tooManyDeletions(PENDING_MAX);
         this.#postpone(lease === NO_LEASE ? range : this.#spanOf(lease), lease, key, count);
         break;
       }
@@ -632,7 +628,6 @@ export class Store {
 
   #postpone(range: KeyRange, lease: ByteString, next: ByteString, count: number): void {
     const { context, state } = this;
-    if (this.#isBusy) throw errors.tooManyDeletions(PENDING_MAX);
     if (state.deletions.length === 0) this.records.setDeadline(DELETION, "", context.time);
     state.deletions = [...state.deletions, { revision: state.revision, range, lease, user: context.user, next, count }];
   }

@@ -200,6 +200,20 @@ it.each([
   expect(driver.names).toEqual([]);
 });
 
+it("one large lease ends despite eight pending deletions, and a second one waits without delaying a small one", () => {
+  const driver = withKeys(0);
+  const prefixes = [..."abcdefgh"];
+  for (const prefix of prefixes) driver.commit(putsOf(prefix, 600, "v"));
+  for (const [id, count] of Object.entries({ 1: 300, 2: 400, 3: 1 }))
+    driver.commit([["ETCD.GRANT", "2", "ID", id], ...putsOf(`x${id}`, count, "v", "LEASE", id)]);
+  driver.passDeadlines(1999);
+  driver.commit(prefixes.map((prefix) => ["ETCD.DELETE", prefix, "END", `${prefix}z`, "LAZY"]));
+  driver.passDeadlines(1000);
+  expect(driver.names).toHaveLength(400);
+  driver.passDeadlines(10_000);
+  expect([driver.names, driver.cli("WORK.LIST")]).toEqual([[], "(empty array)"]);
+});
+
 it("the audit log names the user of a large deletion for each key, even if another user writes the key first", () => {
   const driver = withKeys(400);
   driver.must("", `USER.SET root HASH ${HASH} +@all`);
