@@ -549,9 +549,9 @@ export class Machine {
 
   *#runWork({ chainDigest }: ApplyContext, groups: readonly CommandGroup[]): Generator<undefined, Reply[][]> {
     const runner = this.#runner;
-    const { budget, keys, log, meta, derivedIndexes } = this.#parts;
+    const { budget, deadlines, log, meta, derivedIndexes } = this.#parts;
     const { deadlinesPerCommit, deadlinesPerCommand, reclaimPerCommit, reclaimPerCommand } = this.config;
-    const [{ garbageNext }, { copiedExpiries }, indexStepsBefore] = [meta, keys, derivedIndexes.steps];
+    const [{ garbageNext }, { copiedExpiries }, indexStepsBefore] = [meta, deadlines, derivedIndexes.steps];
     const bytesBefore = meta.dataBytesMax > 0 ? dataBytes(meta) : Number.POSITIVE_INFINITY;
     const commandCount = groups.reduce((count, { payload }) => count + payload.length, 0);
     const backgroundCount = Math.min(commandCount, BACKGROUND_COMMANDS_MAX);
@@ -587,7 +587,7 @@ export class Machine {
 
     const indexWork = derivedIndexes.steps - indexStepsBefore - done.indexSteps;
     const indexSteps = share.indexSteps + indexWork;
-    const caused = causedItems(budget, keys.copiedExpiries - copiedExpiries);
+    const caused = causedItems(budget, deadlines.copiedExpiries - copiedExpiries);
     if (done.count >= share.count || done.indexSteps >= share.indexSteps) {
       const count = caused - Math.min(done.count, ofCommands);
       if (count > 0) yield* runDueDeadlines(runner, { count, indexSteps, timerCount: 0 });

@@ -2,6 +2,8 @@
 import { Driver } from "@quorate/test-kit/driver";
 import fc from "fast-check";
 import { expect, it } from "vitest";
+import { guardModules } from "../src/authoring/determinism.ts";
+import { defineModule } from "../src/index.ts";
 
 const KEYS = 6000;
 
@@ -152,6 +154,18 @@ it("expiry keeps up with copies of hashes whose fields expire", () => {
     return driver.machine.stats.data.bytes;
   });
   expect(sizes[1]).toBeLessThan(1.2 * sizes[0]!);
+});
+
+it("a copy earns the same background work on a replica that runs it twice to check its determinism", () => {
+  const module = defineModule({ name: "m", commands: { copy: (_, __, { call }) => void call("COPY", "h", "copy") } });
+  const [plain, checked] = [[module], guardModules([module])].map((modules) => {
+    const driver = new Driver({ modules });
+    driver.commit(expiringHash("h", 500, 60_000));
+    WORK["expiry"]!(driver);
+    expect(driver.run("m.copy").kind).not.toBe("error");
+    return driver.machine.digest;
+  });
+  expect(checked).toBe(plain);
 });
 
 it("no key is evicted and no write is refused while the data that have not expired fit", () => {

@@ -134,6 +134,11 @@ export class Deadlines {
    * next commit. Undefined at other times.
    */
   added: Set<ByteString> | undefined;
+  /**
+   * An upper bound for the expiries of hash fields that commands have copied in this process. Savepoints restore it, so its
+   * increase during a commit is the same on all replicas.
+   */
+  copiedExpiries = 0;
   readonly #batch: Batch;
   readonly #suspensions: Pick<Suspensions, "remove">;
   /**

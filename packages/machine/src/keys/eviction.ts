@@ -124,10 +124,9 @@ export class Eviction {
     const { meta, derivedIndexes } = this.#parts;
     const [bytes, { bytesBefore }] = [dataBytes(meta), this.#limits];
     const untilBytes = Math.max(meta.dataBytesMax - EMPTY_BYTES, bytes > bytesBefore ? bytesBefore : 0);
-    // Each key or field has at least one byte.
-    const keys = Math.min(this.#limit.keys - this.removed, bytes - untilBytes);
+    const keys = this.#limit.keys - this.removed;
     const indexSteps = this.#limit.indexSteps - (derivedIndexes.steps - this.#stepsBefore);
-    return keys > 0 && indexSteps > 0 ? { keys, indexSteps, untilBytes } : undefined;
+    return bytes > untilBytes && keys > 0 && indexSteps > 0 ? { keys, indexSteps, untilBytes } : undefined;
   }
 
   get continues(): boolean {

@@ -173,11 +173,6 @@ export class Keyspace {
    * and not part of the state.
    */
   readonly counts: KeyCounts = { hits: 0, misses: 0, expired: 0 };
-  /**
-   * An upper bound for the expiries of hash fields that `duplicate` has copied in this process. Only its increase during a commit
-   * is the same on all replicas.
-   */
-  copiedExpiries = 0;
 
   constructor({ batch, budget, headers, meta, log, deadlines, garbage, derivedIndexes }: KeyspaceParts) {
     this.#derivedIndexes = derivedIndexes;
@@ -432,7 +427,7 @@ export class Keyspace {
     const [from, to] = [generationPrefix(trees.generation), generationPrefix(generation)];
     copyNodes(this.#nodes, trees.index, `${from}a`, `${to}a`);
     copyNodes(this.#nodes, secondTree(trees) ?? EMPTY_TREE, `${from}b`, `${to}b`);
-    this.copiedExpiries += trees.expiries?.tree.size ?? 0;
+    this.#deadlines.copiedExpiries += trees.expiries?.tree.size ?? 0;
     return { ...entry, trees: { ...trees, generation } };
   }
 

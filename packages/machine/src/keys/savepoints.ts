@@ -22,6 +22,7 @@ export interface Savepoint {
   readonly meta: Meta;
   readonly renewals: number;
   readonly indexSteps: number;
+  readonly copiedExpiries: number;
   readonly changeRecords: number;
   readonly messages: number;
 }
@@ -74,15 +75,27 @@ export class Savepoints {
       meta: copyMeta(this.#meta),
       renewals: this.#headers.renewals,
       indexSteps: this.#derivedIndexes.steps,
+      copiedExpiries: this.#deadlines.copiedExpiries,
       changeRecords: this.#derivedIndexes.changeRecordCount,
       messages: this.#messages.length,
     };
   }
 
-  rollback({ batch, headers, log, meta, renewals, indexSteps, changeRecords, messages }: Savepoint): void {
+  rollback({
+    batch,
+    headers,
+    log,
+    meta,
+    renewals,
+    indexSteps,
+    copiedExpiries,
+    changeRecords,
+    messages,
+  }: Savepoint): void {
     if (this.#messages.length > messages) this.#messages.length = messages;
     this.#derivedIndexes.undoChangeRecords(changeRecords);
     this.#derivedIndexes.steps = indexSteps;
+    this.#deadlines.copiedExpiries = copiedExpiries;
     if (this.#batch.undo.length > batch) this.#deadlines.rollback();
     this.#batch.rollback(batch);
     const isRenewed = this.#headers.renewals !== renewals;

@@ -24,6 +24,7 @@ type Steps = Generator<undefined, void>;
  * scheduled time and for calling the index's module.
  */
 const TURN_STEPS = 100;
+const FIRST_EXPIRY_PASS = 32;
 const CHANGE_RECORDS_PER_STEP = 1024;
 /**
  * The name under which reports and the list of suspended (failed) work show one kind of background work: passing the key changes
@@ -140,19 +141,34 @@ export function* countUses(context: KernelContext): Steps {
 }
 
 /**
- * Removes keys while the data exceeds `maxmemory`, up to the limits for this commit. Returns the number of removed keys and fields.
+ * Makes room for an eviction by removing keys and fields that have expired. They count as data until their deadlines have run, and
+ * expiry may be behind because of its pace. Without this step, the cluster would evict live keys, or refuse writes, although all
+ * live keys fit.
  *
- * Expired keys count as data until their deadlines have run, and expiry may be behind because of its pace. So those deadlines run
- * first. Otherwise the cluster would evict live keys, or refuse writes, although all live keys fit.
+ * The sizes of the fields of a hash are unknown in advance, so the passes begin small and double. A pass that frees nothing is the
+ * last one, because flushed keys leave any number of deadlines behind.
  */
+function* expireForRoom(context: KernelContext, eviction: Eviction): Steps {
+  const { budget, config, meta } = context;
+  const recordBytesEnd = budget.recordBytes + config.writtenBytesPerCommit;
+  for (let size = FIRST_EXPIRY_PASS; ; size *= 2) {
+    const [{ portion }, bytes] = [eviction, dataBytes(meta)];
+    if (portion === undefined) return;
+    const { count } = yield* runDueDeadlines(context, {
+      count: Math.min(size, portion.keys),
+      indexSteps: portion.indexSteps,
+      timerCount: 0,
+      admits: (kind) => kind === EXPIRY && dataBytes(meta) > portion.untilBytes && budget.recordBytes < recordBytesEnd,
+    });
+    if (dataBytes(meta) >= bytes) return;
+    eviction.removed += count;
+  }
+}
+
+/** Removes keys while the data exceeds `maxmemory`, up to the limits for this commit. Returns the number of keys and fields. */
 export function* evict(context: KernelContext, seed: string, limits: EvictionLimits): Generator<undefined, number> {
   const eviction = new Eviction(context, new Random(seed), limits);
-  for (let { portion } = eviction; portion !== undefined; { portion } = eviction) {
-    const { indexSteps, keys: count, untilBytes } = portion;
-    const admits = (kind: string): boolean => kind === EXPIRY && dataBytes(context.meta) > untilBytes;
-    eviction.removed += (yield* runDueDeadlines(context, { count, indexSteps, timerCount: 0, admits })).count;
-    if (dataBytes(context.meta) > untilBytes) break;
-  }
+  yield* expireForRoom(context, eviction);
   const task = { kind: "eviction", run: () => eviction.removeSome() };
   while (eviction.continues && run(context, SUBJECTS.eviction, task)) yield;
   eviction.end(context.suspensions.has(SUBJECTS.eviction));
