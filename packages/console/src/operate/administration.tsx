@@ -290,6 +290,11 @@ const TENANTS: List = {
 };
 
 export function Administration() {
+  // In signed-command mode, a replica shows its clients and slow commands only to its own password users.
+  const lists =
+    signingFetch.value === undefined
+      ? [SUSPENDED, LOCKS, CLIENTS, SESSIONS, TIMERS, SLOW_COMMANDS]
+      : [SUSPENDED, LOCKS, SESSIONS, TIMERS];
   return (
     <>
       <h1>{t("Administration", "管理")}</h1>
@@ -298,7 +303,7 @@ export function Administration() {
       <Entries list={TENANTS} />
       <NewTenant />
       <Backup />
-      {[SUSPENDED, LOCKS, CLIENTS, SESSIONS, TIMERS, SLOW_COMMANDS].map((list) => (
+      {lists.map((list) => (
         <Entries key={list.title[0]} list={list} />
       ))}
     </>
