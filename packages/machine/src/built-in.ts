@@ -35,6 +35,7 @@ const keysModule: BuiltInModule = {
   deadlines: [
     {
       name: EXPIRY,
+      freesData: true,
       run: ({ databases, keys }, deadline, itemsMax) => ({
         items: databases.selectKeyspace(readU48(deadline.id, 0)) ? keys.expireDue(deadline, itemsMax) : 0,
       }),

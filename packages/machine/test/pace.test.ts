@@ -50,6 +50,19 @@ it.each(Object.keys(WORK))("%s does little in each commit while a client writes,
   expect(done.filter((count) => count <= 16).length, "commits inside gaps").toBeGreaterThan(90);
 });
 
+it.each(Object.keys(WORK))("%s leaves gaps even if each commit takes longer than the time of a gap", (name) => {
+  const driver = new Driver();
+  const left = WORK[name]!(driver);
+  const shares: number[] = [];
+  for (let commit = 0; commit < 30; commit++, driver.time += 70) {
+    const before = left();
+    driver.run("PUBLISH", "channel", "message");
+    if (before - left() > 40) shares.push(commit);
+  }
+  expect(shares.length).toBeGreaterThan(4);
+  for (const [at, commit] of shares.slice(1).entries()) expect(commit - shares[at]!).toBeGreaterThan(3);
+});
+
 it.each(Object.keys(WORK))("%s uses its full limit when no client has written for a second", (name) => {
   const driver = new Driver();
   const left = WORK[name]!(driver);
@@ -168,19 +181,57 @@ it("a copy earns the same background work on a replica that runs it twice to che
   expect(checked).toBe(plain);
 });
 
+it.each(["noeviction", "allkeys-lru"])("%s finds expired keys behind the deadlines of flushed keys", (policy) => {
+  const driver = new Driver();
+  driver.commit([setKeys("flushed", 3 * KEYS, ", 'PX', 50")]);
+  driver.run("FLUSHALL");
+  driver.commit([setKeys("live", 500), setKeys("expired", 500, ", 'PX', 100")]);
+  const { bytes } = driver.machine.stats.data;
+  expect(driver.cli(`SETTING.SET memory-limit ${bytes + 100} ${policy}`)).toBe("OK");
+  driver.time += 100;
+  for (const key of "abcd") expect(driver.cli(`SET ${key} ${"v".repeat(bytes / 10)}`)).toBe("OK");
+  expect(driver.machine.stats.data.evicted).toBe(0);
+  expect(driver.machine.stats.data.bytes).toBeLessThan(bytes + 100);
+});
+
+it("a write runs few deadlines of flushed keys, even if some expired keys lie among them", () => {
+  const driver = new Driver();
+  driver.commit([setKeys("flushed", 3 * KEYS, ", 'PX', 1000 + i")]);
+  driver.run("FLUSHALL");
+  driver.commit([setKeys("live", 500), setKeys("rare", 90, ", 'PX', 1000 + 10 * i + math.floor(1.115 ^ i)")]);
+  driver.cli(`SETTING.SET memory-limit ${driver.machine.stats.data.bytes + 100} allkeys-lru`);
+  driver.time += 30_000;
+  const before = recordCount(driver);
+  driver.run("SET", "large", "v".repeat(10_000));
+  expect(before - recordCount(driver)).toBeLessThan(2000);
+});
+
+it("the data shrink to a lowered limit while large values displace small keys", () => {
+  const driver = new Driver();
+  const bytes = (): number => driver.machine.stats.data.bytes;
+  driver.commit([setKeys("k", KEYS, ", 'EX', 1000")]);
+  const before = bytes();
+  driver.cli(`SETTING.SET memory-limit ${Math.floor(0.9 * before)} volatile-random`);
+  for (let commit = 0; commit < 8; commit++, driver.time += 400)
+    driver.run("SET", `large:${commit}`, "v".repeat(15_000));
+  expect(bytes()).toBeLessThanOrEqual(0.9 * before);
+});
+
 it("no key is evicted and no write is refused while the data that have not expired fit", () => {
   const loads = fc.record({
     policy: fc.constantFrom("noeviction", "allkeys-lru", "allkeys-random", "volatile-ttl"),
     keys: fc.constantFrom(0, 2000),
+    locks: fc.constantFrom(0, 1500),
     hashes: fc.constantFrom(1, 4),
     pausesMs: fc.array(fc.nat(20), { minLength: 2, maxLength: 8 }),
   });
-  const property = fc.property(loads, ({ hashes, keys, pausesMs, policy }) => {
+  const property = fc.property(loads, ({ hashes, keys, locks, pausesMs, policy }) => {
     const driver = new Driver();
     const bytes = (): number => driver.machine.stats.data.bytes;
     driver.commit([setKeys("live", 200, ", 'EX', 1000")]);
     const liveBytes = bytes();
     driver.commit([setKeys("k", keys, ", 'PX', 100")]);
+    driver.commit(Array.from({ length: locks }, (_, nth) => ["LOCK.TRY", `abandoned:${nth}`, "owner", "100"]));
     for (let nth = 0; nth < hashes; nth++) driver.commit(expiringHash(`h${nth}`, 1000, 100));
     expect(driver.cli(`SETTING.SET memory-limit ${bytes() + 100} ${policy}`)).toBe("OK");
     const value = "v".repeat(Math.floor((0.8 * (bytes() - liveBytes)) / pausesMs.length));

@@ -26,6 +26,7 @@ const FIELDS = [
   "timersLast",
   "writingUntil",
   "gapUntil",
+  "gapCommits",
   "stepsMax",
   "suspendedCount",
   "lastSuspension",
@@ -102,6 +103,8 @@ export interface Meta extends Database {
    */
   writingUntil: Millis;
   gapUntil: Millis;
+  /** The number of commits for which that pause still lasts while clients write, even after `gapUntil`. */
+  gapCommits: number;
   /** The cluster's step limit for one command; 0 means the default. */
   stepsMax: number;
   /**
@@ -145,6 +148,7 @@ function newMeta(): Meta {
     timersLast: 0,
     writingUntil: 0,
     gapUntil: 0,
+    gapCommits: 0,
     stepsMax: 0,
     suspendedCount: 0,
     lastSuspension: 0,
@@ -184,6 +188,7 @@ export function copyMeta(meta: Meta): Meta {
     timersLast: meta.timersLast,
     writingUntil: meta.writingUntil,
     gapUntil: meta.gapUntil,
+    gapCommits: meta.gapCommits,
     stepsMax: meta.stepsMax,
     suspendedCount: meta.suspendedCount,
     lastSuspension: meta.lastSuspension,

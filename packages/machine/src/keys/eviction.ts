@@ -42,6 +42,8 @@ const REMOVED_SHARE = 1 / 4;
  * data are then refused.
  */
 const FAILURES_MAX = 64;
+/** The number of samples in which a commit looks for expired keys. Each key that it finds allows one more sample. */
+const EXPIRY_SAMPLES = 16;
 const POSITIONS = 2 ** 48;
 /** The size with which a state without keys counts against `maxmemory`. With a limit below it, no command can add data. */
 const EMPTY_BYTES = 64;
@@ -83,19 +85,23 @@ export class Eviction {
   readonly #parts: EvictionParts;
   readonly #random: Random;
   readonly #limits: EvictionLimits;
-  /** The number of evicted keys, and of expired keys and fields, that were removed to make room. */
-  removed = 0;
+  /** Which of the two limits applies. Each has its own counts, so that large writes do not use up the share. */
+  #phase: "caused" | "share";
+  /** The number of evicted keys, and of expired keys and fields, that were removed in this phase. */
+  #removed = 0;
   /**
-   * The total steps that had been spent on updating derived indexes when this eviction began. Evicting a key can update such
+   * The total steps that had been spent on updating derived indexes when this phase began. Evicting a key can update such
    * indexes, and the increase of the total shows how many steps the eviction has caused in this way.
    */
-  readonly #stepsBefore: number;
+  #stepsBefore: number;
   #failures = 0;
+  #expirySamples = EXPIRY_SAMPLES;
 
   constructor(parts: EvictionParts, random: Random, limits: EvictionLimits) {
     this.#parts = parts;
     this.#random = random;
     this.#limits = limits;
+    this.#phase = dataBytes(parts.meta) > limits.bytesBefore ? "caused" : "share";
     this.#stepsBefore = parts.derivedIndexes.steps;
   }
 
@@ -108,8 +114,22 @@ export class Eviction {
   }
 
   get #limit(): EvictionWork {
-    const { bytesBefore, caused, share } = this.#limits;
-    return dataBytes(this.#parts.meta) > bytesBefore ? caused : share;
+    return this.#limits[this.#phase];
+  }
+
+  /** The number of keys and fields that were removed under the limit `share`. */
+  get removedInShare(): number {
+    return this.#phase === "share" ? this.#removed : 0;
+  }
+
+  /** Records that keys or fields were removed, and begins the share if the commit has now made room for its own data. */
+  countRemoved(count: number): void {
+    const { derivedIndexes, meta } = this.#parts;
+    this.#removed += count;
+    if (this.#phase === "share" || dataBytes(meta) > this.#limits.bytesBefore) return;
+    this.#phase = "share";
+    this.#removed = 0;
+    this.#stepsBefore = derivedIndexes.steps;
   }
 
   get #hasIndexSteps(): boolean {
@@ -123,14 +143,35 @@ export class Eviction {
   get portion(): (EvictionWork & { readonly untilBytes: number }) | undefined {
     const { meta, derivedIndexes } = this.#parts;
     const [bytes, { bytesBefore }] = [dataBytes(meta), this.#limits];
-    const untilBytes = Math.max(meta.dataBytesMax - EMPTY_BYTES, bytes > bytesBefore ? bytesBefore : 0);
-    const keys = this.#limit.keys - this.removed;
+    const untilBytes = Math.max(meta.dataBytesMax - EMPTY_BYTES, this.#phase === "caused" ? bytesBefore : 0);
+    const keys = this.#limit.keys - this.#removed;
     const indexSteps = this.#limit.indexSteps - (derivedIndexes.steps - this.#stepsBefore);
     return bytes > untilBytes && keys > 0 && indexSteps > 0 ? { keys, indexSteps, untilBytes } : undefined;
   }
 
   get continues(): boolean {
     return this.#canRemove && this.portion !== undefined;
+  }
+
+  /** Whether `expireSome` should read another sample. */
+  get seeksExpired(): boolean {
+    return this.#expirySamples > 0 && this.portion !== undefined;
+  }
+
+  /** Removes the expired keys of one random sample of keys, with any policy. */
+  expireSome(): void {
+    const { databases, derivedIndexes, keys, meta } = this.#parts;
+    databases.select(chooseDatabase(meta, this.#random));
+    const position = keys.count <= SAMPLE ? "" : u48(this.#random.below(POSITIONS));
+    this.#expirySamples--;
+    for (const key of keys.expiredFrom(position, SAMPLE)) {
+      if (this.portion === undefined) break;
+      derivedIndexes.transaction++;
+      // A commit removes an expired key when it reads it.
+      keys.read(key);
+      this.countRemoved(1);
+      this.#expirySamples++;
+    }
   }
 
   /** Evicts the best candidates of one random sample of keys. */
@@ -147,7 +188,7 @@ export class Eviction {
       parts.derivedIndexes.transaction++;
       parts.keys.remove(key, "evicted");
       meta.evictedCount++;
-      this.removed++;
+      this.countRemoved(1);
       if (!this.#hasIndexSteps) break;
     }
   }

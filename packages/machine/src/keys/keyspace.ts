@@ -559,13 +559,8 @@ export class Keyspace {
    * (`last`), and that of the next page (`next`), which is undefined at the end.
    */
   walk(from: ByteString, count: number): KeyPage<ByteString | undefined> & { readonly last: ByteString | undefined } {
-    runSteps(this.#headers.record());
     const prefix = keyspacePrefix(this.#meta.keyspace);
-    const page = this.#batch.range({
-      from: prefix + from,
-      to: keyspacePrefix(this.#meta.keyspace + 1),
-      limit: count + 1,
-    });
+    const page = this.#headerPage(from, count + 1);
     const keys: [ByteString, KeyEntry][] = [];
     for (const [storeKey, record] of page.slice(0, count)) {
       const key = storeKey.slice(HEADER_KEY_PREFIX_BYTES);
@@ -574,6 +569,20 @@ export class Keyspace {
     }
     const positionAt = (at: number) => page[at]?.[0].slice(prefix.length);
     return { keys, last: positionAt(count - 1), next: positionAt(count) };
+  }
+
+  /** Returns the keys that have expired among the `count` keys from the position `from`, which `walk` would omit. */
+  expiredFrom(from: ByteString, count: number): ByteString[] {
+    return this.#headerPage(from, count).flatMap(([storeKey, record]) => {
+      const key = storeKey.slice(HEADER_KEY_PREFIX_BYTES);
+      return this.#live(key, unpackHeader(record), false) === undefined ? [key] : [];
+    });
+  }
+
+  #headerPage(from: ByteString, limit: number): ReturnType<Batch["range"]> {
+    runSteps(this.#headers.record());
+    const { keyspace } = this.#meta;
+    return this.#batch.range({ from: keyspacePrefix(keyspace) + from, to: keyspacePrefix(keyspace + 1), limit });
   }
 
   /**

@@ -9,7 +9,6 @@ import { Random } from "../base/random.ts";
 import { dataBytes } from "../keys/databases.ts";
 import { isCapture, isDue } from "../keys/derived-indexes.ts";
 import { applyReads, Eviction, type EvictionLimits } from "../keys/eviction.ts";
-import { EXPIRY } from "../keys/keyspace.ts";
 import { runDueDeadlines } from "./due-deadlines.ts";
 import type { BuiltInModule, KernelContext } from "./kernel-context.ts";
 import { runTurn } from "./scheduled-work.ts";
@@ -25,6 +24,8 @@ type Steps = Generator<undefined, void>;
  */
 const TURN_STEPS = 100;
 const FIRST_EXPIRY_PASS = 32;
+/** A lower bound for the size of an expired key or field. If deadlines free less on average, some belong to flushed keys. */
+const FREED_BYTES_MIN = 8;
 const CHANGE_RECORDS_PER_STEP = 1024;
 /**
  * The name under which reports and the list of suspended (failed) work show one kind of background work: passing the key changes
@@ -141,12 +142,13 @@ export function* countUses(context: KernelContext): Steps {
 }
 
 /**
- * Makes room for an eviction by removing keys and fields that have expired. They count as data until their deadlines have run, and
+ * Makes room for an eviction by removing expired keys, fields and locks. They count as data until their deadlines have run, and
  * expiry may be behind because of its pace. Without this step, the cluster would evict live keys, or refuse writes, although all
  * live keys fit.
  *
- * The sizes of the fields of a hash are unknown in advance, so the passes begin small and double. A pass that frees nothing is the
- * last one, because flushed keys leave any number of deadlines behind.
+ * The sizes of the fields of a hash are unknown in advance, so the passes begin small and double. A pass that frees little is the
+ * last one, because flushed keys leave any number of deadlines behind. The expired keys behind those deadlines are found in
+ * random samples instead, as in Redis.
  */
 function* expireForRoom(context: KernelContext, eviction: Eviction): Steps {
   const { budget, config, meta } = context;
@@ -158,21 +160,26 @@ function* expireForRoom(context: KernelContext, eviction: Eviction): Steps {
       count: Math.min(size, portion.keys),
       indexSteps: portion.indexSteps,
       timerCount: 0,
-      admits: (kind) => kind === EXPIRY && dataBytes(meta) > portion.untilBytes && budget.recordBytes < recordBytesEnd,
+      admits: (kind) =>
+        kind.freesData === true && dataBytes(meta) > portion.untilBytes && budget.recordBytes < recordBytesEnd,
     });
-    if (dataBytes(meta) >= bytes) return;
-    eviction.removed += count;
+    if (count === 0) return;
+    const useful = Math.min(count, Math.floor(Math.max(0, bytes - dataBytes(meta)) / FREED_BYTES_MIN));
+    eviction.countRemoved(useful);
+    if (useful < count) break;
   }
+  const task = { kind: "eviction", run: () => eviction.expireSome() };
+  while (eviction.seeksExpired && run(context, SUBJECTS.eviction, task)) yield;
 }
 
-/** Removes keys while the data exceeds `maxmemory`, up to the limits for this commit. Returns the number of keys and fields. */
+/** Removes keys while the data exceeds `maxmemory`, up to the limits for this commit. Returns the work of its share. */
 export function* evict(context: KernelContext, seed: string, limits: EvictionLimits): Generator<undefined, number> {
   const eviction = new Eviction(context, new Random(seed), limits);
   yield* expireForRoom(context, eviction);
   const task = { kind: "eviction", run: () => eviction.removeSome() };
   while (eviction.continues && run(context, SUBJECTS.eviction, task)) yield;
   eviction.end(context.suspensions.has(SUBJECTS.eviction));
-  return eviction.removed;
+  return eviction.removedInShare;
 }
 
 /**

@@ -31,8 +31,8 @@ export interface Pass {
    * and the rate limits already limit the commands of these deadlines.
    */
   readonly timerCount: number;
-  /** Is asked before each deadline, with the name of its kind. If it returns false, that timer queue waits for a later pass. */
-  readonly admits?: (kind: string) => boolean;
+  /** Is asked before each deadline, with its kind. If it returns false, that timer queue waits for a later pass. */
+  readonly admits?: (kind: RegisteredDeadline) => boolean;
 }
 
 /**
@@ -123,8 +123,7 @@ export function* runDueDeadlines(context: KernelContext, pass: Pass): Generator<
     const isAtLimit = isTimer
       ? timerCount >= pass.timerCount || budget.isSpent
       : count >= pass.count || indexWork >= pass.indexSteps;
-    if (isAtLimit || bytes >= config.writtenBytesPerCommit || pass.admits?.(queue.kind.name) === false)
-      late.push(queue);
+    if (isAtLimit || bytes >= config.writtenBytesPerCommit || pass.admits?.(queue.kind) === false) late.push(queue);
     else if (readyAt(context, queue.timerQueue) > context.time) {
       // A timer queue that waits only for the shared rate limit keeps its claim to the next turn.
       if (context.rateLimits.readyAt(NO_MEMBER) > context.time) late.push(queue);

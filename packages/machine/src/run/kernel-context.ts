@@ -89,11 +89,15 @@ export interface BuiltInFamily extends CommandFamily<KernelContext> {
   readonly commands: readonly BuiltInCommand[];
 }
 
-export type BuiltInDeadline = DeadlineKind<KernelContext>;
+export interface BuiltInDeadline extends DeadlineKind<KernelContext> {
+  /** Whether a due deadline removes data that count against `maxmemory`. Eviction runs such deadlines before it takes live keys. */
+  readonly freesData?: boolean;
+}
 
 /** A module that is part of the state machine itself, and not of a service. Its commands and hooks get the `KernelContext`. */
 export interface BuiltInModule extends Module<KernelContext> {
   readonly families: readonly BuiltInFamily[];
+  readonly deadlines?: readonly BuiltInDeadline[];
   /**
    * Creates the module's `Watcher`, a listener that learns the outcome of every command of a commit. Called whenever the machine
    * opens a state.

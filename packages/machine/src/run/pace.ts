@@ -23,6 +23,17 @@ const FULL_STEPS = 100_000;
  * small share of each commit.
  */
 const WRITING_MS = 1000;
+/**
+ * The minimum number of commits in the gap after a whole share, while clients write. On a slow or cold replica, a share can take longer than the time of
+ * its gap. Without this minimum, each commit would then get a share, and a write would wait for several of them. Commits slow
+ * down with the replicas, whereas the log time does not.
+ */
+const GAP_COMMITS = 8;
+/**
+ * The longest time for which a gap waits for those commits, because distant replicas make few commits even if they are fast. The
+ * wait also ends this long after the last write, so that a rare write does not cause many empty commits.
+ */
+const GAP_EXTENSION_MS = 250;
 
 /**
  * How many times longer eviction and the scheduled work of derived indexes take than their steps suggest, in a large state. Both
@@ -75,7 +86,11 @@ export class Pace {
   constructor(meta: Meta, hasCommands: boolean) {
     this.#meta = meta;
     if (hasCommands) meta.writingUntil = meta.time + WRITING_MS;
-    this.#share = SHARES[meta.time < meta.gapUntil ? "gap" : meta.time < meta.writingUntil ? "writing" : "idle"];
+    const writtenAt = meta.writingUntil - WRITING_MS;
+    const isExtended = meta.gapCommits > 0 && meta.time < Math.min(meta.gapUntil, writtenAt) + GAP_EXTENSION_MS;
+    const isInGap = meta.time < meta.gapUntil || isExtended;
+    this.#share = SHARES[isInGap ? "gap" : meta.time < meta.writingUntil ? "writing" : "idle"];
+    if (meta.gapCommits > 0) meta.gapCommits--;
   }
 
   /**
@@ -106,8 +121,10 @@ export class Pace {
    */
   end(): boolean {
     const gapMs = Math.floor(this.#usedSteps / this.#share.stepsPerMs);
-    if (gapMs > 0) this.#meta.gapUntil = this.#meta.time + gapMs;
-    return gapMs > 0;
+    if (gapMs === 0) return false;
+    this.#meta.gapUntil = this.#meta.time + gapMs;
+    this.#meta.gapCommits = Math.floor(GAP_COMMITS * Math.min(1, this.#usedSteps / SHARES.writing.steps));
+    return true;
   }
 }
 

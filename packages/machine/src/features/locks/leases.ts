@@ -156,6 +156,7 @@ export function saveLease(context: KernelContext, key: ByteString, type: KeyType
  */
 export const leaseEnds: BuiltInDeadline = {
   name: "locks.end",
+  freesData: true,
   run(context, { at, id }) {
     if (context.databases.selectKeyspace(readU48(id, 0))) advance(context, id.slice(6), at);
   },
@@ -166,7 +167,7 @@ export const leaseEnds: BuiltInDeadline = {
  * work as `leaseEnds`. It is a separate kind because the kernel runs the due deadlines of different kinds in turn. So a waiter
  * gets its lease on time even while many leases without waiters expire.
  */
-export const awaitedLeaseEnds: BuiltInDeadline = { ...leaseEnds, name: "locks.handover" };
+export const awaitedLeaseEnds: BuiltInDeadline = { ...leaseEnds, name: "locks.handover", freesData: false };
 
 const endOf = (
   { meta }: KernelContext,
