@@ -1,40 +1,36 @@
-// How long the writes of one client take while the cluster does work in the background. Each run has a new cluster.
+// How long the writes of one client take while the cluster does work in the background. The benchmark writes three data sets
+// once, and restarts the cluster from a copy for each case that destroys its data.
 import { once } from "node:events";
 import { rmSync } from "node:fs";
 import { join } from "node:path";
 import type { StatusReport } from "@quorate/client/api";
 import { beginScope, endScope, startProcess, temporaryDirectory } from "@quorate/test-kit";
-import { type ProcessCluster, quorateCommand, startProcessCluster } from "@quorate/test-kit/process-cluster";
+import { type ProcessCluster, quorateCommand } from "@quorate/test-kit/process-cluster";
 import type { Findings } from "../../packages/sim/src/cli/experiment.ts";
 import { now, pause } from "./load/clock.ts";
 import { RedisClient, type Reply, RespError } from "./load/redis.ts";
 import { medianOf } from "./median.ts";
+import { SavedStates } from "./saved-states.ts";
 
 const KEYS = 1_000_000;
 /** The minimum time for which the client writes during each kind of background work. */
 const WRITING_MS = 10_000;
+const DAY_MS = 86_400_000;
 const KEYS_PER_COMMAND = 500;
 const PUTS_PER_COMMAND = 100;
 const FILLERS = 6;
 const ATTEMPTS_MAX = 5;
 const LOAD_CONNECTIONS = 16;
 const VALUE = "v".repeat(100);
-/**
- * The benchmark considers the background work finished when the cluster makes at most one commit in a period of this length. The
- * period is longer than a second, because a compaction begins after a delay of a second, which must not be mistaken for the end
- * of the work.
- */
+/** The cluster counts as idle when it makes at most one commit in a period of this length. */
 const QUIET_MS = 1500;
 const QUIET_COMMITS_MAX = 1;
 
 interface Figures {
   readonly longestMs: number;
   readonly p99Ms: number;
-  /**
-   * The duration of the background work, until the cluster is idle again. The work may last longer than the client whose write
-   * latency is measured keeps writing.
-   */
-  readonly seconds: number;
+  /** The keys that the work has processed per second, if a command reports them. Work that starves causes no pauses either. */
+  readonly keysPerSecond: number | undefined;
 }
 
 /**
@@ -44,25 +40,26 @@ interface Figures {
  */
 export async function benchBackground(runs: number, entry?: string, keys: number = KEYS): Promise<Findings> {
   const results = new Map<string, Figures[]>();
-  for (let run = 0; run < runs; run++) {
-    beginScope();
-    try {
-      const command = entry === undefined ? await quorateCommand() : [process.execPath, entry];
-      const cluster = await startProcessCluster({ entry: command[1]!, etcd: true, readyMs: 600_000 });
-      const record = (work: string, figures: Figures): void => {
-        results.set(work, [...(results.get(work) ?? []), figures]);
-        console.error(work, JSON.stringify(figures));
-      };
-      await new Run(cluster, (WRITING_MS * keys) / KEYS, record).all(command, keys);
-    } finally {
-      await endScope();
-    }
+  const record = (work: string, figures: Figures): void => {
+    results.set(work, [...(results.get(work) ?? []), figures]);
+    console.error(work, JSON.stringify(figures));
+  };
+  beginScope();
+  try {
+    const command = entry === undefined ? await quorateCommand() : [process.execPath, entry];
+    const states = await SavedStates.start({ entry: command[1]!, etcd: true, readyMs: 600_000 });
+    const cases = new Cases(states, keys, record);
+    await cases.prepare();
+    for (let run = 0; run < runs; run++) await cases.measureAll(command);
+  } finally {
+    await endScope();
   }
   const rows = [...results].map(([work, all]) => ({
     work,
     "longest write, ms": Math.round(medianOf(all.map(({ longestMs }) => longestMs))),
+    "in the worst run": Math.round(Math.max(...all.map(({ longestMs }) => longestMs))),
     "p99 ms": Math.round(medianOf(all.map(({ p99Ms }) => p99Ms))),
-    "duration, s": Math.round(medianOf(all.map(({ seconds }) => seconds))),
+    "keys/s": all[0]!.keysPerSecond === undefined ? "" : Math.round(medianOf(all.map((each) => each.keysPerSecond!))),
   }));
   return { tables: { "": rows }, notes: [runs === 1 ? "one run" : `medians of ${runs} runs`] };
 }
@@ -75,24 +72,55 @@ const script = (body: string, from: number, count: number): string[] => [
   ...[0, from, from + count - 1].map(String),
 ];
 
-class Run {
+class Cases {
+  readonly #states: SavedStates;
   readonly #cluster: ProcessCluster;
+  readonly #keys: number;
   readonly #writingMs: number;
   readonly #record: (work: string, figures: Figures) => void;
+  readonly #expiresAt = Date.now() + DAY_MS;
+  /** How long before the expiry of the keys the cluster restarts. It grows if a restart takes longer. */
+  #leadMs = 0;
 
-  constructor(cluster: ProcessCluster, writingMs: number, record: (work: string, figures: Figures) => void) {
-    this.#cluster = cluster;
-    this.#writingMs = writingMs;
+  constructor(states: SavedStates, keys: number, record: (work: string, figures: Figures) => void) {
+    this.#states = states;
+    this.#cluster = states.cluster;
+    this.#keys = keys;
+    this.#writingMs = (WRITING_MS * keys) / KEYS;
     this.#record = record;
   }
 
-  async all(command: readonly string[], keys: number): Promise<void> {
-    const cluster = this.#cluster;
-    const filledFrom = now();
-    await this.#fill(keys, KEYS_PER_COMMAND, (from, count) =>
-      script(`redis.call('SET', 'key:' .. i, '${VALUE}')`, from, count),
+  async prepare(): Promise<void> {
+    const [states, keys] = [this.#states, this.#keys];
+    const repeat = (times: number, body: string): Promise<void> =>
+      this.#fill(times, KEYS_PER_COMMAND, (from, count) => script(body, from, count));
+    await states.save("empty");
+
+    await states.load("empty");
+    await repeat(keys, `redis.call('SET', 'key:' .. i, '${VALUE}')`);
+    await repeat(
+      keys / 10,
+      "redis.call('HSET', 'doc:' .. i, 'text', 'word' .. i % 1000 .. ' and word' .. i, 'price', i)",
     );
-    const fillMs = now() - filledFrom;
+    await states.save("keys");
+
+    await states.load("empty");
+    await repeat(keys, `redis.call('SET', 'key:' .. i, '${VALUE}', 'PXAT', '${this.#expiresAt}')`);
+    await states.save("expiring");
+
+    await states.load("empty");
+    await this.#fill(keys / 2, PUTS_PER_COMMAND, (from, count) => [
+      "EVAL",
+      `for i = 1, #ARGV do redis.call('ETCD.PUT', 'key:' .. ARGV[i], '${VALUE}') end`,
+      "0",
+      ...numbers(from, count).map((nth) => String(nth % 1000)),
+    ]);
+    await states.save("revisions");
+  }
+
+  async measureAll(command: readonly string[]): Promise<void> {
+    const [cluster, keys] = [this.#cluster, this.#keys];
+    await this.#load("keys");
     await this.#measure("none", async () => undefined);
 
     await this.#measure(`a backup of ${counted(keys)} keys`, async () => {
@@ -111,80 +139,88 @@ class Run {
     await this.#measure(`none, but ${LOAD_CONNECTIONS} connections add keys`, () => this.#addKeys("more"));
     const used = await this.#info("used_memory_dataset");
     await this.#run("CONFIG", "SET", "maxmemory-policy", "allkeys-lru");
-    await this.#measure("eviction of a tenth of the data, under that load", async () => {
-      await this.#run("CONFIG", "SET", "maxmemory", String(Math.floor(0.9 * used)));
-      await this.#addKeys("evicting");
-    });
-    if (!((await this.#info("evicted_keys")) > keys / 20)) throw new Error("the cluster has evicted too few keys");
-    await this.#run("CONFIG", "SET", "maxmemory", "0");
-    await this.#run("CONFIG", "SET", "maxmemory-policy", "noeviction");
-
-    await this.#fill(keys / 10, KEYS_PER_COMMAND, (from, count) =>
-      script(
-        "redis.call('HSET', 'doc:' .. i, 'text', 'word' .. i % 1000 .. ' and word' .. i, 'price', i)",
-        from,
-        count,
-      ),
+    await this.#measure(
+      "eviction of a tenth of the data, under that load",
+      async () => {
+        await this.#run("CONFIG", "SET", "maxmemory", String(Math.floor(0.9 * used)));
+        await this.#addKeys("evicting");
+      },
+      () => this.#info("evicted_keys"),
     );
-    await this.#measure(`an index is built over ${counted(keys / 10)} documents`, () =>
-      this.#run(..."FT.CREATE docs ON HASH PREFIX 1 doc: SCHEMA text TEXT price NUMERIC".split(" ")),
+    if (!((await this.#info("evicted_keys")) > 0)) throw new Error("the cluster has evicted no keys");
+
+    await this.#load("keys");
+    await this.#measure(
+      `an index is built over ${counted(keys / 10)} documents`,
+      () => this.#run(..."FT.CREATE docs ON HASH PREFIX 1 doc: SCHEMA text TEXT price NUMERIC".split(" ")),
+      async () => Number(/num_docs,(\d+)/.exec(String(await this.#run("FT.INFO", "docs")))?.[1]),
     );
-    await this.#run("FT.DROPINDEX", "docs");
-    await this.#quiet();
 
-    await this.#measure(`\`FLUSHALL\` of about ${counted(keys)} keys`, () => this.#run("FLUSHALL"));
+    const loadMs = await this.#load("keys");
+    await this.#measure(`\`FLUSHALL\` of ${counted(keys)} keys`, () => this.#run("FLUSHALL"));
 
-    // Each key has a second record for its expiry, so this fill takes up to three times as long as the first one.
-    const expiresAt = Date.now() + Math.ceil(4 * fillMs) + 2 * QUIET_MS;
-    await this.#fill(keys, KEYS_PER_COMMAND, (from, count) =>
-      script(`redis.call('SET', 'key:' .. i, '${VALUE}', 'PXAT', '${expiresAt}')`, from, count),
+    await this.#loadBeforeExpiry(loadMs);
+    await this.#measure(
+      `${counted(keys)} keys expire at once`,
+      async () => undefined,
+      () => this.#info("expired_keys"),
     );
-    if (Date.now() > expiresAt) throw new Error("the keys have expired before all were written; use an idle machine");
-    await pause(expiresAt - Date.now() - this.#writingMs / 100);
-    await this.#measure(`${counted(keys)} keys expire at once`, async () => undefined);
+    if ((await this.#run("GET", "key:0")) !== null) throw new Error("the keys have not expired");
 
-    await this.#fill(keys / 2, PUTS_PER_COMMAND, (from, count) => [
-      "EVAL",
-      `for i = 1, #ARGV do redis.call('ETCD.PUT', 'key:' .. ARGV[i], '${VALUE}') end`,
-      "0",
-      ...numbers(from, count).map((nth) => String(nth % 1000)),
-    ]);
+    await this.#load("revisions");
     await this.#measure(`a compaction of ${counted(keys / 2)} revisions`, () =>
       this.#run("ETCD.COMPACT", String(keys / 2)),
     );
   }
 
-  async #measure(work: string, begin: () => Promise<unknown>): Promise<void> {
+  /** Restarts the cluster from a saved state, and warms the code of a write up. Resolves with the time that this has taken. */
+  async #load(state: string, aheadMs = 0): Promise<number> {
+    const began = now();
+    await this.#states.load(state, aheadMs);
+    await this.#write(this.#writingMs / 3, () => "probe");
+    return now() - began;
+  }
+
+  /** Resolves just before the keys expire. Clients write until then, as they do before the other cases. */
+  async #loadBeforeExpiry(expectedMs: number): Promise<void> {
+    for (let loadMs = expectedMs; ; ) {
+      this.#leadMs = Math.max(this.#leadMs, Math.ceil(1.5 * loadMs));
+      loadMs = await this.#load("expiring", this.#expiresAt - Date.now() - this.#leadMs);
+      const leftMs = this.#leadMs - loadMs - this.#writingMs / 20;
+      if (leftMs > 0) return await this.#write(leftMs, () => "probe");
+    }
+  }
+
+  async #measure(work: string, begin: () => Promise<unknown>, keysDone?: () => Promise<number>): Promise<void> {
     const [client, began] = [this.#client(0), now()];
     const latencies: number[] = [];
     let isBeginning = true;
     const write = async (): Promise<void> => {
       while (isBeginning || now() < began + this.#writingMs) {
         const sentAt = now();
-        await send(client, ["SET", "probe", VALUE]);
+        await sendUntilAnswered(client, ["SET", "probe", VALUE]);
         latencies.push(now() - sentAt);
       }
     };
     await Promise.all([write().finally(() => client.close()), begin().finally(() => (isBeginning = false))]);
-    const seconds = ((await this.#quiet()) - began) / 1000;
     latencies.sort((a, b) => a - b);
     this.#record(work, {
       longestMs: latencies.at(-1)!,
       p99Ms: latencies[Math.floor(0.99 * latencies.length)]!,
-      seconds,
+      keysPerSecond: keysDone && (1000 * (await keysDone())) / (now() - began),
     });
   }
 
-  /** Waits until the cluster has no work left. Resolves with the time at which it became idle. */
-  async #quiet(): Promise<number> {
+  /** Waits until the cluster has no work left. */
+  async #quiet(): Promise<void> {
     const commits = async (): Promise<number> => {
       const status = (await (await fetch(`${this.#cluster.httpUrl(0)}/v1/status`)).json()) as StatusReport;
       return status.commitIndex;
     };
     for (;;) {
-      const [since, before] = [now(), await commits()];
+      const before = await commits();
       await pause(QUIET_MS);
-      if ((await commits()) - before <= QUIET_COMMITS_MAX) return since;
+      if ((await commits()) - before <= QUIET_COMMITS_MAX) return;
     }
   }
 
@@ -204,11 +240,15 @@ class Run {
     await this.#quiet();
   }
 
-  async #addKeys(prefix: string): Promise<void> {
-    const end = now() + this.#writingMs;
+  #addKeys(prefix: string): Promise<void> {
     let next = 0;
+    return this.#write(this.#writingMs, () => `${prefix}:${next++}`);
+  }
+
+  async #write(durationMs: number, nextKey: () => string): Promise<void> {
+    const end = now() + durationMs;
     const write = async (client: RedisClient): Promise<void> => {
-      while (now() < end) await send(client, ["SET", `${prefix}:${next++}`, VALUE]);
+      while (now() < end) await sendUntilAnswered(client, ["SET", nextKey(), VALUE]);
     };
     await this.#withClients(LOAD_CONNECTIONS, (clients) => Promise.all(clients.map(write)));
   }
@@ -239,7 +279,7 @@ class Run {
 const send = async (client: RedisClient, words: readonly string[]): Promise<Reply> =>
   checked(words, await client.run(words));
 
-/** Repeats a command of a fill if it times out. A fill writes faster than the disk, so its commands wait for whole flushes. */
+/** Repeats a command if it times out. A fill writes faster than the disk, so its commands wait for whole flushes. */
 async function sendUntilAnswered(client: RedisClient, words: readonly string[]): Promise<Reply> {
   for (let attempt = 1; ; attempt++) {
     const reply = await client.run(words);

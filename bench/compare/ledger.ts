@@ -107,6 +107,7 @@ async function rowsOf(loads: readonly Load[], running: number, clientCounts: rea
       // Warm up directly before the measurement, because members that were idle for minutes are slow again.
       if (running === MEMBERS && clients === CLIENTS)
         await warmUntilSteady(async () => (await run(running, clients)).cpu);
+      else await run(running, clients);
       const { cpu, median, perSecond } = await run(running, clients);
       first ??= perSecond;
       rows.push({
