@@ -13,14 +13,19 @@ import { fillScattered, writeScattered } from "./scattered.ts";
 
 const PAIRS = 7;
 const MEASURED_MS = 3_000;
+/**
+ * The duration of a measurement that includes several flushes of any version. In a shorter one, a version that flushes every five
+ * seconds does that work after its CPU time was read, and during the measurement of the other version.
+ */
+const WITH_FLUSHES_MS = 10_000;
 const MILLION = 1_000_000;
 
 export type Run = (system: System, pair: number) => Promise<{ readonly cpu: number; readonly perSecond: number }>;
 
 export const small =
-  (operation: "read" | "write", connections: number): Run =>
+  (operation: "read" | "write", connections: number, ms: number = MEASURED_MS): Run =>
   (system, pair) =>
-    measure(system, { connections, pipeline: 1, operation }, MEASURED_MS, pair);
+    measure(system, { connections, pipeline: 1, operation }, ms, pair);
 
 /**
  * Compares the CPU time per command and the throughput of this version of Quorate with those of another version, under several
@@ -42,7 +47,7 @@ export async function benchVersions(otherEntry: string | undefined): Promise<obj
       console.error(rows.at(-1));
     };
     await add("writes, 1 connection", small("write", 1));
-    await add("writes, 64 connections", small("write", 64));
+    await add("writes, 64 connections", small("write", 64, WITH_FLUSHES_MS));
     await add("reads, 64 connections", small("read", 64));
     for (const system of systems) await fillScattered(system, MILLION);
     await add("writes to a million keys, 64 connections", (system) => writeScattered(system, MILLION));
