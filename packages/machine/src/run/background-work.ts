@@ -172,7 +172,10 @@ function* expireForRoom(context: KernelContext, eviction: Eviction): Steps {
   while (eviction.seeksExpired && run(context, SUBJECTS.eviction, task)) yield;
 }
 
-/** Removes keys while the data exceeds `maxmemory`, up to the limits for this commit. Returns the work of its share. */
+/**
+ * Removes keys while the data exceeds `maxmemory`, up to the limits for this commit. Returns the number of keys and fields that
+ * it has removed after making room for the commit's own data, because only those lengthen the following gap.
+ */
 export function* evict(context: KernelContext, seed: string, limits: EvictionLimits): Generator<undefined, number> {
   const eviction = new Eviction(context, new Random(seed), limits);
   yield* expireForRoom(context, eviction);

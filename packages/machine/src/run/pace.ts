@@ -24,9 +24,9 @@ const FULL_STEPS = 100_000;
  */
 const WRITING_MS = 1000;
 /**
- * The minimum number of commits in the gap after a whole share, while clients write. On a slow or cold replica, a share can take longer than the time of
- * its gap. Without this minimum, each commit would then get a share, and a write would wait for several of them. Commits slow
- * down with the replicas, whereas the log time does not.
+ * The minimum number of commits in the gap after a whole share, while clients write. On a slow or cold replica, a share can take
+ * longer than its gap. Without this minimum, each commit would then get a share, and a write would wait for several of them. The
+ * gap counts commits because slow replicas make fewer commits, whereas their log time advances as usual.
  */
 const GAP_COMMITS = 8;
 /**
