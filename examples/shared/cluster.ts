@@ -1,7 +1,7 @@
 // Starts a cluster with a ledger, as `npm start -- --ledger` does.
-import { randomInt } from "node:crypto";
 import { DEVELOPMENT_MNEMONIC } from "@quorate/ledger";
 import type { StakeReport } from "@quorate/ledger/stake";
+import { freeOffset } from "@quorate/test-kit";
 import { mnemonicToAccount } from "viem/accounts";
 import { Connection, until } from "./connection.ts";
 import { lineOf, quorate } from "./processes.ts";
@@ -21,11 +21,8 @@ export const accountOf = (addressIndex: number) => mnemonicToAccount(DEVELOPMENT
 /** The development account that deploys the contracts of the examples. */
 export const deployer = accountOf(0);
 
-/**
- * The number that was added to the default ports of the cluster that was started last. It starts at a random value and increases
- * with each cluster, so that two clusters of one example use different ports.
- */
-let portOffset = 20 * randomInt(500, 1000);
+/** The number of replicas in the largest cluster of an example. */
+const REPLICAS_MAX = 7;
 
 export function startCluster(flags: readonly string[] = [], { chainId = 1337, env = {} } = {}): Promise<Cluster> {
   return runCluster(["--ledger", "--chain-id", `${chainId}`, ...flags], chainId, env);
@@ -36,7 +33,7 @@ export function startCluster(flags: readonly string[] = [], { chainId = 1337, en
  * existing cluster.
  */
 export async function runCluster(flags: readonly string[], chainId: number, env: object = {}): Promise<Cluster> {
-  const own = ["--port-offset", `${(portOffset += 10)}`, "--no-restart", "--json"];
+  const own = ["--port-offset", `${await freeOffset(REPLICAS_MAX)}`, "--no-restart", "--json"];
   const started = JSON.parse(await lineOf(quorate(["local", ...own, ...flags], env)));
   if (started.error !== undefined) throw new Error(started.error.message);
   const urls = (started as Cluster).members.map(({ http }) => `http://${http}/eth`);

@@ -11,6 +11,13 @@ const PORTS_TO = 32_000;
  */
 const PARTS = 6;
 const PEER_PORT = 9_000;
+const RECENT_PORTS_MAX = 256;
+
+/**
+ * The ports that the last searches of this process have chosen. Later searches avoid them, because the port of a replica that
+ * is starting or stopped also looks free. Older ports are forgotten, so that a long run cannot use up the range.
+ */
+let recentPorts: readonly number[] = [];
 
 /** Returns `count` consecutive ports that are free now. Another program may still take one of them before it is used. */
 export async function freePorts(count: number): Promise<readonly number[]> {
@@ -35,6 +42,9 @@ async function findFree(width: number, portsFrom: (first: number) => readonly nu
   const { from, to } = searchRange();
   for (;;) {
     const ports = portsFrom(from + Math.floor(Math.random() * (to - from - width)));
+    // This check comes first, because `isFree` occupies the port for a moment.
+    if (ports.some((port) => recentPorts.includes(port))) continue;
+    recentPorts = [...recentPorts, ...ports].slice(-RECENT_PORTS_MAX);
     if ((await Promise.all(ports.map(isFree))).every(Boolean)) return ports;
   }
 }

@@ -3,7 +3,7 @@ import { existsSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { describe, expect, it } from "vitest";
 import { startCluster } from "./cluster.ts";
-import { pause, RespClient, startProcess, temporaryDirectory, waitUntil } from "./index.ts";
+import { freePorts, pause, RespClient, startProcess, temporaryDirectory, waitUntil } from "./index.ts";
 
 const isAlive = (pid: number): boolean => {
   try {
@@ -51,6 +51,12 @@ describe("clean-ups", () => {
 
 it("waitUntil names what it waited for when the time is up", async () => {
   await expect(waitUntil(() => false, "a miracle", 20)).rejects.toThrow("timed out after 20 ms waiting for a miracle");
+});
+
+it("searches for free ports return different ports, although nothing listens on them yet", async () => {
+  const ports: number[] = [];
+  for (let search = 0; search < 200; search++) ports.push(...(await freePorts(1)));
+  expect(new Set(ports).size).toBe(200);
 });
 
 it("a cluster in this process serves Redis and HTTP, and a restarted replica keeps its ports", async () => {
