@@ -564,7 +564,8 @@ export class Machine {
     };
 
     const areTimersLast = meta.timersLast !== 0;
-    const done = yield* runDueDeadlines(runner, areTimersLast ? { ...share, timerCount: 0 } : share);
+    const timerCount = areTimersLast ? 0 : share.timerCount;
+    const done = yield* runDueDeadlines(runner, { ...share, timerCount, tickCount: deadlinesPerCommit });
     pace.count(done.count - Math.min(done.count, ofCommands), deadlinesPerCommit);
     pace.count(done.indexSteps, derivedIndexes.stepsPerCommit);
     const isSpentByTimers = budget.isSpent;

@@ -115,6 +115,16 @@ describe("a limit for keys and values", () => {
     expect(driver.cli("SET a 1")).toBe("OK");
   });
 
+  it("accepts the next command of the commit that raises the limit", () => {
+    const driver = new Driver();
+    driver.run("SETTING.SET", "memory-limit", "1", "noeviction");
+    driver.commit([
+      ["SETTING.SET", "memory-limit", "1000", "noeviction"],
+      ["SET", "a", "1"],
+    ]);
+    expect(driver.cli("GET a")).toBe('"1"');
+  });
+
   it("with noeviction refuses commands that add data until there is room", () => {
     const driver = new Driver();
     driver.run("SETTING.SET", "memory-limit", "1000", "noeviction");

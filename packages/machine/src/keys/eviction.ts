@@ -48,7 +48,8 @@ const POSITIONS = 2 ** 48;
 /** The size with which a state without keys counts against `maxmemory`. With a limit below it, no command can add data. */
 const EMPTY_BYTES = 64;
 
-const exceedsLimit = (meta: Meta): boolean => EMPTY_BYTES + dataBytes(meta) > meta.dataBytesMax;
+/** Whether the data are larger than `maxmemory`. The caller must check that this limit is set. */
+export const exceedsLimit = (meta: Meta): boolean => EMPTY_BYTES + dataBytes(meta) > meta.dataBytesMax;
 
 /** Whether the data exceed `maxmemory` and can be evicted, so that later commits will remove more keys. */
 export function isEvicting(meta: Meta): boolean {

@@ -2,6 +2,8 @@
 //
 // Timer queues take turns: the queue that has used the fewest steps runs next. While deadlines are late, a record keeps those steps for the
 // next commit. So a queue with cheap deadlines never waits behind a second large deadline of another queue.
+//
+// The ticks of clocks have a share of their own, because a turn can take seconds to come, and a clock takes a late tick for an outage.
 import { invariant, type Millis } from "@quorate/core";
 import { type Deadline, deadlineOf, type TimerQueue, type TimerQueueName } from "../accounts/deadlines.ts";
 import { SUBJECTS } from "../accounts/suspensions.ts";
@@ -31,6 +33,8 @@ export interface Pass {
    * and the rate limits already limit the commands of these deadlines.
    */
   readonly timerCount: number;
+  /** The maximum number of ticks (`isTick`) that run in addition to `count`. Further ticks wait like other deadlines. Default: 0. */
+  readonly tickCount?: number;
   /** Is asked before each deadline, with its kind. If it returns false, that timer queue waits for a later pass. */
   readonly admits?: (kind: RegisteredDeadline) => boolean;
 }
@@ -114,15 +118,19 @@ export function* runDueDeadlines(context: KernelContext, pass: Pass): Generator<
   queues.sort(nextLast);
   const late: DueQueue[] = [];
   // The commit keeps the records of its deadlines in memory.
-  let [count, timerCount, items, bytes, indexWork] = [0, 0, 0, 0, 0];
+  let [timerCount, bytes, indexWork] = [0, 0, 0];
+  const ticks = { count: 0, items: 0 };
+  const others = { count: 0, items: 0 };
   const added = new Set<ByteString>();
   for (let queue = queues.pop(); queue !== undefined; queue = queues.pop()) {
+    const isTick = queue.kind.isTick === true && queue.last === undefined && ticks.count < (pass.tickCount ?? 0);
+    const used = isTick ? ticks : others;
     const key = nextKey(context, queue, added);
     if (key === undefined) continue;
     const isTimer = queue.kind.runsCommands === true;
     const isAtLimit = isTimer
       ? timerCount >= pass.timerCount || budget.isSpent
-      : count >= pass.count || indexWork >= pass.indexSteps;
+      : !isTick && (others.count >= pass.count || indexWork >= pass.indexSteps);
     if (isAtLimit || bytes >= config.writtenBytesPerCommit || pass.admits?.(queue.kind) === false) late.push(queue);
     else if (readyAt(context, queue.timerQueue) > context.time) {
       // A timer queue that waits only for the shared rate limit keeps its claim to the next turn.
@@ -130,23 +138,25 @@ export function* runDueDeadlines(context: KernelContext, pass: Pass): Generator<
     } else {
       const [{ recordBytes, stepsUsed }, indexSteps] = [budget, derivedIndexes.steps];
       // After a large deadline has used the items, each of the others gets one, up to the same number again.
-      const itemsMax = items < 2 * pass.count ? Math.max(1, pass.count - items) : 0;
+      const itemsMax = used.items < 2 * pass.count ? Math.max(1, pass.count - used.items) : 0;
       deadlines.added = added;
       const progress = runDeadline(context, key, queue.kind, itemsMax);
       deadlines.added = undefined;
       if (progress?.hasMore === true && added.delete(key)) queue.keys.push(key);
       if (isTimer) timerCount++;
-      else count++;
-      items += progress?.items ?? 0;
+      else used.count++;
+      used.items += progress?.items ?? 0;
       bytes += budget.recordBytes - recordBytes;
       if (!isTimer) indexWork += derivedIndexes.steps - indexSteps;
       steps.set(queue.timerQueue.prefix, (queue.steps += 1 + budget.stepsUsed - stepsUsed));
-      queues.splice(placeOf(queues, queue), 0, queue);
+      // A tick that got no items keeps its claim to those of the next commit.
+      if (isTick && itemsMax === 0) late.push(queue);
+      else queues.splice(placeOf(queues, queue), 0, queue);
       yield;
     }
   }
   writeTurns(context, steps, late);
-  return { count: Math.max(count, items), indexSteps: indexWork };
+  return { count: Math.max(ticks.count + others.count, ticks.items + others.items), indexSteps: indexWork };
 }
 
 function dueQueues(context: KernelContext): DueQueue[] {

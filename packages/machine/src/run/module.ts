@@ -189,6 +189,11 @@ export interface DeadlineKind<Context = CommandContext> {
    */
   readonly runsCommands?: boolean;
   /**
+   * Whether a deadline of this kind is the tick of a clock, which must not wait behind other background work. Each commit runs
+   * one due tick of each tenant and owner. The ticks share their own limit on items, so `run` can get an `itemsMax` of 0.
+   */
+  readonly isTick?: boolean;
+  /**
    * Returns the members whose rate limits may be charged for running this deadline. The deadline waits until one of them has
    * enough steps left. A deadline with such payers does not wait for the shared rate limit, which is for work that no member pays
    * for.

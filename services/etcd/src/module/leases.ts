@@ -231,6 +231,7 @@ export class Leases {
 
 export const leaseEnds: DeadlineKind = {
   name: "etcd.lease",
+  isTick: true,
   run: (context, { at }, itemsMax) => ({ items: new Leases(new Store(context)).tick(at, itemsMax) }),
 };
 

@@ -3,7 +3,7 @@ import { FEW_STEPS } from "@quorate/test-kit/driver";
 import fc from "fast-check";
 import { expect, it } from "vitest";
 import { putsOf } from "../model.ts";
-import { EtcdDriver } from "./driver.ts";
+import { EtcdDriver, HASH } from "./driver.ts";
 
 function withLease(options = {}): EtcdDriver {
   const driver = new EtcdDriver(options);
@@ -133,4 +133,41 @@ it("a lease with more than 4 MiB of keys ends in one revision, within a low step
     undefined,
     "(empty array)",
   ]);
+});
+
+it("the clock of leases runs on, and leases end, while other deadlines are far behind", () => {
+  const loads = fc.record({
+    commitMs: fc.integer({ min: 20, max: 100 }),
+    leases: fc.integer({ min: 1, max: 6 }),
+    keys: fc.nat(250),
+  });
+  fc.assert(
+    fc.property(loads, ({ commitMs, keys, leases }) => {
+      const driver = new EtcdDriver({ config: { deadlinesPerCommit: 50 } });
+      driver.commit(Array.from({ length: 2000 }, (_, at) => ["SET", `${at}`, "v", "PX", "1900"]));
+      for (let id = 1; id <= leases; id++)
+        driver.commit([["ETCD.GRANT", "2", "ID", `${id}`], ...putsOf(`${id}/`, keys, "v", "LEASE", `${id}`)]);
+      driver.must("", "ETCD.GRANT 3 ID 9", "ETCD.PUT lock me LEASE 9");
+      for (const end = driver.time + 3000; driver.time < end; ) {
+        driver.time += commitMs;
+        driver.run("SET", "other", "v");
+      }
+      expect(driver.names).toEqual([]);
+    }),
+    { examples: [[{ commitMs: 20, leases: 6, keys: 250 }]], numRuns: scaled({ small: 1, all: 10 }) },
+  );
+});
+
+it("the expired leases of two tenants take turns", () => {
+  const driver = new EtcdDriver({ config: { deadlinesPerCommit: 10 } });
+  const users = ["root", "ann"];
+  driver.must("", `USER.SET root HASH ${HASH} +@all`, "TENANT.SET shop", "USER.SET ann +@all TENANT shop");
+  for (const user of users) {
+    driver.user = user;
+    for (let id = 1; id <= 9; id++)
+      driver.commit([["ETCD.GRANT", "2", "ID", `${id}`], ...putsOf(`${id}/`, 50, "v", "LEASE", `${id}`)]);
+  }
+  driver.passDeadlines(1999);
+  for (let count = 0; count < 4; count++) driver.commit([], ++driver.time);
+  for (const user of users) expect(driver.as(user, "ETCD.LEASE 1")).toContain("(integer) -1");
 });

@@ -35,14 +35,13 @@ export function readLimit(replica: RunningReplica): MemoryLimit {
 
 /**
  * Sets the Redis parameters `maxmemory` and `maxmemory-policy` on all replicas. A parameter that is missing from `values` keeps
- * its current value.
+ * its current value. The state machine supplies that value, because one that was read here could undo a concurrent change.
  */
 export function setLimit(
   replica: RunningReplica,
   values: ReadonlyMap<ReplicatedParameter, string>,
   connection: Sender,
 ): Promise<Reply> {
-  const present = readLimit(replica);
-  const [bytes, policy] = (["maxmemory", "maxmemory-policy"] as const).map((name) => values.get(name) ?? present[name]);
+  const [bytes, policy] = (["maxmemory", "maxmemory-policy"] as const).map((name) => values.get(name) ?? "KEEP");
   return submitFor(replica, connection, ["SETTING.SET", "memory-limit", bytes!, policy!]);
 }

@@ -549,6 +549,17 @@ describe("Redis server", () => {
     await waitUntil(async () => (await field("instantaneous_ops_per_sec")) > 0);
   });
 
+  it("keeps both of two concurrent changes of maxmemory and its policy", async () => {
+    const { connect, replica } = await openTestServer();
+    const [one, other] = [await connect(), await connect()];
+    replica.delay(50);
+    await Promise.all([
+      one.run("CONFIG", "SET", "maxmemory-policy", "volatile-ttl"),
+      other.run("CONFIG", "SET", "maxmemory", "10kb"),
+    ]);
+    expect(await one.run("SETTING.GET", "memory-limit")).toBe('[:10240 "volatile-ttl" :0 :0]');
+  });
+
   it("limits the data of all replicas with CONFIG SET maxmemory", async () => {
     const { connect } = await openTestServer();
     const client = await connect();

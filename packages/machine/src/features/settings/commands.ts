@@ -10,6 +10,7 @@ import { isTenant } from "../../base/database-names.ts";
 import { errors, wrongArity } from "../../base/errors.ts";
 import { array, bulk, integer, OK, type Reply } from "../../base/reply.ts";
 import { dataBytes } from "../../keys/databases.ts";
+import { exceedsLimit } from "../../keys/eviction.ts";
 import { EVICTION_POLICIES } from "../../keys/key-uses.ts";
 import type { BuiltInFamily, KernelContext } from "../../run/kernel-context.ts";
 
@@ -48,11 +49,11 @@ const SETTINGS: readonly Setting[] = [
         integer(meta.evictedCount),
       ]),
     set({ meta }, [bytes, policy]) {
-      const limit = rangedInteger(bytes!, 0, 2 ** 48 - 1, errors.evictionLimit);
-      const code = (EVICTION_POLICIES as readonly string[]).indexOf(word(policy));
+      const limit = word(bytes) === "keep" ? meta.dataBytesMax : rangedInteger(bytes!, 0, 2 ** 48 - 1, errors.evictionLimit);
+      const code = word(policy) === "keep" ? meta.evictionPolicy : (EVICTION_POLICIES as readonly string[]).indexOf(word(policy));
       if (code < 0) throw errors.evictionPolicy(EVICTION_POLICIES.join(", "));
       Object.assign(meta, { dataBytesMax: limit, evictionPolicy: code });
-      if (limit === 0) meta.isFull = 0;
+      if (limit === 0 || !exceedsLimit(meta)) meta.isFull = 0;
     },
   },
   {
@@ -116,10 +117,11 @@ export const settingCommands: BuiltInFamily = {
       rules: { alias: "config|set" },
       keys: NO_KEYS,
       summary:
-        "Changes a setting on all replicas. `memory-limit` limits the size of the keys and values; 0 means no limit. Above the limit, the policy `noeviction` refuses commands that add data. The other policies remove keys from random samples: the least recently used (`lru`), the least frequently used (`lfu`), those that expire first (`ttl`), or any. `volatile` policies remove only keys with an expiry, and no policy removes a lock. `step-limit` limits the work of one command, script or transaction; 0 selects the default, and `USER.SET` sets a lower limit for one user. A step takes about half a microsecond. In Byzantine mode, `rate-limit` limits the bytes that all members together may write in a second, from the next commit on. The share of each member is proportional to its stake. The permission rule `+config|set` covers this command too.",
-      syntax: `SETTING.SET {memory-limit bytes <${EVICTION_POLICIES.join(" | ")}> | step-limit steps | rate-limit bytes}`,
+        "Changes a setting on all replicas. `memory-limit` limits the size of the keys and values; 0 means no limit. Above the limit, the policy `noeviction` refuses commands that add data. The other policies remove keys from random samples: the least recently used (`lru`), the least frequently used (`lfu`), those that expire first (`ttl`), or any. `volatile` policies remove only keys with an expiry, and no policy removes a lock. `KEEP` leaves the limit or the policy as it is. `step-limit` limits the work of one command, script or transaction; 0 selects the default, and `USER.SET` sets a lower limit for one user. A step takes about half a microsecond. In Byzantine mode, `rate-limit` limits the bytes that all members together may write in a second, from the next commit on. The share of each member is proportional to its stake. The permission rule `+config|set` covers this command too.",
+      syntax: `SETTING.SET {memory-limit {bytes | KEEP} <${EVICTION_POLICIES.join(" | ")} | KEEP> | step-limit steps | rate-limit bytes}`,
       examples: [
         { run: "SETTING.SET memory-limit 1000000 allkeys-lru", reply: "OK" },
+        { run: "SETTING.SET memory-limit 2000000 KEEP", reply: "OK" },
         { run: "SETTING.SET memory-limit 0 noeviction", reply: "OK" },
         { run: "SETTING.SET rate-limit 1000000", reply: "OK" },
         { run: "SETTING.SET step-limit 1000000", reply: "OK" },
