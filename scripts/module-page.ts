@@ -35,7 +35,7 @@ const CHAPTERS: Readonly<Record<string, Readonly<Record<string, string>>>> = {
     DeadlineKind: "run/module.ts",
     CaptureHooks: "run/module.ts",
     ScheduledWork: "run/module.ts",
-    Turn: "run/module.ts",
+    WorkSlice: "run/module.ts",
   },
 };
 

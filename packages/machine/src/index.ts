@@ -116,7 +116,6 @@ export {
   wrongType,
 } from "./base/errors.ts";
 export { globOf, PATTERN_BYTES_MAX } from "./base/glob.ts";
-export { guardErrors } from "./base/guard-errors.ts";
 export { cursorOf, memberKey, memberOf } from "./base/layout.ts";
 export { packReply, unpackReply } from "./base/pack-reply.ts";
 export { packList, readU48, sized, U48_MAX, Unpacker, u48, varint } from "./base/packing.ts";
@@ -141,6 +140,7 @@ export {
   VALUE_BYTES,
 } from "./base/reply.ts";
 export { sha1 } from "./base/sha1.ts";
+export { signedModeErrors } from "./base/signed-mode-errors.ts";
 export { heldBytes, payloadBytes } from "./base/sizes.ts";
 export { BUILT_IN_MODULES, commandTable } from "./built-in.ts";
 export { checkFirstUsers } from "./check-first-users.ts";
@@ -185,7 +185,7 @@ export type {
   Module,
   RecordKind,
   ScheduledWork,
-  Turn,
+  WorkSlice,
 } from "./run/module.ts";
 export type { WorkObserver } from "./run/runner.ts";
 export { commandsWithin, type InnerCommand, mayGrow, mayGrowCaptures } from "./run/table.ts";

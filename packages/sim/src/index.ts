@@ -72,7 +72,7 @@ export {
   LIST,
 } from "./machine/exercise.ts";
 export { EXERCISES } from "./machine/exercises/index.ts";
-export type { CommandOptions, MachineClient, Observation, Result, Step as Turn } from "./machine/machine-client.ts";
+export type { CommandOptions, MachineClient, Observation, Result } from "./machine/machine-client.ts";
 export { type MachineWorkloadOptions, machineWorkload, type WeightedExercise } from "./machine/machine-workload.ts";
 export { replyValue, type Words, wordsOf } from "./machine/words.ts";
 export { missedEvents, RUN_EVENTS } from "./run/event-counts.ts";

@@ -10,7 +10,7 @@ import type { ByteString } from "../base/byte-string.ts";
 import type { Authority, KeyAccess, KnownCommand } from "../base/command.ts";
 import { DeclaredError } from "../base/command-error.ts";
 import { errors } from "../base/errors.ts";
-import { guardErrors } from "../base/guard-errors.ts";
+import { signedModeErrors } from "../base/signed-mode-errors.ts";
 import type { KernelContext } from "./kernel-context.ts";
 import type { Via } from "./task.ts";
 
@@ -32,7 +32,8 @@ export function authorize(
 ): void {
   const denial = denialOf(subject, command, words, authority);
   if (denial === undefined) return;
-  if (isBarred(subject, command.categories)) throw guardErrors.guardAdministration(command.name.toLowerCase());
+  if (isBarred(subject, command.categories))
+    throw signedModeErrors.signedModeAdministration(command.name.toLowerCase());
   if (!isInScript) throw new DeclaredError(denialReply(denial));
   if (denial.reason === "command") throw errors.scriptNotPermitted();
   throw denial.reason === "channel" ? accessErrors.scriptChannelNotPermitted() : accessErrors.scriptKeyNotPermitted();

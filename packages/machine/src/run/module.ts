@@ -145,14 +145,14 @@ export interface ScheduledWork {
    */
   readonly isPaused?: boolean;
   /**
-   * Does the next part of the derived index's scheduled work, within the limits in `turn`. Returns the number of steps that this
+   * Does the next part of the derived index's scheduled work, within the limits in `slice`. Returns the number of steps that this
    * part has cost.
    */
-  run(turn: Turn): number;
+  run(slice: WorkSlice): number;
 }
 
 /** The limits and helpers for one part of a derived index's scheduled work. The kernel passes it to `ScheduledWork.run`. */
-export interface Turn {
+export interface WorkSlice {
   /** The approximate number of steps after which this run of the work should stop. */
   readonly stepsMax: number;
   /**

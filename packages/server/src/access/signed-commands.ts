@@ -4,7 +4,7 @@
 // commands without a sign-in. Neither may use up the rate limit of this member, or make it look like a forger. So a command needs a
 // valid signature, and its repetitions are limited.
 import { toHex, unsignedCommand, userCommandStatement } from "@quorate/core";
-import { byteString, guardErrors, payloadBytes } from "@quorate/machine";
+import { byteString, payloadBytes, signedModeErrors } from "@quorate/machine";
 import type { Outcome, ReplicaApi, Submission } from "../replica-api.ts";
 import { hasSignedCommands, isSignedBy, keysOfUser } from "./signed-command-mode.ts";
 
@@ -41,7 +41,7 @@ export class SignedCommands {
     const refuse = (text: string): void =>
       answer({ kind: "reply", reply: { kind: "error", text }, index: 0, block: undefined });
     if (replica.epoch.fault.byzantine === 0 || !hasSignedCommands(replica)) replica.submit(submission, answer);
-    else if (!this.#isSigned(submission)) refuse(guardErrors.guardSignature.reply().text);
+    else if (!this.#isSigned(submission)) refuse(signedModeErrors.signedModeSignature.reply().text);
     else if (!this.#submitCounted(submission, answer)) refuse(REPEATED);
   }
 

@@ -7,9 +7,9 @@ import { type ByteString, bytesOf } from "../../base/byte-string.ts";
 import { type Arguments, NO_KEYS } from "../../base/command.ts";
 import { type DeclaredErrors, declareErrors } from "../../base/command-error.ts";
 import { errors as kernelErrors, syntaxError } from "../../base/errors.ts";
-import { guardErrors } from "../../base/guard-errors.ts";
 import { U48_MAX } from "../../base/packing.ts";
 import { array, bulk, integer, NULL, OK, type Reply } from "../../base/reply.ts";
+import { signedModeErrors } from "../../base/signed-mode-errors.ts";
 import type { BuiltInFamily, KernelContext } from "../../run/kernel-context.ts";
 import { auditOf } from "./audit.ts";
 import { REPORT_REFUSAL } from "./audited-commands.ts";
@@ -101,7 +101,7 @@ function report(context: KernelContext, [user = "", database, command = "", subj
   if (context.user !== SYSTEM) throw kernelErrors.noPermission(REPORT_REFUSAL.toLowerCase());
   if (rest.length > 0 || Math.max(user.length, command.length) > NAME_BYTES_MAX) throw syntaxError();
   const { author } = context;
-  if (context.guard.isOn && !context.guard.isBound(user, author)) throw guardErrors.guardUnbound();
+  if (context.guard.isOn && !context.guard.isBound(user, author)) throw signedModeErrors.signedModeUnbound();
   auditOf(context).noteReport(user, rangedInteger(database!, 0, DATABASE_MAX), [shownWord(command), subject]);
   return OK;
 }

@@ -10,9 +10,9 @@ import { principalOf, SYSTEM } from "../../access/principals.ts";
 import { SIGNATURE_STEPS } from "../../accounts/budget.ts";
 import { byteString, bytesOf } from "../../base/byte-string.ts";
 import { withoutLocation } from "../../base/database-names.ts";
-import { guardErrors as errors } from "../../base/guard-errors.ts";
 import type { LoggedCommand } from "../../base/logged-command.ts";
 import { type Reply, replyBytes } from "../../base/reply.ts";
+import { signedModeErrors as errors } from "../../base/signed-mode-errors.ts";
 import type { KernelContext, TableEntry } from "../../run/kernel-context.ts";
 import { UsedSignatures } from "./signatures.ts";
 
@@ -95,11 +95,11 @@ function admitInSignedCommandMode(
       OF_REPLICAS.has(found?.name ?? "") ||
       found?.flags.includes("self-signed") === true ||
       withoutLocation(command.words)[0] === WATCH_READ;
-    return session === undefined && isOfReplica ? "unsigned" : errors.guardNoUser.reply();
+    return session === undefined && isOfReplica ? "unsigned" : errors.signedModeNoUser.reply();
   }
   if (context.guard.isBound(user, author)) return "unsigned";
-  if (!context.guard.hasKeys(user)) return errors.guardUnbound.reply();
-  return isSigned(context, author, command) ? "signed" : errors.guardSignature.reply();
+  if (!context.guard.hasKeys(user)) return errors.signedModeUnbound.reply();
+  return isSigned(context, author, command) ? "signed" : errors.signedModeSignature.reply();
 }
 
 function isSigned(context: KernelContext, author: MemberNumber, command: LoggedCommand): boolean {
@@ -126,7 +126,7 @@ function isSigned(context: KernelContext, author: MemberNumber, command: LoggedC
  */
 function unlessUsed(context: KernelContext, { clientSignature, notAfter, session }: LoggedCommand): Admission {
   if (session !== undefined) return "signed";
-  if (notAfter > context.time + VALID_MS_MAX) return errors.guardTooEarly.reply(VALID_MS_MAX);
+  if (notAfter > context.time + VALID_MS_MAX) return errors.signedModeTooEarly.reply(VALID_MS_MAX);
   return new UsedSignatures(context).replyOf(byteString(clientSignature!)) ?? "signed";
 }
 
@@ -143,7 +143,7 @@ export function recordUse(
   const isShort = replyBytes(reply, KEPT_BYTES_MAX) <= KEPT_BYTES_MAX;
   new UsedSignatures(context).keep(
     byteString(clientSignature!),
-    isShort ? reply : errors.guardRepeated.reply(),
+    isShort ? reply : errors.signedModeRepeated.reply(),
     notAfter,
   );
 }

@@ -49,8 +49,10 @@ const SETTINGS: readonly Setting[] = [
         integer(meta.evictedCount),
       ]),
     set({ meta }, [bytes, policy]) {
-      const limit = word(bytes) === "keep" ? meta.dataBytesMax : rangedInteger(bytes!, 0, 2 ** 48 - 1, errors.evictionLimit);
-      const code = word(policy) === "keep" ? meta.evictionPolicy : (EVICTION_POLICIES as readonly string[]).indexOf(word(policy));
+      const limit =
+        word(bytes) === "keep" ? meta.dataBytesMax : rangedInteger(bytes!, 0, 2 ** 48 - 1, errors.evictionLimit);
+      const code =
+        word(policy) === "keep" ? meta.evictionPolicy : (EVICTION_POLICIES as readonly string[]).indexOf(word(policy));
       if (code < 0) throw errors.evictionPolicy(EVICTION_POLICIES.join(", "));
       Object.assign(meta, { dataBytesMax: limit, evictionPolicy: code });
       if (limit === 0 || !exceedsLimit(meta)) meta.isFull = 0;

@@ -7,8 +7,8 @@ import type { StoredUser } from "../../access/users.ts";
 import type { ByteString } from "../../base/byte-string.ts";
 import { NO_KEYS } from "../../base/command.ts";
 import { errors, shown } from "../../base/errors.ts";
-import { guardErrors } from "../../base/guard-errors.ts";
 import { array, bulk, integer, type Reply } from "../../base/reply.ts";
+import { signedModeErrors } from "../../base/signed-mode-errors.ts";
 import { presentObservers } from "../../cluster/members.ts";
 import type { BuiltInCommand, KernelContext } from "../../run/kernel-context.ts";
 
@@ -24,7 +24,7 @@ const KEYS_MAX = 4;
  * administrator.
  */
 export function checkMayGivePermissions({ guard, isByzantine, via }: KernelContext): void {
-  if (isByzantine && !guard.isOn && via !== "cluster") throw guardErrors.guardOpenCluster();
+  if (isByzantine && !guard.isOn && via !== "cluster") throw signedModeErrors.signedModeOpenCluster();
 }
 
 /**
@@ -62,18 +62,18 @@ export function changeTrust(
     if (kind === "key") keys = withKey(keys, value);
     if (kind === "member") bindings = withBinding(context, bindings, value);
   }
-  if (keys.length > 0 && bindings.length > 0) throw guardErrors.userKeysAndMembers();
-  if (keys.length > 0 && user === "default") throw guardErrors.userKeyOfDefault();
+  if (keys.length > 0 && bindings.length > 0) throw signedModeErrors.userKeysAndMembers();
+  if (keys.length > 0 && user === "default") throw signedModeErrors.userKeyOfDefault();
   context.guard.setTrust(user, { keys, bindings });
 }
 
 export const removeTrust = ({ guard }: KernelContext, user: ByteString): void => guard.setTrust(user, NO_TRUST);
 
 function withKey(keys: readonly ByteString[], key: ByteString): readonly ByteString[] {
-  if (key.length !== 2 * PUBLIC_KEY_BYTES || !/^[0-9a-f]+$/.test(key)) throw guardErrors.userKey();
+  if (key.length !== 2 * PUBLIC_KEY_BYTES || !/^[0-9a-f]+$/.test(key)) throw signedModeErrors.userKey();
   if (isWeakKey(fromHex(key))) throw errors.weakKey();
   if (keys.includes(key)) return keys;
-  if (keys.length === KEYS_MAX) throw guardErrors.userTooManyKeys(KEYS_MAX);
+  if (keys.length === KEYS_MAX) throw signedModeErrors.userTooManyKeys(KEYS_MAX);
   return [...keys, key];
 }
 
@@ -81,7 +81,7 @@ function withBinding(context: KernelContext, bindings: readonly Binding[], name:
   const all = seats(context);
   context.budget.step(all.length);
   const binding = all.find((each) => each.name === name);
-  if (binding === undefined) throw guardErrors.userMemberUnknown(shown(name));
+  if (binding === undefined) throw signedModeErrors.userMemberUnknown(shown(name));
   return [...bindings.filter(({ seat }) => seat !== binding.seat), binding];
 }
 
@@ -106,7 +106,7 @@ const isUnbound = (context: KernelContext, user: StoredUser): boolean =>
 
 function checkAllBound(context: KernelContext, users: readonly StoredUser[]): void {
   const names = users.filter((user) => isUnbound(context, user)).map(({ name }) => name);
-  if (names.length > 0) throw guardErrors.guardUnboundUsers(shown(names.join(", ")));
+  if (names.length > 0) throw signedModeErrors.signedModeUnboundUsers(shown(names.join(", ")));
 }
 
 /**
@@ -114,7 +114,7 @@ function checkAllBound(context: KernelContext, users: readonly StoredUser[]): vo
  * change of users.
  */
 export function checkGuard(context: KernelContext, users: readonly StoredUser[]): void {
-  if (context.isByzantine && !hasKeyAdministrator(context, users)) throw guardErrors.guardNoAdministrator();
+  if (context.isByzantine && !hasKeyAdministrator(context, users)) throw signedModeErrors.signedModeNoAdministrator();
 }
 
 /**
@@ -141,7 +141,7 @@ export function checkMayEnterByzantineMode(context: KernelContext): void {
   if (mayEnterByzantineMode(context)) return;
   const { config } = context;
   const users = context.users.list(config.usersMax);
-  if (!hasKeyAdministrator(context, users)) throw guardErrors.guardNoAdministrator();
+  if (!hasKeyAdministrator(context, users)) throw signedModeErrors.signedModeNoAdministrator();
   checkAllBound(context, users);
 }
 

@@ -9,8 +9,8 @@ import {
   memberKey,
   NO_MEMBER,
   type ScheduledWork,
-  type Turn,
   u48,
+  type WorkSlice,
 } from "@quorate/machine";
 import { SearchIndex } from "./search-index.ts";
 
@@ -76,13 +76,13 @@ export function nextWork(context: CommandContext, derivedIndex: DerivedIndex): S
   if (removedDocument !== undefined) return { run: () => index.purge(removedDocument) };
   const { staleKey } = index;
   if (staleKey !== undefined)
-    return { payer: NO_MEMBER, run: (turn) => add(turn, index, staleKey, context.keys.read(staleKey)) };
+    return { payer: NO_MEMBER, run: (slice) => add(slice, index, staleKey, context.keys.read(staleKey)) };
   const { builder, unscanned } = index.status;
   if (unscanned === undefined) return undefined;
   return {
     payer: builder - 1,
     addsData: true,
-    run: (turn) => scanSlice(index, turn.stepsMax, (key, entry) => add(turn, index, key, entry)),
+    run: (slice) => scanSlice(index, slice.stepsMax, (key, entry) => add(slice, index, key, entry)),
   };
 }
 
@@ -90,8 +90,8 @@ export function nextWork(context: CommandContext, derivedIndex: DerivedIndex): S
  * Indexes one key as background work, and returns the steps used. If that needs more steps or memory than a command may use, the
  * key is recorded as an indexing failure instead.
  */
-function add(turn: Turn, index: SearchIndex, key: ByteString, entry: KeyEntry | undefined): number {
+function add(slice: WorkSlice, index: SearchIndex, key: ByteString, entry: KeyEntry | undefined): number {
   // Use a new `SearchIndex`, because after an exception the records of `index` would count bytes that were rolled back.
-  const { isDone, steps } = turn.attempt(() => new SearchIndex(index.context, index.derivedIndex).update(key, entry));
+  const { isDone, steps } = slice.attempt(() => new SearchIndex(index.context, index.derivedIndex).update(key, entry));
   return steps + (isDone ? 0 : index.update(key, entry, true));
 }
