@@ -73,4 +73,7 @@ jobs:
           GH_TOKEN: ${{ github.token }}
           GH_REPO: ${{ github.repository }}
           IS_CANDIDATE: ${{ contains(github.ref_name, '-') }}
-        run: gh release create "$GITHUB_REF_NAME" dist/standalone/*.tgz --verify-tag --prerelease="$IS_CANDIDATE" --notes "See CHANGELOG.md."
+        working-directory: dist/standalone
+        run: |
+          sha256sum -- *.tgz > SHA256SUMS
+          gh release create "$GITHUB_REF_NAME" ./*.tgz SHA256SUMS --verify-tag --prerelease="$IS_CANDIDATE" --notes "See CHANGELOG.md."

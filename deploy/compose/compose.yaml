@@ -73,7 +73,7 @@ services:
   balancer:
     <<: *hardened
     profiles: [full]
-    image: ${HAPROXY_IMAGE:-docker.io/library/haproxy:3.2}
+    image: ${HAPROXY_IMAGE:-haproxy:3.2}
     restart: unless-stopped
     ports: [127.0.0.1:6379:6379, 127.0.0.1:8000:8000]
     volumes: [./haproxy.cfg:/usr/local/etc/haproxy/haproxy.cfg:ro]
@@ -81,7 +81,7 @@ services:
   prometheus:
     <<: *hardened
     profiles: [full]
-    image: ${PROMETHEUS_IMAGE:-docker.io/prom/prometheus:v3.5.0}
+    image: ${PROMETHEUS_IMAGE:-prom/prometheus:v3.5.0}
     restart: unless-stopped
     depends_on:
       secrets: { condition: service_completed_successfully }
@@ -95,7 +95,7 @@ services:
 
   grafana:
     profiles: [full]
-    image: ${GRAFANA_IMAGE:-docker.io/grafana/grafana:12.1.0}
+    image: ${GRAFANA_IMAGE:-grafana/grafana:12.1.0}
     restart: unless-stopped
     environment:
       GF_AUTH_ANONYMOUS_ENABLED: "true"

@@ -39,6 +39,11 @@ runScript(() => {
   console.log(
     `\nVersion ${version} with feature level ${LEVEL_MAX} has passed. Its packages and its chart are in dist.`,
   );
-  const next = `git commit -am "release: ${version}" && git tag v${version} && git push origin HEAD v${version}`;
+  const next = [
+    `git commit -am "release: ${version}" && git push origin HEAD`,
+    'gh workflow run nightly.yml --ref "$(git branch --show-current)"',
+    "# When that run has passed:",
+    `git tag v${version} && git push origin v${version}`,
+  ].join("\n  ");
   console.log(isKept ? `Read git diff, then publish it:\n  ${next}` : "This was a dry run: no file has changed.");
 });

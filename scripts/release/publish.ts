@@ -2,7 +2,9 @@
 import { cpSync, readFileSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
 import { LEVEL_MAX } from "@quorate/core";
+import { folderOf } from "../../packages/node/test/levels/kept.ts";
 import { workspacesOf } from "../workspaces.mjs";
+import { checkCounts } from "./counts.ts";
 import { outputOf, ROOT, runScript, step } from "./steps.ts";
 import { CHART, checkReleased, ReleaseError } from "./versions.ts";
 
@@ -34,7 +36,11 @@ runScript(() => {
   if (flag !== undefined && (!isPush || !tag?.startsWith("v") || others.length > 0))
     throw new ReleaseError("write npm run release:publish for a dry run, or npm run release:publish -- --push TAG");
   const version: string = tag?.slice(1) ?? JSON.parse(readFileSync(join(ROOT, "package.json"), "utf8")).version;
-  if (isPush) checkReleased(ROOT, version, LEVEL_MAX);
+  if (isPush) {
+    checkReleased(ROOT, version, LEVEL_MAX);
+    // The tag may be on a later commit than the one that was prepared.
+    checkCounts(ROOT, folderOf(LEVEL_MAX));
+  }
   const variable = (name: keyof typeof PLACEHOLDERS): string => {
     if (isPush && !process.env[name]) throw new ReleaseError(`${name} is missing; set it as CONTRIBUTING.md describes`);
     return process.env[name] || PLACEHOLDERS[name];
@@ -57,7 +63,8 @@ runScript(() => {
     );
 
   step("npm", "run", "build");
-  for (const { folder } of missing) step(...publish(folder), "--dry-run");
+  // Without --force, npm refuses even the dry run of a published version, so a release that failed halfway could not be repeated.
+  for (const { folder } of missing) step(...publish(folder), "--dry-run", "--force");
   buildChart(image);
   const imageFiles = ["--file", "deploy/image/Dockerfile", "--tag", image, ...base, "dist/standalone"];
   const buildAll = ["docker", "buildx", "build", "--platform", PLATFORMS, "--provenance=mode=max"] as const;
