@@ -47,6 +47,11 @@ export interface Pass {
 export type Done = Pick<Pass, "count" | "indexSteps">;
 
 const NOTHING: Done = { count: 0, indexSteps: 0 };
+/**
+ * How long a tick waits for a commit that has items left for it. Then it runs without any, only to advance its clock. Without this
+ * wait, each tenant with a backlog would cost every commit a tick.
+ */
+const TICK_PATIENCE_MS = 50;
 
 /**
  * The progress of one timer queue while a commit processes its due deadlines. A timer queue holds the deadlines that have the
@@ -128,17 +133,18 @@ export function* runDueDeadlines(context: KernelContext, pass: Pass): Generator<
     const key = nextKey(context, queue, added);
     if (key === undefined) continue;
     const isTimer = queue.kind.runsCommands === true;
-    const isAtLimit = isTimer
-      ? timerCount >= pass.timerCount || budget.isSpent
-      : !isTick && (others.count >= pass.count || indexWork >= pass.indexSteps);
+    // After a large deadline has used the items, each of the others gets one, up to the same number again.
+    const itemsMax = used.items < 2 * pass.count ? Math.max(1, pass.count - used.items) : 0;
+    let isAtLimit: boolean;
+    if (isTimer) isAtLimit = timerCount >= pass.timerCount || budget.isSpent;
+    else if (isTick) isAtLimit = itemsMax === 0 && context.time < queue.since + TICK_PATIENCE_MS;
+    else isAtLimit = others.count >= pass.count || indexWork >= pass.indexSteps;
     if (isAtLimit || bytes >= config.writtenBytesPerCommit || pass.admits?.(queue.kind) === false) late.push(queue);
     else if (readyAt(context, queue.timerQueue) > context.time) {
       // A timer queue that waits only for the shared rate limit keeps its claim to the next turn.
       if (context.rateLimits.readyAt(NO_MEMBER) > context.time) late.push(queue);
     } else {
       const [{ recordBytes, stepsUsed }, indexSteps] = [budget, derivedIndexes.steps];
-      // After a large deadline has used the items, each of the others gets one, up to the same number again.
-      const itemsMax = used.items < 2 * pass.count ? Math.max(1, pass.count - used.items) : 0;
       deadlines.added = added;
       const progress = runDeadline(context, key, queue.kind, itemsMax);
       deadlines.added = undefined;

@@ -189,8 +189,9 @@ export interface DeadlineKind<Context = CommandContext> {
    */
   readonly runsCommands?: boolean;
   /**
-   * Whether a deadline of this kind is the tick of a clock, which must not wait behind other background work. Each commit runs
-   * one due tick of each tenant and owner. The ticks share their own limit on items, so `run` can get an `itemsMax` of 0.
+   * Whether a deadline of this kind is the tick of a clock, which must not wait behind other background work. The ticks share
+   * a limit on items of their own. If that is used up, the first due tick of each tenant and owner still runs once it is 50 ms
+   * late, with an `itemsMax` of 0.
    */
   readonly isTick?: boolean;
   /**

@@ -33,6 +33,7 @@ import {
   COLLECTED_STEPS,
   EXPIRED_PENDING_MAX,
   entriesOf,
+  KEYS_PER_STEP,
   NO_LEASE,
   openForReads,
   openForWrites,
@@ -139,7 +140,7 @@ export class Leases {
 
   /**
    * Runs the periodic check of the leases that was scheduled for the log time `at`. It revokes the expired leases, and schedules
-   * the next check. Returns the number of deleted keys and leases.
+   * the next check. Returns the number of leases and keys that it has deleted or checked.
    */
   tick(at: number, itemsMax: number): number {
     const [{ context, state }, clock] = [this.#store, this.#clock];
@@ -161,7 +162,7 @@ export class Leases {
         // those leases follow in the next commit.
         this.#replace(lease, { ...lease, endsAt: time - pausedMs + TICK_MS });
         this.#setClock({ pausedMs, tickAt: time });
-        break;
+        return items + KEYS_PER_STEP;
       }
       items += 1 + this.revoke(lease, EXPIRED_PENDING_MAX);
     }

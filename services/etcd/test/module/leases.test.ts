@@ -1,7 +1,9 @@
 import { scaled } from "@quorate/test-kit";
 import { FEW_STEPS } from "@quorate/test-kit/driver";
 import fc from "fast-check";
-import { expect, it } from "vitest";
+import { expect, it, onTestFinished, vi } from "vitest";
+import { Leases } from "../../src/module/leases.ts";
+import { Store } from "../../src/module/store.ts";
 import { putsOf } from "../model.ts";
 import { EtcdDriver, HASH } from "./driver.ts";
 
@@ -158,16 +160,39 @@ it("the clock of leases runs on, and leases end, while other deadlines are far b
   );
 });
 
-it("the expired leases of two tenants take turns", () => {
-  const driver = new EtcdDriver({ config: { deadlinesPerCommit: 10 } });
-  const users = ["root", "ann"];
-  driver.must("", `USER.SET root HASH ${HASH} +@all`, "TENANT.SET shop", "USER.SET ann +@all TENANT shop");
-  for (const user of users) {
-    driver.user = user;
+const TENANTS = ["a", "b", "c", "d"];
+
+/** Returns a driver in which each tenant has nine leases that end in a millisecond. A commit has room for one of them. */
+function withEndingLeases(): EtcdDriver {
+  const driver = new EtcdDriver({ config: { deadlinesPerCommit: 5 } });
+  driver.must("", `USER.SET root HASH ${HASH} +@all`);
+  for (const name of TENANTS) {
+    driver.must("root", `TENANT.SET ${name}`, `USER.SET ${name} +@all TENANT ${name}`);
+    driver.user = name;
     for (let id = 1; id <= 9; id++)
-      driver.commit([["ETCD.GRANT", "2", "ID", `${id}`], ...putsOf(`${id}/`, 50, "v", "LEASE", `${id}`)]);
+      driver.commit([["ETCD.GRANT", "2", "ID", `${id}`], ...putsOf(`${id}/`, 20, "v", "LEASE", `${id}`)]);
   }
   driver.passDeadlines(1999);
-  for (let count = 0; count < 4; count++) driver.commit([], ++driver.time);
-  for (const user of users) expect(driver.as(user, "ETCD.LEASE 1")).toContain("(integer) -1");
+  onTestFinished(() => void vi.restoreAllMocks());
+  return driver;
+}
+
+it.each([1, 100])("the expired leases of tenants take turns in commits that are %i ms apart", (commitMs) => {
+  const driver = withEndingLeases();
+  for (let count = 0; count < 2 * TENANTS.length; count++) driver.commit([], (driver.time += commitMs));
+  for (const name of TENANTS) expect(driver.as(name, "ETCD.LEASE 1")).toContain("(integer) -1");
+});
+
+it("a tick for which a commit has no room runs only once it is late", () => {
+  const [driver, tick] = [withEndingLeases(), vi.spyOn(Leases.prototype, "tick")];
+  driver.commit([], (driver.time += 1));
+  expect(tick).toHaveBeenCalledTimes(1);
+  driver.commit([], (driver.time += 50));
+  expect(tick).toHaveBeenCalledTimes(1 + TENANTS.length);
+});
+
+it("the check of a lease that must wait counts as work of its commit", () => {
+  const [driver, mustWait] = [withEndingLeases(), vi.spyOn(Store.prototype, "mustWait").mockReturnValue(true)];
+  driver.commit([], (driver.time += 100));
+  expect(mustWait).toHaveBeenCalledTimes(1);
 });
