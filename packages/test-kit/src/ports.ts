@@ -1,25 +1,21 @@
 // Finds free loopback ports for replicas. The ports are below the system's range for outgoing connections, because an outgoing
 // connection could otherwise take the port of a stopped replica.
+//
+// The port of a replica that is starting or stopped also looks free. So a search reserves each TCP port by binding the UDP port with
+// the same number. Searches in all processes see that reservation, and the system removes it when the process ends.
+import { createSocket, type Socket } from "node:dgram";
 import { createServer } from "node:net";
 
 const HOST = "127.0.0.1";
 const PORTS_FROM = 14_000;
 const PORTS_TO = 32_000;
-/**
- * The number of parts into which the port range is divided. Each test worker searches only one part, because otherwise two
- * workers could find the same port free at the same moment.
- */
-const PARTS = 6;
 const PEER_PORT = 9_000;
-const RECENT_PORTS_MAX = 256;
+/** A process releases its oldest reservations above this number, so that a long run uses up neither ports nor file descriptors. */
+const RESERVATIONS_MAX = 512;
 
-/**
- * The ports that the last searches of this process have chosen. Later searches avoid them, because the port of a replica that
- * is starting or stopped also looks free. Older ports are forgotten, so that a long run cannot use up the range.
- */
-let recentPorts: readonly number[] = [];
+const reservations: Socket[] = [];
 
-/** Returns `count` consecutive ports that are free now. Another program may still take one of them before it is used. */
+/** Returns `count` consecutive ports that are free now. Only a program that does not use this module can still take one. */
 export async function freePorts(count: number): Promise<readonly number[]> {
   return await findFree(count, (first) => Array.from({ length: count }, (_, index) => first + index));
 }
@@ -39,22 +35,30 @@ export async function freeOffset(replicas: number): Promise<number> {
 }
 
 async function findFree(width: number, portsFrom: (first: number) => readonly number[]): Promise<readonly number[]> {
-  const { from, to } = searchRange();
   for (;;) {
-    const ports = portsFrom(from + Math.floor(Math.random() * (to - from - width)));
-    // This check comes first, because `isFree` occupies the port for a moment.
-    if (ports.some((port) => recentPorts.includes(port))) continue;
-    recentPorts = [...recentPorts, ...ports].slice(-RECENT_PORTS_MAX);
-    if ((await Promise.all(ports.map(isFree))).every(Boolean)) return ports;
+    const ports = portsFrom(PORTS_FROM + Math.floor(Math.random() * (PORTS_TO - PORTS_FROM - width)));
+    const sockets = (await Promise.all(ports.map(reserve))).filter((socket) => socket !== undefined);
+    // The reservation comes first, because `isFree` occupies the port for a moment.
+    if (sockets.length === ports.length && (await Promise.all(ports.map(isFree))).every(Boolean)) {
+      reservations.push(...sockets);
+      while (reservations.length > RESERVATIONS_MAX) reservations.shift()!.close();
+      return ports;
+    }
+    for (const socket of sockets) socket.close();
   }
 }
 
-function searchRange(): { readonly from: number; readonly to: number } {
-  const worker = process.env["VITEST_POOL_ID"];
-  if (worker === undefined) return { from: PORTS_FROM, to: PORTS_TO };
-  const width = (PORTS_TO - PORTS_FROM) / PARTS;
-  const from = PORTS_FROM + (Number(worker) % PARTS) * width;
-  return { from, to: from + width };
+/** Returns the socket that reserves a port, or `undefined` if the port is already reserved. */
+function reserve(port: number): Promise<Socket | undefined> {
+  const socket = createSocket("udp4");
+  return new Promise((resolve, reject) => {
+    socket.once("error", (error: NodeJS.ErrnoException) => {
+      socket.close();
+      if (error.code === "EADDRINUSE") resolve(undefined);
+      else reject(error);
+    });
+    socket.bind(port, HOST, () => resolve(socket.unref()));
+  });
 }
 
 export async function isFree(port: number): Promise<boolean> {

@@ -1,4 +1,4 @@
-import { spawn } from "node:child_process";
+import { execFileSync, spawn } from "node:child_process";
 import { existsSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { describe, expect, it } from "vitest";
@@ -53,10 +53,14 @@ it("waitUntil names what it waited for when the time is up", async () => {
   await expect(waitUntil(() => false, "a miracle", 20)).rejects.toThrow("timed out after 20 ms waiting for a miracle");
 });
 
-it("searches for free ports return different ports, although nothing listens on them yet", async () => {
+it("two processes get different free ports, although nothing listens on them yet", async () => {
   const ports: number[] = [];
-  for (let search = 0; search < 200; search++) ports.push(...(await freePorts(1)));
-  expect(new Set(ports).size).toBe(200);
+  for (let search = 0; search < 250; search++) ports.push(...(await freePorts(1)));
+  const program = `import { freePorts } from ${JSON.stringify(new URL("ports.ts", import.meta.url))};
+    for (let search = 0; search < 250; search++) console.log(String(await freePorts(1)));`;
+  const flags = ["--import", import.meta.resolve("tsx"), "--input-type=module", "-e", program];
+  const others = execFileSync(process.execPath, flags, { encoding: "utf8" }).trim().split("\n").map(Number);
+  expect(new Set([...ports, ...others]).size).toBe(500);
 });
 
 it("a cluster in this process serves Redis and HTTP, and a restarted replica keeps its ports", async () => {
