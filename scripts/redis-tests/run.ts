@@ -114,6 +114,7 @@ function runUnit(tests: string, unit: string, port: number, skipped: readonly st
     let output = "";
     child.stdout.setEncoding("utf8").on("data", (text: string) => (output += text));
     child.once("close", () => {
+      if (child.killed) console.error(`${unit} was stopped after ${UNIT_MS / 1000} s; repeat it on an idle machine`);
       output = stripVTControlCharacters(output);
       const passed = new Map<string, number>();
       for (const [, title = ""] of output.matchAll(/^\[ok\]: (.*?)(?: \(\d+ ms\))?$/gm))
