@@ -3,7 +3,8 @@
 // Timer queues take turns: the queue that has used the fewest steps runs next. While deadlines are late, a record keeps those steps for the
 // next commit. So a queue with cheap deadlines never waits behind a second large deadline of another queue.
 //
-// The ticks of clocks have a share of their own, because a turn can take seconds to come, and a clock takes a late tick for an outage.
+// A tick is a deadline that advances a module's clock, such as that of etcd's leases. Ticks have a separate limit, because they could
+// otherwise wait for seconds behind other queues, and the module would mistake that delay for an outage.
 import { invariant, type Millis } from "@quorate/core";
 import { type Deadline, deadlineOf, type TimerQueue, type TimerQueueName } from "../accounts/deadlines.ts";
 import { SUBJECTS } from "../accounts/suspensions.ts";
@@ -155,7 +156,7 @@ export function* runDueDeadlines(context: KernelContext, pass: Pass): Generator<
       bytes += budget.recordBytes - recordBytes;
       if (!isTimer) indexWork += derivedIndexes.steps - indexSteps;
       steps.set(queue.timerQueue.prefix, (queue.steps += 1 + budget.stepsUsed - stepsUsed));
-      // A tick that got no items keeps its claim to those of the next commit.
+      // A tick that could process no items counts as late, so that it gets its turn before the ticks that have done work.
       if (isTick && itemsMax === 0) late.push(queue);
       else queues.splice(placeOf(queues, queue), 0, queue);
       yield;
