@@ -1,7 +1,7 @@
 // Saves the data directories of a cluster, and starts the cluster from them again. A benchmark can then repeat work that destroys
 // its data, without writing the data each time.
 import { execFileSync } from "node:child_process";
-import { cpSync, rmSync, writeFileSync } from "node:fs";
+import { cpSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { temporaryDirectory } from "@quorate/test-kit";
 import {
@@ -35,7 +35,10 @@ export class SavedStates {
   /** Stops all replicas, and copies their data. */
   async save(name: string): Promise<void> {
     await Promise.all(this.#replicas.map((replica) => this.cluster.stop(replica)));
-    for (const replica of this.#replicas) cpSync(this.#data(replica), this.#copy(name, replica), { recursive: true });
+    // A replica that is killed during a slow stop leaves the socket that locks its directory, which cannot be copied.
+    const filter = (path: string): boolean => !statSync(path).isSocket();
+    for (const replica of this.#replicas)
+      cpSync(this.#data(replica), this.#copy(name, replica), { recursive: true, filter });
   }
 
   /**
