@@ -12,6 +12,26 @@ function withRead(run: ModuleCommand): Driver {
 }
 
 describe("a query", () => {
+  it.each(["allkeys-lru", "noeviction"])("of a large value does not change how a commit makes room under %s", (policy) => {
+    const [quiet, busy] = [false, true].map((isRead) => {
+      const driver = new Driver();
+      driver.run("SET", "page", "p".repeat(2 ** 20));
+      for (const [name, options] of [
+        ["live", ""],
+        ["short", ", 'PX', 500"],
+      ])
+        driver.run("EVAL", `for i = 1, 1500 do redis.call('SET', '${name}' .. i, ('v'):rep(100) ${options}) end`, "0");
+      driver.cli(`SETTING.SET memory-limit ${driver.machine.stats.data.bytes + 1000} ${policy}`);
+      driver.time += 600;
+      if (isRead) driver.paused = () => void driver.query(["GETBIT", "page", "7"]);
+      driver.run("SET", "new", "n".repeat(200_000));
+      const { digest, isFull, stats } = driver.machine;
+      return { digest, isFull, evicted: stats.data.evicted };
+    });
+    expect(busy).toEqual(quiet);
+    expect(busy).toMatchObject({ isFull: false, evicted: 0 });
+  });
+
   it.each<readonly [string, ModuleCommand]>([
     ["overflows the stack", () => dig(0)],
     ["breaks an invariant", () => void invariant(false, "a defect")],

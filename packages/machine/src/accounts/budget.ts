@@ -747,7 +747,7 @@ export class Budget implements Meter {
    */
   chargeDiskRead(key: ByteString, bytes: number): void {
     const meter = this.#meter;
-    this.recordBytes += bytes;
+    if (!this.#isInQuery && meter !== this.#idle) this.recordBytes += bytes;
     meter.readBytes -= bytes;
     const max = this.#config.readBytesPerCommit;
     if (meter.readBytes < 0)
@@ -811,7 +811,7 @@ export class Budget implements Meter {
    * costs fewer steps, because only the last value is hashed and stored.
    */
   write(bytes: number, isRewrite = false): void {
-    this.recordBytes += bytes;
+    if (!this.#isInQuery) this.recordBytes += bytes;
     this.#hold(bytes + RECORD_BYTES);
     if (isRewrite) this.step(REWRITE_STEPS + Math.floor(bytes / REWRITTEN_BYTES_PER_STEP));
     else this.step(WRITE_STEPS + Math.ceil(bytes / BYTES_PER_STEP));
