@@ -6,7 +6,8 @@
 import type { ByteString } from "../base/byte-string.ts";
 import { type ByteTree, byteTree, type Range, treeRange } from "../base/byte-tree.ts";
 import { errors } from "../base/errors.ts";
-import { type Entry, isFullPage, STORE_KEY_BYTES_MAX, type StoreReader, type Write } from "./store.ts";
+import { RangeReader } from "./range-reader.ts";
+import { type Entry, STORE_KEY_BYTES_MAX, type StoreReader, type Write } from "./store.ts";
 import { UndoLog } from "./undo-log.ts";
 import { UndoableMap } from "./undoable-map.ts";
 
@@ -18,15 +19,10 @@ type Pending = ByteString | undefined;
 type Written = ByteString | null;
 
 /**
- * The number of deleted keys that a range read may skip before the batch caches its starting point. If a read skips more, the
- * batch remembers the first existing key of that range, so that the next read can start there.
+ * The number by which the hidden ranges (hidden-ranges.ts) may exceed the writes. Each undone write can split a range, so
+ * without this limit, failing commands could fill the memory.
  */
-const WALKED_MIN = 8;
-/**
- * The maximum number of key ranges in the cache `#begins`, which stores the first existing key of each range, so that reads need
- * not skip the deleted keys before it.
- */
-const REMEMBERED_MAX = 16;
+const SPARE_RANGES_MAX = 16_384;
 
 /** A position in the undo log of a batch: the number of writes before the savepoint. */
 export type BatchSavepoint = number;
@@ -39,17 +35,12 @@ export class Batch implements StoreReader {
     this.tryDrop(key, value ?? undefined),
   );
   /**
-   * The pending writes in key order, for range reads. There is one sorted tree for each first character of a key, which stands
+   * The pending values in key order, without deletions, for range reads. There is one sorted tree for each first character of a key, which stands
    * for the kind of record. A tree is created only by the first range read of its kind, because keeping it up to date costs more
    * than the write itself.
    */
-  readonly #ordered = new Map<string, ByteTree<Written>>();
-  /**
-   * A cache that maps the start of a range to the first key in it that is not deleted. Queues such as the deadlines lose their
-   * first entries one by one, but the store contains the deleted keys until the next flush. Without this cache, every read from
-   * the start of such a queue would have to skip all of them.
-   */
-  readonly #begins = new Map<ByteString, ByteString>();
+  readonly #ordered = new Map<string, ByteTree<ByteString>>();
+  readonly #ranges: RangeReader;
 
   /**
    * An estimate of the bytes that the next flush must process: the growth of the pending values through `put` and `delete`, plus
@@ -59,6 +50,7 @@ export class Batch implements StoreReader {
 
   constructor(base: StoreReader) {
     this.#base = base;
+    this.#ranges = new RangeReader(base, (key) => this.#pending.get(key) !== undefined);
   }
 
   /** Number of keys written. */
@@ -90,23 +82,7 @@ export class Batch implements StoreReader {
     // A module can pass on the limit of a client.
     if (!(wanted.limit >= 1)) return [];
     const range = withShortBounds(wanted);
-    if (this.#pending.size === 0) return this.#base.range(range);
-    if (range.reverse === true) return this.#merge(range).entries;
-    const from = this.#begins.get(range.from) ?? range.from;
-    if (range.to !== undefined && from >= range.to) return [];
-    const { entries, walked } = this.#merge({ ...range, from });
-    const first = entries[0]?.[0] ?? range.to;
-    if (walked > WALKED_MIN && first !== undefined) {
-      if (this.#begins.size === REMEMBERED_MAX) this.#begins.clear();
-      this.#begins.set(range.from, first);
-    }
-    return entries;
-  }
-
-  #merge(range: Range): Merged {
-    const base = new Pages((page) => this.#base.range(page), range);
-    const pending = new Pages((page) => this.#rangeOfWrites(page), { ...range, bytesMax: undefined });
-    return merge(base, pending, range);
+    return this.#pending.size === 0 ? this.#base.range(range) : this.#ranges.read(range, this.#rangeOfWrites(range));
   }
 
   /** Makes all changes so far final, so that `rollback` can no longer undo them. It does not write them to the store. */
@@ -125,11 +101,15 @@ export class Batch implements StoreReader {
   }
 
   readonly #restore = (key: ByteString, previous: Written | undefined): void => {
-    this.#beginAt(key);
-    if (previous === undefined) {
-      this.#pending.delete(key);
-      this.#ordered.get(key[0]!)?.delete(key);
-    } else this.set(key, previous ?? undefined);
+    if (previous !== undefined) {
+      this.set(key, previous ?? undefined);
+      return;
+    }
+    const { hidden } = this.#ranges;
+    this.#pending.delete(key);
+    this.#ordered.get(key[0]!)?.delete(key);
+    if (hidden.size > this.#pending.size + SPARE_RANGES_MAX) hidden.clear();
+    else hidden.expose(key);
   };
 
   /** The keys written since a savepoint, with their current values. */
@@ -149,15 +129,16 @@ export class Batch implements StoreReader {
     this.mark();
     this.#pending.clear();
     this.bytes = 0;
-    this.#ordered.clear();
-    this.#begins.clear();
+    if (this.#ordered.size > 0) this.#ordered.clear();
+    this.#ranges.hidden.clear();
   }
 
   /** Writes a key without recording its old value, so `rollback` does not undo this write. */
   set(key: ByteString, value: Pending): void {
     this.#pending.set(key, value ?? null);
-    this.#ordered.get(key[0]!)?.set(key, value ?? null);
-    if (value !== undefined) this.#beginAt(key);
+    const ordered = this.#ordered.get(key[0]!);
+    if (value === undefined) ordered?.delete(key);
+    else ordered?.set(key, value);
   }
 
   #write(key: ByteString, value: Pending): void {
@@ -185,22 +166,13 @@ export class Batch implements StoreReader {
     return 0;
   }
 
-  /**
-   * Keeps the cache `#begins` correct after a write or an undo that may have created `key`. For the start of a range, that cache
-   * holds the first key that exists from there on. If `key` lies between the two, it becomes the new first key.
-   */
-  #beginAt(key: ByteString): void {
-    if (this.#begins.size === 0) return;
-    for (const [from, first] of this.#begins) if (from <= key && key < first) this.#begins.set(from, key);
-  }
-
-  #rangeOfWrites(range: Range): [ByteString, Written][] {
+  #rangeOfWrites(range: Range): Entry[] {
     const { from, to, reverse, limit } = range;
     const kinds = this.#kindsBetween(from[0] ?? "", to);
     if (reverse === true) kinds.reverse();
-    const found: [ByteString, Written][] = [];
+    const found: Entry[] = [];
     for (const kind of kinds) {
-      // One by one: the arguments of a call are on the stack, and a page behind many deleted keys is long.
+      // One by one: the arguments of a call are on the stack, and a page can be long.
       for (const write of treeRange(this.#order(kind), { ...range, limit: limit - found.length })) found.push(write);
       if (found.length === limit) break;
     }
@@ -219,11 +191,11 @@ export class Batch implements StoreReader {
     return [...kinds].filter((kind) => kind >= first && (to === undefined || kind < to)).sort();
   }
 
-  #order(kind: string): ByteTree<Written> {
+  #order(kind: string): ByteTree<ByteString> {
     let tree = this.#ordered.get(kind);
     if (tree === undefined) {
       tree = byteTree();
-      for (const [key, value] of this.#pending.entries()) if (key[0] === kind) tree.set(key, value);
+      for (const [key, value] of this.#pending.entries()) if (key[0] === kind && value !== null) tree.set(key, value);
       this.#ordered.set(kind, tree);
     }
     return tree;
@@ -240,75 +212,4 @@ function withShortBounds(range: Range): Range {
   const short = (bound: ByteString): ByteString =>
     bound.length > STORE_KEY_BYTES_MAX ? `${bound.slice(0, STORE_KEY_BYTES_MAX)}\0` : bound;
   return { ...range, from: short(from), to: to && short(to) };
-}
-
-/**
- * Reads a range in pages. The first page has the size of the requested limit, each further page has twice the size of
- * the previous one.
- */
-class Pages<Value extends Written> {
-  readonly #read: (range: Range) => (readonly [ByteString, Value])[];
-  #rest: Range;
-  #page: (readonly [ByteString, Value])[] = [];
-  #position = 0;
-  #last = false;
-
-  constructor(read: (range: Range) => (readonly [ByteString, Value])[], range: Range) {
-    this.#read = read;
-    this.#rest = range;
-  }
-
-  /** The current entry, or undefined at the end. */
-  peek(): readonly [ByteString, Value] | undefined {
-    if (this.#position === this.#page.length && !this.#last) this.#turn();
-    return this.#page[this.#position];
-  }
-
-  next(): void {
-    this.#position++;
-  }
-
-  #turn(): void {
-    const { limit, reverse } = this.#rest;
-    this.#page = this.#read(this.#rest);
-    this.#position = 0;
-    this.#last = !isFullPage(this.#page, this.#rest);
-    const end = this.#page.at(-1)?.[0];
-    if (end === undefined) return;
-    const bound = reverse === true ? { to: end } : { from: `${end}\0` };
-    this.#rest = { ...this.#rest, ...bound, limit: limit * 2 };
-  }
-}
-
-interface Merged {
-  readonly entries: Entry[];
-  /**
-   * The number of deleted keys that the merge of the store's entries with the pending writes had to skip before it found the
-   * first entry of `entries`.
-   */
-  readonly walked: number;
-}
-
-function merge(base: Pages<ByteString>, pending: Pages<Written>, range: Range): Merged {
-  const { reverse, limit, bytesMax = Number.POSITIVE_INFINITY } = range;
-  const merged: Entry[] = [];
-  let bytes = 0;
-  let walked = 0;
-  while (merged.length < limit && bytes < bytesMax) {
-    const old = base.peek();
-    const now = pending.peek();
-    if (old !== undefined && (now === undefined || (reverse === true ? old[0] > now[0] : old[0] < now[0]))) {
-      merged.push(old);
-      bytes += old[1].length;
-      base.next();
-      continue;
-    }
-    if (now === undefined) break;
-    bytes += now[1]?.length ?? 0;
-    if (old !== undefined && old[0] === now[0]) base.next();
-    if (now[1] !== null) merged.push(now as Entry);
-    else if (merged.length === 0) walked += 1;
-    pending.next();
-  }
-  return { entries: merged, walked };
 }

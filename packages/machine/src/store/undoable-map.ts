@@ -33,7 +33,7 @@ export class UndoableMap<Key, Value extends NonNullable<unknown> | null> {
   }
 
   clear(): void {
-    this.#entries = new Map();
+    if (this.#entries.size > 0) this.#entries = new Map();
     this.#emptyCount = 0;
   }
 
