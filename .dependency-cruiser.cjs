@@ -4,7 +4,7 @@ const inside = (path) => `^packages/${path}`;
 const API_TYPES = inside("client/src/base/api\\.ts");
 const ACYCLIC = "^(packages/(client|engine|machine|replica|server|node)/src|bench)/";
 /** The folders of the machine, lowest first. */
-const LAYERS = ["base", "store", "accounts", "cluster", "access", "keys", "run", "features", "waiting", "authoring"];
+const LAYERS = ["base", "store", "accounts", "cluster", "access", "keys", "run", "queries", "features", "waiting", "authoring"];
 
 /** Of the workspace, the source files at `path` may import only the files at `allowed`. */
 const only = (name, path, allowed) => ({
@@ -51,6 +51,13 @@ module.exports = {
         inside(`machine/src/(${LAYERS.slice(0, at + 1).join("|")})/`),
       ]),
     ),
+    {
+      name: "queries-get-only-the-view",
+      comment: "A query must not reach the parts that keep or write the state of the commits.",
+      severity: "error",
+      from: { path: inside("machine/src/queries/"), pathNot: "\\.test\\.ts$" },
+      to: { path: inside("machine/src/(keys/flusher|store/(digests|record-cache|memory-store))\\.ts") },
+    },
     only("server-knows-no-service", "^packages/server/src/", [inside("(core|machine|server)/"), API_TYPES]),
     only("replica-knows-no-service", "^packages/replica/src/", [
       inside("(core|engine|machine|server|replica)/"),

@@ -60,6 +60,8 @@ import { isEvicting } from "./keys/eviction.ts";
 import type { KeyCounts } from "./keys/keyspace.ts";
 import { DeadlinePassed } from "./keys/keyspace.ts";
 import { Restoration, snapshotOf, verify } from "./machine-snapshot.ts";
+import { Queries } from "./queries/queries.ts";
+import { viewOf } from "./queries/state-view.ts";
 import {
   continueDerivedIndexes,
   countUses,
@@ -198,19 +200,18 @@ export class Machine {
   #index: CommitIndex;
   #parts: OpenParts;
   #runner: Runner;
-  /**
-   * The object that runs queries. It is separate from the one that runs commits, because a query may run between two commands of
-   * a commit.
-   */
-  #reader: Runner;
-  #queries = 0;
+  /** The context of all reads that are not in the log, including the getters of this class. It shares no part with `#runner`. */
+  #queries: Queries;
+  #queryCount = 0;
+  /** The value of `nextDeadline` before the running commit. */
+  #nextDeadline: Millis | undefined;
   /** Whether the last commit has done so much background work that a pause in that work follows (see run/pace.ts). */
   #hasGap = false;
   /**
    * The callbacks through which the machine tells its replica about running work, for example that a unit of work has begun or
    * has exceeded a limit. They are local to this replica, and not part of the replicated state.
    */
-  readonly observer: WorkObserver = {};
+  readonly observer: WorkObserver = { long: () => this.onLongCommand?.() };
   /** Called inside a command or query that may take seconds, on this replica only. It must not use the machine. */
   onLongCommand: (() => void) | undefined;
   /**
@@ -234,29 +235,21 @@ export class Machine {
     this.levelMax = options.levelMax ?? LEVEL_MAX;
     this.#store = options.store;
     this.#digesters = [options.digester ?? fastDigester, options.otherDigester ?? fastDigester];
-    ({ index: this.#index, parts: this.#parts, runner: this.#runner, reader: this.#reader } = this.#open());
+    ({ index: this.#index, parts: this.#parts, runner: this.#runner, queries: this.#queries } = this.#open());
     this.#store.collect = () => this.flush();
   }
 
-  #open(): { index: CommitIndex; parts: OpenParts; runner: Runner; reader: Runner } {
+  #open(): { index: CommitIndex; parts: OpenParts; runner: Runner; queries: Queries } {
     const { cacheBytes = CACHE_BYTES, cluster } = this.#options;
     const level = levelIn(this.#store.get(LEVELS_KEY)) ?? cluster?.level ?? LEVEL_MAX;
     this.checkLevel(level);
     const commands = commandTable(this.#modules, level);
     const parts = openParts(this.#store, new Digests(this.#store, this.#digesters), this.config, cacheBytes, cluster);
-    parts.members.areSelected = this.#modules.some(({ selectsMembers }) => selectsMembers);
-    parts.budget.onLong = () => this.onLongCommand?.();
-    parts.budget.onCostRaised = (declared, counted) => this.observer.costRaised?.(declared, counted);
-    parts.budget.onCounterExceeded = (counter, isStopped) => this.observer.counterExceeded?.(counter, isStopped);
-    const options = {
-      commands,
-      parts,
-      membershipOf,
-      stages: STAGES,
-      skipped: new Set(this.#options.skip),
-      observer: this.observer,
-    };
-    const [runner, reader] = [new Runner({ ...options, watching: BUILT_IN_MODULES }), new Runner(options)];
+    const shared = { commands, membershipOf, stages: STAGES, observer: this.observer };
+    const runner = new Runner({ ...shared, parts, skipped: new Set(this.#options.skip), watching: BUILT_IN_MODULES });
+    const queries = new Queries(viewOf(parts), { ...shared, cluster, config: this.config });
+    for (const { members } of [parts, queries.records])
+      members.areSelected = this.#modules.some(({ selectsMembers }) => selectsMembers);
     const { derivedIndexes } = parts;
     derivedIndexes.onChange = (change) =>
       moduleOfDerivedIndex(commands, change.derivedIndex).onKeyChange!(runner, change);
@@ -264,11 +257,11 @@ export class Machine {
       moduleOfDerivedIndex(commands, capture).captures!.onChange(runner, capture, change);
     derivedIndexes.onCaptureOverflow = (capture, change) =>
       moduleOfDerivedIndex(commands, capture).captures!.onOverflow(runner, capture, change);
-    return { index: this.#store.index, parts, runner, reader };
+    return { index: this.#store.index, parts, runner, queries };
   }
 
   #reopen(): void {
-    ({ index: this.#index, parts: this.#parts, runner: this.#runner, reader: this.#reader } = this.#open());
+    ({ index: this.#index, parts: this.#parts, runner: this.#runner, queries: this.#queries } = this.#open());
   }
 
   /**
@@ -387,6 +380,12 @@ export class Machine {
    * genesis. If work is already due but background work is pausing, the result is the end of that pause.
    */
   get nextDeadline(): Millis | undefined {
+    // The search updates the caches of the timer queues, which a running commit uses.
+    if (!this.isApplying) this.#nextDeadline = this.#findNextDeadline();
+    return this.#nextDeadline;
+  }
+
+  #findNextDeadline(): Millis | undefined {
     const { garbage, meta, derivedIndexes, suspensions } = this.#parts;
     if (this.#index === 0 && this.#modules.some(({ begin }) => begin)) return meta.time + 1;
     if (this.#isChangingDigester || this.awaitsFirstUsers) return meta.time + 1;
@@ -402,7 +401,9 @@ export class Machine {
   }
 
   get stats(): Stats {
-    const { rateLimits, guard, isByzantine, members, meta, tenants, users } = this.#reader;
+    const { context } = this.#queries;
+    const { derivedIndexes, guard, isByzantine, keys, members, meta, scripts, tenants, users } = context;
+    const { rateLimits } = this.#parts;
     const waitOf = ({ name, number }: EpochMember) =>
       [name, Math.max(0, rateLimits.readyAt(number) - meta.time)] as const;
     const databases = [meta, ...meta.databases.all.values()];
@@ -411,19 +412,19 @@ export class Machine {
     return {
       keys: sum("keyCount"),
       data: { bytes: dataBytes(meta), bytesMax: meta.dataBytesMax, evicted: meta.evictedCount },
-      keyCounts: { ...this.#reader.keys.counts },
+      keyCounts: { ...keys.counts, expired: this.#parts.keys.counts.expired },
       leases: sum("leaseCount"),
       sessions: meta.sessionCount,
-      scripts: this.#reader.scripts.count,
+      scripts: scripts.count,
       suspended: meta.suspendedCount,
-      polls: pollStats(this.#reader),
+      polls: pollStats(context),
       tenants: tenants.list().map(({ database, name }) => ({ name, ...tenants.usageOf(database) })),
       isUpgrading: this.isUpgrading,
       isOpenDespiteUsers: users.isOpenDespiteOthers,
-      refusedCommands: guard.isOn ? guard.refused : undefined,
+      refusedCommands: guard.isOn ? this.#parts.guard.refused : undefined,
       rateLimitWaitMs: new Map(isByzantine ? members.roster.members.map(waitOf) : []),
-      audit: auditStats(this.#reader),
-      derivedIndexes: this.#parts.derivedIndexes.stats,
+      audit: auditStats(context),
+      derivedIndexes: derivedIndexes.stats,
       captures: [...meta.derivedIndexes.values()]
         .flatMap((all) => all.filter(isCapture))
         .map((capture) => moduleOfDerivedIndex(this.commands, capture).captures!.countsOf(capture)),
@@ -432,12 +433,12 @@ export class Machine {
 
   /** The hash chain of receipts. During a commit, it includes the commands that have run. */
   get chain(): Chain {
-    return new Receipts(this.#reader);
+    return new Receipts(this.#queries.context);
   }
 
   /** The bytes that all members together may write in a second; undefined in crash mode, which has no such limit. */
   get bytesPerSecond(): number | undefined {
-    const { rateLimits, isByzantine } = this.#reader;
+    const { rateLimits, isByzantine } = this.#runner;
     return isByzantine ? rateLimits.bytesPerSecondInForce : undefined;
   }
 
@@ -451,21 +452,21 @@ export class Machine {
 
   /** Whether the state has users, but no administrator with a signing key, which a cluster with users needs in Byzantine mode. */
   get lacksKeyAdministrator(): boolean {
-    return lacksKeyAdministrator(this.#reader);
+    return lacksKeyAdministrator(this.#queries.context);
   }
 
   /** The number of times that any user was created, changed or removed. */
   get usersRevision(): number {
-    return this.#parts.users.revision;
+    return this.#queries.records.users.revision;
   }
 
   /** Returns the id of a user, which distinguishes it from an earlier user of the same name; undefined if there is no such user. */
   userId(name: string): number | undefined {
-    return this.#parts.users.idOf(name);
+    return this.#queries.records.users.idOf(name);
   }
 
   isBarredFromAdministration(user: string): boolean {
-    return this.#parts.guard.isBarredFromAdministration(user);
+    return this.#queries.context.guard.isBarredFromAdministration(user);
   }
 
   /**
@@ -473,7 +474,7 @@ export class Machine {
    * users the client was authenticated against.
    */
   holdsSignIn(user: string, stamp: SignInStamp): boolean {
-    return this.#parts.guard.holdsSignIn(principalOf(user), stamp);
+    return this.#queries.context.guard.holdsSignIn(principalOf(user), stamp);
   }
 
   /**
@@ -481,7 +482,7 @@ export class Machine {
    * reflects the commands that have run.
    */
   get membership(): Roster {
-    return this.#parts.members.roster;
+    return this.#queries.records.members.roster;
   }
 
   apply(context: ApplyContext, groups: readonly CommandGroup[]): AppliedCommit<Reply> {
@@ -641,10 +642,9 @@ export class Machine {
     const parts = this.#parts;
     // A read runs on one replica only, so its random numbers need not be equal on all replicas, only different each
     // time.
-    const chainDigest = `${this.#parts.digests.running}/${wall}/${this.#queries++}`;
-    const before = parts.savepoints.mark();
+    const chainDigest = `${this.#parts.digests.running}/${wall}/${this.#queryCount++}`;
     try {
-      const reply = this.#reader.runQuery(
+      const reply = this.#queries.run(
         words.map(byteString),
         { index: this.index, time: parts.meta.time, chainDigest },
         wall,
@@ -658,14 +658,14 @@ export class Machine {
       const cause = utf8(String(error).slice(0, CAUSE_LENGTH_MAX)).replace(/[\r\n]/g, " ");
       return { reply: errors.queryDefect.reply(cause) };
     } finally {
-      parts.savepoints.rollback(before);
+      parts.headers.shrink();
       if (parts.flusher.isFull) this.flush();
     }
   }
 
   /** Whether queries have read keys, and these reads are not yet reported for the eviction policies `lru` and `lfu`. */
   get hasUnreportedReads(): boolean {
-    return this.#reader.reads.size > 0;
+    return this.#queries.records.reads.size > 0;
   }
 
   /**
@@ -673,7 +673,7 @@ export class Machine {
    * `lfu`. The command covers some of the unreported reads, which then count as reported. Returns undefined if there are none.
    */
   takeReadReport(): readonly Uint8Array[] | undefined {
-    return this.hasUnreportedReads ? takeReport(this.#reader.reads).map(bytesOf) : undefined;
+    return this.hasUnreportedReads ? takeReport(this.#queries.records.reads).map(bytesOf) : undefined;
   }
 
   /** Writes all changes to the store. Happens by itself from time to time. */

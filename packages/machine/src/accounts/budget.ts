@@ -144,7 +144,7 @@ export type BudgetClass =
    * the caller must first check that the commit budget is not spent.
    */
   | "whole"
-  /** The class of a query. It gets a fresh budget of the size of a commit budget, and uses nothing of the current commit's. */
+  /** The class of a query. Queries have their own `Budget`, in which each of them gets a whole commit budget. */
   | "query"
   /**
    * The budget class of deadlines and hooks. They get the highest limits. The steps and bytes that the commit's commands have
@@ -161,7 +161,7 @@ const NO_COST: Cost = { steps: 0, bytes: 0 };
 const NO_COUNTS = { ticks: 0, bytes: 0 };
 const NO_WORDS: readonly ByteString[] = [];
 
-/** The budget that the commands of one commit share. A query has one of its own. */
+/** The budget that the commands of one commit share. */
 class CommitBudget {
   steps: number;
   bytes: number;
@@ -358,8 +358,7 @@ export class Budget implements Meter {
   recordBytes = 0;
   readonly #config: MachineConfig;
   /**
-   * The meter that is charged while no unit of work runs, for example when metrics read the state. No code of a feature runs
-   * while this meter is active.
+   * The meter that is charged while no unit of work runs, for example when the kernel looks for due deadlines.
    */
   readonly #idle: UnitBudget;
   /** The budget of the running unit of work. */
@@ -371,10 +370,9 @@ export class Budget implements Meter {
   #meter: UnitBudget;
   /**
    * Whether the automatic counters in counted code may stop the units of work of this commit, or raise their cost. If not, only
-   * the steps that the code charges explicitly apply. The counters can always stop a query.
+   * the steps that the code charges explicitly apply.
    */
   #countersDecide = true;
-  #isInQuery = false;
 
   constructor(config: MachineConfig) {
     this.#config = config;
@@ -391,6 +389,15 @@ export class Budget implements Meter {
     this.hasCounterDecided = false;
     this.#idle.commitBudget = new CommitBudget(this.#config);
     this.#refillIdle();
+  }
+
+  /**
+   * Prepares the budget of queries for the next one, which the counters can always stop. `heldBytes` is the size of the records
+   * that an unfinished commit keeps in memory.
+   */
+  beginQuery(heldBytes: number): void {
+    this.beginCommit(true);
+    this.#idle.commitBudget.usedBytes = heldBytes;
   }
 
   /**
@@ -500,10 +507,9 @@ export class Budget implements Meter {
    */
   begin(budgetClass: BudgetClass, limit: StepLimit, words: readonly ByteString[] = NO_WORDS): void {
     const outer = this.#unit;
-    const commitBudget = budgetClass === "query" ? new CommitBudget(this.#config) : outer.commitBudget;
+    const { commitBudget } = outer;
     const meter = new UnitBudget(this, budgetClass, limit, outer, commitBudget);
     this.#unit = this.#meter = meter;
-    if (budgetClass === "query") this.#isInQuery = true;
     this.#grant(meter, words);
     let bytes = this.#config.allocatedBytesPerCommand;
     // The units inside a command share its heap. Hooks finish what the commands of their commit have begun.
@@ -511,7 +517,7 @@ export class Budget implements Meter {
     else if (budgetClass === "background") bytes = Math.min(ALLOCATION_MAX, bytes + commitBudget.allocatedBytes);
     // The records of a commit stay in the heap until its end. A command that needs their memory is postponed.
     else if (budgetClass === "query" || !meter.isWhole)
-      bytes = Math.max(Math.floor(ALLOCATION_SHARE_MIN * bytes), bytes - outer.commitBudget.usedBytes);
+      bytes = Math.max(Math.floor(ALLOCATION_SHARE_MIN * bytes), bytes - commitBudget.usedBytes);
     this.#beginTally(meter, bytes);
   }
 
@@ -528,14 +534,11 @@ export class Budget implements Meter {
     tally.end();
     // Work beyond the limit was refused before it was done.
     const declared = meter.stepsGranted - (meter.steps > 0 ? meter.steps : 0);
-    if (!this.#isInQuery) {
-      this.counts = { ticks: this.counts.ticks + tally.ticks, bytes: this.counts.bytes + tally.bytes };
-      meter.commitBudget.allocatedBytes += tally.bytes;
-      if (!this.#countersDecide) return declared;
-    }
+    this.counts = { ticks: this.counts.ticks + tally.ticks, bytes: this.counts.bytes + tally.bytes };
+    meter.commitBudget.allocatedBytes += tally.bytes;
+    if (!this.#countersDecide) return declared;
     const counted = Math.min(meter.stepsGranted, Math.floor(tally.ticks / TICKS_PER_STEP) - FREE_STEPS);
     if (counted <= declared) return declared;
-    if (this.#isInQuery) return counted;
     this.hasCounterDecided = true;
     if (tally.exceeded === undefined) uncounted(() => allowGlobals(() => this.onCostRaised?.(declared, counted)));
     return counted;
@@ -546,8 +549,8 @@ export class Budget implements Meter {
    * (`bytes`). Returns the error that stops the unit, or undefined if those limits are not enforced in this commit.
    */
   counterExceeded(counter: Counter, limit: StepLimit): OverBudget | undefined {
-    const isStopped = this.#isInQuery || this.#countersDecide;
-    this.hasCounterDecided ||= isStopped && !this.#isInQuery;
+    const isStopped = this.#countersDecide;
+    this.hasCounterDecided ||= isStopped;
     allowGlobals(() => this.onCounterExceeded?.(counter, isStopped));
     if (!isStopped) return undefined;
     const { allocatedBytesPerCommand } = this.#config;
@@ -597,7 +600,6 @@ export class Budget implements Meter {
     const { passive, commitBudget } = meter;
     this.#unit = this.#meter = meter.parent!;
     const steps = this.#endTally(meter) + (passive?.extraSteps ?? 0);
-    if (meter.budgetClass === "query") this.#isInQuery = false;
     if (this.#unit.budgetClass !== "background") this.#unit.tally!.hold(meter.tally!.heldBytes);
     this.stepsUsed += steps;
     this.passiveSteps += passive?.steps ?? 0;
@@ -747,12 +749,12 @@ export class Budget implements Meter {
    */
   chargeDiskRead(key: ByteString, bytes: number): void {
     const meter = this.#meter;
-    if (!this.#isInQuery && meter !== this.#idle) this.recordBytes += bytes;
+    this.recordBytes += bytes;
     meter.readBytes -= bytes;
     const max = this.#config.readBytesPerCommit;
     if (meter.readBytes < 0)
       throw new OverBudget(meter.readBytesGranted < max ? POSTPONED : errors.commandReadBytes.reply(max));
-    // Metrics and other readers outside of the log use the idle meter, on one replica only and also during a commit.
+    // The kernel's reads between units of work may depend on its caches.
     if (meter === this.#idle) return;
     const { commitBudget } = meter;
     const records = (commitBudget.records ??= new Map());
@@ -811,7 +813,7 @@ export class Budget implements Meter {
    * costs fewer steps, because only the last value is hashed and stored.
    */
   write(bytes: number, isRewrite = false): void {
-    if (!this.#isInQuery) this.recordBytes += bytes;
+    this.recordBytes += bytes;
     this.#hold(bytes + RECORD_BYTES);
     if (isRewrite) this.step(REWRITE_STEPS + Math.floor(bytes / REWRITTEN_BYTES_PER_STEP));
     else this.step(WRITE_STEPS + Math.ceil(bytes / BYTES_PER_STEP));

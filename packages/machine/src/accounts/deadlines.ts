@@ -155,6 +155,10 @@ export class Deadlines {
   constructor(batch: Batch, suspensions: Pick<Suspensions, "remove">) {
     this.#batch = batch;
     this.#suspensions = suspensions;
+  }
+
+  /** Finds the timer queues of the stored deadlines. Call it once, before any change, if `timerQueues` will be read. */
+  load(): void {
     for (let next = this.first(DEADLINES); next !== undefined; ) {
       const timerQueue = this.#timerQueueOf(next, prefixOf(next));
       timerQueue.forget();

@@ -61,10 +61,11 @@ export class Tenants {
     { readonly key: ByteString; readonly record: ByteString; readonly tenant: Tenant }
   >();
   /**
-   * For each tenant's database, the time at which the token bucket for the tenant's queries is full again. These buckets are
-   * local to this replica, because queries are not in the log. The buckets for commands are in the store.
+   * For each tenant's database, the token bucket for the tenant's queries: the time at which it is full again, and the step quota
+   * for which that holds. These buckets are local to this replica, because queries are not in the log. The buckets for commands are
+   * in the store.
    */
-  readonly #readsFullAt = new Map<number, number>();
+  readonly #reads = new Map<number, { readonly fullAt: number; readonly steps: number }>();
 
   constructor(batch: Batch, meta: Meta, usage: UsageTable) {
     this.#usage = usage;
@@ -78,9 +79,19 @@ export class Tenants {
     const key = known?.key ?? tenantKey(database);
     const record = this.#batch.peek(key);
     if (record === undefined) return undefined;
-    if (known?.record !== record)
+    if (known?.record !== record) {
+      if (this.#decoded.size > TENANTS_MAX) this.#forgetRemoved();
       this.#decoded.set(database, (known = { key, record, tenant: unpack(database, record) }));
+    }
     return known.tenant;
+  }
+
+  #forgetRemoved(): void {
+    for (const [database, { key }] of this.#decoded) {
+      if (this.#batch.peek(key) !== undefined) continue;
+      this.#decoded.delete(database);
+      this.#reads.delete(database);
+    }
   }
 
   /** Whether the database with this number exists. Only a tenant's database can be missing, namely if there is no such tenant. */
@@ -145,8 +156,8 @@ export class Tenants {
   }
 
   /** Returns the log time from which the tenant's step quota lets it run commands again, or queries if `isQuery`. */
-  readyAt({ database, steps }: Tenant, isQuery: boolean): Millis {
-    return steps === 0 ? 0 : hasTokensAt(this.#fullAt(database, isQuery));
+  readyAt(tenant: Tenant, isQuery: boolean): Millis {
+    return tenant.steps === 0 ? 0 : hasTokensAt(this.#fullAt(tenant, isQuery));
   }
 
   /**
@@ -164,10 +175,11 @@ export class Tenants {
    * part of `used` that was spent on recording the command's changes in change captures, such as feeds. That part is taken from a
    * separate token bucket of the tenant.
    */
-  spend({ database, steps }: Tenant, used: number, time: Millis, isQuery: boolean, ofCaptures = 0): void {
+  spend(tenant: Tenant, used: number, time: Millis, isQuery: boolean, ofCaptures = 0): void {
+    const { database, steps } = tenant;
     if (steps === 0) return;
-    const fullAt = afterTaking(this.#fullAt(database, isQuery), time, used - ofCaptures, steps);
-    if (isQuery) this.#readsFullAt.set(database, fullAt);
+    const fullAt = afterTaking(this.#fullAt(tenant, isQuery), time, used - ofCaptures, steps);
+    if (isQuery) this.#reads.set(database, { fullAt, steps });
     else this.#batch.set(stepsKey(database), varint(fullAt));
     if (ofCaptures === 0) return;
     const key = captureStepsKey(database);
@@ -178,11 +190,12 @@ export class Tenants {
   forgive({ database }: Tenant): void {
     this.#batch.delete(stepsKey(database));
     this.#batch.delete(captureStepsKey(database));
-    this.#readsFullAt.delete(database);
   }
 
-  #fullAt(database: number, isQuery: boolean): number {
-    return isQuery ? (this.#readsFullAt.get(database) ?? 0) : numberIn(this.#batch.peek(stepsKey(database)));
+  #fullAt({ database, steps }: Tenant, isQuery: boolean): number {
+    if (!isQuery) return numberIn(this.#batch.peek(stepsKey(database)));
+    const bucket = this.#reads.get(database);
+    return bucket?.steps === steps ? bucket.fullAt : 0;
   }
 }
 

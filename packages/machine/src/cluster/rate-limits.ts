@@ -126,7 +126,7 @@ export class RateLimits {
     this.#parts = parts;
     this.#steps = new Use(parts, USED_STEPS_KEY);
     this.#bytes = new Use(parts, USED_BYTES_KEY);
-    this.#readRates();
+    this.readRates();
   }
 
   /** The bytes that all members together may write in a second of log time. */
@@ -237,7 +237,7 @@ export class RateLimits {
    */
   seal(): void {
     const before = this.#rates;
-    if (this.#readRates())
+    if (this.readRates())
       for (const [payer, { bytes }] of before) this.#bytes.convert(payer, bytes, this.#rates.get(payer)?.bytes);
     this.#steps.seal();
     this.#bytes.seal();
@@ -252,7 +252,7 @@ export class RateLimits {
    * Computes each member's rate limits from its stake and from the cluster's total rates. Returns whether the limits may have
    * changed.
    */
-  #readRates(): boolean {
+  readRates(): boolean {
     const { config, members } = this.#parts;
     const { roster } = members;
     const bytesPerSecond = roster.fault.byzantine === 0 ? 0 : this.bytesPerSecond;

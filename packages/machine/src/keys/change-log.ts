@@ -92,8 +92,8 @@ export class ChangeLog {
    * current commit are not included. If there are no changes to return yet, `next` is `from`.
    */
   read(from: number, limit: number): LogPage {
-    const { firstRevision } = this.#meta;
-    const last = this.#meta.revision - this.#lines.length;
+    const { firstRevision, logEntries } = this.#meta;
+    const last = firstRevision + logEntries - 1;
     if (from < firstRevision) return { kind: "compacted", first: firstRevision };
     if (from > this.#meta.revision + 1) return { kind: "gap", last: this.#meta.revision };
     const changes: Change[] = [];

@@ -7,12 +7,12 @@ import { BYTES_TOLERANCE, type Tenants } from "../accounts/tenants.ts";
 import { type Database, databaseFields, isTenant, newDatabase } from "../base/database-names.ts";
 import type { ChangeLog } from "./change-log.ts";
 import type { DerivedIndexes } from "./derived-indexes.ts";
-import type { Headers } from "./headers.ts";
+import type { KeyHeaders } from "./headers.ts";
 import type { Keyspace } from "./keyspace.ts";
 
 interface DatabasesParts {
   readonly budget: Budget;
-  readonly headers: Headers;
+  readonly headers: KeyHeaders;
   readonly keys: Keyspace;
   readonly log: ChangeLog;
   readonly meta: Meta;
@@ -39,7 +39,7 @@ export function dataBytes(meta: Meta): number {
 
 export class Databases {
   readonly #budget: Budget;
-  readonly #headers: Headers;
+  readonly #headers: KeyHeaders;
   readonly #keys: Keyspace;
   readonly #log: ChangeLog;
   readonly #meta: Meta;

@@ -106,6 +106,36 @@ const SCOPES = 0x100;
 const OVERHEAD_BYTES = 200;
 const RECORDED_PER_STEP = 64;
 
+/** The headers as the parts of the kernel use them. Commits have `Headers`, and queries a form that cannot write. */
+export type KeyHeaders = Pick<
+  Headers,
+  | "get"
+  | "set"
+  | "forget"
+  | "select"
+  | "use"
+  | "record"
+  | "undo"
+  | "renewals"
+  | "mark"
+  | "rollback"
+  | "rollbackRenewed"
+  | "changesSince"
+>;
+
+/** Charges a unit of work for the memory of a header that it reads, which it holds even if the key is missing. Returns the entry. */
+export function chargeHeader(
+  budget: Budget,
+  key: ByteString,
+  header: Readonly<Pick<Header, "entry">>,
+): KeyEntry | undefined {
+  budget.chargeMemory(header, key.length + contentBytes(header.entry) + OVERHEAD_BYTES);
+  return header.entry;
+}
+
+const scopeOf = (database: number): string =>
+  database === 0 ? "" : String.fromCharCode(SCOPES + (database >>> 15), SCOPES + (database & 0x7fff));
+
 export class Headers {
   readonly #batch: Batch;
   readonly #digests: Digests;
@@ -157,10 +187,12 @@ export class Headers {
   get(key: ByteString): KeyEntry | undefined {
     this.#budget.step();
     if (key.length > this.#keyBytesMax) return undefined;
-    const header = this.#find(key);
-    // The header of a missing key also stays in memory until the command ends.
-    this.#budget.chargeMemory(header, key.length + contentBytes(header.entry) + OVERHEAD_BYTES);
-    return header.entry;
+    return chargeHeader(this.#budget, key, this.#find(key));
+  }
+
+  /** Returns the header of a key of any database, without a charge. `keyspace` must be the current one of that database. */
+  peek(database: number, keyspace: number, key: ByteString): Readonly<Pick<Header, "entry">> {
+    return this.#cached(scopeOf(database), keyspace, key);
   }
 
   set(key: ByteString, entry: KeyEntry | undefined): void {
@@ -178,14 +210,19 @@ export class Headers {
     this.#replace(header, entry);
   }
 
+  /** Makes the changes so far final, so that they cannot be undone, and calls `shrink`. */
+  mark(): void {
+    this.undo.clear();
+    this.shrink();
+  }
+
   /**
-   * Makes the changes so far final, so that they cannot be undone, and shrinks the cache of keys if it is too large.
+   * Shrinks the cache of keys if it is too large.
    *
    * Call it only between units of work. A unit is charged once for each cached object that it uses. If a key were dropped from
    * the cache during the unit, it would be loaded again as a new object, and the unit would be charged twice.
    */
-  mark(): void {
-    this.undo.clear();
+  shrink(): void {
     if (this.#youngBytes > this.#bytesMax) this.#dropUnchanged();
   }
 
@@ -260,7 +297,7 @@ export class Headers {
   /** Selects the database whose keys this object reads and writes. `keyspace` is the id under which those keys are stored. */
   select(database: number, keyspace: number): void {
     this.#keyspace = keyspace;
-    this.#scope = database === 0 ? "" : String.fromCharCode(SCOPES + (database >>> 15), SCOPES + (database & 0x7fff));
+    this.#scope = scopeOf(database);
     this.#last = undefined;
   }
 
@@ -293,15 +330,18 @@ export class Headers {
 
   #find(key: ByteString): Header {
     // Most commands read a key and then write it.
-    if (this.#last?.key === key) return this.#last;
-    const name = this.#scope + key;
+    if (this.#last?.key !== key) this.#last = this.#cached(this.#scope, this.#keyspace, key);
+    return this.#last;
+  }
+
+  #cached(scope: string, keyspace: number, key: ByteString): Header {
+    const name = scope + key;
     let header = this.#young.get(name);
     if (header === undefined) {
-      header = this.#old.get(name) ?? this.#load(this.#keyspace, copyOf(key));
-      this.#young.set(this.#scope + header.key, header);
+      header = this.#old.get(name) ?? this.#load(keyspace, copyOf(key));
+      this.#young.set(scope + header.key, header);
       this.#youngBytes += key.length + contentBytes(header.entry) + OVERHEAD_BYTES;
     }
-    this.#last = header;
     return header;
   }
 

@@ -46,9 +46,9 @@ import { type DerivedIndexes, isCapture } from "./derived-indexes.ts";
 import { FieldExpiries } from "./field-expiries.ts";
 import type { Garbage } from "./garbage.ts";
 import {
-  type Headers,
   hasScores,
   type KeyEntry,
+  type KeyHeaders,
   type LargeBody,
   secondTree,
   type Trees,
@@ -82,7 +82,7 @@ type Content = Omit<KeyEntry, "revision" | "use">;
 interface KeyspaceParts {
   readonly batch: Batch;
   readonly budget: Budget;
-  readonly headers: Headers;
+  readonly headers: KeyHeaders;
   readonly meta: Meta;
   readonly log: ChangeLog;
   readonly deadlines: Deadlines;
@@ -143,7 +143,7 @@ const PAGE_KEYS_MAX = 1024;
 export class Keyspace {
   readonly #batch: Batch;
   readonly #budget: Budget;
-  readonly #headers: Headers;
+  readonly #headers: KeyHeaders;
   readonly #meta: Meta;
   readonly #log: ChangeLog;
   readonly #deadlines: Deadlines;

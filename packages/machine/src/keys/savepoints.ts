@@ -6,7 +6,7 @@ import type { Message } from "../base/command.ts";
 import type { Batch, BatchSavepoint } from "../store/batch.ts";
 import type { ChangeLog } from "./change-log.ts";
 import type { DerivedIndexes } from "./derived-indexes.ts";
-import type { Headers } from "./headers.ts";
+import type { KeyHeaders } from "./headers.ts";
 
 /** A marker of the state at one moment. `Savepoints.rollback` undoes all changes made after it. */
 export interface Savepoint {
@@ -30,7 +30,7 @@ export interface Savepoint {
 interface SavepointsParts {
   readonly batch: Batch;
   readonly deadlines: Deadlines;
-  readonly headers: Headers;
+  readonly headers: KeyHeaders;
   readonly log: ChangeLog;
   readonly messages: Message[];
   readonly meta: Meta;
@@ -40,7 +40,7 @@ interface SavepointsParts {
 export class Savepoints {
   readonly #batch: Batch;
   readonly #deadlines: Deadlines;
-  readonly #headers: Headers;
+  readonly #headers: KeyHeaders;
   readonly #log: ChangeLog;
   readonly #messages: Message[];
   readonly #meta: Meta;

@@ -35,8 +35,8 @@ export const MODULE_NAME: RegExp = /^[a-z][a-z0-9-]*$/;
 
 export interface CommandDefinition<Context = CommandContext> extends CommandFacts {
   /**
-   * Whether this read-only command may write temporarily: the kernel undoes its changes when it ends. That lets the command bring
-   * a derived index up to date before it computes its reply.
+   * Whether this read-only command may write records temporarily: the kernel undoes its changes when it ends. That lets the
+   * command bring a derived index up to date before it computes its reply. A query can never change a key.
    */
   readonly discardsChanges?: boolean;
   run(context: Context, args: Arguments): Reply;

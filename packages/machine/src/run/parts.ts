@@ -23,7 +23,7 @@ import { Databases } from "../keys/databases.ts";
 import { DerivedIndexes } from "../keys/derived-indexes.ts";
 import { Flusher } from "../keys/flusher.ts";
 import { Garbage } from "../keys/garbage.ts";
-import { Headers } from "../keys/headers.ts";
+import { Headers, type KeyHeaders } from "../keys/headers.ts";
 import { Keyspace } from "../keys/keyspace.ts";
 import { Savepoints } from "../keys/savepoints.ts";
 import type { Batch } from "../store/batch.ts";
@@ -31,9 +31,12 @@ import type { Digests } from "../store/digests.ts";
 import { RecordCache } from "../store/record-cache.ts";
 import type { Store } from "../store/store.ts";
 
+/** Which hash functions the digests use. It is constant, because the machine opens the state again when it changes. */
+export type DigestScheme = Pick<Digests, "digester" | "isMoving">;
+
 export interface KernelParts {
   readonly config: MachineConfig;
-  readonly digests: Digests;
+  readonly digests: DigestScheme;
 
   readonly budget: Budget;
   readonly meta: Meta;
@@ -52,7 +55,7 @@ export interface KernelParts {
   readonly stepLimits: StepLimits;
 
   readonly keys: Keyspace;
-  readonly headers: Headers;
+  readonly headers: KeyHeaders;
   readonly databases: Databases;
   readonly log: ChangeLog;
   readonly derivedIndexes: DerivedIndexes;
@@ -60,16 +63,19 @@ export interface KernelParts {
   readonly savepoints: Savepoints;
 }
 
-/**
- * All components of the kernel for the state that the machine has opened. It extends `KernelParts` with the components that only
- * the machine itself and the code that runs commands may use.
- */
-export interface OpenParts extends KernelParts {
+/** The parts on which a `Runner` works. Commits and queries each have their own. */
+export interface Parts extends KernelParts {
   readonly batch: Batch;
   readonly usage: UsageTable;
-  readonly flusher: Flusher;
   /** The messages that this commit has published, for subscribers. */
   readonly messages: Message[];
+}
+
+/** The parts of the commits, which also write to the store. */
+export interface OpenParts extends Parts {
+  readonly digests: Digests;
+  readonly headers: Headers;
+  readonly flusher: Flusher;
 }
 
 /**
@@ -79,26 +85,36 @@ export interface OpenParts extends KernelParts {
  */
 const UNCOUNTED_SHARE = 1 / 8;
 
-/**
- * Creates the components of the kernel, such as its budget, its deadlines and its databases, on top of a store. `cacheBytes`
- * limits the memory for caching the store's records.
- */
+/** Creates the parts of the commits on top of a store. `cacheBytes` limits the memory for caching the store's records. */
 export function openParts(
   store: Store,
   digests: Digests,
   config: MachineConfig,
   cacheBytes: number,
-  cluster: Cluster = SOLO_CLUSTER,
+  cluster?: Cluster,
 ): OpenParts {
   const cache = new RecordCache(store, cacheBytes / 4, (1 + UNCOUNTED_SHARE) * config.readBytesPerCommit);
   const budget = new Budget(config);
   const batch = new LimitedBatch(cache, budget);
   const meta = unpackMeta(store.get(META_KEY));
+  const headers = new Headers(batch, digests, budget, meta.keyspace, (cacheBytes * 3) / 4, config.keyBytesMax);
+  const base = { batch, budget, config, digests, headers, meta };
+  const parts = partsOver(base, cluster);
+  parts.deadlines.load();
+  return { ...parts, digests, headers, flusher: new Flusher({ ...base, cache, store }) };
+}
+
+/** Creates the parts that are the same for commits and queries, on top of those that differ. */
+export function partsOver(
+  base: Pick<Parts, "batch" | "budget" | "config" | "digests" | "headers" | "meta">,
+  cluster: Cluster = SOLO_CLUSTER,
+): Parts {
+  const { batch, budget, config, meta } = base;
   const suspensions = new Suspensions(batch, meta);
   const deadlines = new Deadlines(batch, suspensions);
   const usage = new UsageTable(batch);
   const tenants = new Tenants(batch, meta, usage);
-  const accounts = { config, digests, batch, budget, meta, suspensions, deadlines, usage, tenants };
+  const accounts = { ...base, suspensions, deadlines, usage, tenants };
 
   const members = new Members(batch, cluster);
   const levels = new Levels(batch, cluster.level ?? LEVEL_MAX);
@@ -109,16 +125,14 @@ export function openParts(
   const owners = new Owners(users, guard);
   const stepLimits = new StepLimits({ rateLimits, config, members, meta, users });
 
-  const headers = new Headers(batch, digests, budget, meta.keyspace, (cacheBytes * 3) / 4, config.keyBytesMax);
   const log = new ChangeLog(batch, budget, meta, config);
   const garbage: Garbage = new Garbage(batch, meta, usage, (...header) => keys.releaseFlushed(...header));
   const derivedIndexes = new DerivedIndexes({ ...accounts, garbage, stepLimits });
   const messages: Message[] = [];
-  const data = { ...accounts, headers, log, garbage, derivedIndexes, messages };
+  const data = { ...accounts, log, garbage, derivedIndexes, messages };
   const keys = new Keyspace(data);
   const databases = new Databases({ ...data, keys });
   const savepoints = new Savepoints(data);
-  const flusher = new Flusher({ ...data, cache, store });
   return {
     ...data,
     members,
@@ -131,6 +145,5 @@ export function openParts(
     keys,
     databases,
     savepoints,
-    flusher,
   };
 }

@@ -48,11 +48,10 @@ import type { ChangeLog } from "../keys/change-log.ts";
 import type { Databases } from "../keys/databases.ts";
 import type { DerivedIndexes } from "../keys/derived-indexes.ts";
 import type { Garbage } from "../keys/garbage.ts";
-import type { Headers } from "../keys/headers.ts";
+import type { KeyHeaders } from "../keys/headers.ts";
 import { ReadCounts } from "../keys/key-uses.ts";
 import type { Keyspace } from "../keys/keyspace.ts";
 import type { Savepoints } from "../keys/savepoints.ts";
-import type { Digests } from "../store/digests.ts";
 import { ContextAccess } from "./access.ts";
 import { authorize, isVotedUserChange } from "./authorize.ts";
 import { commandWork, loggedWork } from "./command-work.ts";
@@ -65,7 +64,7 @@ import type {
   TableEntry,
   Watcher,
 } from "./kernel-context.ts";
-import type { KernelParts, OpenParts } from "./parts.ts";
+import type { DigestScheme, KernelParts, Parts } from "./parts.ts";
 import { type Executor, failureOf, pipeline } from "./pipeline.ts";
 import { runWithinLimits } from "./run-command.ts";
 import { Scripts } from "./scripts.ts";
@@ -95,6 +94,8 @@ export interface WorkObserver {
   /** Called when a unit of work has thrown an exception that is not a declared error. */
   defect?: ((name: string, kind: string, error: unknown) => void) | undefined;
   script?: ScriptObserver | undefined;
+  /** Called inside a command or query that may take seconds. */
+  long?: (() => void) | undefined;
   /**
    * Called when a unit of work or a query has exceeded a limit of the automatic counters in counted code: `ticks` for work, or
    * `bytes` for allocated memory. `isStopped` is false if the unit continues anyway, as it does during an upgrade.
@@ -109,7 +110,9 @@ export interface WorkObserver {
 
 export interface RunnerOptions {
   readonly commands: CommandTable;
-  readonly parts: OpenParts;
+  readonly parts: Parts;
+  /** Whether the runner runs queries instead of commits. Default: false. */
+  readonly isQuery?: boolean;
   /**
    * The built-in modules, such as the audit log, whose listeners are told the outcome of each command. Empty for the runner of
    * queries.
@@ -124,7 +127,7 @@ export interface RunnerOptions {
 export class Runner implements Executor {
   readonly commands: CommandTable;
   readonly config: MachineConfig;
-  readonly digests: Digests;
+  readonly digests: DigestScheme;
   readonly budget: Budget;
   readonly meta: Meta;
   readonly deadlines: Deadlines;
@@ -139,7 +142,7 @@ export class Runner implements Executor {
   readonly owners: Owners;
   readonly stepLimits: StepLimits;
   readonly keys: Keyspace;
-  readonly headers: Headers;
+  readonly headers: KeyHeaders;
   readonly databases: Databases;
   readonly log: ChangeLog;
   readonly derivedIndexes: DerivedIndexes;
@@ -151,6 +154,7 @@ export class Runner implements Executor {
   readonly scripts: Scripts;
   readonly cluster: string;
   readonly level: Level;
+  readonly isQuery: boolean;
   /** The names of the units of work to skip. See `MachineOptions.skip`. */
   readonly skipped: ReadonlySet<string>;
   index: CommitIndex = 0;
@@ -168,7 +172,7 @@ export class Runner implements Executor {
   readonly modulesInUse: Set<string> = new Set();
   /** The listeners with which built-in modules, such as the audit log, observe all commands, by module name. */
   readonly watchers: Map<string, Watcher> = new Map();
-  readonly #parts: OpenParts;
+  readonly #parts: Parts;
   /**
    * A cache of the objects through which modules access their records. For each kind of records that was used so far, it maps the
    * name of the kind to that object and to the name of the kind's module.
@@ -206,6 +210,7 @@ export class Runner implements Executor {
   constructor({
     commands,
     parts,
+    isQuery = false,
     watching = [],
     stages,
     membershipOf,
@@ -213,6 +218,7 @@ export class Runner implements Executor {
     observer = {},
   }: RunnerOptions) {
     this.#parts = parts;
+    this.isQuery = isQuery;
     this.cluster = parts.members.cluster.id;
     this.level = parts.levels.sealed.level;
     this.commands = commands;
@@ -240,6 +246,9 @@ export class Runner implements Executor {
     this.savepoints = parts.savepoints;
     this.skipped = skipped;
     this.#observer = observer;
+    parts.budget.onLong = () => observer.long?.();
+    parts.budget.onCounterExceeded = (counter, isStopped) => observer.counterExceeded?.(counter, isStopped);
+    if (!isQuery) parts.budget.onCostRaised = (declared, counted) => observer.costRaised?.(declared, counted);
     this.#pipeline = pipeline(stages, this);
     this.#work = this.#outermost = this.#idle = this.#idleWork(0);
     this.membership = membershipOf(this);
@@ -323,10 +332,6 @@ export class Runner implements Executor {
 
   get authority(): Authority {
     return this.#isInScript ? USER_AUTHORITY : this.#work.authority;
-  }
-
-  get isQuery(): boolean {
-    return this.#outermost.budgetClass === "query";
   }
 
   get isOutermost(): boolean {
@@ -570,8 +575,7 @@ export class Runner implements Executor {
    */
   #callFromBackground(words: readonly ByteString[], found: TableEntry | undefined): Reply {
     const { changeRecordBytes, steps } = this.#callsEnd;
-    // Outside of a background unit, `#callsEnd` belongs to an earlier unit, and the queries of this replica have counted since
-    // then.
+    // Outside of a background unit, `#callsEnd` belongs to an earlier unit.
     const hasEnd = this.#units > 0 && this.#outermost.budgetClass === "background";
     if (hasEnd && (this.budget.stepsUsed >= steps || this.derivedIndexes.changeRecordBytes >= changeRecordBytes))
       return errors.tooMuchInnerWork.reply();

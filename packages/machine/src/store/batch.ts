@@ -78,7 +78,12 @@ export class Batch implements StoreReader {
     if (key.length <= STORE_KEY_BYTES_MAX) this.#write(key, undefined);
   }
 
-  range(wanted: Range): Entry[] {
+  range(range: Range): Entry[] {
+    return this.peekRange(range);
+  }
+
+  /** Reads a range like `range`, but never charges steps for it. */
+  peekRange(wanted: Range): Entry[] {
     // A module can pass on the limit of a client.
     if (!(wanted.limit >= 1)) return [];
     const range = withShortBounds(wanted);
