@@ -1,7 +1,6 @@
 // The modules that every machine has.
 
 import { LEVEL_MAX, type Level } from "@quorate/core";
-import { readU48 } from "./base/packing.ts";
 import { Audit } from "./features/audit/audit.ts";
 import { auditCommands } from "./features/audit/commands.ts";
 import { changeCommands } from "./features/changes/commands.ts";
@@ -37,7 +36,7 @@ const keysModule: BuiltInModule = {
       name: EXPIRY,
       freesData: true,
       run: ({ databases, keys }, deadline, itemsMax) => ({
-        items: databases.selectKeyspace(readU48(deadline.id, 0)) ? keys.expireDue(deadline, itemsMax) : 0,
+        items: databases.selectKeyspace(deadline.keyspace!) ? keys.expireDue(deadline, itemsMax) : 0,
       }),
     },
   ],

@@ -194,6 +194,43 @@ it.each(["noeviction", "allkeys-lru"])("%s finds expired keys behind the deadlin
   expect(driver.machine.stats.data.bytes).toBeLessThan(bytes + 100);
 });
 
+/** The kinds of data that have ended, but count against `maxmemory` until their deadlines run. Each ends after 100 ms. */
+const ENDED: Readonly<Record<string, () => string[][]>> = {
+  "fields of a hash": () => expiringHash("h", 1500, 100),
+  locks: () => Array.from({ length: 500 }, (_, nth) => ["LOCK.TRY", `lock:${nth}`, "owner", "100"]),
+  "locks whose waiters have left": () =>
+    Array.from({ length: 500 }, (_, nth) => [
+      ["LOCK.TRY", `lock:${nth}`, "owner", "100"],
+      ["LOCK.WAIT", `lock:${nth}`, "waiter", "100", "50"],
+    ]).flat(),
+};
+
+it.each(Object.keys(ENDED))("eviction removes ended %s first, even behind the deadlines of flushed keys", (name) => {
+  const driver = new Driver();
+  driver.commit([setKeys("flushed", KEYS, ", 'PX', 20")]);
+  driver.commit(Array.from({ length: 1000 }, (_, nth) => ["LOCK.TRY", `flushed lock:${nth}`, "owner", "20"]));
+  driver.run("FLUSHALL");
+  driver.commit([setKeys("live", 500)]);
+  const liveBytes = driver.machine.stats.data.bytes;
+  driver.commit(ENDED[name]!());
+  const { bytes } = driver.machine.stats.data;
+  expect(driver.cli(`SETTING.SET memory-limit ${bytes + 100} allkeys-lru`)).toBe("OK");
+  driver.time += 100;
+  expect(driver.run("SET", "large", "v".repeat(Math.floor(0.9 * (bytes - liveBytes)))).kind).toBe("simple");
+  expect(driver.machine.stats.data.evicted).toBe(0);
+  expect(driver.machine.stats.data.bytes).toBeLessThan(bytes + 100);
+});
+
+it("a flush leaves no deadline behind, not even after a restart", () => {
+  const before = new Driver();
+  before.commit([setKeys("k", KEYS, ", 'EX', 1000"), ["LOCK.TRY", "lock", "owner", "1000000"], ["FLUSHALL"]]);
+  const driver = new Driver({ store: before.store, time: before.time });
+  driver.commit([]);
+  driver.passDeadlines(10_000);
+  expect(driver.entries().filter(([key]) => key.startsWith("x"))).toEqual([]);
+  expect(driver.nextDeadline).toBeUndefined();
+});
+
 it("a write runs few deadlines of flushed keys, even if some expired keys lie among them", () => {
   const driver = new Driver();
   driver.commit([setKeys("flushed", 3 * KEYS, ", 'PX', 1000 + i")]);

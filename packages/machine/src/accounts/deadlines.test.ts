@@ -3,6 +3,7 @@ import { assert, it } from "vitest";
 import { Batch } from "../store/batch.ts";
 import { MemoryStore } from "../store/memory-store.ts";
 import { Deadlines } from "./deadlines.ts";
+import { unpackMeta } from "./meta.ts";
 
 /**
  * Returns the test deadline with this number. Five consecutive numbers are due at the same time. Consecutive numbers alternate
@@ -27,7 +28,7 @@ it("the next deadline is the earliest one after any additions, removals and roll
   fc.assert(
     fc.property(fc.array(change), (changes) => {
       const batch = new Batch(new MemoryStore());
-      const deadlines = new Deadlines(batch, { remove() {} });
+      const deadlines = new Deadlines(batch, unpackMeta(undefined), { remove() {} });
       let model = new Set<number>();
       const check = (): void =>
         assert.equal(

@@ -1,7 +1,10 @@
 // All deadlines, in log time. Each tenant, owner and kind has a timer queue, in which the deadlines are ordered by time. So timer
 // queues can be served in turn (run/due-deadlines.ts), and all deadlines of a dropped owner share one key prefix.
 //
-//   x tenant owner kind time id
+// The deadlines of keys also have separate queues for each keyspace (the id of a database's current keys). After a flush, those
+// queues never run: the garbage list deletes them. So they cannot delay the expiry of the keys that exist.
+//
+//   x tenant owner keyspace kind time id
 
 import type { Millis } from "@quorate/core";
 import type { ByteString } from "../base/byte-string.ts";
@@ -9,7 +12,9 @@ import { errors } from "../base/errors.ts";
 import { endOf, TURNS_KEY } from "../base/layout.ts";
 import { readU48, sized, Unpacker, u48, varint } from "../base/packing.ts";
 import type { Batch } from "../store/batch.ts";
+import type { Meta } from "./meta.ts";
 import { SUBJECT_BYTES_MAX, type Suspensions } from "./suspensions.ts";
+import { NO_USER } from "./usage.ts";
 
 export interface TimerQueueName {
   /** The number of the database of the tenant that the deadlines belong to; 0 if they belong to no tenant. */
@@ -19,6 +24,8 @@ export interface TimerQueueName {
    * cluster's own work.
    */
   readonly owner: number;
+  /** The keyspace of the keys to which the deadlines belong; undefined if they belong to no key. */
+  readonly keyspace?: number | undefined;
   /** The kind of the deadlines in this queue, given as the name of the `BuiltInDeadline` that defines that kind. */
   readonly kind: string;
 }
@@ -40,13 +47,20 @@ const EARLIEST_MAX = 64;
 export const deadlinesPrefix = (tenant: number, owner?: number): ByteString =>
   DEADLINES + varint(tenant) + (owner === undefined ? "" : varint(owner));
 
-const prefixOf = ({ tenant, owner, kind }: TimerQueueName): ByteString => deadlinesPrefix(tenant, owner) + sized(kind);
+/** Returns the key prefix of the deadlines of the keys in a keyspace. */
+export const keyDeadlinesPrefix = (tenant: number, keyspace: number): ByteString =>
+  deadlinesPrefix(tenant, NO_USER) + varint(keyspace + 1);
+
+const prefixOf = ({ tenant, owner, keyspace = -1, kind }: TimerQueueName): ByteString =>
+  deadlinesPrefix(tenant, owner) + varint(keyspace + 1) + sized(kind);
 
 export const isDeadlineKey = (key: ByteString): boolean => key[0] === DEADLINES;
 
 export function deadlineOf(key: ByteString): Deadline {
   const from = new Unpacker(key, DEADLINES.length);
-  return { tenant: from.varint(), owner: from.varint(), kind: from.sized(), at: from.u48(), id: from.rest() };
+  const [tenant, owner, scope] = [from.varint(), from.varint(), from.varint()];
+  const keyspace = scope === 0 ? undefined : scope - 1;
+  return { tenant, owner, keyspace, kind: from.sized(), at: from.u48(), id: from.rest() };
 }
 
 /**
@@ -57,6 +71,7 @@ export function deadlineOf(key: ByteString): Deadline {
 export class TimerQueue implements TimerQueueName {
   readonly tenant: number;
   readonly owner: number;
+  readonly keyspace: number | undefined;
   readonly kind: string;
   readonly prefix: ByteString;
   readonly #batch: Batch;
@@ -75,6 +90,7 @@ export class TimerQueue implements TimerQueueName {
     this.#batch = batch;
     this.tenant = name.tenant;
     this.owner = name.owner;
+    this.keyspace = name.keyspace;
     this.kind = name.kind;
     this.prefix = prefixOf(name);
   }
@@ -140,10 +156,11 @@ export class Deadlines {
    */
   copiedExpiries = 0;
   readonly #batch: Batch;
+  readonly #meta: Meta;
   readonly #suspensions: Pick<Suspensions, "remove">;
   /**
-   * The queues of deadlines, by the prefix of their keys in the store. There is one queue for each combination of tenant, owner
-   * and kind, and the map contains each queue that has a deadline.
+   * The queues of deadlines, by the prefix of their keys in the store. There is one queue for each `TimerQueueName`,
+   * and the map contains each queue that has a deadline to run.
    */
   readonly #timerQueues = new Map<ByteString, TimerQueue>();
   /**
@@ -152,8 +169,9 @@ export class Deadlines {
    */
   readonly #changed = new Set<TimerQueue>();
 
-  constructor(batch: Batch, suspensions: Pick<Suspensions, "remove">) {
+  constructor(batch: Batch, meta: Meta, suspensions: Pick<Suspensions, "remove">) {
     this.#batch = batch;
+    this.#meta = meta;
     this.#suspensions = suspensions;
   }
 
@@ -209,10 +227,16 @@ export class Deadlines {
     if (record !== this.turns) this.#batch.set(TURNS_KEY, record || undefined);
   }
 
-  /** The timer queues that have deadlines, in an order that differs between replicas. Read it only between units of work. */
+  /**
+   * The timer queues that have deadlines to run, in an order that differs between replicas. Read it only between units of work.
+   */
   get timerQueues(): Iterable<TimerQueue> {
-    for (const timerQueue of this.#timerQueues.values())
-      if (timerQueue.next === Infinity) this.#timerQueues.delete(timerQueue.prefix);
+    let keyspaces: ReadonlySet<number> | undefined;
+    for (const timerQueue of this.#timerQueues.values()) {
+      const { keyspace = this.#meta.keyspace } = timerQueue;
+      const isFlushed = keyspace !== this.#meta.keyspace && !(keyspaces ??= otherKeyspaces(this.#meta)).has(keyspace);
+      if (isFlushed || timerQueue.next === Infinity) this.#timerQueues.delete(timerQueue.prefix);
+    }
     return this.#timerQueues.values();
   }
 
@@ -227,6 +251,8 @@ export class Deadlines {
   /** Drops the caches of the timer queues that have changed since the last `mark`. Call it when those changes were undone. */
   rollback(): void {
     for (const timerQueue of this.#changed) timerQueue.forget();
+    // No cache is filled again within a unit of work, and a script can undo many commands.
+    this.mark();
   }
 
   #timerQueueOf(name: TimerQueueName, prefix: ByteString): TimerQueue {
@@ -236,3 +262,6 @@ export class Deadlines {
     return timerQueue;
   }
 }
+
+const otherKeyspaces = ({ databases }: Meta): ReadonlySet<number> =>
+  new Set(Array.from(databases.all.values(), ({ keyspace }) => keyspace));

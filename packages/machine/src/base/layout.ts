@@ -6,7 +6,7 @@
 //   n generation tree node         node of a collection's counted index
 //   n generation 0                 value that is too large for its header
 //   t key                          revision at which a missing key was removed
-//   x tenant owner kind time id    deadline (deadlines.ts)
+//   x ...                          deadlines (deadlines.ts)
 //   l revision                     changes of one commit, starting at this revision
 //   g sequence                     entry of the garbage list
 //   g                              log time until which the garbage list pauses

@@ -42,8 +42,6 @@ const REMOVED_SHARE = 1 / 4;
  * data are then refused.
  */
 const FAILURES_MAX = 64;
-/** The number of samples in which a commit looks for expired keys. Each key that it finds allows one more sample. */
-const EXPIRY_SAMPLES = 16;
 const POSITIONS = 2 ** 48;
 /** The size with which a state without keys counts against `maxmemory`. With a limit below it, no command can add data. */
 const EMPTY_BYTES = 64;
@@ -96,7 +94,6 @@ export class Eviction {
    */
   #stepsBefore: number;
   #failures = 0;
-  #expirySamples = EXPIRY_SAMPLES;
 
   constructor(parts: EvictionParts, random: Random, limits: EvictionLimits) {
     this.#parts = parts;
@@ -152,27 +149,6 @@ export class Eviction {
 
   get continues(): boolean {
     return this.#canRemove && this.portion !== undefined;
-  }
-
-  /** Whether `expireSome` should read another sample. */
-  get seeksExpired(): boolean {
-    return this.#expirySamples > 0 && this.portion !== undefined;
-  }
-
-  /** Removes the expired keys of one random sample of keys, with any policy. */
-  expireSome(): void {
-    const { databases, derivedIndexes, keys, meta } = this.#parts;
-    databases.select(chooseDatabase(meta, this.#random));
-    const position = keys.count <= SAMPLE ? "" : u48(this.#random.below(POSITIONS));
-    this.#expirySamples--;
-    for (const key of keys.expiredFrom(position, SAMPLE)) {
-      if (this.portion === undefined) break;
-      derivedIndexes.transaction++;
-      // A commit removes an expired key when it reads it.
-      keys.read(key);
-      this.countRemoved(1);
-      this.#expirySamples++;
-    }
   }
 
   /** Evicts the best candidates of one random sample of keys. */

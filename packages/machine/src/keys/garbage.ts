@@ -2,11 +2,12 @@
 // limited number of records. The limit depends only on the log, so all replicas delete the same records in the same commit.
 
 import { invariant, type Millis } from "@quorate/core";
+import { keyDeadlinesPrefix } from "../accounts/deadlines.ts";
 import type { Meta } from "../accounts/meta.ts";
 import { countRecord } from "../accounts/records.ts";
 import type { UsageTable } from "../accounts/usage.ts";
 import type { ByteString } from "../base/byte-string.ts";
-import { endOf, GARBAGE_PAUSE_KEY, garbageKey } from "../base/layout.ts";
+import { endOf, GARBAGE_PAUSE_KEY, garbageKey, HEADER } from "../base/layout.ts";
 import { readU48, sized, Unpacker, u48, varint } from "../base/packing.ts";
 import type { Batch } from "../store/batch.ts";
 import { isFullPage } from "../store/store.ts";
@@ -16,7 +17,7 @@ import { unpackInner } from "./tree-node.ts";
 interface PrefixItem {
   /**
    * What to delete. `prefix`: all records with the prefix. `keyspace`: all keys of a database that FLUSHDB or FLUSHALL has
-   * emptied, whose records have the prefix, together with their values and deadlines.
+   * emptied, whose records have the prefix, together with their values, and then their deadlines.
    */
   readonly kind: "prefix" | "keyspace";
   readonly prefix: ByteString;
@@ -45,7 +46,7 @@ export interface Credit {
   bytes: number;
 }
 
-type DropHeader = (storeKey: ByteString, record: ByteString, tenant: number) => void;
+type DropHeader = (storeKey: ByteString, record: ByteString) => void;
 
 const PAGE = 64;
 const PAGE_BYTES = 1024 * 1024;
@@ -70,7 +71,7 @@ export class Garbage {
 
   /**
    * Creates the garbage list, which is the queue of data that is deleted gradually in the background. `dropHeader` is called for
-   * each key of an emptied database, and must remove the key's record, its deadline and its collection.
+   * each key of an emptied database, and must remove the key's record and its collection.
    */
   constructor(batch: Batch, meta: Meta, usage: UsageTable, dropHeader: DropHeader) {
     this.#usage = usage;
@@ -146,13 +147,15 @@ export class Garbage {
     const range = { from, to: endOf(prefix), limit: Math.min(PAGE, left.records), bytesMax: PAGE_BYTES };
     const page = this.#batch.range(range);
     for (const [key, record] of page) {
-      if (kind === "keyspace") this.#dropHeader(key, record, tenant);
+      if (kind === "keyspace") this.#dropHeader(key, record);
       else this.#batch.delete(key);
       countRecord(this.#usage, key, record, -1);
       left.bytes -= record.length;
     }
     left.records -= page.length;
-    return isFullPage(page, range) ? { ...item, from: `${page.at(-1)![0]}\0` } : undefined;
+    if (isFullPage(page, range)) return { ...item, from: `${page.at(-1)![0]}\0` };
+    if (kind === "prefix") return undefined;
+    return { kind: "prefix", prefix: keyDeadlinesPrefix(tenant, readU48(prefix, HEADER.length)) };
   }
 
   /**

@@ -23,8 +23,9 @@ import type { KeyType } from "../base/key-types.ts";
 import {
   generationPrefix,
   HEADER_KEY_PREFIX_BYTES,
-  headerKey,
   keyspacePrefix,
+  memberKey,
+  memberOf,
   SMALL_RECORD_BYTES,
   tombstoneKey,
 } from "../base/layout.ts";
@@ -485,15 +486,13 @@ export class Keyspace {
   }
 
   /**
-   * Deletes a key that FLUSHDB or FLUSHALL has left behind, with its value and its deadline. The background deletion of garbage
-   * calls this for each such key.
+   * Deletes a key that FLUSHDB or FLUSHALL has left behind, with its value. The background deletion of garbage calls this for each
+   * such key.
    */
-  releaseFlushed(storeKey: ByteString, record: ByteString, tenant: number): void {
+  releaseFlushed(storeKey: ByteString, record: ByteString): void {
     const header = unpackHeader(record);
     this.#headers.forget(storeKey, header);
     this.#release(header);
-    const at = deadlineOf(header);
-    if (at !== 0) this.#deadlines.remove(expiryOf(tenant, storeKey, at));
   }
 
   /**
@@ -502,7 +501,7 @@ export class Keyspace {
    * large. It stops when that work reaches `workMax`.
    */
   expireDue(deadline: Deadline, workMax: number): number {
-    const key = deadline.id.slice(HEADER_KEY_PREFIX_BYTES - 1);
+    const key = memberOf(deadline.id);
     const entry = this.#headers.get(key);
     if (entry === undefined || deadlineOf(entry) !== deadline.at || this.#live(key, entry) === undefined) return 0;
     this.#deadlines.add(deadline);
@@ -569,14 +568,6 @@ export class Keyspace {
     }
     const positionAt = (at: number) => page[at]?.[0].slice(prefix.length);
     return { keys, last: positionAt(count - 1), next: positionAt(count) };
-  }
-
-  /** Returns the keys that have expired among the `count` keys from the position `from`, which `walk` would omit. */
-  expiredFrom(from: ByteString, count: number): ByteString[] {
-    return this.#headerPage(from, count).flatMap(([storeKey, record]) => {
-      const key = storeKey.slice(HEADER_KEY_PREFIX_BYTES);
-      return this.#live(key, unpackHeader(record), false) === undefined ? [key] : [];
-    });
   }
 
   #headerPage(from: ByteString, limit: number): ReturnType<Batch["range"]> {
@@ -657,26 +648,18 @@ export class Keyspace {
 
   #moveDeadline(key: ByteString, from: Millis, to: Millis): void {
     if (from === to) return;
-    const [tenant, storeKey] = [tenantOf(this.#meta.database), headerKey(this.#meta.keyspace, key)];
-    if (from !== 0) this.#deadlines.remove(expiryOf(tenant, storeKey, from));
-    if (to !== 0) this.#deadlines.add(expiryOf(tenant, storeKey, to));
+    const [{ database, keyspace }, id] = [this.#meta, memberKey(key)];
+    const expiryAt = (at: Millis): Deadline => ({ tenant: tenantOf(database), owner: NO_USER, keyspace, kind: EXPIRY, at, id });
+    if (from !== 0) this.#deadlines.remove(expiryAt(from));
+    if (to !== 0) this.#deadlines.add(expiryAt(to));
   }
 }
 
-/** The name of the kind of deadline at which a key expires. */
-export const EXPIRY = "keys.expiry";
-
 /**
- * Returns the deadline at which a key expires. `storeKey` is the key's name in the store. The deadline's id is `storeKey` without
- * its first byte, so it begins with the id that all keys of that database share in the store.
+ * The name of the kind of deadline at which a key expires. The id of such a deadline begins with the hash of the key, so keys that
+ * expire together are removed in the order of the store.
  */
-const expiryOf = (tenant: number, storeKey: ByteString, at: Millis): Deadline => ({
-  tenant,
-  owner: NO_USER,
-  kind: EXPIRY,
-  at,
-  id: storeKey.slice(1),
-});
+export const EXPIRY = "keys.expiry";
 
 const bodyKey = ({ generation }: LargeBody): ByteString => nodeKey(generationPrefix(generation), BODY_NODE);
 

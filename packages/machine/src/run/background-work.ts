@@ -24,8 +24,6 @@ type Steps = Generator<undefined, void>;
  */
 const TURN_STEPS = 100;
 const FIRST_EXPIRY_PASS = 32;
-/** A lower bound for the size of an expired key or field. If deadlines free less on average, some belong to flushed keys. */
-const FREED_BYTES_MIN = 8;
 const CHANGE_RECORDS_PER_STEP = 1024;
 /**
  * The name under which reports and the list of suspended (failed) work show one kind of background work: passing the key changes
@@ -146,16 +144,15 @@ export function* countUses(context: KernelContext): Steps {
  * expiry may be behind because of its pace. Without this step, the cluster would evict live keys, or refuse writes, although all
  * live keys fit.
  *
- * The sizes of the fields of a hash are unknown in advance, so the passes begin small and double. A pass that frees little is the
- * last one, because flushed keys leave any number of deadlines behind. The expired keys behind those deadlines are found in
- * random samples instead, as in Redis.
+ * The sizes of the fields of a hash are unknown in advance, so the passes begin small and double. Returns false if the commit's
+ * memory has ended the work.
  */
-function* expireForRoom(context: KernelContext, eviction: Eviction): Steps {
+function* expireForRoom(context: KernelContext, eviction: Eviction): Generator<undefined, boolean> {
   const { budget, config, meta } = context;
   const recordBytesEnd = budget.recordBytes + config.writtenBytesPerCommit;
   for (let size = FIRST_EXPIRY_PASS; ; size *= 2) {
-    const [{ portion }, bytes] = [eviction, dataBytes(meta)];
-    if (portion === undefined) return;
+    const { portion } = eviction;
+    if (portion === undefined) return true;
     const { count } = yield* runDueDeadlines(context, {
       count: Math.min(size, portion.keys),
       indexSteps: portion.indexSteps,
@@ -163,13 +160,9 @@ function* expireForRoom(context: KernelContext, eviction: Eviction): Steps {
       admits: (kind) =>
         kind.freesData === true && dataBytes(meta) > portion.untilBytes && budget.recordBytes < recordBytesEnd,
     });
-    if (count === 0) return;
-    const useful = Math.min(count, Math.floor(Math.max(0, bytes - dataBytes(meta)) / FREED_BYTES_MIN));
-    eviction.countRemoved(useful);
-    if (useful < count) break;
+    if (count === 0) return budget.recordBytes < recordBytesEnd;
+    eviction.countRemoved(count);
   }
-  const task = { kind: "eviction", run: () => eviction.expireSome() };
-  while (eviction.seeksExpired && run(context, SUBJECTS.eviction, task)) yield;
 }
 
 /**
@@ -178,9 +171,9 @@ function* expireForRoom(context: KernelContext, eviction: Eviction): Steps {
  */
 export function* evict(context: KernelContext, seed: string, limits: EvictionLimits): Generator<undefined, number> {
   const eviction = new Eviction(context, new Random(seed), limits);
-  yield* expireForRoom(context, eviction);
+  const mayEvict = yield* expireForRoom(context, eviction);
   const task = { kind: "eviction", run: () => eviction.removeSome() };
-  while (eviction.continues && run(context, SUBJECTS.eviction, task)) yield;
+  while (mayEvict && eviction.continues && run(context, SUBJECTS.eviction, task)) yield;
   eviction.end(context.suspensions.has(SUBJECTS.eviction));
   return eviction.removedInShare;
 }

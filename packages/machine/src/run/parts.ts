@@ -111,7 +111,7 @@ export function partsOver(
 ): Parts {
   const { batch, budget, config, meta } = base;
   const suspensions = new Suspensions(batch, meta);
-  const deadlines = new Deadlines(batch, suspensions);
+  const deadlines = new Deadlines(batch, meta, suspensions);
   const usage = new UsageTable(batch);
   const tenants = new Tenants(batch, meta, usage);
   const accounts = { ...base, suspensions, deadlines, usage, tenants };

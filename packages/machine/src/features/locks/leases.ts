@@ -11,7 +11,7 @@ import { NO_USER } from "../../accounts/usage.ts";
 import type { ByteString } from "../../base/byte-string.ts";
 import { tenantOf } from "../../base/database-names.ts";
 import type { KeyType } from "../../base/key-types.ts";
-import { readU48, sized, Unpacker, u48, varint } from "../../base/packing.ts";
+import { sized, Unpacker, varint } from "../../base/packing.ts";
 import type { KeyEntry } from "../../keys/headers.ts";
 import { LEASES } from "../../keys/keyspace.ts";
 import type { BuiltInDeadline, KernelContext } from "../../run/kernel-context.ts";
@@ -157,8 +157,8 @@ export function saveLease(context: KernelContext, key: ByteString, type: KeyType
 export const leaseEnds: BuiltInDeadline = {
   name: "locks.end",
   freesData: true,
-  run(context, { at, id }) {
-    if (context.databases.selectKeyspace(readU48(id, 0))) advance(context, id.slice(6), at);
+  run(context, { at, id, keyspace }) {
+    if (context.databases.selectKeyspace(keyspace!)) advance(context, id, at);
   },
 };
 
@@ -167,7 +167,7 @@ export const leaseEnds: BuiltInDeadline = {
  * work as `leaseEnds`. It is a separate kind because the kernel runs the due deadlines of different kinds in turn. So a waiter
  * gets its lease on time even while many leases without waiters expire.
  */
-export const awaitedLeaseEnds: BuiltInDeadline = { ...leaseEnds, name: "locks.handover", freesData: false };
+export const awaitedLeaseEnds: BuiltInDeadline = { ...leaseEnds, name: "locks.handover" };
 
 const endOf = (
   { meta }: KernelContext,
@@ -176,9 +176,10 @@ const endOf = (
 ): Deadline => ({
   tenant: tenantOf(meta.database),
   owner: NO_USER,
+  keyspace: meta.keyspace,
   kind: (isAwaited ? awaitedLeaseEnds : leaseEnds).name,
   at: deadline,
-  id: u48(meta.keyspace) + key,
+  id: key,
 });
 
 function advance(context: KernelContext, key: ByteString, at: Millis): void {

@@ -23,8 +23,12 @@ function retry(context: KernelContext, suspension: Suspension): void {
   const { kind, subject } = suspension;
   const module = commands.modules.find(({ name }) => SUBJECTS.module(name) === subject);
   const derivedIndex = derivedIndexOf(context, suspension);
-  if (isDeadlineKey(subject)) context.deadlines.add(deadlineOf(subject));
-  else if (module !== undefined) {
+  if (isDeadlineKey(subject)) {
+    const deadline = deadlineOf(subject);
+    // Nothing would run or delete the deadline of a flushed key.
+    if (deadline.keyspace === undefined || context.databases.withKeyspace(deadline.keyspace) !== undefined)
+      context.deadlines.add(deadline);
+  } else if (module !== undefined) {
     context.budget.checkCommitBudget();
     const outcome = context.runTask(hookTask(context, module, kind.slice(module.name.length + 1) as Hook));
     if (outcome.kind !== "done") throw new DeclaredError(outcome.reply);
