@@ -35,9 +35,9 @@ const keysModule: BuiltInModule = {
     {
       name: EXPIRY,
       freesData: true,
-      run: ({ databases, keys }, deadline, itemsMax) => ({
-        items: databases.selectKeyspace(deadline.keyspace!) ? keys.expireDue(deadline, itemsMax) : 0,
-      }),
+      run({ databases, keys }, deadline, turn) {
+        if (databases.selectKeyspace(deadline.keyspace!)) keys.expireDue(deadline, turn.takeItem);
+      },
     },
   ],
 };

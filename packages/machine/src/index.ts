@@ -185,6 +185,7 @@ export type {
   Module,
   RecordKind,
   ScheduledWork,
+  Turn,
   WorkSlice,
 } from "./run/module.ts";
 export type { WorkObserver } from "./run/runner.ts";

@@ -12,4 +12,6 @@ export { ENTRIES_MAX } from "./keys/tree-node.ts";
 export { openParts } from "./run/parts.ts";
 export { Runner } from "./run/runner.ts";
 export { Digests } from "./store/digests.ts";
+export { HiddenRanges } from "./store/hidden-ranges.ts";
+export { RangeReader } from "./store/range-reader.ts";
 export { isFullPage } from "./store/store.ts";

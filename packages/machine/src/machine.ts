@@ -1,7 +1,7 @@
 // The state machine of the log. It applies commits, answers queries, and creates and restores snapshots. It is
 // deterministic: equal commits give equal replies, states and digests on all replicas.
 //
-// A commit first runs due deadlines, then its commands, then its background work. Each is a unit of work (run/pipeline.ts). A
+// A commit runs its commands, and background work before and after them (run/schedule.ts). Each is a unit of work (run/pipeline.ts). A
 // failed unit is undone without effect on the others. Changes go to the store in batches, each with the commit index and the
 // digests. When the machine is opened again, the log has to supply the commits after the store's index.
 
@@ -62,21 +62,15 @@ import { DeadlinePassed } from "./keys/keyspace.ts";
 import { Restoration, snapshotOf, verify } from "./machine-snapshot.ts";
 import { Queries } from "./queries/queries.ts";
 import { viewOf } from "./queries/state-view.ts";
-import {
-  continueDerivedIndexes,
-  countUses,
-  deliverChangeRecords,
-  evict,
-  reclaim,
-  runHook,
-} from "./run/background-work.ts";
-import { nextDeadline, runDueDeadlines } from "./run/due-deadlines.ts";
+import { countUses, deliverChangeRecords, runHook } from "./run/background-work.ts";
+import { nextDeadline } from "./run/due-deadlines.ts";
 import type { CommandTable } from "./run/kernel-context.ts";
 import type { CaptureCounts, Module } from "./run/module.ts";
-import { CAUSED_ITEMS_MAX, CAUSED_STEPS_MAX, causedItems, Pace, pacedAt, SCAN_SLOWNESS } from "./run/pace.ts";
+import { pacedAt } from "./run/pace.ts";
 import { type OpenParts, openParts } from "./run/parts.ts";
 import { isStackOverflow } from "./run/pipeline.ts";
 import { Runner, type WorkObserver } from "./run/runner.ts";
+import { Schedule } from "./run/schedule.ts";
 import { moduleOfDerivedIndex } from "./run/table.ts";
 import { STAGES } from "./stages.ts";
 import { type Digester, fastDigester } from "./store/digester.ts";
@@ -124,11 +118,6 @@ export interface MachineOptions {
 
 /** The default memory limit for the cache of the store's keys and records. */
 const CACHE_BYTES = 128 * 1024 * 1024;
-/**
- * Each command in a commit increases the amount of background work (running deadlines and removing deleted collections) that the
- * commit may do. This is the maximum number of commands that count for that increase.
- */
-const BACKGROUND_COMMANDS_MAX = 2000;
 /**
  * The maximum number of commits between two flushes to the store. It bounds the number of commits that a restart must apply
  * again.
@@ -550,26 +539,9 @@ export class Machine {
 
   *#runWork({ chainDigest }: ApplyContext, groups: readonly CommandGroup[]): Generator<undefined, Reply[][]> {
     const runner = this.#runner;
-    const { budget, deadlines, log, meta, derivedIndexes } = this.#parts;
-    const { deadlinesPerCommit, deadlinesPerCommand, reclaimPerCommit, reclaimPerCommand } = this.config;
-    const [{ garbageNext }, { copiedExpiries }, indexStepsBefore] = [meta, deadlines, derivedIndexes.steps];
-    const bytesBefore = meta.dataBytesMax > 0 ? dataBytes(meta) : Number.POSITIVE_INFINITY;
     const commandCount = groups.reduce((count, { payload }) => count + payload.length, 0);
-    const backgroundCount = Math.min(commandCount, BACKGROUND_COMMANDS_MAX);
-    const pace = new Pace(meta, commandCount > 0);
-    const ofCommands = deadlinesPerCommand * backgroundCount;
-    const share = {
-      count: pace.shareOf(deadlinesPerCommit) + ofCommands,
-      indexSteps: pace.shareOf(derivedIndexes.stepsPerCommit),
-      timerCount: deadlinesPerCommit + ofCommands,
-    };
-
-    const areTimersLast = meta.timersLast !== 0;
-    const timerCount = areTimersLast ? 0 : share.timerCount;
-    const done = yield* runDueDeadlines(runner, { ...share, timerCount, tickCount: deadlinesPerCommit });
-    pace.count(done.count - Math.min(done.count, ofCommands), deadlinesPerCommit);
-    pace.count(done.indexSteps, derivedIndexes.stepsPerCommit);
-    const isSpentByTimers = budget.isSpent;
+    const schedule = new Schedule(runner, commandCount, `${chainDigest}/eviction`);
+    yield* schedule.beforeCommands();
     const replies: Reply[][] = [];
     for (const group of groups) {
       const answers: Reply[] = [];
@@ -579,47 +551,16 @@ export class Machine {
         yield;
       }
     }
-    // Large timers and large commands take turns. Otherwise a timer that sets itself again would stop a replica's writes
-    // permanently.
-    if (areTimersLast) {
-      const hadBudget = !budget.isSpent;
-      yield* runDueDeadlines(runner, { ...share, count: 0 });
-      meta.timersLast = hadBudget && budget.isSpent ? 1 : 0;
-    } else if (isSpentByTimers && replies.some((answers) => answers.includes(POSTPONED))) meta.timersLast = 1;
-
-    const indexWork = derivedIndexes.steps - indexStepsBefore - done.indexSteps;
-    const indexSteps = share.indexSteps + indexWork;
-    const caused = causedItems(budget, deadlines.copiedExpiries - copiedExpiries);
-    if (done.count >= share.count || done.indexSteps >= share.indexSteps) {
-      const count = caused - Math.min(done.count, ofCommands);
-      if (count > 0) yield* runDueDeadlines(runner, { count, indexSteps, timerCount: 0 });
-    }
-    if (meta.derivedIndexes.size > 0) {
-      const before = derivedIndexes.steps;
-      yield* continueDerivedIndexes(runner, indexSteps);
-      pace.count(Math.max(0, derivedIndexes.steps - before - indexWork), derivedIndexes.stepsPerCommit, SCAN_SLOWNESS);
-    }
+    yield* schedule.afterCommands(replies.some((answers) => answers.includes(POSTPONED)));
     for (const module of this.#modules) {
       if (module.endCommit === undefined || !runner.modulesInUse.has(module.name)) continue;
       runHook(runner, module, "endCommit");
       yield;
     }
     if (runner.reads.size > 0) yield* countUses(runner);
-    if (meta.dataBytesMax > 0) {
-      const changed = log.savepoint;
-      const removed = yield* evict(runner, `${chainDigest}/eviction`, {
-        bytesBefore,
-        caused: { keys: CAUSED_ITEMS_MAX + changed, indexSteps: CAUSED_STEPS_MAX + indexWork },
-        share: { keys: pace.shareOf(deadlinesPerCommit) + changed, indexSteps },
-      });
-      pace.count(Math.max(0, removed - changed), deadlinesPerCommit, SCAN_SLOWNESS);
-    }
-    if (derivedIndexes.changeRecordCount > 0) yield* deliverChangeRecords(runner);
-    // One command can remove many large values. Each of them is one entry of the garbage list.
-    const earned = Math.max(caused, reclaimPerCommand * backgroundCount) + meta.garbageNext - garbageNext;
-    const reclaimed = yield* reclaim(runner, pace.shareOf(reclaimPerCommit) + earned);
-    pace.count(Math.max(0, reclaimed - earned), reclaimPerCommit);
-    this.#hasGap = pace.end();
+    if (runner.meta.dataBytesMax > 0) yield* schedule.makeRoom();
+    if (runner.derivedIndexes.changeRecordCount > 0) yield* deliverChangeRecords(runner);
+    this.#hasGap = schedule.end();
     return replies;
   }
 

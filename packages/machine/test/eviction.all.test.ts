@@ -140,7 +140,7 @@ describe("a limit for keys and values", () => {
     fill(driver, 10_000, 16_000);
     driver.run("SETTING.SET", "memory-limit", "50000", "allkeys-random");
     let commits = 0;
-    for (; driver.nextDeadline !== undefined && commits < 100; commits++) {
+    for (; driver.nextDeadline !== undefined && commits < 200; commits++) {
       driver.time = driver.nextDeadline;
       driver.commit([]);
     }

@@ -295,7 +295,8 @@ describe("the names of owners", () => {
     driver.commit([]);
     expect(passed()).toBeGreaterThan(0);
     expect(passed() * owners * keyBytesMax).toBeLessThan(writtenBytesPerCommit);
-    driver.passDeadlines(10);
+    // Such a lock takes the steps of seven small ones.
+    driver.passDeadlines(30);
     expect(passed()).toBe(locks);
   });
 });

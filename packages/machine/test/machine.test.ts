@@ -367,7 +367,8 @@ describe("log time", () => {
   });
 
   it("processes many expiries over several commits, while all expired keys are invisible", () => {
-    const driver = new Driver({ time: 1000, config: { deadlinesPerCommit: 10 } });
+    // The steps suffice for ten keys.
+    const driver = new Driver({ time: 1000, config: { backgroundStepsPerCommit: 480 } });
     driver.commit(Array.from({ length: 55 }, (_, n) => ["SET", `k${n}`, "v", "PX", "1000"]));
     driver.run("SET", "late", "v", "PX", "5000");
     driver.time = 2000;
@@ -425,7 +426,7 @@ describe("random replies", () => {
 
 describe("deleting a large collection", () => {
   it("deletes its records over several commits, within the limit of each", () => {
-    const driver = new Driver({ config: { reclaimPerCommit: 20 } });
+    const driver = new Driver({ config: { backgroundStepsPerCommit: 1000 } });
     const size = scaled({ small: 10_000, all: 20_000 });
     for (let start = 0; start < size; start += 1000)
       driver.run("RPUSH", "list", ...Array.from({ length: 1000 }, (_, n) => `element ${start + n}`));
@@ -448,13 +449,14 @@ describe("deleting a large collection", () => {
   });
 
   it("also removes the deadlines of flushed keys", () => {
-    const driver = new Driver({ time: 1000, config: { reclaimPerCommit: 5 } });
+    const driver = new Driver({ time: 1000, config: { backgroundStepsPerCommit: 250 } });
     driver.commit(Array.from({ length: 40 }, (_, n) => ["SET", `k${n}`, "v", "PX", "100"]));
     driver.commit(Array.from({ length: 10 }, (_, n) => ["RPUSH", `l${n}`, "v", "w"]));
     driver.commit([["FLUSHALL"], ["SET", "k1", "again", "PX", "100000"]]);
     expect(driver.cli("DBSIZE")).toBe("(integer) 1");
     driver.time = 1200;
-    for (let commits = 0; commits < 40; commits++) driver.commit([]);
+    // Each commit deletes at least one of the 50 keys and 40 deadlines.
+    for (let commits = 0; commits < 90; commits++) driver.commit([]);
     expect(driver.cli("GET k1")).toBe('"again"');
     expect(driver.entries().filter(([key]) => "gnx".includes(key[0]!)).length).toBe(1);
     expect(driver.nextDeadline).toBe(101_000);
@@ -465,7 +467,7 @@ describe("the store", () => {
   it("has no records left after all keys are flushed and all deadlines have passed", () => {
     fc.assert(
       fc.property(fc.nat(), (seed) => {
-        const driver = new Driver({ config: { reclaimPerCommit: 50, logEntriesMax: 200 } });
+        const driver = new Driver({ config: { backgroundStepsPerCommit: 2500, logEntriesMax: 200 } });
         for (const commands of randomCommits(seed, 40)) {
           driver.time += 100;
           driver.commit(commands);

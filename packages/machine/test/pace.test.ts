@@ -3,7 +3,7 @@ import { Driver } from "@quorate/test-kit/driver";
 import fc from "fast-check";
 import { expect, it } from "vitest";
 import { guardModules } from "../src/authoring/determinism.ts";
-import { defineModule } from "../src/index.ts";
+import { databasePrefix, defineModule } from "../src/index.ts";
 
 const KEYS = 6000;
 
@@ -37,13 +37,12 @@ it.each(Object.keys(WORK))("%s does little in each commit while a client writes,
   const driver = new Driver();
   const left = WORK[name]!(driver);
   const done: number[] = [];
-  // The gaps of eviction are four times as long.
-  for (let commit = 0; commit < 100; commit++, driver.time += name === "eviction" ? 4 : 1) {
+  for (let commit = 0; commit < 100; commit++, driver.time++) {
     const before = left();
     driver.run("PUBLISH", "channel", "message");
     done.push(before - left());
   }
-  // The share is 128 items. Eviction completes its last sample, which removes up to 32 keys.
+  // The share pays for about 128 items, or for half as many evicted keys.
   expect(Math.max(...done)).toBeLessThanOrEqual(160);
   expect(done.filter((count) => count > 40).length).toBeGreaterThan(3);
   expect(done.filter((count) => count > 40).length).toBeLessThan(10);
@@ -69,9 +68,10 @@ it.each(Object.keys(WORK))("%s uses its full limit when no client has written fo
   const [before, { index }] = [left(), driver.machine];
   driver.time += 1000;
   driver.commit([]);
-  driver.passDeadlines(40);
+  const cost = name === "eviction" ? 2 : 1;
+  driver.passDeadlines(40 * cost);
   expect(before - left()).toBeGreaterThan(KEYS - 300);
-  expect(driver.machine.index - index).toBeLessThan(10);
+  expect(driver.machine.index - index).toBeLessThan(10 * cost);
 });
 
 it("a lock passes to its waiter on time while many keys expire", () => {
@@ -243,13 +243,36 @@ it("a write runs few deadlines of flushed keys, even if some expired keys lie am
   expect(before - recordCount(driver)).toBeLessThan(2000);
 });
 
+it("a cluster that finds no key to evict becomes full, and then asks for no further commit", () => {
+  const driver = new Driver();
+  driver.commit([setKeys("k", KEYS)]);
+  driver.cli("SETTING.SET memory-limit 1000 volatile-lru");
+  driver.passDeadlines(2000);
+  expect([driver.machine.isFull, driver.nextDeadline]).toEqual([true, undefined]);
+});
+
+it("different kinds of background work take turns", () => {
+  const driver = new Driver();
+  driver.commit([setKeys("flushed", KEYS)]);
+  driver.commit([[databasePrefix(1), ...setKeys("k", KEYS, ", 'PX', 100")]]);
+  driver.run("FLUSHDB");
+  driver.time += 100;
+  const headers = (): number => driver.entries().filter(([key]) => key.includes("flushed:") && key[0] === "k").length;
+  const expiring = (): number => driver.machine.stats.keys;
+  const before = [headers(), expiring()];
+  for (let commit = 0; commit < 100; commit++, driver.time++) driver.run("PUBLISH", "channel", "message");
+  const [deleted, expired] = [before[0]! - headers(), before[1]! - expiring()];
+  expect(Math.min(deleted, expired)).toBeGreaterThan(300);
+  expect(Math.abs(deleted - expired)).toBeLessThan(0.3 * expired);
+});
+
 it("the data shrink to a lowered limit while large values displace small keys", () => {
   const driver = new Driver();
   const bytes = (): number => driver.machine.stats.data.bytes;
   driver.commit([setKeys("k", KEYS, ", 'EX', 1000")]);
   const before = bytes();
   driver.cli(`SETTING.SET memory-limit ${Math.floor(0.9 * before)} volatile-random`);
-  for (let commit = 0; commit < 8; commit++, driver.time += 400)
+  for (let commit = 0; commit < 12; commit++, driver.time += 400)
     driver.run("SET", `large:${commit}`, "v".repeat(15_000));
   expect(bytes()).toBeLessThanOrEqual(0.9 * before);
 });

@@ -193,7 +193,7 @@ it("timers that set themselves again for a past time do not stop the deadlines o
   for (const line of ["TENANT.SET noisy", "USER.SET eve +@all TENANT noisy"]) asRoot(driver, line);
   driver.user = "eve";
   const again = "redis.call('TIMER.AT', ARGV[1], 1, 'EVAL', ARGV[2], 0, ARGV[1], ARGV[2])";
-  const names = Array.from({ length: driver.machine.config.deadlinesPerCommit + 100 }, (_, at) => `t${at}`);
+  const names = Array.from({ length: driver.machine.config.timersPerCommit + 100 }, (_, at) => `t${at}`);
   driver.commit(names.map((name) => ["TIMER.SET", name, "1", "EVAL", again, "0", name, again]));
   expect(driver.cli("TIMER.GET t0")).toContain("EVAL");
   for (let second = 0; second < 3; second++) {

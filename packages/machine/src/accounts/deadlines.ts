@@ -1,5 +1,5 @@
 // All deadlines, in log time. Each tenant, owner and kind has a timer queue, in which the deadlines are ordered by time. So timer
-// queues can be served in turn (run/due-deadlines.ts), and all deadlines of a dropped owner share one key prefix.
+// queues can be served in turn (run/scheduler.ts), and all deadlines of a dropped owner share one key prefix.
 //
 // The deadlines of keys also have separate queues for each keyspace (the id of a database's current keys). After a flush, those
 // queues never run: the garbage list deletes them. So they cannot delay the expiry of the keys that exist.
@@ -9,7 +9,7 @@
 import type { Millis } from "@quorate/core";
 import type { ByteString } from "../base/byte-string.ts";
 import { errors } from "../base/errors.ts";
-import { endOf, TURNS_KEY } from "../base/layout.ts";
+import { endOf } from "../base/layout.ts";
 import { readU48, sized, Unpacker, u48, varint } from "../base/packing.ts";
 import type { Batch } from "../store/batch.ts";
 import type { Meta } from "./meta.ts";
@@ -151,10 +151,10 @@ export class Deadlines {
    */
   added: Set<ByteString> | undefined;
   /**
-   * An upper bound for the expiries of hash fields that commands have copied in this process. Savepoints restore it, so its
+   * The number of hash fields that have got an expiry in this process. Savepoints restore it, so its
    * increase during a commit is the same on all replicas.
    */
-  copiedExpiries = 0;
+  addedFields = 0;
   readonly #batch: Batch;
   readonly #meta: Meta;
   readonly #suspensions: Pick<Suspensions, "remove">;
@@ -216,15 +216,15 @@ export class Deadlines {
   }
 
   /**
-   * The encoded counts that determine which timer queue runs its due deadlines next, so that the queues take turns.
-   * run/due-deadlines.ts encodes and maintains this value. Undoing a unit of work does not restore its earlier value.
+   * Returns a record that says which source of work runs next; see run/scheduler.ts. Undoing a unit of work does not restore its
+   * earlier value.
    */
-  get turns(): ByteString {
-    return this.#batch.peek(TURNS_KEY) ?? "";
+  turns(key: ByteString): ByteString {
+    return this.#batch.peek(key) ?? "";
   }
 
-  set turns(record: ByteString) {
-    if (record !== this.turns) this.#batch.set(TURNS_KEY, record || undefined);
+  setTurns(key: ByteString, record: ByteString): void {
+    if (record !== this.turns(key)) this.#batch.set(key, record || undefined);
   }
 
   /**

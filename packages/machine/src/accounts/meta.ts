@@ -22,6 +22,7 @@ const FIELDS = [
   "dataBytesMax",
   "evictionPolicy",
   "evictedCount",
+  "evictionFailures",
   "isFull",
   "timersLast",
   "writingUntil",
@@ -90,6 +91,8 @@ export interface Meta extends Database {
   evictionPolicy: number;
   /** The number of keys that were evicted because of `dataBytesMax`. */
   evictedCount: number;
+  /** The number of consecutive random samples in which eviction has found no key that it may remove. */
+  evictionFailures: number;
   /** A flag that is 1 if the data exceed `dataBytesMax` and no key may be evicted. Commands that add data are then refused. */
   isFull: number;
   /**
@@ -144,6 +147,7 @@ function newMeta(): Meta {
     dataBytesMax: 0,
     evictionPolicy: 0,
     evictedCount: 0,
+    evictionFailures: 0,
     isFull: 0,
     timersLast: 0,
     writingUntil: 0,
@@ -184,6 +188,7 @@ export function copyMeta(meta: Meta): Meta {
     dataBytesMax: meta.dataBytesMax,
     evictionPolicy: meta.evictionPolicy,
     evictedCount: meta.evictedCount,
+    evictionFailures: meta.evictionFailures,
     isFull: meta.isFull,
     timersLast: meta.timersLast,
     writingUntil: meta.writingUntil,

@@ -74,22 +74,14 @@ export interface MachineConfig {
   /** The maximum total size of the distinct large records that the commands of one commit, or one query, may read. */
   readonly readBytesPerCommit: number;
   /**
-   * The maximum number of records of deleted collections that one commit removes in the background. A commit may get only a share
-   * of this number; run/pace.ts decides that.
+   * The steps of background work, such as expiry, that a commit gets if no client writes; see run/pace.ts. Later commits do the
+   * rest, but expired keys and leases are already invisible before that.
    */
-  readonly reclaimPerCommit: number;
-  /**
-   * The number by which each command of a commit raises `reclaimPerCommit`, the limit on the records of deleted collections that
-   * the commit removes in the background.
-   */
-  readonly reclaimPerCommand: number;
-  /**
-   * The maximum number of deadlines that one commit processes; see run/pace.ts. Later commits process the rest, but expired keys
-   * and leases are already invisible before that.
-   */
-  readonly deadlinesPerCommit: number;
-  /** The number of deadlines that a commit may process for each command that it contains, in addition to `deadlinesPerCommit`. */
-  readonly deadlinesPerCommand: number;
+  readonly backgroundStepsPerCommit: number;
+  /** The further steps of background work that a commit gets for each step of its commands. */
+  readonly backgroundStepsPerStep: number;
+  /** The maximum number of timers, and other deadlines that run commands, that a commit without commands runs. */
+  readonly timersPerCommit: number;
   /** The maximum number of entries in the change log. */
   readonly logEntriesMax: number;
   /** The age, in log time, at which an entry is removed from the change log. */
@@ -122,8 +114,8 @@ export interface MachineConfig {
    */
   readonly onceKeepMs: number;
   /**
-   * The maximum size of the reply that the command `ONCE` stores with an id. It is small because one commit may remove up to
-   * `deadlinesPerCommit` expired ids, and reads all their replies to do so.
+   * The maximum size of the reply that the command `ONCE` stores with an id. It is small because one commit may remove many
+   * expired ids, and reads all their replies to do so.
    */
   readonly onceReplyBytesMax: number;
 }
@@ -147,10 +139,9 @@ export const DEFAULT_CONFIG: MachineConfig = {
   recordBytesPerCommand: 160 * 1024 * 1024,
   writtenBytesPerCommit: 16 * 1024 * 1024,
   readBytesPerCommit: 64 * 1024 * 1024,
-  reclaimPerCommit: 1024,
-  reclaimPerCommand: 8,
-  deadlinesPerCommit: 1024,
-  deadlinesPerCommand: 2,
+  backgroundStepsPerCommit: 50_000,
+  backgroundStepsPerStep: 4,
+  timersPerCommit: 1024,
   logEntriesMax: 100_000,
   logAgeMsMax: 3_600_000,
   auditTrailBytesMax: 16 * 1024 * 1024,

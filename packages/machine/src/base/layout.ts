@@ -25,7 +25,7 @@
 //   w b                            the same for bytes
 //   w r                            the bytes that all members may write in a second
 //   w s                            the scripts whose compilation a member has paid for
-//   w t                            the turns of timer queues, while deadlines are late (run/due-deadlines.ts)
+//   w t group                      the turns of the sources of work, while some have to wait (run/scheduler.ts)
 //   z ...                          suspended work (suspensions.ts)
 //   y ...                          tenants (accounts/tenants.ts)
 import { afterPrefix, type ByteString } from "./byte-string.ts";
@@ -42,7 +42,7 @@ export const USED_STEPS_KEY = "w";
 export const USED_BYTES_KEY = "wb";
 export const BYTE_RATE_KEY = "wr";
 export const PAID_SCRIPTS_KEY = "ws";
-export const TURNS_KEY = "wt";
+export const TURNS_KEYS = { background: "wtb", ticks: "wtc", timers: "wtt" } as const;
 /**
  * The first byte of the name under which the store keeps the header of a database key. The header is the record with the key's
  * type, revision, expiry and, if it is small, its value.

@@ -4,7 +4,7 @@
 // A derived index belongs to a keyspace: a flush removes it, SWAPDB moves it, and each tenant has its own. Its records count as data of
 // the database. The definitions are also in `meta`, so a change of a key without a derived index reads no record.
 //
-// Work that does not fit into a command is scheduled, and runs after the commands of a commit (run/scheduled-work.ts).
+// Work that does not fit into a command is scheduled, and runs as background work (run/scheduled-work.ts).
 //
 // A change capture is a derived index of the keys of all types, such as a feed. It stores nothing itself. It emits change records,
 // which the module gets back at the end of the commit, unless their command was undone. A change capture stays with the number of
@@ -180,11 +180,6 @@ export class DerivedIndexes {
    */
   transaction = 0;
   /**
-   * The total steps that this process has spent on derived indexes, without work that was undone. Use only the difference between
-   * two readings: the total differs between replicas, but the same work increases it equally on all of them.
-   */
-  steps = 0;
-  /**
    * The total size of the change records that feeds and other change captures have emitted in this process, including undone
    * ones. The total differs between replicas; only its increase during the same work is equal on all of them.
    */
@@ -220,12 +215,8 @@ export class DerivedIndexes {
     return derivedIndexes.get(keyspace) ?? NONE;
   }
 
-  /**
-   * The base number of steps that each kind of background work (expiry, scheduled work and eviction) may use in one commit to
-   * update derived indexes. The steps that the commit has already spent on derived indexes are added to this number, so that
-   * background work keeps up with any rate of writes. Work beyond that sum waits for the next commit.
-   */
-  get stepsPerCommit(): number {
+  /** The most steps that one turn of scheduled work gets. A command that begins such work may do a part of them itself. */
+  get stepsPerTurn(): number {
     return Math.ceil(this.#parts.config.stepsPerCommit / 10);
   }
 
@@ -399,7 +390,7 @@ export class DerivedIndexes {
 
   attachCaptures(captures: readonly DerivedIndex[]): void {
     if (captures.length > 0) this.#replace([...this.all, ...captures].sort((one, other) => one.id - other.id));
-    for (const [at, capture] of captures.entries()) this.steps += this.#tell(capture, at + 1, undefined);
+    for (const [at, capture] of captures.entries()) this.#tell(capture, at + 1, undefined);
   }
 
   #update(derivedIndex: DerivedIndex): void {
@@ -427,7 +418,7 @@ export class DerivedIndexes {
     const { key, before, entry, kind } = report;
     let change: CaptureChange | undefined;
     const { budget, config } = this.#parts;
-    const removalEnd = this.steps + Math.min(config.stepsPerCommit, Math.floor(REMOVAL_SHARE * budget.stepsLeft));
+    let stepsMax = Math.min(config.stepsPerCommit, Math.floor(REMOVAL_SHARE * budget.stepsLeft));
     let compared = 0;
     let captures = 0;
     for (const derivedIndex of this.all) {
@@ -438,13 +429,12 @@ export class DerivedIndexes {
       if (output?.key === key) this.exempt(derivedIndex, Math.min(output.bytes, entry?.trees?.scores?.bytes ?? 0));
       if (output?.key === key || !prefixes.some((prefix) => key.startsWith(prefix))) continue;
       if (type === "all") {
-        this.steps += this.#tell(derivedIndex, captures, (change ??= captureChange(report, budget.isInCommand)));
+        stepsMax -= this.#tell(derivedIndex, captures, (change ??= captureChange(report, budget.isInCommand)));
         continue;
       }
       const covered = entry?.type === type ? entry : undefined;
-      this.steps += this.onChange({ derivedIndex, key, entry: covered, kind, stepsMax: removalEnd - this.steps });
+      stepsMax -= this.onChange({ derivedIndex, key, entry: covered, kind, stepsMax });
     }
-    this.steps += Math.floor(compared / PREFIXES_PER_STEP);
     budget.step(Math.floor(compared / PREFIXES_PER_STEP));
   }
 

@@ -5,12 +5,13 @@
 // describes how reads count.
 
 import type { Millis } from "@quorate/core";
+import type { Budget } from "../accounts/budget.ts";
 import type { Meta } from "../accounts/meta.ts";
 import type { Tenants } from "../accounts/tenants.ts";
 import { ByteMap } from "../base/byte-map.ts";
 import type { ByteString } from "../base/byte-string.ts";
 import { u48 } from "../base/packing.ts";
-import type { Random } from "../base/random.ts";
+import { Random } from "../base/random.ts";
 import { type Databases, dataBytes } from "./databases.ts";
 import type { DerivedIndexes } from "./derived-indexes.ts";
 import type { KeyEntry } from "./headers.ts";
@@ -22,6 +23,7 @@ type Policy = (typeof EVICTION_POLICIES)[number];
 type Candidate = readonly [key: ByteString, entry: KeyEntry];
 
 interface EvictionParts {
+  readonly budget: Budget;
   readonly databases: Databases;
   readonly keys: Keyspace;
   readonly meta: Meta;
@@ -42,6 +44,10 @@ const REMOVED_SHARE = 1 / 4;
  * data are then refused.
  */
 const FAILURES_MAX = 64;
+/** The steps for reading an evicted key again and deleting it at a random place of the store, which its writes do not cover. */
+const EVICTED_STEPS = 40;
+/** The steps of one evicted key, including its part of the sample. */
+const STEPS_PER_KEY = 100;
 const POSITIONS = 2 ** 48;
 /** The size with which a state without keys counts against `maxmemory`. With a limit below it, no command can add data. */
 const EMPTY_BYTES = 64;
@@ -54,125 +60,56 @@ export function isEvicting(meta: Meta): boolean {
   return meta.dataBytesMax > 0 && meta.isFull === 0 && exceedsLimit(meta);
 }
 
-/**
- * An amount of eviction work: the number of keys to evict, and the steps for updating the derived indexes that cover those keys.
- */
-interface EvictionWork {
-  readonly keys: number;
-  readonly indexSteps: number;
-}
+/** Returns the size of the data that just fit into `maxmemory`; `Infinity` if there is no such limit. */
+export const fittingBytes = (meta: Meta): number =>
+  meta.dataBytesMax === 0 ? Infinity : meta.dataBytesMax - EMPTY_BYTES;
 
-export interface EvictionLimits {
-  /** The total size of all keys and values before the commit. */
-  readonly bytesBefore: number;
-  /**
-   * The limit on the eviction work with which a commit makes room for the data that it has added itself. It applies while the
-   * data are larger than before the commit, and is meant to let the commit evict as many bytes as it has added. Eviction then
-   * keeps up even if one large value displaces many small keys, or if the displaced keys are expensive to remove because a
-   * derived index covers them.
-   */
-  readonly caused: EvictionWork;
-  /**
-   * The most eviction work that the commit may do to remove data that exceeded `maxmemory` already before the commit, for example
-   * because `maxmemory` was lowered.
-   */
-  readonly share: EvictionWork;
-}
-
-/** Evicts keys at the end of one commit, until the data is within `maxmemory` or the commit's limit for this work is reached. */
+/** Chooses and evicts keys during one commit. */
 export class Eviction {
   readonly #parts: EvictionParts;
-  readonly #random: Random;
-  readonly #limits: EvictionLimits;
-  /** Which of the two limits applies. Each has its own counts, so that large writes do not use up the share. */
-  #phase: "caused" | "share";
-  /** The number of evicted keys, and of expired keys and fields, that were removed in this phase. */
-  #removed = 0;
-  /**
-   * The total steps that had been spent on updating derived indexes when this phase began. Evicting a key can update such
-   * indexes, and the increase of the total shows how many steps the eviction has caused in this way.
-   */
-  #stepsBefore: number;
+  readonly #seed: string;
+  #random: Random | undefined;
+  /** The consecutive samples of this commit without a candidate. Each commit tries again, even if earlier ones have given up. */
   #failures = 0;
 
-  constructor(parts: EvictionParts, random: Random, limits: EvictionLimits) {
+  constructor(parts: EvictionParts, seed: string) {
     this.#parts = parts;
-    this.#random = random;
-    this.#limits = limits;
-    this.#phase = dataBytes(parts.meta) > limits.bytesBefore ? "caused" : "share";
-    this.#stepsBefore = parts.derivedIndexes.steps;
+    this.#seed = seed;
   }
 
   get #policy(): Policy {
     return EVICTION_POLICIES[this.#parts.meta.evictionPolicy]!;
   }
 
-  get #canRemove(): boolean {
+  /** Whether this commit should read another sample. */
+  get mayTry(): boolean {
     return this.#policy !== "noeviction" && this.#failures < FAILURES_MAX && dataBytes(this.#parts.meta) > 0;
   }
 
-  get #limit(): EvictionWork {
-    return this.#limits[this.#phase];
+  /** Whether no key can be evicted, as far as the samples of this commit and of earlier ones show. */
+  get hasGivenUp(): boolean {
+    return !this.mayTry || this.#parts.meta.evictionFailures >= FAILURES_MAX;
   }
 
-  /** The number of keys and fields that were removed under the limit `share`. */
-  get removedInShare(): number {
-    return this.#phase === "share" ? this.#removed : 0;
-  }
-
-  /** Records that keys or fields were removed, and begins the share if the commit has now made room for its own data. */
-  countRemoved(count: number): void {
-    const { derivedIndexes, meta } = this.#parts;
-    this.#removed += count;
-    if (this.#phase === "share" || dataBytes(meta) > this.#limits.bytesBefore) return;
-    this.#phase = "share";
-    this.#removed = 0;
-    this.#stepsBefore = derivedIndexes.steps;
-  }
-
-  get #hasIndexSteps(): boolean {
-    return this.#parts.derivedIndexes.steps - this.#stepsBefore < this.#limit.indexSteps;
-  }
-
-  /**
-   * The next portion of the work, or undefined if the data fit or the commit's limit is reached. The portion ends when the
-   * data have shrunk to `untilBytes`, because another limit applies from then on.
-   */
-  get portion(): (EvictionWork & { readonly untilBytes: number }) | undefined {
-    const { meta, derivedIndexes } = this.#parts;
-    const [bytes, { bytesBefore }] = [dataBytes(meta), this.#limits];
-    const untilBytes = Math.max(meta.dataBytesMax - EMPTY_BYTES, this.#phase === "caused" ? bytesBefore : 0);
-    const keys = this.#limit.keys - this.#removed;
-    const indexSteps = this.#limit.indexSteps - (derivedIndexes.steps - this.#stepsBefore);
-    return bytes > untilBytes && keys > 0 && indexSteps > 0 ? { keys, indexSteps, untilBytes } : undefined;
-  }
-
-  get continues(): boolean {
-    return this.#canRemove && this.portion !== undefined;
-  }
-
-  /** Evicts the best candidates of one random sample of keys. */
-  removeSome(): void {
+  /** Evicts the best candidates of one random sample of keys, until the data have shrunk to `untilBytes` or the steps are used. */
+  removeSome(untilBytes: number, stepsMax: number): void {
     const parts = this.#parts;
-    const { meta } = parts;
-    parts.databases.select(chooseDatabase(meta, this.#random));
-    const { keys, untilBytes } = this.portion!;
-    const excessKeys = ((dataBytes(meta) - untilBytes) * parts.keys.count) / Math.max(1, meta.dataBytes);
-    const sample = rank(sampleKeys(parts, this.#random, Math.min(keys, excessKeys)), this.#policy, meta.time);
+    const { budget, databases, derivedIndexes, keys, meta } = parts;
+    const random = (this.#random ??= new Random(this.#seed));
+    databases.select(chooseDatabase(meta, random));
+    const excessKeys = ((dataBytes(meta) - untilBytes) * keys.count) / Math.max(1, meta.dataBytes);
+    const wanted = Math.min(stepsMax / STEPS_PER_KEY, excessKeys);
+    const sample = rank(sampleKeys(parts, random, wanted), this.#policy, meta.time);
     this.#failures = sample.length === 0 ? this.#failures + 1 : 0;
+    meta.evictionFailures = sample.length === 0 ? Math.min(FAILURES_MAX, meta.evictionFailures + 1) : 0;
+    const stepsEnd = budget.stepsLeft - stepsMax;
     for (const [key] of sample.slice(0, Math.ceil(sample.length * REMOVED_SHARE))) {
-      if (!exceedsLimit(meta)) break;
-      parts.derivedIndexes.transaction++;
-      parts.keys.remove(key, "evicted");
+      derivedIndexes.transaction++;
+      budget.step(EVICTED_STEPS);
+      keys.remove(key, "evicted");
       meta.evictedCount++;
-      this.countRemoved(1);
-      if (!this.#hasIndexSteps) break;
+      if (!exceedsLimit(meta) || budget.stepsLeft <= stepsEnd) break;
     }
-  }
-
-  end(isSuspended: boolean): void {
-    const { meta } = this.#parts;
-    meta.isFull = exceedsLimit(meta) && (isSuspended || !this.#canRemove) ? 1 : 0;
   }
 }
 
@@ -191,7 +128,7 @@ function chooseDatabase(meta: Meta, random: Random): number {
  * Returns a random sample of the selected database's keys, from which eviction chooses. Keys are stored in the order of their
  * hashes, so consecutive keys at a random position form such a sample. If many keys must be evicted, the sample combines several
  * positions, because the keys at a single position may all be ones that the eviction policy would rather keep. `wanted` is
- * the number of keys that this commit should still evict, so that a commit with a small share reads a small sample.
+ * the number of keys that this turn should evict, so that a turn with few steps reads a small sample.
  */
 function sampleKeys({ keys, derivedIndexes }: EvictionParts, random: Random, wanted: number): readonly Candidate[] {
   const places = Math.min(PLACES_MAX, Math.ceil(wanted / (SAMPLE * REMOVED_SHARE)));

@@ -1,7 +1,8 @@
-// Deletes large collections and values gradually. A command adds one entry to the garbage list. Each commit then deletes a
-// limited number of records. The limit depends only on the log, so all replicas delete the same records in the same commit.
+// Deletes large collections and values gradually. A command adds one entry to the garbage list. Background work then deletes the
+// records.
 
 import { invariant, type Millis } from "@quorate/core";
+import type { Budget } from "../accounts/budget.ts";
 import { keyDeadlinesPrefix } from "../accounts/deadlines.ts";
 import type { Meta } from "../accounts/meta.ts";
 import { countRecord } from "../accounts/records.ts";
@@ -40,10 +41,10 @@ interface SubtreeItem {
 
 type Item = PrefixItem | SubtreeItem;
 
-/** The number and size of the garbage records that the current commit may still delete. */
-export interface Credit {
-  records: number;
-  bytes: number;
+/** The size of the records that a turn has deleted, and the entry of the garbage list for the remaining ones, if there are any. */
+interface Deleted {
+  readonly bytes: number;
+  readonly rest?: Item;
 }
 
 type DropHeader = (storeKey: ByteString, record: ByteString) => void;
@@ -51,20 +52,24 @@ type DropHeader = (storeKey: ByteString, record: ByteString) => void;
 const PAGE = 64;
 const PAGE_BYTES = 1024 * 1024;
 /**
- * The bytes of garbage (records of removed keys that still wait for their deletion) that any commit may delete. A commit may also
- * delete as many further bytes as its commands have written.
+ * The steps for each deleted record, in addition to those of the deletion itself, and the bytes of its value that cost one step.
+ * They pay for the next flush, which has to read and hash the record to update the digests.
  */
-const COMMIT_BYTES = 1024 * 1024;
+const RECORD_STEPS = 40;
+const BYTES_PER_STEP = 24;
+/** The steps of a small record, including those of reading and deleting it. */
+const STEPS_PER_RECORD = 50;
 /**
- * The number of bytes by which a commit may exceed its limit for deleting garbage without causing a pause. A commit can exceed
- * the limit because a large record is deleted as a whole. After a greater excess, the deletion of garbage pauses for a while, so
- * that commands do not have to wait for one such slow commit after the other.
+ * The number of bytes by which a turn may exceed its steps without causing a pause. It can exceed them because a large record is
+ * deleted as a whole. After a greater excess, the deletion of garbage pauses for a while, so that commands do not have to wait for
+ * one such slow commit after the other.
  */
 const EXCESS_BYTES_MAX = 2 * 1024 * 1024;
 const PAUSED_BYTES_PER_MS = 32 * 1024;
 
 export class Garbage {
   readonly #batch: Batch;
+  readonly #budget: Budget;
   readonly #meta: Meta;
   readonly #usage: UsageTable;
   readonly #dropHeader: DropHeader;
@@ -73,7 +78,8 @@ export class Garbage {
    * Creates the garbage list, which is the queue of data that is deleted gradually in the background. `dropHeader` is called for
    * each key of an emptied database, and must remove the key's record and its collection.
    */
-  constructor(batch: Batch, meta: Meta, usage: UsageTable, dropHeader: DropHeader) {
+  constructor(batch: Batch, budget: Budget, meta: Meta, usage: UsageTable, dropHeader: DropHeader) {
+    this.#budget = budget;
     this.#usage = usage;
     this.#batch = batch;
     this.#meta = meta;
@@ -98,85 +104,68 @@ export class Garbage {
     return pause === undefined ? 0 : readU48(pause, 0);
   }
 
-  /**
-   * Begins this commit's background deletion of garbage, which is the data of removed keys and collections. Returns how many
-   * records and bytes the commit may delete, or undefined if it deletes nothing. The bytes are limited too, because the next
-   * flush has to read and hash each deleted record to update the digests.
-   */
-  begin(records: number, writtenBytes: number): Credit | undefined {
-    const { dueAt } = this;
-    if (this.empty || (dueAt > this.#meta.time && writtenBytes < COMMIT_BYTES)) return undefined;
-    if (dueAt > 0) this.#batch.delete(GARBAGE_PAUSE_KEY);
-    return { records, bytes: COMMIT_BYTES + writtenBytes };
+  /** Whether there is garbage to delete now. A commit that writes much ignores the pause, so that the deletion keeps up. */
+  get isDue(): boolean {
+    return !this.empty && (this.dueAt <= this.#meta.time || this.#budget.writtenBytes >= PAGE_BYTES);
   }
 
-  continues(left: Credit): boolean {
-    return left.records > 0 && left.bytes > 0 && !this.empty;
-  }
-
-  /**
-   * Takes the oldest entry of the garbage list, the queue of data that is deleted in the background, and deletes a part of that
-   * entry's data. `left` is the number of records and bytes that this commit may still delete; the method subtracts what it has
-   * deleted.
-   */
-  reclaim(left: Credit): void {
+  /** Deletes a part of the data of the oldest entry of the garbage list, with about `stepsMax` steps. */
+  reclaim(stepsMax: number): void {
     const key = garbageKey(this.#meta.garbageFirst);
     const record = this.#batch.get(key);
     invariant(record !== undefined, "the garbage list has a hole");
     const item = unpackItem(record);
-    const rest = item.kind === "subtree" ? this.#unfold(item, left) : this.#deletePage(item, left);
+    const { bytes, rest } = item.kind === "subtree" ? this.#unfold(item) : this.#deletePage(item, stepsMax);
+    this.#budget.chargeScan(bytes, BYTES_PER_STEP);
     if (rest !== undefined) this.#batch.put(key, packItem(rest));
     else {
       this.#batch.delete(key);
       this.#meta.garbageFirst++;
-      left.records--;
     }
+    const excess = bytes - stepsMax * BYTES_PER_STEP;
+    if (excess > EXCESS_BYTES_MAX && !this.empty)
+      this.#batch.put(GARBAGE_PAUSE_KEY, u48(this.#meta.time + Math.ceil(excess / PAUSED_BYTES_PER_MS)));
+    else if (this.#batch.peek(GARBAGE_PAUSE_KEY) !== undefined) this.#batch.delete(GARBAGE_PAUSE_KEY);
   }
 
-  end(left: Credit): void {
-    if (-left.bytes > EXCESS_BYTES_MAX && !this.empty)
-      this.#batch.put(GARBAGE_PAUSE_KEY, u48(this.#meta.time + Math.ceil(-left.bytes / PAUSED_BYTES_PER_MS)));
-  }
-
-  /**
-   * Deletes one page of the records with a prefix. Returns the entry of the garbage list for the remaining records, or undefined
-   * if there are none.
-   */
-  #deletePage(item: PrefixItem, left: Credit): Item | undefined {
+  #deletePage(item: PrefixItem, stepsMax: number): Deleted {
     const { kind, prefix, from = prefix, tenant = 0 } = item;
-    const range = { from, to: endOf(prefix), limit: Math.min(PAGE, left.records), bytesMax: PAGE_BYTES };
+    const limit = Math.min(PAGE, Math.ceil(stepsMax / STEPS_PER_RECORD));
+    const range = { from, to: endOf(prefix), limit, bytesMax: Math.min(PAGE_BYTES, stepsMax * BYTES_PER_STEP) };
     const page = this.#batch.range(range);
+    let bytes = 0;
     for (const [key, record] of page) {
       if (kind === "keyspace") this.#dropHeader(key, record);
       else this.#batch.delete(key);
       countRecord(this.#usage, key, record, -1);
-      left.bytes -= record.length;
+      bytes += record.length;
     }
-    left.records -= page.length;
-    if (isFullPage(page, range)) return { ...item, from: `${page.at(-1)![0]}\0` };
-    if (kind === "prefix") return undefined;
-    return { kind: "prefix", prefix: keyDeadlinesPrefix(tenant, readU48(prefix, HEADER.length)) };
+    this.#budget.step(RECORD_STEPS * page.length);
+    if (isFullPage(page, range)) return { bytes, rest: { ...item, from: `${page.at(-1)![0]}\0` } };
+    if (kind === "prefix") return { bytes };
+    return { bytes, rest: { kind: "prefix", prefix: keyDeadlinesPrefix(tenant, readU48(prefix, HEADER.length)) } };
   }
 
   /**
    * Deletes one node of a removed B+ tree, and adds its children to the list of garbage that is still to be deleted. The node may
    * already be gone, because another item of that list may have deleted all nodes of the same collection.
    */
-  #unfold({ prefix, node, height }: SubtreeItem, left: Credit): undefined {
+  #unfold({ prefix, node, height }: SubtreeItem): Deleted {
     const key = nodeKey(prefix, node);
     const record = this.#batch.get(key);
-    if (record === undefined) return;
+    if (record === undefined) return { bytes: 0 };
     this.#batch.delete(key);
-    left.bytes -= record.length;
-    if (height === 0) return;
+    this.#budget.step(RECORD_STEPS);
+    if (height === 0) return { bytes: record.length };
     const { ids, counts } = unpackInner(record);
     for (const [slot, child] of ids.entries()) {
       // A leaf with several entries is small. The count of the last child may be out of date.
       if (height === 1 && counts[slot]! > 1 && slot < ids.length - 1) {
         this.#batch.delete(nodeKey(prefix, child));
-        left.records--;
+        this.#budget.step(RECORD_STEPS);
       } else this.add({ kind: "subtree", prefix, node: child, height: height - 1 });
     }
+    return { bytes: record.length };
   }
 }
 

@@ -26,7 +26,6 @@ import {
   keyspacePrefix,
   memberKey,
   memberOf,
-  SMALL_RECORD_BYTES,
   tombstoneKey,
 } from "../base/layout.ts";
 import { readU48, U48_MAX, u48 } from "../base/packing.ts";
@@ -124,10 +123,10 @@ const OPEN_COLLECTION_BYTES = 2048;
 
 const FIELDS_EXPIRED = "hexpired";
 /**
- * While expired fields of a hash are removed, reading this many bytes of large tree nodes counts as much work as removing one
- * field.
+ * The steps that background work pays for each key that it walks over, in addition to those of a range read. Such a walk covers a
+ * whole database, so nearly all its keys come from the disk.
  */
-const BYTES_PER_FIELD = 16 * 1024;
+const WALKED_STEPS = 4;
 
 /** The latest expiry that records can store, in the year 10889. */
 export const EXPIRE_AT_MAX: Millis = U48_MAX;
@@ -330,6 +329,10 @@ export class Keyspace {
     }
     this.#meta.dataBytes += keyBytes(key, now) - (before === undefined ? 0 : keyBytes(key, before));
     this.#moveDeadline(key, before === undefined ? 0 : deadlineOf(before), deadlineOf(now));
+    if (edited?.expiries !== undefined) {
+      const kept = before?.trees?.generation === edited.generation ? before.trees : undefined;
+      this.#deadlines.addedFields += Math.max(0, expiringFields(trees) - expiringFields(kept));
+    }
     const isUse = useOrder(this.#meta) !== undefined && event !== FIELDS_EXPIRED;
     const use = isUse ? afterUses(before?.use, this.#meta.time, 1) : before?.use;
     const entry = { type, revision, expireAt, body, trees, use };
@@ -428,7 +431,7 @@ export class Keyspace {
     const [from, to] = [generationPrefix(trees.generation), generationPrefix(generation)];
     copyNodes(this.#nodes, trees.index, `${from}a`, `${to}a`);
     copyNodes(this.#nodes, secondTree(trees) ?? EMPTY_TREE, `${from}b`, `${to}b`);
-    this.#deadlines.copiedExpiries += trees.expiries?.tree.size ?? 0;
+    this.#deadlines.addedFields += expiringFields(trees);
     return { ...entry, trees: { ...trees, generation } };
   }
 
@@ -497,34 +500,21 @@ export class Keyspace {
 
   /**
    * Handles the expiry deadline of a key: removes the key if it has expired, or else some expired fields of its hash. If expired
-   * fields remain, the deadline stays due. Returns the work done, which is the number of removed fields, or more if they were
-   * large. It stops when that work reaches `workMax`.
+   * fields remain, the deadline stays due. `takeField` is asked before each field.
    */
-  expireDue(deadline: Deadline, workMax: number): number {
+  expireDue(deadline: Deadline, takeField: () => boolean): void {
     const key = memberOf(deadline.id);
     const entry = this.#headers.get(key);
-    if (entry === undefined || deadlineOf(entry) !== deadline.at || this.#live(key, entry) === undefined) return 0;
+    if (entry === undefined || deadlineOf(entry) !== deadline.at || this.#live(key, entry) === undefined) return;
     this.#deadlines.add(deadline);
-    return workMax > 0 ? this.#expireFields(key, entry, workMax) : 0;
-  }
-
-  #expireFields(key: ByteString, { type, expireAt, trees }: KeyEntry, workMax: number): number {
-    let work = 0;
-    const get = (node: ByteString): ByteString | undefined => {
-      const record = this.#batch.get(node);
-      if (record !== undefined && record.length > SMALL_RECORD_BYTES)
-        work += Math.ceil(record.length / BYTES_PER_FIELD);
-      return record;
-    };
-    const hash = this.#collection(type, trees!.generation, expireAt, trees, { ...this.#nodes, get });
-    do {
+    const hash = this.open(entry);
+    while (takeField()) {
       const field = hash.expiries!.firstDue(this.#meta.time);
       if (field === undefined) break;
       hash.expiries!.delete(field);
       hash.index.delete(field);
-    } while (++work < workMax);
+    }
     this.saveCollection(key, hash, FIELDS_EXPIRED);
-    return work;
   }
 
   /**
@@ -559,7 +549,13 @@ export class Keyspace {
    */
   walk(from: ByteString, count: number): KeyPage<ByteString | undefined> & { readonly last: ByteString | undefined } {
     const prefix = keyspacePrefix(this.#meta.keyspace);
-    const page = this.#headerPage(from, count + 1);
+    runSteps(this.#headers.record());
+    const page = this.#batch.range({
+      from: prefix + from,
+      to: keyspacePrefix(this.#meta.keyspace + 1),
+      limit: count + 1,
+    });
+    if (!this.#budget.isInCommand) this.#budget.step(WALKED_STEPS * page.length);
     const keys: [ByteString, KeyEntry][] = [];
     for (const [storeKey, record] of page.slice(0, count)) {
       const key = storeKey.slice(HEADER_KEY_PREFIX_BYTES);
@@ -568,12 +564,6 @@ export class Keyspace {
     }
     const positionAt = (at: number) => page[at]?.[0].slice(prefix.length);
     return { keys, last: positionAt(count - 1), next: positionAt(count) };
-  }
-
-  #headerPage(from: ByteString, limit: number): ReturnType<Batch["range"]> {
-    runSteps(this.#headers.record());
-    const { keyspace } = this.#meta;
-    return this.#batch.range({ from: keyspacePrefix(keyspace) + from, to: keyspacePrefix(keyspace + 1), limit });
   }
 
   /**
@@ -594,13 +584,8 @@ export class Keyspace {
     }
   }
 
-  #collection(
-    type: KeyType,
-    generation: number,
-    expireAt: Millis,
-    trees: Trees | undefined,
-    nodes = this.#nodes,
-  ): Collection {
+  #collection(type: KeyType, generation: number, expireAt: Millis, trees: Trees | undefined): Collection {
+    const nodes = this.#nodes;
     const prefix = generationPrefix(generation);
     const index = new CountedIndex(nodes, `${prefix}a`, trees?.index, type === "hash" || type === "set");
     const scores = hasScores(type) ? secondIndex(nodes, generation, trees?.scores) : undefined;
@@ -649,7 +634,14 @@ export class Keyspace {
   #moveDeadline(key: ByteString, from: Millis, to: Millis): void {
     if (from === to) return;
     const [{ database, keyspace }, id] = [this.#meta, memberKey(key)];
-    const expiryAt = (at: Millis): Deadline => ({ tenant: tenantOf(database), owner: NO_USER, keyspace, kind: EXPIRY, at, id });
+    const expiryAt = (at: Millis): Deadline => ({
+      tenant: tenantOf(database),
+      owner: NO_USER,
+      keyspace,
+      kind: EXPIRY,
+      at,
+      id,
+    });
     if (from !== 0) this.#deadlines.remove(expiryAt(from));
     if (to !== 0) this.#deadlines.add(expiryAt(to));
   }
@@ -660,6 +652,9 @@ export class Keyspace {
  * expire together are removed in the order of the store.
  */
 export const EXPIRY = "keys.expiry";
+
+/** Returns the number of the fields of a hash that have an expiry. Each has two entries in the tree of expiries. */
+const expiringFields = (trees: Trees | undefined): number => (trees?.expiries?.tree.size ?? 0) / 2;
 
 const bodyKey = ({ generation }: LargeBody): ByteString => nodeKey(generationPrefix(generation), BODY_NODE);
 

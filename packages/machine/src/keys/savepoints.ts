@@ -21,8 +21,7 @@ export interface Savepoint {
   readonly log: number;
   readonly meta: Meta;
   readonly renewals: number;
-  readonly indexSteps: number;
-  readonly copiedExpiries: number;
+  readonly addedFields: number;
   readonly changeRecords: number;
   readonly messages: number;
 }
@@ -74,28 +73,16 @@ export class Savepoints {
       log: this.#log.savepoint,
       meta: copyMeta(this.#meta),
       renewals: this.#headers.renewals,
-      indexSteps: this.#derivedIndexes.steps,
-      copiedExpiries: this.#deadlines.copiedExpiries,
+      addedFields: this.#deadlines.addedFields,
       changeRecords: this.#derivedIndexes.changeRecordCount,
       messages: this.#messages.length,
     };
   }
 
-  rollback({
-    batch,
-    headers,
-    log,
-    meta,
-    renewals,
-    indexSteps,
-    copiedExpiries,
-    changeRecords,
-    messages,
-  }: Savepoint): void {
+  rollback({ batch, headers, log, meta, renewals, addedFields, changeRecords, messages }: Savepoint): void {
     if (this.#messages.length > messages) this.#messages.length = messages;
     this.#derivedIndexes.undoChangeRecords(changeRecords);
-    this.#derivedIndexes.steps = indexSteps;
-    this.#deadlines.copiedExpiries = copiedExpiries;
+    this.#deadlines.addedFields = addedFields;
     if (this.#batch.undo.length > batch) this.#deadlines.rollback();
     this.#batch.rollback(batch);
     const isRenewed = this.#headers.renewals !== renewals;

@@ -14,7 +14,6 @@ import type { Reply } from "../base/reply.ts";
 import type { Cluster } from "../cluster/members.ts";
 import { type Parts, partsOver } from "../run/parts.ts";
 import { Runner, type RunnerOptions } from "../run/runner.ts";
-import type { StoreReader } from "../store/store.ts";
 import { QueryHeaders } from "./query-headers.ts";
 import type { StateView } from "./state-view.ts";
 
@@ -31,8 +30,7 @@ export class Queries {
 
   constructor(view: StateView, { cluster, config, ...options }: QueriesOptions) {
     const [budget, meta] = [new Budget(config), copyMeta(view.meta())];
-    // The view creates a new list for each range.
-    const batch = new LimitedBatch(view as StoreReader, budget);
+    const batch = new LimitedBatch({ get: view.get, range: (range) => view.range(range).slice() }, budget);
     const headers = new QueryHeaders(view, budget, meta, config.keyBytesMax);
     this.#view = view;
     this.#parts = partsOver({ batch, budget, config, digests: view.digestScheme(), headers, meta }, cluster);

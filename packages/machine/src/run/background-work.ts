@@ -1,17 +1,16 @@
-// The background work after the commands of a commit: derived indexes, the hooks of modules, eviction and garbage. Each step is a
-// unit of work. Work that fails would fail in each later commit, so it is suspended.
+// The sources of background work other than deadlines, and the work at the end of a commit. Each step is a unit of work. Work that
+// fails would fail in each later commit, so it is suspended.
 
-import type { DerivedIndex } from "../accounts/meta.ts";
 import { SUBJECTS } from "../accounts/suspensions.ts";
-import type { ByteString } from "../base/byte-string.ts";
+import { type ByteString, compareByteStrings } from "../base/byte-string.ts";
 import { tenantOf } from "../base/database-names.ts";
-import { Random } from "../base/random.ts";
 import { dataBytes } from "../keys/databases.ts";
 import { isCapture, isDue } from "../keys/derived-indexes.ts";
-import { applyReads, Eviction, type EvictionLimits } from "../keys/eviction.ts";
-import { runDueDeadlines } from "./due-deadlines.ts";
+import { applyReads, Eviction, fittingBytes } from "../keys/eviction.ts";
+import { deadlineSources, dueQueues, kindOf } from "./due-deadlines.ts";
 import type { BuiltInModule, KernelContext } from "./kernel-context.ts";
 import { runTurn } from "./scheduled-work.ts";
+import type { Source } from "./scheduler.ts";
 import { CAPTURE } from "./stages/tenant.ts";
 import { moduleOfDerivedIndex } from "./table.ts";
 import type { Task } from "./task.ts";
@@ -23,7 +22,9 @@ type Steps = Generator<undefined, void>;
  * scheduled time and for calling the index's module.
  */
 const TURN_STEPS = 100;
-const FIRST_EXPIRY_PASS = 32;
+/** The steps of the first turn in which eviction removes expired fields. */
+const FIRST_EXPIRY_STEPS = 1600;
+const NONE: readonly Source[] = [];
 const CHANGE_RECORDS_PER_STEP = 1024;
 /**
  * The name under which reports and the list of suspended (failed) work show one kind of background work: passing the key changes
@@ -62,41 +63,49 @@ export function runHook(context: KernelContext, module: BuiltInModule, hook: Hoo
   run(context, SUBJECTS.module(module.name), hookTask(context, module, hook));
 }
 
-/**
- * Runs the background work that derived indexes have scheduled, starting with the index that has waited longest. It stops when
- * the work has used `stepsMax` steps; the last piece of work can exceed that. It also stops when the written records reach the
- * commit's limit for bytes, because they stay in memory until the commit ends.
- */
-export function* continueDerivedIndexes(context: KernelContext, stepsMax: number): Steps {
-  const { budget, commands, config, derivedIndexes, time } = context;
-  const due = context.databases
+/** Returns a source for each derived index whose scheduled work is due. */
+export function indexSources(context: KernelContext): readonly Source[] {
+  const { budget, commands, databases, derivedIndexes, time } = context;
+  if (derivedIndexes.dueAt > time) return NONE;
+  return databases
     .derivedIndexesWhere((each) => isDue(each, time))
-    .sort((one, other) => one.dueAt - other.dueAt);
-  const end = derivedIndexes.steps + stepsMax;
-  const writtenBytes = (): number => budget.usedBytes + derivedIndexes.changeRecordBytes;
-  const bytesEnd = writtenBytes() + config.writtenBytesPerCommit;
-  for (const { database, id, type } of due) {
-    const takeDue = (): DerivedIndex | undefined => context.databases.visit(database, () => derivedIndexes.takeDue(id));
-    for (let derivedIndex = takeDue(); derivedIndex !== undefined; derivedIndex = takeDue()) {
-      const [taken, module, left] = [
-        derivedIndex,
-        moduleOfDerivedIndex(commands, derivedIndex),
-        Math.min(end - derivedIndexes.steps, derivedIndexes.stepsPerCommit),
-      ];
-      run(context, SUBJECTS.derivedIndex(id), {
-        kind: type === "all" ? CAPTURE : "derived-index",
-        database,
-        tenant: tenantOf(database),
-        run() {
-          const work = (isCapture(taken) ? module.captures! : module).nextWork?.(context, taken);
-          const steps = work === undefined ? 0 : runTurn(context, taken, work, left);
-          derivedIndexes.steps += TURN_STEPS + steps;
-        },
-      });
-      yield;
-      if (derivedIndexes.steps >= end || writtenBytes() >= bytesEnd) return;
-    }
-  }
+    .map(({ database, dueAt, id, type }) => ({
+      name: SUBJECTS.derivedIndex(id),
+      since: dueAt,
+      hasWork: () =>
+        context.tenants.exists(database) &&
+        databases.visit(database, () => derivedIndexes.all.some((each) => each.id === id && isDue(each, time))),
+      run(stepsMax) {
+        const taken = databases.visit(database, () => derivedIndexes.takeDue(id))!;
+        const module = moduleOfDerivedIndex(commands, taken);
+        run(context, SUBJECTS.derivedIndex(id), {
+          kind: type === "all" ? CAPTURE : "derived-index",
+          database,
+          tenant: tenantOf(database),
+          run() {
+            budget.step(TURN_STEPS);
+            const work = (isCapture(taken) ? module.captures! : module).nextWork?.(context, taken);
+            if (work !== undefined) runTurn(context, taken, work, Math.min(stepsMax, derivedIndexes.stepsPerTurn));
+          },
+        });
+        return true;
+      },
+    }));
+}
+
+export function garbageSources(context: KernelContext): readonly Source[] {
+  const { garbage, suspensions, time } = context;
+  if (garbage.empty) return NONE;
+  const source: Source = {
+    name: SUBJECTS.garbage,
+    since: time,
+    hasWork: () => garbage.isDue && !suspensions.has(SUBJECTS.garbage),
+    run(stepsMax) {
+      run(context, SUBJECTS.garbage, { kind: "garbage", run: () => garbage.reclaim(stepsMax) });
+      return true;
+    },
+  };
+  return [source];
 }
 
 /**
@@ -140,54 +149,76 @@ export function* countUses(context: KernelContext): Steps {
 }
 
 /**
- * Makes room for an eviction by removing expired keys, fields and locks. They count as data until their deadlines have run, and
- * expiry may be behind because of its pace. Without this step, the cluster would evict live keys, or refuse writes, although all
- * live keys fit.
- *
- * The sizes of the fields of a hash are unknown in advance, so the passes begin small and double. Returns false if the commit's
- * memory has ended the work.
+ * Removes data while they exceed `maxmemory`. Expired keys, fields and locks count as data until their deadlines have run, and
+ * those may be far behind. So they go first: no live key is evicted while such a deadline is due.
  */
-function* expireForRoom(context: KernelContext, eviction: Eviction): Generator<undefined, boolean> {
-  const { budget, config, meta } = context;
-  const recordBytesEnd = budget.recordBytes + config.writtenBytesPerCommit;
-  for (let size = FIRST_EXPIRY_PASS; ; size *= 2) {
-    const { portion } = eviction;
-    if (portion === undefined) return true;
-    const { count } = yield* runDueDeadlines(context, {
-      count: Math.min(size, portion.keys),
-      indexSteps: portion.indexSteps,
-      timerCount: 0,
-      admits: (kind) =>
-        kind.freesData === true && dataBytes(meta) > portion.untilBytes && budget.recordBytes < recordBytesEnd,
-    });
-    if (count === 0) return budget.recordBytes < recordBytesEnd;
-    eviction.countRemoved(count);
+export class EvictionSource {
+  readonly #context: KernelContext;
+  readonly #eviction: Eviction;
+  /** The size of the data before the commit, minus the part that was removed since because it exceeded the limit. */
+  #oldBytes: number;
+
+  constructor(context: KernelContext, seed: string) {
+    this.#context = context;
+    this.#eviction = new Eviction(context, seed);
+    this.#oldBytes = context.meta.dataBytesMax > 0 ? dataBytes(context.meta) : Infinity;
   }
-}
 
-/**
- * Removes keys while the data exceeds `maxmemory`, up to the limits for this commit. Returns the number of keys and fields that
- * it has removed after making room for the commit's own data, because only those lengthen the following gap.
- */
-export function* evict(context: KernelContext, seed: string, limits: EvictionLimits): Generator<undefined, number> {
-  const eviction = new Eviction(context, new Random(seed), limits);
-  const mayEvict = yield* expireForRoom(context, eviction);
-  const task = { kind: "eviction", run: () => eviction.removeSome() };
-  while (mayEvict && eviction.continues && run(context, SUBJECTS.eviction, task)) yield;
-  eviction.end(context.suspensions.has(SUBJECTS.eviction));
-  return eviction.removedInShare;
-}
+  /** The source that removes data that exceeded the limit before the commit added any, for example because the limit was lowered. */
+  get forOldData(): readonly Source[] {
+    const { meta } = this.#context;
+    if (meta.dataBytesMax === 0) return NONE;
+    const excess = (): number => Math.min(this.#oldBytes, dataBytes(meta)) - fittingBytes(meta);
+    if (excess() <= 0) return NONE;
+    return [this.#source(excess, (bytes) => (this.#oldBytes -= bytes))];
+  }
 
-/**
- * Deletes up to about `records` records of removed collections and values, which wait in the garbage list. Returns the number
- * that it has deleted.
- */
-export function* reclaim(context: KernelContext, records: number): Generator<undefined, number> {
-  const { budget, garbage } = context;
-  const left = garbage.begin(records, budget.writtenBytes);
-  if (left === undefined) return 0;
-  const task = { kind: "garbage", run: () => garbage.reclaim(left) };
-  while (garbage.continues(left) && run(context, SUBJECTS.garbage, task)) yield;
-  garbage.end(left);
-  return records - left.records;
+  /** The source that makes room for the data that the commit has added. */
+  get forAddedData(): Source {
+    const { meta } = this.#context;
+    return this.#source(() => dataBytes(meta) - Math.max(this.#oldBytes, fittingBytes(meta)));
+  }
+
+  /** Decides whether the following commands may add data. */
+  end(): void {
+    const { meta } = this.#context;
+    const isOver = dataBytes(meta) > fittingBytes(meta);
+    if (!isOver) meta.evictionFailures = 0;
+    meta.isFull = isOver && (this.#isSuspended || this.#eviction.hasGivenUp) ? 1 : 0;
+  }
+
+  get #isSuspended(): boolean {
+    return this.#context.suspensions.has(SUBJECTS.eviction);
+  }
+
+  #source(excess: () => number, onRemoved?: (bytes: number) => void): Source {
+    const context = this.#context;
+    const { meta } = context;
+    let [expiries, expirySteps] = [[] as Source[], FIRST_EXPIRY_STEPS / 2];
+    let mayHaveExpiries = true;
+    const nextExpiry = (): Source | undefined => {
+      while (expiries.length > 0 && !expiries.at(-1)!.hasWork()) expiries.pop();
+      if (expiries.length > 0 || !mayHaveExpiries) return expiries.at(-1);
+      // A hash with further expired fields has set its deadline again. The sizes of fields are unknown, so the turns double.
+      const queues = dueQueues(context).filter((queue) => kindOf(context, queue).freesData === true);
+      expiries = deadlineSources(context, queues).filter((source) => source.hasWork());
+      expiries.sort((one, other) => compareByteStrings(other.name, one.name));
+      mayHaveExpiries = expiries.length > 0;
+      expirySteps *= 2;
+      return expiries.at(-1);
+    };
+    return {
+      name: SUBJECTS.eviction,
+      since: context.time,
+      hasWork: () => excess() > 0 && (nextExpiry() !== undefined || (this.#eviction.mayTry && !this.#isSuspended)),
+      run: (stepsMax) => {
+        const [bytes, expiry] = [dataBytes(meta), expiries.at(-1)];
+        const evict = (): void => this.#eviction.removeSome(bytes - excess(), stepsMax);
+        if (expiry !== undefined) expiry.run(Math.min(stepsMax, expirySteps));
+        else run(context, SUBJECTS.eviction, { kind: "eviction", run: evict });
+        onRemoved?.(bytes - dataBytes(meta));
+        return true;
+      },
+    };
+  }
 }

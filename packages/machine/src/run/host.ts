@@ -147,7 +147,7 @@ export type HostRecords = Pick<
 export type HostDerivedIndexes = Pick<
   DerivedIndexes,
   | "all"
-  | "stepsPerCommit"
+  | "stepsPerTurn"
   | "create"
   | "open"
   | "wake"

@@ -115,7 +115,7 @@ export interface Module<Context = CommandContext> {
   onKeyChange?(context: Context, change: IndexedChange): number;
   /**
    * Returns the next piece of background work for a derived index, or undefined if the index has none. Once the module has called
-   * `derivedIndexes.wake`, the kernel calls this hook at the end of commits, until it returns undefined. During the call, the
+   * `derivedIndexes.wake`, the kernel calls this hook as background work, until it returns undefined. During the call, the
    * index's database is the selected one.
    */
   nextWork?(context: Context, derivedIndex: DerivedIndex): ScheduledWork | undefined;
@@ -144,11 +144,8 @@ export interface ScheduledWork {
    * pauses its copy of the existing keys while its stream is short of space.
    */
   readonly isPaused?: boolean;
-  /**
-   * Does the next part of the derived index's scheduled work, within the limits in `slice`. Returns the number of steps that this
-   * part has cost.
-   */
-  run(slice: WorkSlice): number;
+  /** Does the next part of the derived index's scheduled work, within the limits in `slice`. */
+  run(slice: WorkSlice): void;
 }
 
 /** The limits and helpers for one part of a derived index's scheduled work. The kernel passes it to `ScheduledWork.run`. */
@@ -190,8 +187,8 @@ export interface DeadlineKind<Context = CommandContext> {
   readonly runsCommands?: boolean;
   /**
    * Whether a deadline of this kind is the tick of a clock, which must not wait behind other background work. The ticks share
-   * a limit on items of their own. If that is used up, the first due tick of each tenant and owner still runs once it is 50 ms
-   * late, with an `itemsMax` of 0.
+   * steps of their own. If those are used up, the first due tick of each tenant and owner still runs once it is 50 ms late, with a
+   * turn that has no item.
    */
   readonly isTick?: boolean;
   /**
@@ -201,11 +198,11 @@ export interface DeadlineKind<Context = CommandContext> {
    */
   payersOf?(context: Context, deadline: Deadline): readonly MemberNumber[];
   /**
-   * Does the work of a due deadline. The kernel has already removed the deadline. A deadline that this function adds runs in a
-   * later commit, even if it is due. If the work consists of many items, such as fields to expire, the function processes at most
-   * `itemsMax` of them.
+   * Does the work of a due deadline. The kernel has already removed the deadline. A deadline that this function adds does not
+   * run at once, even if it is due. If the work consists of many items, such as fields to expire, the function asks `turn` before
+   * each of them.
    */
-  run(context: Context, deadline: Deadline, itemsMax: number): Progress;
+  run(context: Context, deadline: Deadline, turn: Turn): Progress;
   /**
    * Runs instead of `run` if the deadline is discarded: because its owner was dropped, or because it has failed and an
    * administrator has dropped it. It must remove the records that belong to the deadline.
@@ -213,12 +210,15 @@ export interface DeadlineKind<Context = CommandContext> {
   discard?(context: Context, deadline: Deadline): void;
 }
 
-/**
- * The result of running a deadline. `items` is the number of items, such as expired fields, that the run has processed. With
- * `hasMore`, the deadline stays, and runs again.
- */
+/** The steps that one run of a deadline may use. The kernel measures them. */
+export interface Turn {
+  /** Returns whether the run may process another item. The first call returns true, except in a late tick (`isTick`). */
+  takeItem(): boolean;
+}
+
+/** The result of running a deadline. With `hasMore`, the deadline stays, and runs again. */
 // biome-ignore lint/suspicious/noConfusingVoidType: most kinds return nothing
-export type Progress = { readonly items?: number; readonly hasMore?: boolean } | void;
+export type Progress = { readonly hasMore?: boolean } | void;
 
 /**
  * The hooks of a change capture, which is a derived index that records the changes of keys of all types, as a feed does. While

@@ -126,7 +126,7 @@ export function partsOver(
   const stepLimits = new StepLimits({ rateLimits, config, members, meta, users });
 
   const log = new ChangeLog(batch, budget, meta, config);
-  const garbage: Garbage = new Garbage(batch, meta, usage, (...header) => keys.releaseFlushed(...header));
+  const garbage: Garbage = new Garbage(batch, budget, meta, usage, (...header) => keys.releaseFlushed(...header));
   const derivedIndexes = new DerivedIndexes({ ...accounts, garbage, stepLimits });
   const messages: Message[] = [];
   const data = { ...accounts, log, garbage, derivedIndexes, messages };

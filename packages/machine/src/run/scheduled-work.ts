@@ -17,22 +17,22 @@ const PAUSE_MS = 1000;
 const CAPTURE_PAUSE_MS = 250;
 
 /**
- * Runs one part of a derived index's scheduled work, and returns the steps that this part has cost. If the work is paused, or if
- * the member or tenant that pays for it has no steps left, the function only schedules the work for later, and returns 0.
+ * Runs one part of a derived index's scheduled work. If the work is paused, or if
+ * the member or tenant that pays for it has no steps left, the function only schedules the work for later.
  */
 export function runTurn(
   context: KernelContext,
   derivedIndex: DerivedIndex,
   work: ScheduledWork,
   stepsMax: number,
-): number {
+): void {
   const { derivedIndexes, time } = context;
   const at = readyAt(context, derivedIndex, work);
   const pauseMs = isCapture(derivedIndex) ? CAPTURE_PAUSE_MS : PAUSE_MS;
   derivedIndexes.schedule(derivedIndex, Math.min(time + pauseMs, Math.ceil(at)));
-  if (at > time) return 0;
+  if (at > time) return;
   if (work.payer !== undefined) context.bill(work.payer);
-  return work.run({ stepsMax, attempt: (run) => attempt(context, run) });
+  work.run({ stepsMax, attempt: (run) => attempt(context, run) });
 }
 
 function readyAt(

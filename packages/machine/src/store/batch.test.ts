@@ -98,32 +98,36 @@ const step = fc.oneof(
 describe("a batch", () => {
   it("returns the content of the store with its own writes applied", () => {
     fc.assert(
-      fc.property(fc.uniqueArray(key, { maxLength: KEYS, size: "max" }), fc.array(step, { maxLength: 60, size: "max" }), (keys, steps) => {
-        const below = keys.map((name, at): Entry => [name, at % 7 === 6 ? LARGE : "below"]);
-        const store = new MemoryStore();
-        store.commit(1, below);
-        const batch = new Batch(store);
-        const model = new Model(below);
-        const write = (name: ByteString, value: ByteString | undefined): void => {
-          model.write(name, value);
-          if (value === undefined) batch.delete(name);
-          else batch.put(name, value);
-        };
-        for (const [nth, each] of steps.entries()) {
-          if (each.kind === "put") write(each.key, `put ${nth}`);
-          else if (each.kind === "delete") write(each.key, undefined);
-          else if (each.kind === "delete many") {
-            const from = Number(each.key.slice(1));
-            for (let at = from; at < from + each.count; at++) write(keyOf(at), undefined);
-          } else if (each.kind === "range") expect(batch.range(each)).toEqual(model.range(each));
-          else {
-            batch[each.kind]();
-            model[each.kind]();
+      fc.property(
+        fc.uniqueArray(key, { maxLength: KEYS, size: "max" }),
+        fc.array(step, { maxLength: 60, size: "max" }),
+        (keys, steps) => {
+          const below = keys.map((name, at): Entry => [name, at % 7 === 6 ? LARGE : "below"]);
+          const store = new MemoryStore();
+          store.commit(1, below);
+          const batch = new Batch(store);
+          const model = new Model(below);
+          const write = (name: ByteString, value: ByteString | undefined): void => {
+            model.write(name, value);
+            if (value === undefined) batch.delete(name);
+            else batch.put(name, value);
+          };
+          for (const [nth, each] of steps.entries()) {
+            if (each.kind === "put") write(each.key, `put ${nth}`);
+            else if (each.kind === "delete") write(each.key, undefined);
+            else if (each.kind === "delete many") {
+              const from = Number(each.key.slice(1));
+              for (let at = from; at < from + each.count; at++) write(keyOf(at), undefined);
+            } else if (each.kind === "range") expect(batch.range(each)).toEqual(model.range(each));
+            else {
+              batch[each.kind]();
+              model[each.kind]();
+            }
           }
-        }
-        const whole = { from: "", limit: 1_000 };
-        expect(batch.range(whole)).toEqual(model.range(whole));
-      }),
+          const whole = { from: "", limit: 1_000 };
+          expect(batch.range(whole)).toEqual(model.range(whole));
+        },
+      ),
       { numRuns: scaled({ small: 400, all: 800, long: 2_000 }) },
     );
   });
@@ -159,9 +163,7 @@ describe.each([false, true])("a range read with reverse = %s", (reverse) => {
   /** Reads the first entries on one side of each key, starting with the shortest way to the end of the range. */
   const readAll = (batch: Batch, limit = 1): void => {
     for (let at = 0; at < COUNT; at++)
-      batch.range(
-        reverse ? { from: "k", to: keyOf(at), reverse, limit } : { from: keyOf(COUNT - at), to: "l", limit },
-      );
+      batch.range(reverse ? { from: "k", to: keyOf(at), reverse, limit } : { from: keyOf(COUNT - at), to: "l", limit });
   };
 
   it("skips each deleted record once, wherever the range begins", () => {

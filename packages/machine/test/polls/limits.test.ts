@@ -124,7 +124,7 @@ describe("many votes at once", () => {
     for (let opened = 0; opened < count; opened += 500)
       driver.commit(Array(500).fill("VOTE.OPEN p s 10 ELSE 2 INCR n".split(" ")));
     driver.pass(10);
-    expect(driver.machine.stats.polls.open).toBe(count - driver.machine.config.deadlinesPerCommit);
+    expect(driver.machine.stats.polls.open).toBe(count - driver.machine.config.timersPerCommit);
     expect(driver.cli(`VOTE.CAST ${count} v0 yes`)).toContain("CLOSED the deadline");
     while (driver.machine.stats.polls.open > 0) driver.pass(1);
     expect(driver.cli("GET n")).toBe(`"${count}"`);

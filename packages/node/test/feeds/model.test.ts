@@ -93,7 +93,7 @@ it.each(Array.from({ length: SEEDS }, (_, at) => SEED + at))(
     const chance = new Chance(seed);
     const isTight = seed % 2 === 1;
     const stepsPerCommand = isTight ? TIGHT_STEPS : FEW_STEPS.stepsPerCommand;
-    const config = { ...FEW_STEPS, stepsPerCommand, stepsPerCommit: 2000, deadlinesPerCommit: 2 };
+    const config = { ...FEW_STEPS, stepsPerCommand, stepsPerCommit: 2000, backgroundStepsPerCommit: 100 };
     const bare = new FeedDriver({ config });
     const [source, twin, copy] = [new FeedDriver({ config }), new FeedDriver({ config }), new FeedDriver()];
     twin.paused = () => void twin.query(["XLEN", "quorate:feed:all"]);

@@ -6,7 +6,7 @@ import { BACKGROUND_LOADS, DEADLINE_LOADS, FAMILY_LOADS, hostileUserOf } from ".
 import { DUE_MS, World } from "./world.ts";
 
 /** Limits under which a commit does little work, so that 60 deadlines that are due together already take several commits. */
-const CONFIG = { deadlinesPerCommit: 8, stepsPerCommit: 20_000 };
+const CONFIG = { backgroundStepsPerCommit: 400, timersPerCommit: 8, stepsPerCommit: 20_000 };
 
 const FAMILY_COPIES = scaled({ small: 2, all: 8, long: 60 });
 

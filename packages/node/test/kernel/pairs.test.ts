@@ -7,7 +7,7 @@ import { copiesOf, EXAMPLES, type Example, grown, subjectsOf, userOf, withWord }
 import { BACKGROUND_LOADS, DEADLINE_LOADS, FAMILY_LOADS, hostileUserOf } from "./loads.ts";
 import { DUE_MS, World } from "./world.ts";
 
-const CONFIG = { deadlinesPerCommit: 3, stepsPerCommit: 20_000, reclaimPerCommit: 8 };
+const CONFIG = { backgroundStepsPerCommit: 400, timersPerCommit: 3, stepsPerCommit: 20_000 };
 const LOADS = Object.entries({ ...DEADLINE_LOADS, ...BACKGROUND_LOADS, ...FAMILY_LOADS });
 const USERS = ["eve", "mallory"];
 
@@ -112,7 +112,11 @@ it("two writes of a large collection in one commit leave no record after a flush
     grown(lines.slice(0, -1), 1).some((words, at) => words !== lines[at]);
   const firsts = writes.filter((each) => isOfCollection(each) && keysOfLast(each).length === 1);
   for (const first of sample(firsts, scaled({ small: 40, all: 1, long: 1 }))) {
-    const [world, key, last] = [new World({ reclaimPerCommit: 8 }), keysOfLast(first)[0]!, first.lines.at(-1)!];
+    const [world, key, last] = [
+      new World({ backgroundStepsPerCommit: 400 }),
+      keysOfLast(first)[0]!,
+      first.lines.at(-1)!,
+    ];
     // Only a command that takes the collection as its source matters.
     const seconds = movers.flatMap((mover) =>
       keysOfLast(mover).flatMap((source) => {

@@ -25,6 +25,7 @@ import {
   COMPACTION,
   DELETION,
   deletedAt,
+  itemsUpTo,
   KEYS_PER_STEP,
   openForReads,
   openForWrites,
@@ -47,29 +48,26 @@ const RETAINED_MS_MAX = 100_000 * MS_BY_UNIT.HOURS;
 
 export const compactions: DeadlineKind = {
   name: COMPACTION,
-  run(context, { id }, itemsMax) {
+  run(context, { id }, turn) {
     const store = new Store(context);
     const { state } = store;
     state.floor = Math.max(state.floor, store.withoutPending(Math.min(readU48(id, 0), state.compacted)));
-    const items = store.removeGarbage(itemsMax);
+    store.removeGarbage(turn.takeItem);
     // All compactions share the deadline for the rest.
     if (store.hasGarbage) store.records.setDeadline(COMPACTION, u48(0), context.time);
     store.save();
-    return { items };
   },
 };
 
 export const deletions: DeadlineKind = {
   name: DELETION,
-  run(context, _, itemsMax) {
+  run(context, _, turn) {
     const store = new Store(context);
-    const items = store.continueDeletion(Math.min(itemsMax, KEYS_PER_STEP));
-    const isPending = store.state.deletions.length > 0;
-    // The same commit continues while its limit allows, so that deletions keep up with the puts.
-    const hasMore = isPending && itemsMax > KEYS_PER_STEP;
-    if (isPending && !hasMore) store.records.setDeadline(DELETION, "", context.time);
+    const takeKey = itemsUpTo(KEYS_PER_STEP);
+    store.continueDeletion((weight) => takeKey(weight) && turn.takeItem());
     store.save();
-    return { items, hasMore };
+    // The same commit continues while it has steps, so that deletions keep up with the puts.
+    return { hasMore: store.state.deletions.length > 0 };
   },
 };
 

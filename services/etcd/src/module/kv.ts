@@ -15,7 +15,15 @@ import {
   type TxnRequest,
 } from "./requests.ts";
 import { Permits } from "./roles.ts";
-import { COLLECTED_STEPS, NO_LEASE, openForReads, openForWrites, type Store, type Version } from "./store.ts";
+import {
+  COLLECTED_STEPS,
+  itemsUpTo,
+  NO_LEASE,
+  openForReads,
+  openForWrites,
+  type Store,
+  type Version,
+} from "./store.ts";
 
 /**
  * The work limit of one `ETCD.RANGE` with the option SLICE, which reads only a part of a large range. Scanning a key costs 1, or
@@ -86,10 +94,10 @@ class Execution {
     if (request.kind === "TXN") this.#decide(request);
     const reply = this.#execute(request);
     if (store.state.revision === revision) return reply;
-    // The deadline of a compaction removes two events for each command of a commit. Each put can lead to two events.
-    if (this.#puts > 1 && store.hasGarbage) store.removeGarbage(2 * this.#puts);
+    // Each put can lead to two events, so a transaction with many puts helps the compaction to keep up.
+    if (this.#puts > 1 && store.hasGarbage) store.removeGarbage(itemsUpTo(2 * this.#puts));
     // A pending deletion must pass the new keys of its range too. Without this work, steady puts would keep it from ending.
-    if (this.#deletionWork > 0) store.continueDeletion(this.#deletionWork);
+    if (this.#deletionWork > 0) store.continueDeletion(itemsUpTo(this.#deletionWork));
     store.save();
     return reply;
   }

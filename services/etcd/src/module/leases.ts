@@ -22,6 +22,7 @@ import {
   NO_KEYS,
   type Reply,
   readU48,
+  type Turn,
   Unpacker,
   u48,
   varint,
@@ -33,7 +34,6 @@ import {
   COLLECTED_STEPS,
   EXPIRED_PENDING_MAX,
   entriesOf,
-  KEYS_PER_STEP,
   NO_LEASE,
   openForReads,
   openForWrites,
@@ -140,33 +140,31 @@ export class Leases {
 
   /**
    * Runs the periodic check of the leases that was scheduled for the log time `at`. It revokes the expired leases, and schedules
-   * the next check. Returns the number of leases and keys that it has deleted or checked.
+   * the next check.
    */
-  tick(at: number, itemsMax: number): number {
+  tick(at: number, turn: Turn): void {
     const [{ context, state }, clock] = [this.#store, this.#clock];
     // An import has removed the clock of this deadline.
-    if (clock.tickAt !== at) return 0;
+    if (clock.tickAt !== at) return;
     const { time } = context;
     const { pausedMs } = withPause(clock, time);
-    let items = 0;
     for (const [key] of entriesOf(this.#store.records, this.#ends, EVERY_END)) {
       const leftMs = Math.max(0, readU48(key, 0) + pausedMs - time);
       const isImporting = state.phase !== "serving";
-      if (leftMs > 0 || items >= itemsMax || isImporting) {
+      if (leftMs > 0 || isImporting || !turn.takeItem()) {
         this.#setClock({ pausedMs, tickAt: time + (isImporting ? IMPORT_PAUSE_MS : untilTick(leftMs)) });
         break;
       }
       const lease = this.existing(key.slice(END_BYTES));
       if (this.#store.mustWait(lease.id)) {
         // The lease lasts a little longer, so that it does not hold up the leases behind it. The check has read many keys, so
-        // those leases follow in the next commit.
+        // those leases follow in a later turn.
         this.#replace(lease, { ...lease, endsAt: time - pausedMs + TICK_MS });
         this.#setClock({ pausedMs, tickAt: time });
-        return items + KEYS_PER_STEP;
+        return;
       }
-      items += 1 + this.revoke(lease, EXPIRED_PENDING_MAX);
+      this.revoke(lease, EXPIRED_PENDING_MAX);
     }
-    return items;
   }
 
   /**
@@ -233,7 +231,7 @@ export class Leases {
 export const leaseEnds: DeadlineKind = {
   name: "etcd.lease",
   isTick: true,
-  run: (context, { at }, itemsMax) => ({ items: new Leases(new Store(context)).tick(at, itemsMax) }),
+  run: (context, { at }, turn) => new Leases(new Store(context)).tick(at, turn),
 };
 
 function newId({ random }: CommandContext, leases: Leases): ByteString {

@@ -97,11 +97,21 @@ const FINISHED_BYTES_PER_STEP = 32;
 const SOUGHT_KEYS_MAX = 64;
 const POSITION_BYTES = 10;
 const CHANGES_PER_LINK = 8;
-/**
- * The weight of large values in the work limit of a compaction, which is counted in items. Removing one event from the history is
- * one item. The old value that is removed with the event adds one item for each this many bytes.
- */
+/** When a command removes an event from the history, the old value that goes with it weighs one item for each this many bytes. */
 const BYTES_PER_ITEM = 8192;
+
+/** Returns whether work may process one more item, which has this weight. */
+type TakeItem = (weight: number) => boolean;
+
+/** Returns a limit that admits items until their weights have reached `weightMax`. */
+export function itemsUpTo(weightMax: number): TakeItem {
+  let left = weightMax;
+  return (weight) => {
+    const isAdmitted = left > 0;
+    left -= weight;
+    return isAdmitted;
+  };
+}
 
 /** The state of a key after one of its changes, without the value. */
 export interface Version {
@@ -478,30 +488,24 @@ export class Store {
     return count;
   }
 
-  /**
-   * Writes further delete events for the oldest large deletion that has not yet written all of them. Returns the number of
-   * processed keys, which is at most `itemsMax`.
-   */
-  continueDeletion(itemsMax: number): number {
+  /** Writes further delete events for the oldest large deletion that has not yet written all of them. Each key is one item. */
+  continueDeletion(takeItem: TakeItem): void {
     const [deletion, ...later] = this.state.deletions;
-    if (deletion === undefined) return 0;
+    if (deletion === undefined) return;
     const { lease, next, range, revision } = deletion;
-    let items = 0;
     for (const key of this.#candidates({ ...range, from: next }, lease)) {
       deletion.next = key;
-      if (items === itemsMax) return items;
+      if (!takeItem(1)) return;
       this.#completeDeletion(key, deletion);
-      items++;
     }
     this.state.deletions = later;
     if (this.state.compacted > revision) this.#scheduleRemoval();
-    if (lease !== NO_LEASE) return items;
+    if (lease !== NO_LEASE) return;
     const finished = [
       ...this.#finished.slice(1 - FINISHED_MAX),
       u48(revision) + u48(deletion.count) + utf8(deletion.user),
     ];
     this.records.put(`${this.prefix}f`, packList(finished));
-    return items;
   }
 
   get #finished(): readonly ByteString[] {
@@ -537,26 +541,20 @@ export class Store {
     this.#scheduleRemoval();
   }
 
-  /**
-   * Removes compacted events from the history, and the old values that those events have replaced. Returns the work that it has
-   * done, counted in events, where large values count extra. It stops when the work reaches `itemsMax`.
-   */
-  removeGarbage(itemsMax: number): number {
+  /** Removes compacted events from the history, and the old values that those events have replaced. Each event is one item. */
+  removeGarbage(takeItem: TakeItem): void {
     const { state } = this;
     const end = this.withoutPending(state.floor);
     const range = { from: u48(state.oldest), to: u48(end) };
-    let items = 0;
     for (const [position, record] of entriesOf(this.#history, `${this.prefix}e`, range)) {
       const { isDeletion, key, replaced, replacedBytes, revision } = unpackChange(position, record);
       state.oldest = revision;
-      if (items >= itemsMax) return items;
+      if (!takeItem(1 + Math.floor(replacedBytes / BYTES_PER_ITEM))) return;
       this.#history.delete(`${this.prefix}e${position}`);
       if (replaced !== "") this.#history.delete(`${this.prefix}v${replaced}`);
       if (isDeletion && this.#head(key)?.last.position === position) this.records.delete(this.#headKey(key, false));
-      items += 1 + Math.floor(replacedBytes / BYTES_PER_ITEM);
     }
     state.oldest = end;
-    return items;
   }
 
   /** Discards all etcd keys, leases and history, and lets the empty store continue at `revision`. An import begins with this. */

@@ -11,7 +11,8 @@ import { Model, putsOf, txnOf } from "../model.ts";
 import { EtcdDriver, HASH } from "./driver.ts";
 import { Watcher } from "./watcher.ts";
 
-const SLOW = { deadlinesPerCommit: 4, deadlinesPerCommand: 1 };
+/** The steps of a commit suffice for a few keys. */
+const SLOW = { backgroundStepsPerCommit: 700, backgroundStepsPerStep: 1 };
 
 function withKeys(count: number, ...options: readonly string[]): EtcdDriver {
   const driver = new EtcdDriver({ config: SLOW, cluster: clusterOf(1) });

@@ -78,7 +78,7 @@ it("a lease that is granted or renewed after an outage has exactly its time", ()
 });
 
 it("a lease that is renewed after an outage has exactly its time, even if the commit had no room for the tick", () => {
-  const driver = withLease({ config: { deadlinesPerCommit: 1, deadlinesPerCommand: 1 } });
+  const driver = withLease({ config: { backgroundStepsPerCommit: 50, backgroundStepsPerStep: 1 } });
   // These two deadlines are earlier than the tick.
   driver.must("", "SET x 1 PX 1", "ETCD.COMPACT 2");
   driver.time += 3_600_000;
@@ -111,7 +111,7 @@ it("leases that end in one commit have a revision each", () => {
 });
 
 it("large leases that end at the same time end in different commits", () => {
-  const driver = new EtcdDriver({ config: { deadlinesPerCommit: 50 } });
+  const driver = new EtcdDriver({ config: { backgroundStepsPerCommit: 2500 } });
   for (const id of ["1", "2", "3"])
     driver.commit([["ETCD.GRANT", "10", "ID", id], ...putsOf(id, 200, "v", "LEASE", id)]);
   driver.passDeadlines(9999);
@@ -145,7 +145,7 @@ it("the clock of leases runs on, and leases end, while other deadlines are far b
   });
   fc.assert(
     fc.property(loads, ({ commitMs, keys, leases }) => {
-      const driver = new EtcdDriver({ config: { deadlinesPerCommit: 50 } });
+      const driver = new EtcdDriver({ config: { backgroundStepsPerCommit: 2500 } });
       driver.commit(Array.from({ length: 2000 }, (_, at) => ["SET", `${at}`, "v", "PX", "1900"]));
       for (let id = 1; id <= leases; id++)
         driver.commit([["ETCD.GRANT", "2", "ID", `${id}`], ...putsOf(`${id}/`, keys, "v", "LEASE", `${id}`)]);
@@ -164,7 +164,7 @@ const TENANTS = ["a", "b", "c", "d"];
 
 /** Returns a driver in which each tenant has nine leases that end in a millisecond. A commit has room for one of them. */
 function withEndingLeases(): EtcdDriver {
-  const driver = new EtcdDriver({ config: { deadlinesPerCommit: 5 } });
+  const driver = new EtcdDriver({ config: { backgroundStepsPerCommit: 250 } });
   driver.must("", `USER.SET root HASH ${HASH} +@all`);
   for (const name of TENANTS) {
     driver.must("root", `TENANT.SET ${name}`, `USER.SET ${name} +@all TENANT ${name}`);
@@ -192,7 +192,12 @@ it("a tick for which a commit has no room runs only once it is late", () => {
 });
 
 it("the check of a lease that must wait counts as work of its commit", () => {
-  const [driver, mustWait] = [withEndingLeases(), vi.spyOn(Store.prototype, "mustWait").mockReturnValue(true)];
+  const [driver, mustWait] = [withEndingLeases(), vi.spyOn(Store.prototype, "mustWait")];
+  mustWait.mockImplementation(function (this: Store) {
+    // The real check reads more than 256 keys before it says so.
+    this.context.meter.step(4 * 256);
+    return true;
+  });
   driver.commit([], (driver.time += 100));
   expect(mustWait).toHaveBeenCalledTimes(1);
 });

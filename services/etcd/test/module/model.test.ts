@@ -38,7 +38,7 @@ it("reads, events and histories equal a model at each kept revision, and a compa
   fc.assert(
     fc.property(steps, (all) => {
       const [driver, model] = [
-        new EtcdDriver({ config: { deadlinesPerCommit: 1, deadlinesPerCommand: 1 } }),
+        new EtcdDriver({ config: { backgroundStepsPerCommit: 50, backgroundStepsPerStep: 1 } }),
         new Model(),
       ];
       for (const [given, pauseMs] of all) {
@@ -128,7 +128,7 @@ it("the pages of a large revision have each event once", () => {
 });
 
 it("the store stops growing under steady transactions, although each commit has time for one deadline", () => {
-  const driver = new EtcdDriver({ config: { deadlinesPerCommit: 1 } });
+  const driver = new EtcdDriver({ config: { backgroundStepsPerCommit: 50 } });
   driver.run("ETCD.RETAIN", "10");
   const sizes = [1, 2, 3].map(() => {
     for (let round = 0; round < 40; round++, driver.time += 200) driver.commit(putsOf("k", 50));

@@ -24,7 +24,7 @@ function run(seed: number, canary?: Canary) {
   const options = { rounds: 30, replicas: 4, ...(seed % 4 === 1 && { byzantine: 1 }) };
   const scenario = [randomMemberScenario, randomScenario, randomTransferScenario][seed % 3]!(seed, options);
   const isSlow = seed % 2 === 0;
-  const config = { ...FEW_STEPS, ...(isSlow && { deadlinesPerCommit: 1, deadlinesPerCommand: 1 }) };
+  const config = { ...FEW_STEPS, ...(isSlow && { backgroundStepsPerCommit: 50, backgroundStepsPerStep: 1 }) };
   const uses: Workload = {
     ...machineWorkload({ modules: [etcdModule], config }),
     open: (host) =>

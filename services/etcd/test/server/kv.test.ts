@@ -153,7 +153,7 @@ it("a large deletion returns the number of its keys, and other writes continue m
 });
 
 it("a large deletion answers before its events are written", async () => {
-  const { client, run } = await openServer({ config: { deadlinesPerCommit: 1 } });
+  const { client, run } = await openServer({ config: { backgroundStepsPerCommit: 50 } });
   await Promise.all(putsOf("k", 3000).map(run));
   await client.call("DeleteRange", { key: "k00100", range_end: "k00200" });
   expect(await client.call("DeleteRange", EVERYTHING)).toMatchObject({ header: { revision: "33" }, deleted: "2900" });

@@ -104,7 +104,7 @@ describe("fields with an expiry", () => {
       passing: fc.nat(3),
     });
     const property = fc.property(fc.array(step, { minLength: 20, maxLength: 40 }), (steps) => {
-      const driver = new Driver({ config: { deadlinesPerCommit: 1, deadlinesPerCommand: 1 } });
+      const driver = new Driver({ config: { backgroundStepsPerCommit: 50, backgroundStepsPerStep: 1 } });
       const model = new Model();
       for (const { name, key, from, count, ms, passing } of steps) {
         driver.time += passing;
@@ -140,15 +140,16 @@ describe("fields with an expiry", () => {
     const revision = lastRevision(driver);
     driver.time += 101;
     driver.commit([]);
-    expect(eventsAfter(driver, revision)).toEqual(["hexpired", "expired"]);
+    // The hash has a turn before the commands of the commit, and one after them.
+    expect(eventsAfter(driver, revision)).toEqual(["hexpired", "expired", "hexpired"]);
     expect(flat(driver.query(["HLEN", "h"]))).toEqual(["1"]);
     expect(driver.query(["HGET", "h", `field ${count - 1}`])).toEqual({ kind: "null" });
-    expect(drain(driver)).toBeGreaterThanOrEqual(Math.floor(count / driver.machine.config.deadlinesPerCommit));
+    expect(drain(driver)).toBeGreaterThanOrEqual(Math.floor(count / 1024));
     expect(Number(flat(driver.run("MEMORY", "USAGE", "h")))).toBe(sizeBefore);
   });
 
   it("are removed more slowly if they are large", () => {
-    const driver = new Driver({ config: { deadlinesPerCommit: 16 } });
+    const driver = new Driver({ config: { backgroundStepsPerCommit: 800 } });
     for (const key of names(8)) {
       driver.run("HSET", key, "kept", "value", "large", "x".repeat(200_000));
       driver.run("HPEXPIRE", key, "100", ...listed(["large"]));
@@ -187,7 +188,7 @@ describe("fields with an expiry", () => {
   });
 
   it("abort a transaction that watches their key, also before their removal", () => {
-    const driver = new Driver({ config: { deadlinesPerCommit: 1, deadlinesPerCommand: 1 } });
+    const driver = new Driver({ config: { backgroundStepsPerCommit: 50, backgroundStepsPerStep: 1 } });
     for (const key of names(9)) driver.run("SET", key, "1", "PX", "50");
     driver.run("HSET", "h", "kept", "value");
     fill(driver, "h", 1, 100);
@@ -214,7 +215,8 @@ describe("fields with an expiry", () => {
       ["\0\x03", "HKEYS", "moved"],
     ]);
     expect(replies).toEqual(Array(3).fill(array([bulk("kept")])));
-    expect(eventsAfter(copy, revision)).toEqual(Array(3).fill("hexpired"));
+    // Each of the three hashes has two turns.
+    expect(eventsAfter(copy, revision)).toEqual(Array(6).fill("hexpired"));
 
     const { time } = driver;
     driver.run("FLUSHALL");

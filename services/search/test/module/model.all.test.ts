@@ -37,7 +37,12 @@ it.each(SEEDS)(
     const randomKey = (): string => `doc:${chance.below(size)}`;
     const options = {
       store: new MemoryStore(),
-      config: { deadlinesPerCommit: 1, deadlinesPerCommand: 1, stepsPerCommand: 50_000, stepsPerCommit: 4000 },
+      config: {
+        backgroundStepsPerCommit: 50,
+        backgroundStepsPerStep: 1,
+        stepsPerCommand: 50_000,
+        stepsPerCommit: 4000,
+      },
     };
     let driver = new SearchDriver(options);
     driver.commit(Array.from({ length: size }, (_, at) => newKey(chance, pick(chance, KINDS), `doc:${at}`)));

@@ -13,7 +13,7 @@ const FIRST_SEEDS = Array.from({ length: SEEDS / SLICE }, (_, at) => 1 + at * SL
  * Limits under which each commit does very little work, so that background work lags behind. Searches then meet keys and fields
  * that have expired but are not removed yet, documents that are removed but still indexed, and incomplete indexes.
  */
-const SMALL_COMMITS = { deadlinesPerCommit: 1, deadlinesPerCommand: 1, stepsPerCommit: 4000 };
+const SMALL_COMMITS = { backgroundStepsPerCommit: 50, backgroundStepsPerStep: 1, stepsPerCommit: 4000 };
 
 /** Returns the simulator's scenario for a seed. The members change in every third seed. */
 const scenarioOf = (seed: number) =>

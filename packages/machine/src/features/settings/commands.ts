@@ -55,6 +55,7 @@ const SETTINGS: readonly Setting[] = [
         word(policy) === "keep" ? meta.evictionPolicy : (EVICTION_POLICIES as readonly string[]).indexOf(word(policy));
       if (code < 0) throw errors.evictionPolicy(EVICTION_POLICIES.join(", "));
       Object.assign(meta, { dataBytesMax: limit, evictionPolicy: code });
+      meta.evictionFailures = 0;
       if (limit === 0 || !exceedsLimit(meta)) meta.isFull = 0;
     },
   },

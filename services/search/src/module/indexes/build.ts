@@ -59,7 +59,7 @@ function scanSlice(
  */
 export function beginBuild({ author, meter, derivedIndexes }: CommandContext, index: SearchIndex): void {
   index.status = { ...index.status, unscanned: u48(0), builder: author + 1 };
-  scanSlice(index, Math.min(derivedIndexes.stepsPerCommit, meter.stepsLeft) / 4, (key, entry) =>
+  scanSlice(index, Math.min(derivedIndexes.stepsPerTurn, meter.stepsLeft) / 4, (key, entry) =>
     keyBytes(key, entry) > SMALL_KEY_BYTES ? undefined : index.update(key, entry),
   );
   if (index.status.unscanned !== undefined) derivedIndexes.wake(index.derivedIndex);
