@@ -4,7 +4,19 @@ const inside = (path) => `^packages/${path}`;
 const API_TYPES = inside("client/src/base/api\\.ts");
 const ACYCLIC = "^(packages/(client|engine|machine|replica|server|node)/src|bench)/";
 /** The folders of the machine, lowest first. */
-const LAYERS = ["base", "store", "accounts", "cluster", "access", "keys", "run", "queries", "features", "waiting", "authoring"];
+const LAYERS = [
+  "base",
+  "store",
+  "accounts",
+  "cluster",
+  "access",
+  "keys",
+  "run",
+  "queries",
+  "features",
+  "waiting",
+  "authoring",
+];
 
 /** Of the workspace, the source files at `path` may import only the files at `allowed`. */
 const only = (name, path, allowed) => ({

@@ -189,6 +189,34 @@ export const differential: Campaign = {
   report: list,
 };
 
+export const histories: Campaign = {
+  about: "commands of all modules on two machines with their own reads, flushes, caches and restarts",
+  to: 1_000,
+  size: 25,
+  async run(from, to) {
+    const { compareHistories } = await import("../../packages/node/test/kernel/histories.ts");
+    const [counts, problems] = [{} as Record<string, number>, [] as string[]];
+    for (let seed = from; seed < to; seed++) {
+      const found = compareHistories(seed);
+      for (const [name, count] of Object.entries(found.counts)) counts[name] = (counts[name] ?? 0) + count;
+      problems.push(...found.problems);
+    }
+    return { counts, problems };
+  },
+  report: list,
+};
+
+export const churn: Campaign = {
+  about: "the same in simulated clusters with faults, under eviction, expiry, flushes, indexes and compactions",
+  to: 500,
+  size: 25,
+  async run(from, to) {
+    const { randomChurnScenario } = await import("../../packages/node/test/kernel/histories.ts");
+    return runSeeds(from, to, (seed) => randomChurnScenario(seed, 60));
+  },
+  report: reportSeeds,
+};
+
 export const work: Campaign = {
   about: "a fuzzer looks for commands whose ticks, in the kernel or in a module, exceed their steps",
   to: 300,

@@ -1,6 +1,6 @@
 import { Driver, encoded as logged } from "@quorate/test-kit/driver";
 import { describe, expect, it } from "vitest";
-import { byteString } from "../src/index.ts";
+import { byteString, MemoryStore } from "../src/index.ts";
 
 const encoded = (...words: readonly string[]): string => byteString(logged(words));
 const partsOf = (driver: Driver): unknown => driver.entries().filter(([key]) => key.includes("parts."));
@@ -80,4 +80,21 @@ it("an administrator cannot send a part, whose command could name another user",
     text: expect.stringMatching(/^NOPERM only replicas write parts/),
   });
   expect(driver.cli("GET a")).toBe("(nil)");
+});
+
+it("a script that deletes many keys and then scans from many cursors reads each deleted key only once", () => {
+  const [count, store] = [2000, new MemoryStore()];
+  const driver = new Driver({ store });
+  driver.run("EVAL", `for i = 1, ${count} do redis.call('SET', i, '') end`, "0");
+  driver.machine.flush();
+  const range = store.range.bind(store);
+  let entries = 0;
+  store.range = (wanted) => {
+    const page = range(wanted);
+    entries += page.length;
+    return page;
+  };
+  const script = `for i = 1, ${count} do redis.call('DEL', i) end for i = 1, ${count} do redis.call('SCAN', i, 'COUNT', 1) end`;
+  expect(driver.run("EVAL", script, "0").kind).toBe("null");
+  expect(entries).toBe(count);
 });

@@ -72,9 +72,11 @@ export {
   LIST,
 } from "./machine/exercise.ts";
 export { EXERCISES } from "./machine/exercises/index.ts";
+export { createActiveMachine, type LocalActivity } from "./machine/local-activity.ts";
 export type { CommandOptions, MachineClient, Observation, Result } from "./machine/machine-client.ts";
 export { type MachineWorkloadOptions, machineWorkload, type WeightedExercise } from "./machine/machine-workload.ts";
 export { replyValue, type Words, wordsOf } from "./machine/words.ts";
+export { createRng, type Rng } from "./rng.ts";
 export { missedEvents, RUN_EVENTS } from "./run/event-counts.ts";
 export { checkRun, type Outcome, type RunStats, runScenario } from "./run/run-scenario.ts";
 export { type RunOptions, ScenarioRun } from "./run/scenario-run.ts";

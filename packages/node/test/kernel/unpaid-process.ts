@@ -1,8 +1,9 @@
 // Prints the unpaid work of all inputs as JSON. unpaid-work.all.test.ts bundles this program with a counted kernel.
+import { HiddenRanges } from "@quorate/machine/internals";
 import { HOST_CALLS, hostLoop } from "./host-loop.counted.ts";
 import { UNPAID_INPUTS } from "./unpaid-inputs.ts";
 import { checkWork, ratiosOf, workOf } from "./work.ts";
-import { FUZZED_FAMILIES, fuzzWork } from "./work-fuzzer.ts";
+import { deleteBeforeReading, FUZZED_FAMILIES, fuzzWork } from "./work-fuzzer.ts";
 import { MODULES, World } from "./world.ts";
 
 const STEPS_MAX = 200_000;
@@ -30,4 +31,9 @@ problems["host"] = Object.keys(HOST_CALLS).flatMap((name) => {
     : `${name}: ${work.defect ?? `${kernel.toFixed(1)} times the ticks`}`;
 });
 problems["a sample of the fuzzer"] = FUZZED_FAMILIES.flatMap((_, seed) => fuzzWork(seed, MUTATIONS).problems);
+const RANGE_READS = ["SCAN", "KEYS", "RANDOMKEY", "TIMER.LIST", "ETCD.RANGE"];
+problems["reads after deletions"] = RANGE_READS.flatMap(deleteBeforeReading);
+// This canary comes last, because it breaks the kernel.
+HiddenRanges.prototype.add = () => undefined;
+problems["forgetful"] = [...deleteBeforeReading("SCAN")];
 console.log(JSON.stringify(problems));

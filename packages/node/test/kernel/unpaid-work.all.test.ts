@@ -30,8 +30,12 @@ describe("the steps pay for the ticks of", () => {
     }
   }, 1_200_000);
 
-  it.for([...UNPAID_INPUTS.keys(), "a sample of the fuzzer"])("%s", (name) => {
+  it.for([...UNPAID_INPUTS.keys(), "a sample of the fuzzer", "reads after deletions"])("%s", (name) => {
     expect(problems[name]).toEqual([]);
+  });
+
+  it("no scan after deletions if the batch forgets what it has skipped", () => {
+    expect(problems["forgetful"]).toContainEqual(expect.stringMatching(/^entries: .* times the allowance/));
   });
 
   it("each function of the host in a loop, but not of the canary", () => {

@@ -12,6 +12,10 @@ const [BYTES_MAX, WORDS_MAX, LINES_MAX] = [120_000, 3000, 400];
  * state machine takes longer than running most inputs.
  */
 const INPUTS_PER_WORLD = 100;
+/** One of this many inputs deletes before it reads. It creates `DELETED` items, deletes them, and reads as many times. */
+const INPUTS_PER_DELETION = 50;
+const DELETED = 250;
+const REMOVERS = /DEL|REM|DROP|CANCEL|RELEASE|REVOKE|LEAVE|CLOSE|PERSIST/;
 const FILLERS = [..."x09 ,*-\\\xff\x01"];
 const EXTREMES = "0 1 -1 100 10000 -10000 4000000 1e300 1e-300 1e-19999 0x1 * + - $..*  9223372036854775807".split(" ");
 
@@ -119,6 +123,27 @@ class Mutator {
       () => (this.below(2) === 0 ? replace(this.pick(this.pick(lines))) : lines.with(row, words.toSpliced(at, 1))),
     ])();
   }
+
+  /**
+   * Returns an input that creates many items with an earlier command of `lines`, and is measured while it deletes them and then
+   * repeats the last command. Range reads must not skip the deleted records again and again.
+   */
+  deleteBeforeReading({ lines, user }: Input): Input {
+    const last = lines.at(-1)!;
+    const creators = lines.slice(0, -1).filter((words) => words.length > 1 && entryOf(words)!.flags.includes("write"));
+    const creator = creators.length > 0 ? this.pick(creators) : ["SET", "key", "value"];
+    const at = this.below(3) > 0 ? 1 : 1 + this.below(creator.length - 1);
+    const removers = this.#commands.filter((words) => words.length > 1 && REMOVERS.test(words[0]!));
+    const remover = removers.length > 0 && (at > 1 || this.below(2) === 0) ? this.pick(removers) : ["DEL", "key"];
+    const times = (make: (n: number) => Words) => Array.from({ length: DELETED }, (_, n) => make(n + 1));
+    const created = times((n) => creator.with(at, varied(creator[at]!, n)));
+    const removed = times((n) =>
+      remover.with(1, creator[1]!).with(Math.min(at, remover.length - 1), varied(creator[at]!, n)),
+    );
+    const cursor = last.findIndex((word) => /^\d+$/.test(word));
+    const reads = times((n) => (cursor < 0 ? last : last.with(cursor, varied(last[cursor]!, n))));
+    return { user, lines: [...lines.slice(0, -1), ...created, ...removed, ...reads], measured: 2 * DELETED };
+  }
 }
 
 export interface Fuzzed {
@@ -161,7 +186,7 @@ export function fuzzWork(seed: number, mutations: number): Fuzzed {
   function run(input: Input): void {
     if (inputs++ % INPUTS_PER_WORLD === 0 || world === undefined) world = new World();
     const work = workOf(world, { ...input, lines: [["FLUSHALL"], ...input.lines] }, STEPS_MAX, 5 * STEPS_MAX);
-    for (let site = 0; site < SITES.length; site++) {
+    for (let site = 0; site < SITES.length && input.measured === undefined; site++) {
       const ticks = ticksBySite[site]! / work.price;
       if (ticks > 0 && ticks > 1.3 * (records.get(site)?.ticks ?? 0)) records.set(site, { input, ticks });
     }
@@ -179,7 +204,16 @@ export function fuzzWork(seed: number, mutations: number): Fuzzed {
     for (let count = 1 + mutator.below(3); count > 0 && isSmall(lines); count--) lines = mutator.mutate(lines);
     if (!isSmall(lines)) continue;
     run({ lines, user });
-    done++;
+    if (++done % INPUTS_PER_DELETION === 0) run(mutator.deleteBeforeReading(mutator.pick(examples)));
   }
   return { family, inputs, sites: records.size, problems: [...worst.values()].flatMap(({ problem }) => problem ?? []) };
+}
+
+/** Runs one input that deletes before it reads for each example of a command. Returns the problems. */
+export function deleteBeforeReading(name: string): readonly string[] {
+  const mutator = new Mutator(0, []);
+  return SEEDS.filter(({ command }) => command.name === name).flatMap((example) => {
+    const input = mutator.deleteBeforeReading({ user: userOf(example), lines: example.lines });
+    return problemOf(input, workOf(new World(), input, STEPS_MAX)) ?? [];
+  });
 }

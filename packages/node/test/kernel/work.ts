@@ -1,7 +1,8 @@
 // Compares the work of a command with its price, by exact counts. It needs a bundle from scripts/campaigns/counted-kernel.ts.
 import { Tally } from "@quorate/counters";
 import { counters } from "@quorate/counters/prices";
-import { Budget } from "@quorate/machine/internals";
+import { MemoryStore } from "@quorate/machine";
+import { Budget, RangeReader } from "@quorate/machine/internals";
 import type { Words } from "./examples.ts";
 import { kernel, reset, SITES, ticksBySite } from "./probe.ts";
 import { World } from "./world.ts";
@@ -12,6 +13,16 @@ export interface Input {
   /** Commands that the administrator `root` runs as a preparation, before `user` runs the commands in `lines`. */
   readonly ofRoot?: readonly Words[];
   readonly lines: readonly Words[];
+  /** If set, this many of the last commands are measured, in one commit. The data of the earlier ones are in the store by then. */
+  readonly measured?: number;
+}
+
+/** What range reads and the store have touched. The store's own work has no ticks. */
+interface Touched {
+  /** The entries that the store has returned, and those that range reads have taken from the batch. */
+  entries: number;
+  /** The size of the values that the store has returned, beyond the large records for which the commands were charged. */
+  bytes: number;
 }
 
 export interface Work {
@@ -31,6 +42,7 @@ export interface Work {
    * compiling a script.
    */
   readonly fillTicks: number;
+  readonly touched: Touched;
   /**
    * A description of an unexpected exception during the measured command, as opposed to an ordinary error reply. Undefined if
    * there was none.
@@ -68,6 +80,8 @@ const PARSE_TICKS_PER_BYTE = 4;
  */
 const FREE_STEPS = 64;
 const BYTES_PER_STEP = 128;
+/** The entries and bytes that may be touched for each step. A small record has up to 4,096 bytes, and reading it costs 3 steps. */
+const TOUCHED_PER_STEP: Readonly<Touched> = { entries: 1, bytes: 2048 };
 /**
  * The value to which the test sets the work counter before a command. The counter counts down, but each unit of work puts the
  * previous value back when it ends. So the amount by which the counter is lower after the command is the work of counted code
@@ -77,6 +91,40 @@ const OUTSIDE_TICKS = 2 ** 30;
 
 const bytesIn = (words: Words): number => words.reduce((sum, word) => sum + word.length, 0);
 
+/** Adds to `touched` what the batch and the store touch from now on. Returns a function that ends this. */
+function countTouched(touched: Touched): () => void {
+  const [{ get, range }, { read }, { chargeDiskRead }] = [
+    MemoryStore.prototype,
+    RangeReader.prototype,
+    Budget.prototype,
+  ];
+  MemoryStore.prototype.get = function (key) {
+    const value = get.call(this, key);
+    touched.entries++;
+    touched.bytes += value?.length ?? 0;
+    return value;
+  };
+  MemoryStore.prototype.range = function (wanted) {
+    const entries = range.call(this, wanted);
+    touched.entries += 1 + entries.length;
+    for (const [, value] of entries) touched.bytes += value.length;
+    return entries;
+  };
+  RangeReader.prototype.read = function (wanted, written) {
+    touched.entries += written.length;
+    return read.call(this, wanted, written);
+  };
+  Budget.prototype.chargeDiskRead = function (key, bytes) {
+    touched.bytes -= bytes;
+    chargeDiskRead.call(this, key, bytes);
+  };
+  return () => {
+    Object.assign(MemoryStore.prototype, { get, range });
+    RangeReader.prototype.read = read;
+    Budget.prototype.chargeDiskRead = chargeDiskRead;
+  };
+}
+
 /**
  * Runs the commands in `lines`, and measures the last one; the earlier ones only prepare the state. Returns the work that the
  * counters in the code have counted for the last command, together with the steps that it was charged. That command may use
@@ -84,21 +132,34 @@ const bytesIn = (words: Words): number => words.reduce((sum, word) => sum + word
  */
 export function workOf(
   world: World,
-  { lines, ofRoot, user }: Input,
+  { lines, measured, ofRoot, user }: Input,
   stepsMax: number,
   setupStepsMax = 1_000_000,
 ): Work {
   if (SITES.length === 0) throw new Error("the kernel is not counted; bundle this program with countedKernelOptions()");
-  const words = lines.at(-1)!;
-  const price = FREE_STEPS + 2 * words.length + bytesIn(words) / BYTES_PER_STEP;
-  const work = { price, moduleTicks: 0, kernelTicks: 0, fillTicks: 0, defect: undefined as string | undefined };
+  const [setup, commands] = [lines.slice(0, -(measured ?? 1)), lines.slice(-(measured ?? 1))];
+  const price = commands.reduce(
+    (sum, words) => sum + FREE_STEPS + 2 * words.length + bytesIn(words) / BYTES_PER_STEP,
+    0,
+  );
+  const touched = { entries: 0, bytes: 0 };
+  const work = {
+    price,
+    moduleTicks: 0,
+    kernelTicks: 0,
+    fillTicks: 0,
+    touched,
+    defect: undefined as string | undefined,
+  };
+  let endCounting: (() => void) | undefined;
   const [{ step }, { end }] = [Budget.prototype, Tally.prototype];
   world.machine.observer.defect = (name, _, error) => void (work.defect ??= `${name}: ${error}`);
   try {
     reset(2 ** 31);
     Object.assign(world.machine.config, { stepsPerCommand: setupStepsMax });
     if (ofRoot !== undefined) world.all("root", ofRoot);
-    world.all(user, lines.slice(0, -1));
+    world.all(user, setup);
+    if (measured !== undefined) world.machine.flush();
     Object.assign(world.machine.config, { stepsPerCommand: stepsMax });
     Budget.prototype.step = function (count = 1) {
       work.price += Math.max(0, Math.min(count, this.stepsLeft));
@@ -112,11 +173,13 @@ export function workOf(
     };
     reset(4 * KERNEL_TICKS_PER_STEP * (price + stepsMax));
     counters.ticks = OUTSIDE_TICKS;
-    world.all(user, [words]);
+    endCounting = countTouched(touched);
+    world.all(user, commands);
     work.kernelTicks = OUTSIDE_TICKS - counters.ticks;
   } catch (error) {
     work.defect ??= String(error);
   } finally {
+    endCounting?.();
     Budget.prototype.step = step;
     Tally.prototype.end = end;
     kernel.ticksMax = Number.POSITIVE_INFINITY;
@@ -126,15 +189,24 @@ export function workOf(
 
 /**
  * Compares the measured work of a command with the work that its steps pay for. Returns that ratio separately for the kernel, for
- * the module, and for the filling of caches. A ratio above 1 means that the command is charged too little.
+ * the module, for the filling of caches, and for the entries and bytes of the store. A ratio above 1 means that the command is charged too little.
  */
-export function ratiosOf({ lines }: Input, work: Work): Readonly<Record<"fills" | "kernel" | "module", number>> {
+export function ratiosOf(
+  { lines, measured = 1 }: Input,
+  work: Work,
+): Readonly<Record<"bytes" | "entries" | "fills" | "kernel" | "module", number>> {
   const bytes = bytesIn([...new Set(lines.flat())]);
+  // The fixed work of a command does not touch the store.
+  const steps = work.price - FREE_STEPS * (measured - 1);
   return {
     // The counters make a command pay for the ticks of its modules.
     kernel: work.kernelTicks / Math.max(work.price, work.moduleTicks / MODULE_TICKS_PER_STEP) / KERNEL_TICKS_PER_STEP,
-    module: work.moduleTicks / (MODULE_TICKS_PER_STEP * work.price + PARSE_TICKS_PER_BYTE * bytesIn(lines.at(-1)!)),
+    module:
+      work.moduleTicks /
+      (MODULE_TICKS_PER_STEP * work.price + PARSE_TICKS_PER_BYTE * bytesIn(lines.slice(-measured).flat())),
     fills: work.fillTicks / (FILL_TICKS_PER_BYTE * bytes + MODULE_TICKS_PER_STEP * work.price),
+    entries: work.touched.entries / steps / TOUCHED_PER_STEP.entries,
+    bytes: work.touched.bytes / steps / TOUCHED_PER_STEP.bytes,
   };
 }
 
@@ -146,7 +218,7 @@ export function problemOf(input: Input, work: Work): string | undefined {
   const [[part, ratio] = ["", 0]] = Object.entries(ratiosOf(input, work)).sort(([, one], [, other]) => other - one);
   if (ratio <= 1) return work.defect && `a defect in ${work.defect}, by ${show(input.lines)}`;
   const site = SITES[ticksBySite.indexOf(ticksBySite.reduce((most, ticks) => Math.max(most, ticks)))];
-  return `${part}: ${ratio.toFixed(1)} times the ticks for ${Math.round(work.price)} steps, by ${show(input.lines)}; most in ${site}`;
+  return `${part}: ${ratio.toFixed(1)} times the allowance for ${Math.round(work.price)} steps, by ${show(input.lines)}; most in ${site}`;
 }
 
 function show(lines: readonly Words[]): string {

@@ -29,6 +29,7 @@ import {
 } from "./exercise.ts";
 import { lists, registers, transactions } from "./exercises/data.ts";
 import { EXERCISES } from "./exercises/index.ts";
+import { createActiveMachine, type LocalActivity } from "./local-activity.ts";
 import { MachineClient } from "./machine-client.ts";
 import { listOf, wordsOf } from "./words.ts";
 
@@ -54,13 +55,19 @@ export interface MachineWorkloadOptions {
   readonly countsDiffer?: boolean;
   /** A function that modifies each new state machine. Canaries use it to inject a defect. */
   readonly prepare?: (machine: Machine) => void;
+  /** If set, each replica has its own random reads, flush times and cache size. */
+  readonly activity?: LocalActivity;
 }
+
+/** The number of commits between two comparisons of the states, if the replicas flush at their own times. */
+const DIGEST_COMMITS = 16;
 
 export function machineWorkload(options: MachineWorkloadOptions = {}): Workload {
   return {
-    createMachine(cluster, levelMax = LEVEL_MAX) {
-      const { config, digester, modules = [], modulesOf, otherDigester, prepare } = options;
-      const machine = createMachine({
+    digestCommits: options.activity === undefined ? 1 : DIGEST_COMMITS,
+    createMachine(cluster, levelMax = LEVEL_MAX, rng = undefined) {
+      const { activity, config, digester, modules = [], modulesOf, otherDigester, prepare } = options;
+      const settings = {
         store: new MemoryStore(),
         ...(cluster === undefined ? {} : { cluster }),
         ...(config === undefined ? {} : { config }),
@@ -69,7 +76,8 @@ export function machineWorkload(options: MachineWorkloadOptions = {}): Workload 
         digestsCounts: options.countsDiffer !== true,
         ...(digester === undefined ? {} : { digester }),
         ...(otherDigester === undefined ? {} : { otherDigester }),
-      });
+      };
+      const machine = activity && rng ? createActiveMachine(settings, rng, activity) : createMachine(settings);
       prepare?.(machine);
       return machine;
     },
@@ -186,6 +194,13 @@ export class MachineClients implements ExerciseContext {
     addVerdict("safety", "durability", checkDurability({ results, applied }));
     const running = replicas.filter(({ isUp }) => isUp);
     for (const replica of running) this.scrub(replica, "at the end");
+    // Not every commit has compared the states.
+    const digests = new Map<number, string>();
+    for (const { index, machine, self } of running) {
+      if ((digests.get(index) ?? machine.digest) !== machine.digest)
+        this.fail(`replica ${self} ends with another state after commit ${index}`);
+      digests.set(index, machine.digest);
+    }
     const furthest = running.sort((left, right) => right.index - left.index)[0];
     if (!isViolated && furthest !== undefined) this.#checkExercises(run, furthest);
     for (const text of this.#violations) run.add({ kind: "safety", text });

@@ -62,15 +62,21 @@ export class RunRecorder implements ReplicaObserver {
    */
   readonly causes: Causes;
   readonly #byzantine: readonly AuthorIndex[];
+  readonly #digestCommits: number;
   /** Called for each trace event of an honest replica. */
   onEvent: (member: AuthorIndex, event: TraceEvent) => void = () => undefined;
   /** Called once for each commit. */
   onCommit: (commit: AppliedCommit) => void = () => undefined;
 
-  constructor({ adversaries, rules, spares, stakes }: Scenario, now: () => Millis, clients: () => MachineClients) {
+  constructor(
+    { adversaries, rules, spares, stakes, uses }: Scenario,
+    now: () => Millis,
+    clients: () => MachineClients,
+  ) {
     const members = stakes.length + spares;
     this.traceEvents = new EventCounts(Object.keys(rules).length === 0);
     this.#byzantine = adversaries.members;
+    this.#digestCommits = uses?.digestCommits ?? 1;
     this.causes = new Causes(adversaries.members);
     this.transfers = new TransferChecks(now, (text) => void this.violations.add(text));
     this.#now = now;
@@ -94,7 +100,8 @@ export class RunRecorder implements ReplicaObserver {
     const { machine, self } = replica;
     const { digest, index } = commit;
     this.transfers.committed(replica);
-    this.#logs[self]!.push({ kind: "commit", index, digest, stateDigest: machine.digest });
+    const state = index % this.#digestCommits === 0 ? { stateDigest: machine.digest } : {};
+    this.#logs[self]!.push({ kind: "commit", index, digest, ...state });
     const appliedAt = this.#appliedAt[self]!;
     const isFirst = index > this.highest;
     const effects: CommandName[] = [];

@@ -86,7 +86,7 @@ export class ScenarioRun implements WorkloadHost {
       noticeMs,
       disk,
       adversaries,
-      createMachine: (cluster, levelMax) => uses.createMachine(cluster, levelMax),
+      createMachine: (...args) => uses.createMachine(...args),
       observer: this.recorder,
       ...(sink === undefined ? {} : { sink }),
     });

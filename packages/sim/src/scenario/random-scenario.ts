@@ -252,6 +252,7 @@ export function randomMachineScenario(seed: number | string, options: RandomOpti
     name: "machine",
     about: "everything is drawn from the seed, with all operations of the machine",
     uses: machineWorkload({
+      activity: {},
       exercises: exercises.filter(({ weight }) => weight > 0),
       ...(hasShortLog ? { config: { logEntriesMax: 8 + rng.integer(48) } } : {}),
       ...(cluster.fault.byzantine > 0 && rng.chance(0.5) ? { digester: cryptographicDigester(hash) } : {}),
@@ -266,7 +267,7 @@ export function randomWorkerScenario(seed: number | string, options: RandomOptio
     ...randomScenario(seed, options),
     name: "workers",
     about: "everything is drawn from the seed, with workers that use queues, consumer groups and sessions",
-    uses: machineWorkload({ exercises: WORKER_EXERCISES.map((of) => ({ of, weight: 1 })) }),
+    uses: machineWorkload({ exercises: WORKER_EXERCISES.map((of) => ({ of, weight: 1 })), activity: {} }),
   };
 }
 
@@ -276,7 +277,7 @@ export function randomVoteScenario(seed: number | string, options: RandomOptions
     ...randomScenario(seed, options),
     name: "votes",
     about: "everything is drawn from the seed, with votes that run commands",
-    uses: machineWorkload({ exercises: [{ of: polls, weight: 1 }] }),
+    uses: machineWorkload({ exercises: [{ of: polls, weight: 1 }], activity: {} }),
   };
 }
 

@@ -54,8 +54,10 @@ export function commandName({ session, words }: Pick<Command, "session" | "words
 
 /** A state machine and its clients. `machineWorkload` creates one. */
 export interface Workload {
-  /** Returns a new, empty machine. Each start of a replica creates one. */
-  createMachine(cluster?: Cluster, levelMax?: Level): Machine;
+  /** The number of commits between two comparisons of the replicas' states. Each comparison flushes them. Default: 1. */
+  readonly digestCommits?: number;
+  /** Returns a new, empty machine. Each start of a replica creates one, with random numbers of its own. */
+  createMachine(cluster?: Cluster, levelMax?: Level, rng?: Rng): Machine;
   /** Creates the clients of a run. */
   open(host: WorkloadHost): MachineClients;
 }

@@ -92,7 +92,7 @@ export interface ReplicaOptions {
   readonly rng: Rng;
   readonly trace: Trace;
   readonly wire: Wire;
-  readonly createMachine: (cluster: Cluster, levelMax: Level) => Machine;
+  readonly createMachine: (cluster: Cluster, levelMax: Level, rng?: Rng) => Machine;
   readonly observer: Partial<ReplicaObserver>;
 }
 
@@ -212,14 +212,14 @@ export class Replica implements Endpoint {
 
   start(): void {
     if (this.#state !== "stopped") return;
-    const { cluster, createMachine, disk, observer, rules, self, trace, wire } = this.#options;
+    const { cluster, createMachine, disk, observer, rng, rules, self, trace, wire } = this.#options;
     const { tuning } = this;
     if (!this.isLogComplete) disk.replace();
     this.#generation += 1;
     this.#state = "running";
     // An older build refuses this state, so the operator installs the newer one.
     this.levelMax = Math.max(this.levelMax, disk.state?.level ?? 0);
-    this.machine = createMachine(cluster, this.levelMax);
+    this.machine = createMachine(cluster, this.levelMax, rng.fork(`machine ${this.#generation}`));
     if (disk.state !== undefined) this.machine.restore(disk.state.pieces, disk.state);
     this.#server = this.#createServer();
     const how = disk.isLost ? "lost-disk" : this.#hasRun ? "restart" : "new";

@@ -47,7 +47,7 @@ export interface WorldOptions {
   readonly noticeMs?: readonly [Millis, Millis];
   readonly disk?: DiskModel;
   readonly adversaries?: Adversaries;
-  readonly createMachine?: (cluster: Cluster, levelMax: Level) => Machine;
+  readonly createMachine?: (cluster: Cluster, levelMax: Level, rng?: Rng) => Machine;
   /** Callbacks that receive the actions of the honest replicas. */
   readonly observer?: Partial<ReplicaObserver>;
   /** Receives the lines of the trace. */
