@@ -136,10 +136,9 @@ class Mutator {
     const removers = this.#commands.filter((words) => words.length > 1 && REMOVERS.test(words[0]!));
     const remover = removers.length > 0 && (at > 1 || this.below(2) === 0) ? this.pick(removers) : ["DEL", "key"];
     const times = (make: (n: number) => Words) => Array.from({ length: DELETED }, (_, n) => make(n + 1));
-    const created = times((n) => creator.with(at, varied(creator[at]!, n)));
-    const removed = times((n) =>
-      remover.with(1, creator[1]!).with(Math.min(at, remover.length - 1), varied(creator[at]!, n)),
-    );
+    const itemOf = (n: number): string => varied(creator[at]!.replace(/^[a-z]$/, "$&:"), n);
+    const created = times((n) => creator.with(at, itemOf(n)));
+    const removed = times((n) => remover.with(1, creator[1]!).with(Math.min(at, remover.length - 1), itemOf(n)));
     const cursor = last.findIndex((word) => /^\d+$/.test(word));
     const reads = times((n) => (cursor < 0 ? last : last.with(cursor, varied(last[cursor]!, n))));
     return { user, lines: [...lines.slice(0, -1), ...created, ...removed, ...reads], measured: 2 * DELETED };
