@@ -128,11 +128,11 @@ class Mutator {
    * Returns an input that creates many items with an earlier command of `lines`, and is measured while it deletes them and then
    * repeats the last command. Range reads must not skip the deleted records again and again.
    */
-  deleteBeforeReading({ lines, user }: Input): Input {
+  deleteBeforeReading({ lines, user }: Input, variesKey = this.below(3) > 0): Input {
     const last = lines.at(-1)!;
     const creators = lines.slice(0, -1).filter((words) => words.length > 1 && entryOf(words)!.flags.includes("write"));
     const creator = creators.length > 0 ? this.pick(creators) : ["SET", "key", "value"];
-    const at = this.below(3) > 0 ? 1 : 1 + this.below(creator.length - 1);
+    const at = variesKey ? 1 : 1 + this.below(creator.length - 1);
     const removers = this.#commands.filter((words) => words.length > 1 && REMOVERS.test(words[0]!));
     const remover = removers.length > 0 && (at > 1 || this.below(2) === 0) ? this.pick(removers) : ["DEL", "key"];
     const times = (make: (n: number) => Words) => Array.from({ length: DELETED }, (_, n) => make(n + 1));
@@ -212,7 +212,7 @@ export function fuzzWork(seed: number, mutations: number): Fuzzed {
 export function deleteBeforeReading(name: string): readonly string[] {
   const mutator = new Mutator(0, []);
   return SEEDS.filter(({ command }) => command.name === name).flatMap((example) => {
-    const input = mutator.deleteBeforeReading({ user: userOf(example), lines: example.lines });
+    const input = mutator.deleteBeforeReading({ user: userOf(example), lines: example.lines }, true);
     return problemOf(input, workOf(new World(), input, STEPS_MAX)) ?? [];
   });
 }
