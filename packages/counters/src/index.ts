@@ -1,4 +1,5 @@
 export { type Filled, fill, reuse } from "./fill.ts";
+export { keepAll, keepOnly, TextBuilder } from "./garbage.ts";
 export {
   ALLOCATION_MAX,
   allocate,

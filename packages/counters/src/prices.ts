@@ -3,6 +3,7 @@
 // A function either counts a value and returns it, or replaces the built-in function of its name. Memory is counted before it is
 // allocated, unless the result has a small bound. The build knows no types, so a method of another class can have the name of a built-in
 // one. Such a method has counted code of its own, and is called as it is.
+import { ARRAY_BYTES, ENTRY_BYTES, POINTER_BYTES, PUSHED_BYTES, STRING_BYTES, textBytes, VIEW_BYTES } from "./sizes.ts";
 import { charge, counters, runningTally } from "./tally.ts";
 
 export { counters, empty } from "./tally.ts";
@@ -13,16 +14,6 @@ type Any = any;
 const { isArray } = Array;
 const { isView } = ArrayBuffer;
 
-const STRING_BYTES = 32;
-const ARRAY_BYTES = 48;
-const VIEW_BYTES = 192;
-const POINTER_BYTES = 8;
-/**
- * The memory that is charged for one element of a growing array, and (`ENTRY_BYTES`) for one entry of a hash table. Both allow
- * for V8 holding the old and the new memory while it grows the container.
- */
-const PUSHED_BYTES = 20;
-const ENTRY_BYTES = 88;
 /** The memory that is charged when an empty array gets its first element. V8 then reserves room for 16 more. */
 const GROWING_BYTES = 128;
 /**
@@ -75,13 +66,6 @@ export function widen(): void {
   const tally = runningTally();
   if (tally !== undefined) tally.hasWideText = true;
 }
-
-/**
- * Returns the bytes of memory to charge for a string of this length: one per character, or two once the running unit of work has
- * called `widen`. The result must be equal on all replicas. So it cannot be the string's real size in V8, which depends on how
- * the string was made.
- */
-const textBytes = (length: number): number => (runningTally()?.hasWideText === true ? 2 * length : length);
 
 /** Charges the extra time for accessing `count` elements of an array, if the array may be sparse. */
 function visit(value: Any, count: number): void {

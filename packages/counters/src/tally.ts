@@ -67,6 +67,11 @@ export class Tally {
    */
   heldBytes = 0;
   /**
+   * The result of `mark` at the last call of `keepAll`. A mark is a number of bytes that are left, so a later mark is a lower
+   * number.
+   */
+  keptMark: number = ALLOCATION_MAX;
+  /**
    * Whether the unit of work has run code whose strings may take two bytes for each character. If so, each character is charged
    * as two bytes from then on.
    */
@@ -155,6 +160,7 @@ export class Tally {
     if (this.exceeded !== undefined || counters.bytes < 0) return;
     this.bytes = Math.max(this.bytes, this.bytesMax - counters.bytes);
     counters.bytes = (mark - this.heldBytes) | 0;
+    if (this.keptMark < mark) this.keptMark = mark;
   }
 
   /**
