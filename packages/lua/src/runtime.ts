@@ -2,13 +2,22 @@
 //
 // Steps and memory are counted at fixed places in the code, so every replica stops a script at the same point. The depth of
 // calls is counted in bytes of stack for the same reason; see `stack.ts`.
-import { allocate, markBytes, releaseBytes } from "@quorate/counters";
+import { allocate, keepAll, markBytes, releaseBytes } from "@quorate/counters";
 import { LimitError, LuaError } from "./errors.ts";
 import { isPrintedWhole, numberText, parseNumber } from "./numbers.ts";
 import { HASHED_LENGTH_MAX } from "./slots.ts";
 import { ARGUMENT_BYTES, CALL_BYTES, CALLBACK_BYTES, STACK_BYTES } from "./stack.ts";
 import { ELEMENT_BYTES, type Entry, LuaTable } from "./table.ts";
-import { isTrue, type LuaFunction, type LuaResult, type LuaValue, many, one, typeName } from "./value.ts";
+import {
+  isTrue,
+  type LuaFunction,
+  type LuaResult,
+  type LuaValue,
+  many,
+  one,
+  SHORT_LIST_LENGTH,
+  typeName,
+} from "./value.ts";
 
 export interface Limits {
   /**
@@ -103,8 +112,6 @@ export class Runtime {
   #longAt = 0;
   #onLong: Limits["onLong"];
   memory = 0;
-  /** The number of times that a library function or an operator has called a function of the script. */
-  callbacks = 0;
   /** The bytes of stack that are still free. */
   stack: number = STACK_BYTES;
   /** The bytes of stack that must stay free. A call that would leave less fails with a stack overflow. */
@@ -125,7 +132,6 @@ export class Runtime {
     this.grant(limits.steps);
     this.#onLong = limits.onLong;
     this.memory = limits.memoryBytes;
-    this.callbacks = 0;
     this.stack = STACK_BYTES;
     this.#reserved = 0;
     this.site = NOWHERE;
@@ -353,6 +359,7 @@ export class Runtime {
     if (Number.isNaN(key)) throw this.error("table index is NaN", site);
     this.countKey(key);
     this.allocate(table.set(key, value));
+    keepAll();
   }
 
   /** Returns the entry that follows `key` in the table, or undefined after the last entry. */
@@ -391,7 +398,14 @@ export class Runtime {
     if (typeof callee !== "function") return this.#callTable(callee, site, args);
     if (args.length >= FREE_ARGUMENTS) this.copied(args);
     const before = this.#descend(CALL_BYTES + ARGUMENT_BYTES * args.length);
-    const result = callee(...args);
+    // A spread would be charged, because the callee may keep its arguments as a list. A short list is not charged.
+    const { length } = args;
+    let result: LuaResult;
+    if (length === 1) result = callee(args[0]);
+    else if (length === 2) result = callee(args[0], args[1]);
+    else if (length === 3) result = callee(args[0], args[1], args[2]);
+    else if (length === SHORT_LIST_LENGTH) result = callee(args[0], args[1], args[2], args[3]);
+    else result = callee(...args);
     this.stack = before;
     return result;
   };
@@ -438,12 +452,15 @@ export class Runtime {
     return this.call(callee, site, values);
   };
 
-  /** Calls a function of the script from a library function. */
+  /**
+   * Calls a function of the script from a library function. The script may keep the arguments and all that it allocates, so the
+   * library function gets none of that memory refunded.
+   */
   callback(callee: LuaValue, args: readonly LuaValue[]): LuaResult {
     const { site } = this;
-    this.callbacks++;
     const before = this.enter(CALLBACK_BYTES);
     const result = this.call(callee, NOWHERE, args);
+    keepAll();
     this.stack = before;
     this.site = site;
     return result;
@@ -453,7 +470,10 @@ export class Runtime {
   readonly spread = (values: readonly LuaValue[], last: LuaResult): readonly LuaValue[] => {
     const rest = many(last);
     if (values.length === 0) return rest;
-    return [...values, ...this.copied(rest)];
+    const mark = markBytes();
+    const list = [...values, ...this.copied(rest)];
+    if (list.length <= SHORT_LIST_LENGTH) releaseBytes(mark);
+    return list;
   };
 
   // Operators
@@ -576,6 +596,8 @@ export class Runtime {
       return { results: many(run()) };
     } catch (error) {
       if (!(error instanceof LuaError)) throw error;
+      // The error has skipped the end of `callback`, and the script may have kept objects before it failed.
+      keepAll();
       this.work(FAILURE_STEPS + ((stack - this.stack) >> UNWOUND_BYTES_PER_STEP_LOG2));
       return { error: typeof error.value === "string" ? this.string(error.value) : error.value };
     } finally {

@@ -36,7 +36,8 @@ export class LuaTable {
   isStrict = false;
   /**
    * The iterator over the map part of the table that the latest call of `next` used. It stands after `#key`, the key that this
-   * call returned, so the following call can continue without searching for that key.
+   * call returned, so the following call can continue without searching for that key. The price of the map covers both,
+   * so a library function that iterates need not call `keepAll`.
    */
   #entries: IterableIterator<[Slot, LuaValue | typeof MOVED]> | undefined;
   #key: LuaValue;

@@ -1,6 +1,7 @@
 // Lua values as JavaScript values: nil is undefined, and strings hold one byte per character (0 to 255).
 //
 // A function returns one value, or an array of any other number of values. No Lua value is itself an array.
+import { markBytes, releaseBytes } from "@quorate/counters";
 import type { LuaTable } from "./table.ts";
 
 export type LuaValue = undefined | boolean | number | string | LuaTable | LuaFunction | Userdata;
@@ -17,6 +18,12 @@ export class Userdata {
 }
 
 export const NO_VALUES: readonly LuaValue[] = [];
+
+/**
+ * The length up to which a list of arguments or results is not charged. A list is not a Lua value, so only a stack frame can keep
+ * it. The stack limit allows 30,000 variables, whose short lists take at most 5 MB.
+ */
+export const SHORT_LIST_LENGTH = 4;
 
 export function isTrue(value: LuaValue): boolean {
   return value !== undefined && value !== false;
@@ -42,5 +49,10 @@ export function one(result: LuaResult): LuaValue {
 }
 
 export function many(result: LuaResult): readonly LuaValue[] {
-  return Array.isArray(result) ? result : [result as LuaValue];
+  if (Array.isArray(result)) return result;
+  // A short list is not charged.
+  const mark = markBytes();
+  const values = [result as LuaValue];
+  releaseBytes(mark);
+  return values;
 }

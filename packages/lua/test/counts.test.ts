@@ -1,7 +1,7 @@
 // One engine serves all scripts of a replica. If a script left a trace in it, a restarted replica would have other counts.
 import { serialize } from "node:v8";
 import { Tally } from "@quorate/counters";
-import { expect, it } from "vitest";
+import { expect, it, onTestFinished } from "vitest";
 import { LuaEngine, type LuaValue } from "../src/index.ts";
 import { SHOW, SNIPPETS } from "./snippets.ts";
 
@@ -42,10 +42,45 @@ it.for([
   "string.match(s, 'x')",
   "bit.band(i, 3)",
   "type(i)",
+  "bit.bxor(i, s:byte(1))",
+  "string.find(s, '^(%a)%d')",
+  "table.remove(t, 1)",
+  "struct.size('>i4d')",
 ])("a loop of %s counts no bytes for its garbage", (expression) => {
   const bytesOf = (passes: number): number =>
-    countsOf(new LuaEngine(), `local s, x = 'abc' for i = 1, ${passes} do x = ${expression} end`).bytes;
+    countsOf(new LuaEngine(), `local s, t, x = 'abc', {} for i = 1, ${passes} do x = ${expression} end`).bytes;
   expect(bytesOf(9000)).toBe(bytesOf(1000));
+});
+
+it.for([
+  "string.format('%5d:%s:%q', i % 10, s, s)",
+  "s:gsub('(%a)(%a)', '%2%1')",
+  "s:upper()",
+  "table.concat(t, ', ')",
+  "cjson.encode(t)",
+  "cmsgpack.pack(t)",
+  "struct.pack('>i4ds', i, i, s)",
+])("a call of %s counts only the bytes of its result", (expression) => {
+  const setup = "local s, t, x = 'one two three four', {1000, 0.5, 'a \"b\"', 1e9}";
+  const bytesOf = (passes: number): number =>
+    countsOf(new LuaEngine(), `${setup} for i = 1, ${passes} do x = ${expression} end`).bytes;
+  const { length } = run(new LuaEngine(), `${setup} local i = 1 return ${expression}`) as string;
+  expect((bytesOf(300) - bytesOf(100)) / 200).toBeLessThan(2 * (64 + length));
+});
+
+it("a function that returns a long argument does not count it again", () => {
+  const source = "local s = ('x'):rep(1e5) for i = 1, 100 do assert(s) select(1, s) pcall(unpack, {s}) end";
+  expect(countsOf(new LuaEngine(), source).bytes).toBeLessThan(300_000);
+});
+
+it("a text of many pieces is complete", () => {
+  const source = `local t = {} for i = 1, 1500 do t[i] = i end
+    local text = table.concat(t, ',')
+    return cjson.encode(cmsgpack.unpack(cmsgpack.pack(t))) .. text:gsub(',', ';')`;
+  const numbers = Array.from({ length: 1500 }, (_, at) => at + 1);
+  const tally = new Tally({ exceeded: () => undefined, long() {} }, 2 ** 40, 2 ** 30);
+  onTestFinished(() => tally.end());
+  expect(run(new LuaEngine(), source)).toBe(JSON.stringify(numbers) + numbers.join(";"));
 });
 
 it("a function of the string library counts what its callback keeps", () => {

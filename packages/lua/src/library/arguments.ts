@@ -1,8 +1,8 @@
 // Arguments of library functions, checked as Lua's C libraries check them.
-import { allocate, markBytes, releaseBytes } from "@quorate/counters";
+import { keepOnly, markBytes, releaseBytes, TextBuilder } from "@quorate/counters";
 import type { Runtime } from "../runtime.ts";
 import { LuaTable } from "../table.ts";
-import { type LuaFunction, type LuaResult, type LuaValue, typeName } from "../value.ts";
+import { type LuaFunction, type LuaResult, type LuaValue, SHORT_LIST_LENGTH, typeName } from "../value.ts";
 
 /** Reads the arguments of one call. Positions count from 1. */
 export class Arguments {
@@ -83,6 +83,20 @@ export function library(runtime: Runtime, functions: Readonly<Record<string, Lib
   return table;
 }
 
+const LIST_BYTES = 48;
+/** The memory of one value in a list: a pointer, and possibly a boxed number. */
+const LISTED_BYTES = 24;
+
+const listBytes = (result: LuaResult): number =>
+  Array.isArray(result) && result.length > SHORT_LIST_LENGTH ? LIST_BYTES + LISTED_BYTES * result.length : 0;
+
+/**
+ * Returns a library function as a Lua function. A call that returns gets its temporary memory refunded, and is charged for its
+ * results; see `keepOnly`.
+ *
+ * If `run` leaves a new object anywhere but in its results, it must call `keepAll` afterwards. `Runtime.rawSet` and
+ * `Runtime.callback` do that.
+ */
 export function bind(runtime: Runtime, name: string, run: LibraryFunction): LuaFunction {
   return (...values) => {
     runtime.tick();
@@ -91,43 +105,9 @@ export function bind(runtime: Runtime, name: string, run: LibraryFunction): LuaF
     const mark = markBytes();
     const args = new Arguments(runtime, name, values);
     releaseBytes(mark);
-    return run(args, runtime);
+    const result = run(args, runtime);
+    return keepOnly(mark, result, listBytes(result));
   };
-}
-
-/**
- * The length below which V8 always stores a string as a separate copy of its characters. A longer string may only reference the
- * strings from which it was concatenated, or the string of which it is a substring, and then keeps those in memory.
- */
-const FLAT_LENGTH = 13;
-const FLAT_STRING_BYTES = 32;
-const RESULTS_BYTES = 48;
-
-const isSmall = (value: LuaResult): boolean =>
-  typeof value === "string" ? value.length < FLAT_LENGTH : typeof value !== "object" && typeof value !== "function";
-
-/**
- * Returns a table of library functions, as `library` does, for functions that change no Lua table.
- *
- * These functions get their memory refunded, so that a long loop of calls does not reach the allocation limit. If a call has not
- * called back into the script, and returns only numbers, booleans, nil or short strings, then everything else that it has
- * allocated is garbage. Such a call is charged only for the memory of its results.
- */
-export function pureLibrary(runtime: Runtime, functions: Readonly<Record<string, LibraryFunction>>): LuaTable {
-  const releasing =
-    (run: LibraryFunction): LibraryFunction =>
-    (args) => {
-      const { callbacks } = runtime;
-      const mark = markBytes();
-      const result = run(args, runtime);
-      if (runtime.callbacks !== callbacks || !(Array.isArray(result) ? result.every(isSmall) : isSmall(result)))
-        return result;
-      releaseBytes(mark);
-      if (typeof result === "string") allocate(FLAT_STRING_BYTES);
-      else if (Array.isArray(result)) allocate(RESULTS_BYTES + FLAT_STRING_BYTES * result.length);
-      return result;
-    };
-  return library(runtime, Object.fromEntries(Object.entries(functions).map(([name, run]) => [name, releasing(run)])));
 }
 
 /**
@@ -146,14 +126,18 @@ export function replaceEach(
   pattern: RegExp,
   replace: (found: string) => string,
 ): string {
-  let result = "";
-  let at = 0;
   pattern.lastIndex = 0;
-  for (let match = pattern.exec(text); match !== null; match = pattern.exec(text)) {
+  let match = pattern.exec(text);
+  if (match === null) return text;
+  const result = new TextBuilder();
+  let at = 0;
+  for (; match !== null; match = pattern.exec(text)) {
     const part = replace(match[0]);
     runtime.allocate(REPLACED_BYTES + part.length);
-    result += text.slice(at, match.index) + part;
+    result.append(text.slice(at, match.index));
+    result.append(part);
     at = pattern.lastIndex;
   }
-  return result + text.slice(at);
+  result.append(text.slice(at));
+  return result.finish();
 }

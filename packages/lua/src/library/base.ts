@@ -1,4 +1,5 @@
 // The basic functions: pairs, pcall, tostring, and so on.
+import { allocate, keepAll } from "@quorate/counters";
 import { LuaError, LuaSyntaxError } from "../errors.ts";
 import type { Runtime } from "../runtime.ts";
 import { LuaTable } from "../table.ts";
@@ -6,6 +7,8 @@ import { isTrue, type LuaFunction, type LuaResult, type LuaValue, one, typeName 
 import { bind, type LibraryFunction } from "./arguments.ts";
 
 const IDENTITY_BYTES = 256;
+/** The memory of one entry of a `WeakMap`, for which the build has no price. */
+const WEAK_ENTRY_BYTES = 88;
 
 /**
  * Assigns a serial number to each table or function when a script first converts it to a string. The number is shown in place of
@@ -16,8 +19,12 @@ export class Identities {
   #last = 0;
 
   of(value: object): string {
-    const known = this.#numbers.get(value) ?? ++this.#last;
-    this.#numbers.set(value, known);
+    let known = this.#numbers.get(value);
+    if (known === undefined) {
+      allocate(WEAK_ENTRY_BYTES);
+      this.#numbers.set(value, (known = ++this.#last));
+      keepAll();
+    }
     return `0x${known.toString(16).padStart(8, "0")}`;
   }
 

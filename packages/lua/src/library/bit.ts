@@ -1,7 +1,7 @@
 // The `bit` library: operations on signed 32-bit integers.
 import type { Runtime } from "../runtime.ts";
 import type { LuaTable } from "../table.ts";
-import { type Arguments, type LibraryFunction, pureLibrary } from "./arguments.ts";
+import { type Arguments, type LibraryFunction, library } from "./arguments.ts";
 
 /** Returns the argument at `position`, rounded to an integer and reduced to its lowest 32 bits. */
 function bits(args: Arguments, position: number): number {
@@ -22,7 +22,7 @@ const shift =
     compute(bits(args, 1), bits(args, 2) & 31) | 0;
 
 export function createBit(runtime: Runtime): LuaTable {
-  return pureLibrary(runtime, {
+  return library(runtime, {
     arshift: shift((value, count) => value >> count),
     band: fold((a, b) => a & b),
     bnot: (args) => ~bits(args, 1),

@@ -1,4 +1,5 @@
 // The `cjson` library.
+import { keepOnly, markBytes, TextBuilder } from "@quorate/counters";
 import { CODED_STEPS, type Runtime, TABLE_BYTES } from "../runtime.ts";
 import { NESTED_VALUE_BYTES } from "../stack.ts";
 import { ELEMENT_BYTES, LuaTable } from "../table.ts";
@@ -35,9 +36,9 @@ export function createCjson(runtime: Runtime): { readonly table: LuaTable; reset
     decode_max_depth: (args) => (settings.decodeDepth = Math.min(args.integer(1, settings.decodeDepth), DEPTH_MAX)),
     encode(args) {
       if (args.count !== 1) throw args.error(1, "expected 1 argument");
-      const parts: string[] = [];
-      encode(runtime, settings, args.values[0], parts, 0);
-      return parts.join("");
+      const result = new TextBuilder();
+      encode(runtime, settings, args.values[0], result, 0);
+      return result.finish();
     },
     encode_invalid_numbers(args) {
       const value = args.values[0];
@@ -93,9 +94,9 @@ function quote(runtime: Runtime, text: string): string {
   return `"${body}"`;
 }
 
-function encode(runtime: Runtime, settings: Settings, value: LuaValue, parts: string[], depth: number): void {
+function encode(runtime: Runtime, settings: Settings, value: LuaValue, result: TextBuilder, depth: number): void {
   runtime.work(CODED_STEPS);
-  const add = (text: string): void => void parts.push(runtime.string(text));
+  const add = (text: string): void => result.append(runtime.string(text));
   if (value === undefined || value === NULL) add("null");
   else if (typeof value === "string") add(quote(runtime, value));
   else if (typeof value === "boolean") add(String(value));
@@ -107,12 +108,12 @@ function encode(runtime: Runtime, settings: Settings, value: LuaValue, parts: st
   } else if (value instanceof LuaTable) {
     if (depth >= settings.encodeDepth || !runtime.hasStack(depth, NESTED_VALUE_BYTES))
       throw runtime.error(`Cannot serialise, excessive depth (${depth + 1})`);
-    const length = arrayLength(runtime, settings, value);
+    const length = keepOnly(markBytes(), arrayLength(runtime, settings, value));
     if (length > 0) {
       add("[");
       for (let at = 1; at <= length; at++) {
         if (at > 1) add(",");
-        encode(runtime, settings, value.get(at), parts, depth + 1);
+        encode(runtime, settings, value.get(at), result, depth + 1);
       }
       add("]");
       return;
@@ -127,7 +128,7 @@ function encode(runtime: Runtime, settings: Settings, value: LuaValue, parts: st
         `${isFirst ? "" : ","}${typeof key === "string" ? quote(runtime, key) : `"${runtime.numberText(key, settings.precision)}"`}:`,
       );
       isFirst = false;
-      encode(runtime, settings, item, parts, depth + 1);
+      encode(runtime, settings, item, result, depth + 1);
     }
     add("}");
   } else throw runtime.error(`Cannot serialise ${typeName(value)}: type not supported`);
@@ -151,7 +152,11 @@ function arrayLength(runtime: Runtime, { sparse }: Settings, table: LuaTable): n
 }
 
 const NUMBER = /-?(?:inf(?:inity)?|nan|0[xX][0-9a-fA-F]+|\d+(?:\.\d*)?(?:[eE][-+]?\d+)?)/iy;
-const SPACE = /[ \t\n\r]*/y;
+const WORDS = [
+  ["true", true],
+  ["false", false],
+  ["null", NULL],
+] as const;
 
 /** The names by which a JSON syntax error refers to the token that it found, each with the pattern that recognizes the token. */
 const TOKENS: readonly (readonly [pattern: RegExp, name: string])[] = [
@@ -168,6 +173,7 @@ const TOKENS: readonly (readonly [pattern: RegExp, name: string])[] = [
   [/^,/, "T_COMMA"],
 ];
 
+/** Parses JSON. It avoids temporary objects, because a function that builds tables gets no memory refunded. */
 class Decoder {
   readonly #runtime: Runtime;
   readonly #text: string;
@@ -203,24 +209,18 @@ class Decoder {
    * `DEPTH_MAX` levels of recursion.
    */
   #wordOrNumber(): LuaValue {
-    for (const [word, value] of [
-      ["true", true],
-      ["false", false],
-      ["null", NULL],
-    ] as const)
+    for (const [word, value] of WORDS)
       if (this.#text.startsWith(word, this.#at)) {
         this.#at += word.length;
         return value;
       }
     NUMBER.lastIndex = this.#at;
-    const digits = NUMBER.exec(this.#text)?.[0];
-    if (digits === undefined) throw this.#error("value");
+    if (!NUMBER.test(this.#text)) throw this.#error("value");
+    // The charge for this substring also covers the number, if V8 boxes it.
+    const digits = this.#text.slice(this.#at, NUMBER.lastIndex);
     this.#at += digits.length;
-    return /^-?i/i.test(digits)
-      ? digits.startsWith("-")
-        ? -Infinity
-        : Infinity
-      : Number(digits.replace(/^-(?=0x)/i, ""));
+    if (/^-?i/i.test(digits)) return digits.startsWith("-") ? -Infinity : Infinity;
+    return Number(/^-0x/i.test(digits) ? digits.slice(1) : digits);
   }
 
   #object(depth: number): LuaTable {
@@ -258,7 +258,7 @@ class Decoder {
 
   #string(): string {
     const text = this.#text;
-    const parts: string[] = [];
+    let result: TextBuilder | undefined;
     let from = ++this.#at;
     for (;;) {
       const char = text[this.#at];
@@ -268,11 +268,15 @@ class Decoder {
         this.#at++;
         continue;
       }
-      parts.push(text.slice(from, this.#at), this.#escape());
+      result ??= new TextBuilder();
+      result.append(text.slice(from, this.#at));
+      result.append(this.#escape());
       from = this.#at;
     }
-    parts.push(text.slice(from, this.#at++));
-    return parts.join("");
+    const rest = text.slice(from, this.#at++);
+    if (result === undefined) return rest;
+    result.append(rest);
+    return result.finish();
   }
 
   #escape(): string {
@@ -302,8 +306,8 @@ class Decoder {
   }
 
   #skip(): void {
-    SPACE.lastIndex = this.#at;
-    this.#at += SPACE.exec(this.#text)?.[0].length ?? 0;
+    for (let code = this.#text.charCodeAt(this.#at); code === 32 || code === 9 || code === 10 || code === 13; )
+      code = this.#text.charCodeAt(++this.#at);
   }
 
   #accept(char: string): boolean {

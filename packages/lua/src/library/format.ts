@@ -1,4 +1,5 @@
 // `string.format`.
+import { TextBuilder } from "@quorate/counters";
 import { formatExponent, formatFixed, formatGeneral } from "../numbers.ts";
 import { CODED_STEPS, FRACTION_STEPS, type Runtime } from "../runtime.ts";
 import { type Arguments, replaceEach } from "./arguments.ts";
@@ -7,18 +8,18 @@ const DIRECTIVE = /^([-+ #0]*)(\d{0,2})(?:\.(\d{0,2}))?(.)/s;
 
 export function format(runtime: Runtime, args: Arguments, toDisplay: (position: number) => string): string {
   const template = runtime.string(args.string(1));
-  const parts: string[] = [];
+  const result = new TextBuilder();
   let position = 1;
   for (let at = 0; at < template.length; ) {
     runtime.work(CODED_STEPS);
     const percent = template.indexOf("%", at);
     if (percent < 0) {
-      parts.push(template.slice(at));
+      result.append(template.slice(at));
       break;
     }
-    parts.push(template.slice(at, percent));
+    result.append(template.slice(at, percent));
     if (template[percent + 1] === "%") {
-      parts.push("%");
+      result.append("%");
       at = percent + 2;
       continue;
     }
@@ -29,10 +30,10 @@ export function format(runtime: Runtime, args: Arguments, toDisplay: (position: 
     position++;
     const digits = precision === undefined ? undefined : Number(precision);
     const directive = { args, position, flags, width: Number(width), precision: digits, conversion, toDisplay };
-    parts.push(runtime.string(convert(runtime, directive)));
+    result.append(runtime.string(convert(runtime, directive)));
     at = percent + 1 + whole.length;
   }
-  return parts.join("");
+  return result.finish();
 }
 
 interface Directive {

@@ -2,7 +2,7 @@
 // arithmetic and square roots, which IEEE 754 defines exactly.
 import { type Runtime, SERIES_STEPS } from "../runtime.ts";
 import type { LuaTable } from "../table.ts";
-import { type LibraryFunction, pureLibrary } from "./arguments.ts";
+import { type LibraryFunction, library } from "./arguments.ts";
 
 const LN2_HIGH = 0.6931471803691238;
 const LN2_LOW = 1.9082149292705877e-10;
@@ -140,7 +140,7 @@ const slow =
 
 /** Creates the `math` library. `random` must return numbers from 0 to 1, and the same numbers on every replica. */
 export function createMath(runtime: Runtime, random: { next(): number; seed(value: number): void }): LuaTable {
-  const table = pureLibrary(runtime, {
+  const table = library(runtime, {
     abs: of(Math.abs),
     acos: slow(of((x) => atan2(Math.sqrt((1 - x) * (1 + x)), x))),
     asin: slow(of((x) => atan2(x, Math.sqrt((1 - x) * (1 + x))))),

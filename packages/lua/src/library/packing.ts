@@ -1,7 +1,8 @@
 // The `cmsgpack` and `struct` libraries: Lua values as binary strings and back.
+import { allocate, keepOnly, markBytes, TextBuilder } from "@quorate/counters";
 import { CODED_STEPS, type Runtime, TABLE_BYTES } from "../runtime.ts";
 import { NESTED_VALUE_BYTES } from "../stack.ts";
-import { ENTRY_BYTES, LuaTable } from "../table.ts";
+import { LuaTable } from "../table.ts";
 import type { LuaResult, LuaValue } from "../value.ts";
 import { type Arguments, library } from "./arguments.ts";
 
@@ -49,6 +50,8 @@ function readFloat(text: string, at: number, size: 4 | 8): number {
 /** The maximum nesting depth of Lua tables that are encoded as MessagePack. Tables that are nested deeper are encoded as nil. */
 const NESTING_MAX = 16;
 const READ_DEPTH_MAX = 190;
+/** The memory of a number that V8 cannot store as a small integer. */
+const BOXED_BYTES = 16;
 
 export function createCmsgpack(runtime: Runtime): LuaTable {
   const unpack = (args: Arguments, limit: number, offset: number): LuaResult => {
@@ -64,7 +67,9 @@ export function createCmsgpack(runtime: Runtime): LuaTable {
   const table = library(runtime, {
     pack(args) {
       if (args.count === 0) throw args.error(0, "MessagePack pack needs input.");
-      return args.values.map((value) => pack(runtime, value, 0)).join("");
+      const result = new TextBuilder();
+      for (const value of args.values) pack(runtime, value, result, 0);
+      return result.finish();
     },
     unpack: (args) => unpack(args, 0, 0),
     unpack_limit: (args) => unpack(args, args.integer(2), args.integer(3, 0)),
@@ -75,17 +80,22 @@ export function createCmsgpack(runtime: Runtime): LuaTable {
   return table;
 }
 
-function pack(runtime: Runtime, value: LuaValue, nesting: number): string {
+function pack(runtime: Runtime, value: LuaValue, result: TextBuilder, nesting: number): void {
   runtime.work(CODED_STEPS);
+  if (value instanceof LuaTable && nesting < NESTING_MAX) packTable(runtime, value, result, nesting);
+  else result.append(runtime.string(packScalar(value)));
+}
+
+function packScalar(value: LuaValue): string {
   switch (typeof value) {
     case "string":
-      return lengthText(value.length, { short: [0xa0, 32], one: 0xd9, two: 0xda, four: 0xdb }) + runtime.string(value);
+      return lengthText(value.length, { short: [0xa0, 32], one: 0xd9, two: 0xda, four: 0xdb }) + value;
     case "boolean":
       return value ? "\xc3" : "\xc2";
     case "number":
       return packNumber(value);
     default:
-      return value instanceof LuaTable && nesting < NESTING_MAX ? packTable(runtime, value, nesting) : "\xc0";
+      return "\xc0";
   }
 }
 
@@ -120,21 +130,21 @@ function packNumber(value: number): string {
   return String.fromCharCode(code!) + integerText(BigInt(value), size!);
 }
 
-function packTable(runtime: Runtime, table: LuaTable, nesting: number): string {
-  const entries: (readonly [LuaValue, LuaValue])[] = [];
-  for (let entry = table.next(undefined, runtime.tick); entry; entry = table.next(entry[0], runtime.tick)) {
-    runtime.allocate(ENTRY_BYTES);
-    entries.push(entry);
+function packTable(runtime: Runtime, table: LuaTable, result: TextBuilder, nesting: number): void {
+  const mark = markBytes();
+  let [count, isArray] = [0, true];
+  for (let entry = runtime.next(table, undefined); entry; entry = runtime.next(table, entry[0])) {
+    runtime.tick();
+    if (entry[0] !== ++count) isArray = false;
   }
-  const isArray = entries.every(([key], at) => key === at + 1);
-  const parts = entries.map(([key, value]) => {
-    const packed = pack(runtime, value, nesting + 1);
-    return isArray ? packed : pack(runtime, key, nesting + 1) + packed;
-  });
   const codes: LengthCodes = isArray
     ? { short: [0x90, 16], two: 0xdc, four: 0xdd }
     : { short: [0x80, 16], two: 0xde, four: 0xdf };
-  return runtime.string(lengthText(entries.length, codes) + parts.join(""));
+  result.append(runtime.string(keepOnly(mark, lengthText(count, codes))));
+  for (let entry = runtime.next(table, undefined); entry; entry = runtime.next(table, entry[0])) {
+    if (!isArray) pack(runtime, entry[0], result, nesting + 1);
+    pack(runtime, entry[1], result, nesting + 1);
+  }
 }
 
 class MessageReader {
@@ -171,35 +181,34 @@ class MessageReader {
       case 0xc4:
       case 0xc5:
       case 0xc6:
-        return this.#string(Number(this.#unsigned(2 ** (code - 0xc4))));
+        return this.#string(this.#integer(2 ** (code - 0xc4)));
       case 0xca:
       case 0xcb: {
         const size = code === 0xca ? 4 : 8;
         const at = this.#take(size);
+        allocate(BOXED_BYTES);
         return readFloat(this.#text, at, size);
       }
       case 0xcc:
       case 0xcd:
       case 0xce:
       case 0xcf:
-        return Number(this.#unsigned(2 ** (code - 0xcc)));
+        return this.#integer(2 ** (code - 0xcc));
       case 0xd0:
       case 0xd1:
       case 0xd2:
-      case 0xd3: {
-        const size = 2 ** (code - 0xd0);
-        return Number(BigInt.asIntN(size * 8, this.#unsigned(size)));
-      }
+      case 0xd3:
+        return this.#integer(2 ** (code - 0xd0), true);
       case 0xd9:
       case 0xda:
       case 0xdb:
-        return this.#string(Number(this.#unsigned(2 ** (code - 0xd9))));
+        return this.#string(this.#integer(2 ** (code - 0xd9)));
       case 0xdc:
       case 0xdd:
-        return this.#array(Number(this.#unsigned(code === 0xdc ? 2 : 4)), depth);
+        return this.#array(this.#integer(code === 0xdc ? 2 : 4), depth);
       case 0xde:
       case 0xdf:
-        return this.#map(Number(this.#unsigned(code === 0xde ? 2 : 4)), depth);
+        return this.#map(this.#integer(code === 0xde ? 2 : 4), depth);
       default:
         throw this.#runtime.error("Bad data format in input.");
     }
@@ -211,8 +220,12 @@ class MessageReader {
     return this.at - size;
   }
 
-  #unsigned(size: number): bigint {
-    return readInteger(this.#text, this.#take(size), size);
+  #integer(size: number, isSigned = false): number {
+    const mark = markBytes();
+    const value = readInteger(this.#text, this.#take(size), size);
+    const number = keepOnly(mark, Number(isSigned ? BigInt.asIntN(size * 8, value) : value));
+    if (size >= 4) allocate(BOXED_BYTES);
+    return number;
   }
 
   #string(length: number): string {

@@ -9,15 +9,21 @@ const POSITION = -2;
 const OPEN = -1;
 const PERCENT = 37;
 
+interface Capture {
+  start: number;
+  length: number;
+}
+
 export class Matcher {
   readonly #runtime: Runtime;
   readonly source: string;
   readonly #pattern: string;
   /**
    * The start and length of each capture. The length is `POSITION` for a position capture `()`, and `OPEN` for a capture that is
-   * not yet closed.
+   * not yet closed. Only the first `#count` entries are valid. The others are reused, so that backtracking allocates nothing.
    */
-  #captures: { start: number; length: number }[] = [];
+  readonly #captures: Capture[] = [];
+  #count = 0;
   #depth = 0;
 
   constructor(runtime: Runtime, source: string, pattern: string) {
@@ -28,23 +34,23 @@ export class Matcher {
 
   /** Matches the pattern at the offset `start`. Returns the end of the match, or -1 if there is no match. */
   matchAt(start: number): number {
-    this.#captures = [];
+    this.#count = 0;
     this.#depth = 0;
     return this.#match(start, this.#pattern.charCodeAt(0) === 94 ? 1 : 0);
   }
 
   get hasCaptures(): boolean {
-    return this.#captures.length > 0;
+    return this.#count > 0;
   }
 
   /** The captures, or the whole match if the pattern has none. */
   captures(start: number, end: number): LuaValue[] {
-    if (this.#captures.length === 0) return [this.#runtime.string(this.source.slice(start, end))];
-    return this.#captures.map((_, at) => this.capture(at));
+    if (this.#count === 0) return [this.#runtime.string(this.source.slice(start, end))];
+    return this.#captures.slice(0, this.#count).map((_, at) => this.capture(at));
   }
 
   capture(at: number): LuaValue {
-    const capture = this.#captures[at];
+    const capture = at < this.#count ? this.#captures[at] : undefined;
     if (capture === undefined) throw this.#runtime.error("invalid capture index");
     if (capture.length === POSITION) return capture.start + 1;
     if (capture.length === OPEN) throw this.#runtime.error("unfinished capture");
@@ -109,15 +115,26 @@ export class Matcher {
   }
 
   #open(at: number, p: number, length: number): number {
-    if (this.#captures.length >= CAPTURES_MAX) throw this.#runtime.error("too many captures");
-    this.#captures.push({ start: at, length });
+    if (this.#count >= CAPTURES_MAX) throw this.#runtime.error("too many captures");
+    const capture = this.#captures[this.#count] ?? this.#newCapture();
+    this.#count++;
+    capture.start = at;
+    capture.length = length;
     const end = this.#match(at, p);
-    if (end < 0) this.#captures.pop();
+    if (end < 0) this.#count--;
     return end;
   }
 
+  #newCapture(): Capture {
+    const capture = { start: 0, length: OPEN };
+    this.#captures.push(capture);
+    return capture;
+  }
+
   #close(at: number, p: number): number {
-    const capture = this.#captures.findLast(({ length }) => length === OPEN);
+    let last = this.#count - 1;
+    while (last >= 0 && this.#captures[last]!.length !== OPEN) last--;
+    const capture = this.#captures[last];
     if (capture === undefined) throw this.#runtime.error("invalid pattern capture");
     capture.length = at - capture.start;
     const end = this.#match(at, p);
@@ -126,7 +143,7 @@ export class Matcher {
   }
 
   #backReference(at: number, digit: string): number {
-    const capture = this.#captures[Number(digit) - 1];
+    const capture = Number(digit) <= this.#count ? this.#captures[Number(digit) - 1] : undefined;
     if (capture === undefined || capture.length === OPEN) throw this.#runtime.error(`invalid capture index %${digit}`);
     const text = this.source.slice(capture.start, capture.start + Math.max(capture.length, 0));
     this.#runtime.work(text.length >> 3);
@@ -236,13 +253,16 @@ const CLASSES: Readonly<Record<string, (code: number) => boolean>> = {
   z: (c) => c === 0,
 };
 
+/** The same classes, by the character code of their letter. */
+const CLASS_OF_CODE = new Map(Object.entries(CLASSES).map(([letter, contains]) => [letter.charCodeAt(0), contains]));
+
 /**
  * Whether a character is in a class such as `%a` or `%d`. A capital letter names the complement of the class. Any character that
  * names no class matches only itself.
  */
 function isInClass(code: number, className: number): boolean {
-  const letter = String.fromCharCode(className);
-  const contains = CLASSES[letter.toLowerCase()];
+  const isCapital = className >= 65 && className <= 90;
+  const contains = CLASS_OF_CODE.get(isCapital ? className + 32 : className);
   if (contains === undefined) return className === code;
-  return contains(code) === letter >= "a";
+  return contains(code) !== isCapital;
 }

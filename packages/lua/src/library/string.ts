@@ -1,18 +1,21 @@
 // The `string` library. Strings are bytes.
+import { allocate, TextBuilder } from "@quorate/counters";
 import type { Runtime } from "../runtime.ts";
 import { LuaTable } from "../table.ts";
 import { isTrue, type LuaValue, one, typeName } from "../value.ts";
-import { type Arguments, bind, type LibraryFunction, pureLibrary, replaceEach } from "./arguments.ts";
+import { type Arguments, bind, type LibraryFunction, library, replaceEach } from "./arguments.ts";
 import { format } from "./format.ts";
 import { Matcher } from "./patterns.ts";
 
 /**
- * The bytes that are charged to a script's memory limit for each piece from which `string.gsub` builds its result, in addition to
- * the length of the piece.
+ * The bytes that are charged to a script's memory limit for each replacement of `string.gsub`, in addition to
+ * its length.
  */
 const PART_BYTES = 16;
 /** The bytes that are charged to a script's memory limit for the iterator that `string.gmatch` returns. */
 const ITERATOR_BYTES = 384;
+/** V8 repeats a string with two concatenations for each bit of the count, and keeps them until the string is read. */
+const REPEAT_BYTES_PER_BIT = 64;
 const REVERSED_BYTES = 4096;
 const SPECIALS = /[\^$*+?.([%-]/;
 
@@ -38,11 +41,12 @@ export function createString(runtime: Runtime, toDisplay: (value: LuaValue) => s
     return undefined;
   };
   const gmatch: LibraryFunction = (args) => {
-    const source = args.string(1);
-    const matcher = new Matcher(runtime, source, args.string(2));
+    const [source, pattern] = [args.string(1), args.string(2)];
     runtime.allocate(ITERATOR_BYTES);
     let next = 0;
     return bind(runtime, "gmatch", () => {
+      // The iterator must not keep a matcher, because the memory of its captures is refunded after each call.
+      const matcher = new Matcher(runtime, source, pattern);
       for (let at = next; at <= source.length; at++) {
         const end = matcher.matchAt(at);
         if (end < 0) continue;
@@ -53,7 +57,7 @@ export function createString(runtime: Runtime, toDisplay: (value: LuaValue) => s
       return undefined;
     });
   };
-  const table = pureLibrary(runtime, {
+  const table = library(runtime, {
     byte(args) {
       const text = args.string(1);
       const first = position(args.integer(2, 1), text.length);
@@ -88,6 +92,7 @@ export function createString(runtime: Runtime, toDisplay: (value: LuaValue) => s
     rep(args) {
       const [text, count] = [args.string(1), args.integer(2)];
       runtime.allocate(text.length * Math.max(count, 0));
+      allocate(REPEAT_BYTES_PER_BIT * (32 - Math.clz32(count)));
       return text.repeat(Math.max(count, 0));
     },
     reverse: (args) => reversed(runtime.string(runtime.scanned(args.string(1)))),
@@ -131,11 +136,11 @@ function substitute(runtime: Runtime, args: Arguments): [string, number] {
   if (text === undefined && typeof replacement !== "function" && !(replacement instanceof LuaTable))
     throw args.error(3, "string/function/table expected");
   const matcher = new Matcher(runtime, source, pattern);
-  const add = (part: string): void => {
-    runtime.allocate(PART_BYTES + part.length);
-    parts.push(part);
-  };
-  const parts: string[] = [];
+  const isAnchored = pattern.startsWith("^");
+  const isLiteral = text !== undefined && !runtime.scanned(text).includes("%");
+  const result = new TextBuilder();
+  /** The offset up to which the result has the source or its replacements. */
+  let copied = 0;
   let at = 0;
   let count = 0;
   while (count < limit) {
@@ -143,23 +148,24 @@ function substitute(runtime: Runtime, args: Arguments): [string, number] {
     if (end >= 0) {
       count++;
       const whole = source.slice(at, end);
-      const value =
-        text !== undefined
-          ? expand(runtime, matcher, text, whole)
-          : typeof replacement === "function"
-            ? one(runtime.callback(replacement, matcher.captures(at, end)))
-            : runtime.index(replacement, matcher.captures(at, end)[0], runtime.site);
+      let value: LuaValue;
+      if (text !== undefined) value = isLiteral ? text : expand(runtime, matcher, text, whole);
+      else if (typeof replacement === "function") value = one(runtime.callback(replacement, matcher.captures(at, end)));
+      else value = runtime.index(replacement, matcher.captures(at, end)[0], runtime.site);
       const part = value === undefined || value === false ? whole : runtime.toText(value);
       if (part === undefined) throw runtime.error(`invalid replacement value (a ${typeName(value)})`);
-      add(part);
+      runtime.allocate(PART_BYTES + part.length);
+      if (at > copied) result.append(source.slice(copied, at));
+      result.append(part);
+      copied = end;
     }
     if (end > at) at = end;
-    else if (at < source.length) add(source[at++]!);
+    else if (at < source.length) at++;
     else break;
-    if (pattern.startsWith("^")) break;
+    if (isAnchored) break;
   }
-  parts.push(source.slice(at));
-  return [runtime.string(parts.join("")), count];
+  result.append(source.slice(copied));
+  return [runtime.string(result.finish()), count];
 }
 
 /** Substitutes the captures for `%0` to `%9` in a replacement string of `gsub`. */

@@ -1,4 +1,5 @@
 // The `table` library.
+import { TextBuilder } from "@quorate/counters";
 import type { Runtime } from "../runtime.ts";
 import { ELEMENT_BYTES, type LuaTable } from "../table.ts";
 import { isTrue, type LuaValue, one, typeName } from "../value.ts";
@@ -10,16 +11,17 @@ export function createTable(runtime: Runtime): LuaTable {
       const table = args.table(1);
       const separator = args.string(2, "");
       const [first, last] = [args.integer(3, 1), args.integer(4, table.length)];
-      const parts: string[] = [];
+      const result = new TextBuilder();
       for (let at = first; at <= last; at++) {
         const text = runtime.toText(table.get(at));
         if (text === undefined)
           throw runtime.error(`invalid value (${typeName(table.get(at))}) at index ${at} in table for 'concat'`);
         runtime.allocate(text.length + separator.length);
         runtime.tick();
-        parts.push(text);
+        if (at > first && separator !== "") result.append(separator);
+        result.append(text);
       }
-      return parts.join(separator);
+      return result.finish();
     },
     foreach(args) {
       const [table, visitor] = [args.table(1), args.function(2)];
@@ -73,9 +75,14 @@ export function createTable(runtime: Runtime): LuaTable {
     sort(args) {
       const table = args.table(1);
       const before = args.values[1] === undefined ? undefined : args.function(2);
+      // All comparisons share one list, because the memory of a callback's arguments is never refunded.
+      const pair: LuaValue[] = [undefined, undefined];
       const isLess = (a: LuaValue, b: LuaValue): boolean => {
         runtime.tick();
-        return before === undefined ? runtime.lt(a, b, runtime.site) : isTrue(one(runtime.callback(before, [a, b])));
+        if (before === undefined) return runtime.lt(a, b, runtime.site);
+        pair[0] = a;
+        pair[1] = b;
+        return isTrue(one(runtime.callback(before, pair)));
       };
       // The copies count against the memory limit until the sort ends, because the comparison function can start another sort.
       const copiedBytes = ELEMENT_BYTES * table.length;

@@ -151,9 +151,10 @@ it("a cluster is upgraded, rolled back and raised under load, and no client sees
   expect(await ask(cluster, 1, "GET rounds")).toEqual([`"${rounds}"`]);
 });
 
+/** A long list of results stays charged, so each pass of this script makes about 1 kB of garbage. */
 const garbageScript = (passes: number): string[] => [
   "EVAL",
-  "--more\nredis.call('INCR', 'done') for i = 1, ARGV[1] do string.format('%15s', 'x') end",
+  "--more\nredis.call('INCR', 'done') local s = ('x'):rep(40) for i = 1, ARGV[1] do s:byte(1, -1) end",
   "0",
   String(passes),
 ];
