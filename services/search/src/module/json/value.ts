@@ -1,6 +1,7 @@
 // JSON values, and their text. `JSON.parse` would round large integers, reorder numeric names and count no steps.
 //
 // Nothing here is recursive, because a script leaves a command little stack.
+import { TextBuilder } from "@quorate/counters";
 import { ByteMap, type ByteString, INT64_MIN, utf8 } from "@quorate/machine";
 import { errors } from "../errors.ts";
 import { type Grammar, Scanner } from "../scanner.ts";
@@ -96,27 +97,6 @@ export function readLiteral(from: Scanner): Json {
   return Number.isFinite(Number(text)) ? Number(text) : from.fail("<finite number>", start);
 }
 
-const PIECES_MAX = 4096;
-
-/**
- * Builds a text from many pieces. It joins them in batches, because a short piece takes more memory than its bytes until it is
- * joined.
- */
-class Pieces {
-  #joined = "";
-  #pieces: ByteString[] = [];
-
-  add(piece: ByteString): void {
-    if (this.#pieces.push(piece) < PIECES_MAX) return;
-    this.#joined = this.text;
-    this.#pieces = [];
-  }
-
-  get text(): ByteString {
-    return this.#joined + this.#pieces.join("");
-  }
-}
-
 const UNESCAPED = new Map([..."\"\\/'bfnrt"].map((letter, at) => [letter, "\"\\/'\b\f\n\r\t"[at]!]));
 
 /**
@@ -126,17 +106,19 @@ const UNESCAPED = new Map([..."\"\\/'bfnrt"].map((letter, at) => [letter, "\"\\/
 export function readString(from: Scanner, steps?: Steps): ByteString {
   const { text } = from;
   const quote = text.charCodeAt(from.at);
-  let pieces: Pieces | undefined;
+  let pieces: TextBuilder | undefined;
   for (let start = from.at + 1, at = start; ; ) {
     const code = text.charCodeAt(at);
     if (code === quote) {
       from.at = at + 1;
-      return (pieces?.text ?? "") + text.slice(start, at);
+      if (pieces === undefined) return text.slice(start, at);
+      pieces.append(text.slice(start, at));
+      return pieces.finish();
     }
     if (code === 0x5c) {
       steps?.step();
       from.at = at;
-      (pieces ??= new Pieces()).add(text.slice(start, at) + readEscape(from, quote));
+      (pieces ??= new TextBuilder()).append(text.slice(start, at) + readEscape(from, quote));
       start = at = from.at;
     } else if (code >= 0x80) at += widthAt(text, at) || from.fail("<UTF-8>", at);
     else if (code >= 0x20) at++;
@@ -181,7 +163,7 @@ export function printJson(
   { steps, bytesMax, isStored }: PrintLimits,
   format: Format = COMPACT,
 ): ByteString {
-  const pieces = new Pieces();
+  const pieces = new TextBuilder();
   const open: {
     readonly rest: Iterator<readonly [ByteString | number, Json]>;
     readonly closer: string;
@@ -195,12 +177,12 @@ export function printJson(
   };
   const add = (text: ByteString): void => {
     reserve(text.length);
-    pieces.add(text);
+    pieces.append(text);
   };
   const newLine = (): void => {
     if (format === COMPACT) return;
     reserve(format.newline.length + format.indent.length * open.length);
-    pieces.add(format.newline + format.indent.repeat(open.length));
+    pieces.append(format.newline + format.indent.repeat(open.length));
   };
   const begin = (value: Json): void => {
     steps.step();
@@ -227,7 +209,7 @@ export function printJson(
     if (typeof name === "string") add(`${printScalar(name, steps)}:${format.space}`);
     begin(value);
   }
-  return pieces.text;
+  return pieces.finish();
 }
 
 export const entriesOf = (container: Container): IterableIterator<readonly [ByteString | number, Json]> =>
