@@ -14,4 +14,5 @@ export { Runner } from "./run/runner.ts";
 export { Digests } from "./store/digests.ts";
 export { HiddenRanges } from "./store/hidden-ranges.ts";
 export { RangeReader } from "./store/range-reader.ts";
+export { RecordCache } from "./store/record-cache.ts";
 export { isFullPage } from "./store/store.ts";

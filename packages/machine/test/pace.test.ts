@@ -1,7 +1,7 @@
 // Background work leaves time for clients, and keeps up with them.
 import { Driver } from "@quorate/test-kit/driver";
 import fc from "fast-check";
-import { expect, it } from "vitest";
+import { expect, it, vi } from "vitest";
 import { guardModules } from "../src/authoring/determinism.ts";
 import { databasePrefix, defineModule } from "../src/index.ts";
 
@@ -106,6 +106,19 @@ it.each([
   });
   // The second half adds 9,000 keys. The counts depend a little on where the last gap began.
   expect(counts[1]).toBeLessThan(counts[0]! + 500);
+});
+
+it.each([
+  ["evicted", "SETTING.SET memory-limit 1000000 allkeys-lru", []],
+  ["expired", "PING", ["PX", "1"]],
+])("garbage keeps up with large values that are %s", (_, setup, options) => {
+  const driver = new Driver();
+  driver.cli(setup);
+  const value = "v".repeat(100_000);
+  for (let commit = 0; commit < 12; commit++, driver.time += 2)
+    driver.commit(Array.from({ length: 20 }, (_, nth) => ["SET", `${commit}:${nth}`, value, ...options]));
+  // The values of the last commit may still wait.
+  expect(driver.entries().filter(([key]) => key.startsWith("n")).length).toBeLessThanOrEqual(40);
 });
 
 it.each([
@@ -229,6 +242,25 @@ it("a flush leaves no deadline behind, not even after a restart", () => {
   driver.passDeadlines(10_000);
   expect(driver.entries().filter(([key]) => key.startsWith("x"))).toEqual([]);
   expect(driver.nextDeadline).toBeUndefined();
+});
+
+it("a start finds the deadlines of all databases without visiting those of flushed keys", () => {
+  const before = new Driver({ config: { backgroundStepsPerCommit: 1, backgroundStepsPerStep: 1 } });
+  // These keys keep the garbage list busy.
+  before.commit([setKeys("k", KEYS), ["FLUSHDB"]]);
+  const flushes = "for i = 1, 300 do redis.call('SET', 'k', 'v', 'PX', 50) redis.call('FLUSHDB') end";
+  for (const database of [0, 1, 2]) {
+    const located = (...words: string[]): string[] => (database === 0 ? words : [databasePrefix(database), ...words]);
+    before.commit([located("EVAL", flushes, "0"), located("SET", "live", "v", "PX", "100")]);
+  }
+  const { store } = before;
+  expect(before.entries().filter(([key]) => key.startsWith("x")).length).toBeGreaterThan(100);
+  const range = vi.spyOn(store, "range");
+  const driver = new Driver({ store, time: before.time + 100 });
+  expect(range.mock.calls.length).toBeLessThan(20);
+  driver.commit([]);
+  driver.passDeadlines(100);
+  expect(driver.machine.stats.keys).toBe(0);
 });
 
 it("a write runs few deadlines of flushed keys, even if some expired keys lie among them", () => {

@@ -8,6 +8,7 @@
 
 import type { Millis } from "@quorate/core";
 import type { ByteString } from "../base/byte-string.ts";
+import { tenantOf } from "../base/database-names.ts";
 import { errors } from "../base/errors.ts";
 import { endOf } from "../base/layout.ts";
 import { readU48, sized, Unpacker, u48, varint } from "../base/packing.ts";
@@ -177,10 +178,19 @@ export class Deadlines {
 
   /** Finds the timer queues of the stored deadlines. Call it once, before any change, if `timerQueues` will be read. */
   load(): void {
+    const databases = [[this.#meta.database, this.#meta] as const, ...this.#meta.databases.all];
     for (let next = this.first(DEADLINES); next !== undefined; ) {
-      const timerQueue = this.#timerQueueOf(next, prefixOf(next));
-      timerQueue.forget();
-      next = this.first(DEADLINES, endOf(timerQueue.prefix));
+      const { keyspace, tenant } = next;
+      const [prefix, live] = [prefixOf(next), databases.filter(([database]) => tenantOf(database) === tenant)];
+      let from = endOf(prefix);
+      if (keyspace === undefined || live.some(([, each]) => each.keyspace === keyspace))
+        this.#timerQueueOf(next, prefix).forget();
+      else {
+        // Any number of flushed keyspaces may wait for their deletion, so jump to the next one that is in use.
+        const later = live.map(([, each]) => keyDeadlinesPrefix(tenant, each.keyspace)).filter((each) => each > prefix);
+        from = later.sort()[0] ?? endOf(deadlinesPrefix(tenant, NO_USER));
+      }
+      next = this.first(DEADLINES, from);
     }
   }
 

@@ -41,6 +41,11 @@ const EARNED_STEPS_MAX = 1_600_000;
  * removes them one by one, so the steps of the commands would not earn enough.
  */
 const STEPS_PER_FIELD = 200;
+/**
+ * The written bytes that earn one more step, for each unit of `backgroundStepsPerStep`. Writing a large value takes far fewer steps
+ * than deleting it, so the steps of the commands would not earn enough.
+ */
+const BYTES_PER_EARNING_STEP = 64;
 /** The fewest steps that a turn gets, unless fewer are left. They suffice for the expiry of one key. */
 const TURN_STEPS_MIN = 50;
 
@@ -110,7 +115,9 @@ export class Pace {
   /** Returns the steps that the commands of the commit have earned. Commands that write nothing cause no work, and earn none. */
   earn(): number {
     const { budget, config, deadlines } = this.#context;
-    const ofCommands = config.backgroundStepsPerStep * Math.min(budget.usedSteps, budget.usedBytes);
+    const { usedBytes, usedSteps } = budget;
+    const ofCommands =
+      config.backgroundStepsPerStep * (Math.min(usedSteps, usedBytes) + usedBytes / BYTES_PER_EARNING_STEP);
     const ofFields = STEPS_PER_FIELD * (deadlines.addedFields - this.#fieldsBefore);
     return (this.#earned = Math.min(EARNED_STEPS_MAX, Math.floor(ofCommands + ofFields)));
   }

@@ -90,7 +90,7 @@ const step = fc.oneof(
     from: bound,
     to: fc.option(fc.oneof(bound, key), { nil: undefined }),
     reverse: fc.boolean(),
-    limit: fc.oneof(fc.integer({ min: 1, max: 5 }), fc.integer({ min: 1, max: KEYS })),
+    limit: fc.oneof(fc.integer({ min: 1, max: 5 }), fc.integer({ min: 1, max: KEYS }), fc.constant(Infinity)),
     bytesMax: fc.constantFrom(undefined, undefined, 12, 200_000),
   }),
 );
@@ -234,6 +234,17 @@ describe("a batch", () => {
   it.each([0, -1, Number.NaN])("reads no entry with the limit %d", (limit) => {
     expect(new Batch(new MemoryStore()).range({ from: "", limit })).toEqual([]);
   });
+
+  it.each([{ bytesMax: 0 }, { bytesMax: Number.NaN }, { limit: 1.5 }])(
+    "reads the same with and without writes, for %o",
+    (limits) => {
+      const batch = new Batch(new CountingStore(3, "value"));
+      const range = { from: "k", to: "l", limit: 3, ...limits };
+      const before = batch.range(range);
+      batch.put("other", "");
+      expect([before.length, batch.range(range)]).toEqual([1, before]);
+    },
+  );
 
   it("reads more of its writes at once than a call can have arguments", () => {
     const batch = new Batch(new MemoryStore());

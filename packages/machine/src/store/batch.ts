@@ -86,7 +86,7 @@ export class Batch implements StoreReader {
   peekRange(wanted: Range): Entry[] {
     // A module can pass on the limit of a client.
     if (!(wanted.limit >= 1)) return [];
-    const range = withShortBounds(wanted);
+    const range = withWholeLimits(withShortBounds(wanted));
     return this.#pending.size === 0 ? this.#base.range(range) : this.#ranges.read(range, this.#rangeOfWrites(range));
   }
 
@@ -217,4 +217,12 @@ function withShortBounds(range: Range): Range {
   const short = (bound: ByteString): ByteString =>
     bound.length > STORE_KEY_BYTES_MAX ? `${bound.slice(0, STORE_KEY_BYTES_MAX)}\0` : bound;
   return { ...range, from: short(from), to: to && short(to) };
+}
+
+/** Rounds the limits of a range, because the store and the batch could read odd limits differently. */
+function withWholeLimits(range: Range): Range {
+  const { bytesMax = 1, limit } = range;
+  if (bytesMax >= 1 && Number.isSafeInteger(limit)) return range;
+  const whole = Math.floor(Math.min(limit, Number.MAX_SAFE_INTEGER));
+  return { ...range, limit: whole, bytesMax: bytesMax >= 1 ? range.bytesMax : 1 };
 }

@@ -26,6 +26,8 @@ export class HiddenRanges {
   }
 
   add([from, to]: Span): void {
+    // A read could never jump over an empty range.
+    if (from >= to) return;
     const ends = this.#ends ?? byteTree<ByteString>();
     // A query may overflow the stack here, and the replica survives that. It must not keep a half-changed tree.
     this.#ends = undefined;

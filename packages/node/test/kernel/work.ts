@@ -2,7 +2,7 @@
 import { Tally } from "@quorate/counters";
 import { counters } from "@quorate/counters/prices";
 import { MemoryStore } from "@quorate/machine";
-import { Budget, RangeReader } from "@quorate/machine/internals";
+import { Budget, RangeReader, RecordCache } from "@quorate/machine/internals";
 import type { Words } from "./examples.ts";
 import { kernel, reset, SITES, ticksBySite } from "./probe.ts";
 import { World } from "./world.ts";
@@ -104,6 +104,14 @@ function countTouched(touched: Touched): () => void {
     touched.bytes += value?.length ?? 0;
     return value;
   };
+  // Only a flush peeks. It may write the changes of earlier commands, which have paid for that.
+  const { peek } = RecordCache.prototype;
+  RecordCache.prototype.peek = function (key) {
+    const before = { ...touched };
+    const record = peek.call(this, key);
+    Object.assign(touched, before);
+    return record;
+  };
   MemoryStore.prototype.range = function (wanted) {
     const entries = range.call(this, wanted);
     touched.entries += 1 + entries.length;
@@ -121,6 +129,7 @@ function countTouched(touched: Touched): () => void {
   return () => {
     Object.assign(MemoryStore.prototype, { get, range });
     RangeReader.prototype.read = read;
+    RecordCache.prototype.peek = peek;
     Budget.prototype.chargeDiskRead = chargeDiskRead;
   };
 }

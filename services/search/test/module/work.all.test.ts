@@ -8,7 +8,9 @@ import { searchModule } from "../../src/module/index.ts";
 import { SearchDriver } from "./driver.ts";
 import { createIndex, type Kind, pick, randomSearch, randomWrite } from "./oracle.ts";
 
-const SMALL = { stepsPerCommand: 20_000, stepsPerQuery: 200_000, stepsPerCommit: 10_000 };
+/** A hundredth of the default steps of a commit. A command earns only as much background work as it does itself. */
+const SMALL_COMMITS = { stepsPerCommit: 10_000, backgroundStepsPerCommit: 500, backgroundStepsPerStep: 1 };
+const SMALL = { ...SMALL_COMMITS, stepsPerCommand: 20_000, stepsPerQuery: 200_000 };
 const SEEDS = Array.from({ length: scaled({ small: 1, all: 1, long: 100 }) }, (_, at) => SEED + at);
 
 const words = (count: number, from = 0): string => Array.from({ length: count }, (_, at) => `w${from + at}`).join(" ");
@@ -108,7 +110,7 @@ it("fields that expire do not take a tenant far beyond its quota, also with a se
 });
 
 it("the scans of many new indexes share the steps of a commit, and take turns", () => {
-  const driver = new SearchDriver({ config: { stepsPerCommit: 10_000 } });
+  const driver = new SearchDriver({ config: SMALL_COMMITS });
   driver.run("MSET", ...range(2000).flatMap((at) => [`k${at}`, "1"]));
   for (const name of range(8)) driver.do(`FT.CREATE ${name} SCHEMA t TEXT`);
   const progress = () => range(8).map((name) => driver.info(String(name), "percent_indexed"));
