@@ -113,11 +113,8 @@ export interface BuiltInModule extends Module<KernelContext> {
 export interface Watcher {
   succeeded(command: TableEntry, words: Arguments): void;
   failed(command: TableEntry | undefined, words: Arguments, database: number, reply: ErrorReply): void;
-  /**
-   * Calls `run` as a trial, and returns its result. Afterwards, this watcher forgets all failed commands that were reported to it
-   * (`failed`) during the trial.
-   */
-  rehearse<T>(run: () => T): T;
+  /** Called before a trial. Returns a function that forgets all failed commands that were reported (`failed`) since. */
+  save(): () => void;
   endCommit(): void;
 }
 

@@ -590,10 +590,13 @@ export class Runner implements Executor {
     const chance = this.random.save();
     const { innerReplyBytes, reads } = this;
     this.reads = new ReadCounts();
+    // Only a replica with the determinism check rehearses most commands. So the watchers' counted code must neither count, nor be
+    // stopped by a limit that the trial has exceeded.
+    const restores = uncounted(() => [...this.watchers.values()].map((watcher) => watcher.save()));
     try {
-      const watched = [...this.watchers.values()].reduce((inner, watcher) => () => watcher.rehearse(inner), run);
-      return this.budget.rehearse(watched);
+      return this.budget.rehearse(run);
     } finally {
+      for (const restore of restores) uncounted(restore);
       this.reads = reads;
       this.savepoints.rollback(before);
       this.savepoints.release(before);

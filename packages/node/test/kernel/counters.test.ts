@@ -88,6 +88,12 @@ describe.for([
   });
 });
 
+it.for(RUNAWAYS)("a runaway %s costs the same with and without the check for determinism", ([name]) => {
+  const [plain, checked] = [[runaway], guardModules([runaway])].map((modules) => new Driver({ config, modules }));
+  for (const driver of [plain!, checked!]) driver.run(`runaway.${name}`);
+  expect(checked!.machine.digest).toBe(plain!.machine.digest);
+});
+
 it("a command pays for the work that it has not declared", () => {
   const driver = new Driver({ config, modules: [runaway] });
   const costs: number[][] = [];

@@ -130,14 +130,12 @@ export class Audit implements Watcher {
     this.#noteRefusal({ ...this.#cause, user: shownWord(user), via: "server" }, database, attempt, "NOPERM");
   }
 
-  rehearse<T>(run: () => T): T {
+  save(): () => void {
     const [refusals, counts] = [this.#refusals.length, this.#counts && new Map(this.#counts)];
-    try {
-      return run();
-    } finally {
+    return () => {
       this.#refusals.length = refusals;
       this.#counts = counts;
-    }
+    };
   }
 
   endCommit(): void {
