@@ -1,6 +1,9 @@
 // The determinism check for modules, for development. It runs each command twice from the same state and compares
 // replies and writes. It also forbids globals that differ between replicas. A violation throws an `InvariantError` that
-// names the command, so it cannot be mistaken for an error reply. Replicas with and without the check have the same state.
+// names the command, so it cannot be mistaken for an error reply.
+//
+// Either all replicas of a cluster have the check, or none. The first run is undone, but it shares caches and accounts with the
+// second, so it can change what a command costs. Near a limit, that changes the result.
 
 import { InvariantError } from "@quorate/core";
 import { isCounted } from "@quorate/counters";
@@ -28,7 +31,7 @@ function isCountedModule(module: Module): boolean {
 /**
  * Returns copies of the modules with a determinism check added. Each command then runs twice, and both runs must have the same
  * reply and writes. Commands and hooks also cannot use globals that differ between replicas, such as `Date` and `Math.random`.
- * Hooks run only once.
+ * Hooks run only once. Give the result to all replicas of a cluster, or to none.
  */
 export function guardModules(modules: readonly Module[]): readonly Module[] {
   return modules.map((module) => ({
@@ -90,5 +93,7 @@ function outcomeOf(command: CommandDefinition, context: KernelContext, args: rea
   } catch (error) {
     if (error instanceof InvariantError || error instanceof StoreFailure) throw error;
     return { effects: `${String(error)} ${write()}`, error };
+  } finally {
+    context.savepoints.release(from);
   }
 }

@@ -590,8 +590,7 @@ export class Runner implements Executor {
     const chance = this.random.save();
     const { innerReplyBytes, reads } = this;
     this.reads = new ReadCounts();
-    // Only a replica with the determinism check rehearses most commands. So the watchers' counted code must neither count, nor be
-    // stopped by a limit that the trial has exceeded.
+    // The watchers are counted code. A trial costs nothing, and a limit that it has exceeded must not stop their restoring.
     const restores = uncounted(() => [...this.watchers.values()].map((watcher) => watcher.save()));
     try {
       return this.budget.rehearse(run);

@@ -6,6 +6,7 @@ import { mkdir, mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { ConfigurationError, defaultCrash, type Genesis, genesisHash, type Limits, toHex } from "@quorate/core";
+import { guardModules } from "@quorate/machine";
 import {
   createDataDirectory,
   createNodeCrypto,
@@ -31,6 +32,11 @@ import { type AdditionalModules, allModules, EXTENSIONS } from "../services/serv
 export interface LocalClusterOptions
   extends AdditionalModules,
     Pick<ReplicaOptions, "durability" | "logger" | "clock" | "files"> {
+  /**
+   * Whether to check `modules` for determinism: each of their commands runs twice, and the replica stops if the results differ.
+   * Default: true, unless NODE_ENV is production. Only a local cluster has this check, because all replicas must agree on it.
+   */
+  readonly guard?: boolean;
   /** Number of replicas; default 3. */
   readonly replicas?: number;
   /** Number of replicas that may be Byzantine; default 0. */
@@ -108,7 +114,8 @@ export type StartOptions = Pick<ReplicaOptions, "rebuild" | "bootId" | "durabili
 
 /** Creates and starts a cluster in this process. Resolves when all its replicas are ready for commands. */
 export async function createLocalCluster(options: LocalClusterOptions = {}): Promise<LocalCluster> {
-  const { replicas: count = 3, byzantine = 0 } = options;
+  const { replicas: count = 3, byzantine = 0, modules = [] } = options;
+  const { guard = process.env["NODE_ENV"] !== "production" } = options;
   if (!Number.isSafeInteger(count) || count < 1) {
     throw new ConfigurationError(`a cluster cannot have ${count} replicas`, ["use 1 or more; 3 tolerate one crash"]);
   }
@@ -130,7 +137,7 @@ export async function createLocalCluster(options: LocalClusterOptions = {}): Pro
     keys: keys.map(({ privateKey }) => ({ present: privateKey })),
     directory,
     isTemporary,
-    options,
+    options: { ...options, modules: guard ? guardModules(modules) : modules },
   });
   try {
     await cluster.create();

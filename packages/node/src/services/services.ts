@@ -3,7 +3,7 @@ import { ConfigurationError, type Genesis, SERVICES_BYTES_MAX } from "@quorate/c
 import { etcdService } from "@quorate/etcd";
 import { httpService } from "@quorate/http";
 import { ledgerService } from "@quorate/ledger";
-import { guardModules, type Module } from "@quorate/machine";
+import type { Module } from "@quorate/machine";
 import { redisService } from "@quorate/redis";
 import { searchService } from "@quorate/search";
 import type { ConnectionExtension, InitialMember, ServerDefinition, Service } from "@quorate/server";
@@ -41,11 +41,6 @@ export const serversWith = (flags: ServerFlags): readonly NamedServer[] =>
 export interface AdditionalModules {
   /** Additional modules. All replicas of a cluster need the same ones, in the same order. */
   readonly modules?: readonly Module[];
-  /**
-   * Whether to check `modules` for determinism: each of their commands runs twice, and the replica stops if the results differ.
-   * Default: true, unless NODE_ENV is production.
-   */
-  readonly guard?: boolean;
 }
 
 /** The services' part of the genesis for a cluster that runs the documented examples of all commands. */
@@ -88,12 +83,12 @@ export async function completeServices(
 /** Returns the modules of the built-in services for this genesis, followed by the application's additional `modules`. */
 export async function allModules(
   { services = {} }: Pick<Genesis, "services">,
-  { modules = [], guard = process.env["NODE_ENV"] !== "production" }: AdditionalModules = {},
+  { modules = [] }: AdditionalModules = {},
 ): Promise<readonly Module[]> {
   const builtIn = await Promise.all(
     SERVICES.map(({ name, genesis, module }) =>
       services[name] === undefined ? module : genesis?.loadModule(services[name]),
     ),
   );
-  return [...builtIn.flatMap((module) => module ?? []), ...(guard ? guardModules(modules) : modules)];
+  return [...builtIn.flatMap((module) => module ?? []), ...modules];
 }

@@ -37,7 +37,7 @@ async function createCluster(command: readonly string[], rolls: readonly number[
       directory: loaded.config.data,
       initialState: join(directory, NAMES[index]!, INITIAL_STATE_FILE),
       createTransport: () => hub.transport(index),
-      modules: await allModules({}, { modules: [dice], guard: false }),
+      modules: await allModules({}, { modules: [dice] }),
       rebuild,
       observer: metrics.observer,
     });

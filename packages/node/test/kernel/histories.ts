@@ -1,10 +1,8 @@
 // Two state machines with all modules apply the same random log, but have different histories: each has its own reads in the pauses of
-// commits, flush times, cache size, restarts and snapshots. For some seeds, one of them also has the determinism check. Their
-// replies, counts and digests must be equal.
+// commits, flush times, cache size, restarts and snapshots. Their replies, counts and digests must be equal.
 import type { ApplyContext, CommandGroup } from "@quorate/core";
 import {
   databasePrefix,
-  guardModules,
   type Machine,
   type MachineOptions,
   MemoryStore,
@@ -113,11 +111,8 @@ export function compareHistories(seed: number): Compared {
   const isByzantine = rng.chance(1 / 5);
   const users = isByzantine ? [""] : ["root", "root", "eve", "ann"];
   const cluster = isByzantine ? clusterOf(4, 1) : clusterOf(3);
-  const options = { cluster, config: tightConfig(rng), digestsCounts: true };
-  const plain = [redisModule, ...MODULES];
-  const replicas = [plain, rng.chance(1 / 3) ? guardModules(plain) : plain].map(
-    (modules, number) => new Restarting({ ...options, modules }, rng.fork(`${number}`), { read: drawRead, users }),
-  );
+  const options = { cluster, config: tightConfig(rng), digestsCounts: true, modules: [redisModule, ...MODULES] };
+  const replicas = ["one", "other"].map((name) => new Restarting(options, rng.fork(name), { read: drawRead, users }));
   const [wallet, log, postponed] = [new Wallet(1), [] as Commit[], new Set<number>()];
   const counts: Record<string, number> = { seeds: 1, commands: 0, "commands that succeeded": 0 };
 
