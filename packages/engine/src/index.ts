@@ -8,7 +8,7 @@ export {
   type BootstrapWait,
 } from "./bootstrap.ts";
 export { Block, DIGEST_BYTES, isProposal } from "./dag/block.ts";
-export { commandsOf } from "./dag/payload.ts";
+export { commandsOf, isPayload } from "./dag/payload.ts";
 export { type Replayed, replayLog } from "./epochs/replay.ts";
 export { BLOCK_KIND, FRONTIER, HEADS, RECOVERY, SIGNATURE } from "./frame-kinds.ts";
 export { MachineAdapter, type MachineHooks, type ReplyTicket, WORK_MS_MAX } from "./machine-adapter.ts";

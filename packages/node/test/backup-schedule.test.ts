@@ -20,7 +20,7 @@ it("a replica makes a backup when the last one is old enough, and keeps the newe
   writeFileSync(join(directory, "other"), "");
   try {
     await write(cluster.replica(0), "SET a 1");
-    const end = schedule();
+    const { stop: end } = schedule();
     await waitUntil(() => readdirSync(directory).length === 3);
     await end();
     const [other, old, newest] = readdirSync(directory).sort();
@@ -30,7 +30,7 @@ it("a replica makes a backup when the last one is old enough, and keeps the newe
     });
     // The next one is not due yet.
     const { instruments } = createMetrics();
-    await schedule(instruments)();
+    await schedule(instruments).stop();
     expect((await instruments.scrape()).text).toContain('quorate_backup_overdue_seconds{place="directory"} 0\n');
     const time = Date.parse(newest!.replace(/^quorate-(.*T\d\d)-(\d\d)-(\d\dZ).*/, "$1:$2:$3"));
     expect((await instruments.scrape()).text).toContain(`backup_time_seconds{place="directory"} ${time / 1000}\n`);
@@ -47,7 +47,7 @@ it("the backups of a member with the name .. stay in the folder of its cluster",
   await write(replica, "SET a 1");
   const name = vi.spyOn(replica, "name", "get").mockReturnValue("..");
   const tools = { instruments: createMetrics().instruments, logger: SILENT };
-  const end = scheduleBackups(replica, { directory, everyHours: 1, keep: 1 }, tools);
+  const { stop: end } = scheduleBackups(replica, { directory, everyHours: 1, keep: 1 }, tools);
   name.mockRestore();
   const find = () => readdirSync(directory, { recursive: true, encoding: "utf8" }).find((path) => /backup$/.test(path));
   await waitUntil(() => find() !== undefined).finally(end);

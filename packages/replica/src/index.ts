@@ -1,11 +1,22 @@
 // The files of a replica: keys, data directories, backups, logs. To run a replica, import `@quorate/replica/open`.
-export { type Backup, type BackupFacts, backupBytes, checkBackup, openBackup } from "./backup/backup-file.ts";
+export type { ArchivedCommit } from "./backup/archive/archive-file.ts";
 export {
-  type BackupScheduleOptions,
-  isScheduledName,
-  scheduleBackups,
-  scheduledName,
-} from "./backup/backup-schedule.ts";
+  ArchiveError,
+  type Catalog,
+  type Chain,
+  compare as compareWithUntil,
+  planRestore,
+  printMoment,
+  readCatalog,
+  type Until,
+} from "./backup/archive/catalog.ts";
+export { readChain } from "./backup/archive/reader.ts";
+export type { CommitRecorder } from "./backup/archive/recorder.ts";
+export { reencryptArchive } from "./backup/archive/reencrypt.ts";
+export { replayArchive } from "./backup/archive/replay.ts";
+export { type Backup, type BackupFacts, backupBytes, checkBackup, openBackup } from "./backup/backup-file.ts";
+export { type BackupPlace, folderPlace, listBelow, s3Place } from "./backup/backup-places.ts";
+export { type BackupScheduleOptions, recorderFor, scheduleBackups } from "./backup/backup-schedule.ts";
 export {
   backupKeyId,
   checkEncryptedBackup,
@@ -13,6 +24,7 @@ export {
   onlyEncrypted,
   reencryptBackup,
 } from "./backup/encrypted-backup.ts";
+export { isScheduledName, type Moment, scheduledName } from "./backup/names.ts";
 export { readS3Credentials } from "./backup/s3/credentials.ts";
 export {
   isS3Endpoint,

@@ -1,3 +1,4 @@
+export { backupPieces } from "./backup/backup-file.ts";
 export { send as sendToS3 } from "./backup/s3/request.ts";
 export { SYSTEM_CLOCK } from "./base/clock.ts";
 export { certificateKey, makeCertificate } from "./crypto/certificate.ts";

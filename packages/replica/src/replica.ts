@@ -59,6 +59,7 @@ import {
   type Submission,
   type Words,
 } from "@quorate/server";
+import type { CommitRecorder } from "./backup/archive/recorder.ts";
 import { openBackup } from "./backup/backup-file.ts";
 import { type Clock, SYSTEM_CLOCK } from "./base/clock.ts";
 import { deviceError, StorageError } from "./base/storage-error.ts";
@@ -141,6 +142,8 @@ export interface ReplicaOptions {
    * work in it, or `COMMIT` for all commands of that commit. The list must be the same on all members.
    */
   readonly skip?: readonly string[] | undefined;
+  /** The recorder that gets each finished commit for the archive. It needs `description`. */
+  readonly recorder?: CommitRecorder | undefined;
   /** Opens the servers for clients. At shutdown, they are closed before anything else. */
   readonly openServers?: (replica: RunningReplica) => Promise<readonly ClientServer[]>;
   readonly logger?: Logger;
@@ -313,6 +316,13 @@ class OpenReplica implements OpenedReplica {
       this,
       (options.extensions ?? []).map((extension) => extension(this)),
     );
+    options.recorder?.attach({
+      genesis: options.description!.genesis,
+      modules: modules.map(({ name }) => name),
+      skip: options.skip ?? [],
+      keys: () => this.#encryption?.keys,
+      digest: () => (this.#state === "running" ? this.#instance?.consensus.digest() : undefined),
+    });
     this.stopped = new Promise((resolve) => {
       this.#resolveStopped = resolve;
     });
@@ -795,6 +805,7 @@ class OpenReplica implements OpenedReplica {
       rebuild: this.#options.rebuild === true,
       distrust,
       skip: this.#options.skip,
+      recorder: this.#options.recorder,
       snapshotBytesPerSecond: this.#options.snapshotBytesPerSecond,
       byzantineMin: this.#options.byzantineMin,
       onLocked: () => this.#openServers(),

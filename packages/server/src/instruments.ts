@@ -34,6 +34,8 @@ export interface Instruments {
    * such backup.
    */
   noteBackup(time: number): void;
+  /** Registers the function that returns how far the archive is behind, in milliseconds. The result of `figures` includes that. */
+  noteArchive(lagMs: () => number): void;
 }
 
 /** Returns a function that counts a request or a connection that the server refused. */

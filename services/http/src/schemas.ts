@@ -409,6 +409,7 @@ const figuresReport = z.strictObject({
   version: z.exactOptional(z.string()),
   freeBytes: z.exactOptional(z.number()),
   backupTime: z.exactOptional(whole),
+  archiveLagMs: z.exactOptional(whole),
   events: z.exactOptional(listOf(clusterEvent)),
   ready: z.boolean(),
   mode: z.enum(MODES),

@@ -526,6 +526,8 @@ export interface FiguresReport {
   readonly freeBytes?: number;
   /** The time of this replica's newest scheduled backup, in Unix milliseconds. Missing if it has no such backup. */
   readonly backupTime?: number;
+  /** The age of the oldest commit that this replica's archive cannot restore yet. Missing if it keeps no archive. */
+  readonly archiveLagMs?: number;
   /** The newest events since the replica started, oldest first. */
   readonly events?: readonly ClusterEvent[];
   readonly ready: boolean;

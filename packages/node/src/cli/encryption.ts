@@ -8,6 +8,7 @@ import {
   type EncryptionKeys,
   makeEncryptionKey,
   parseEncryptionKeys,
+  reencryptArchive,
   reencryptBackup,
   viaDraft,
 } from "@quorate/replica";
@@ -16,6 +17,7 @@ import { variableOf } from "../config/settings.ts";
 import { UsageError } from "./base/exit-code.ts";
 import type { Context } from "./base/io.ts";
 import { text } from "./base/options.ts";
+import { counted } from "./base/text.ts";
 
 export function addEncryption(program: Command, context: Context): void {
   const encryption = program
@@ -46,7 +48,7 @@ Examples:
   withKeyOptions(
     encryption
       .command("backups")
-      .description("encrypt backups with the first key, in place")
+      .description("encrypt backups and their archives with the first key, in place")
       .argument("<file...>")
       .option("--plain", "also accept backups without encryption; give only files that you trust"),
   ).action(async (paths, options) => {
@@ -57,7 +59,9 @@ Examples:
     for (const path of paths) {
       await checkBackup(path, keys, trust);
       const isChanged = await reencryptBackup(path, keys, trust);
-      context.stdout(`${path}: key ${keys[0].id}${isChanged ? "" : ", as before"}\n`);
+      const files = await reencryptArchive(path, keys, trust);
+      const archive = files === 0 ? "" : `; ${counted(files, "file")} of its archive moved to that key`;
+      context.stdout(`${path}: key ${keys[0].id}${isChanged ? "" : ", as before"}${archive}\n`);
     }
   });
 }

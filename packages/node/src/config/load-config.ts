@@ -217,6 +217,7 @@ interface Parsed {
   readonly backup?: {
     readonly hours?: number;
     readonly keep?: number;
+    readonly archive?: boolean;
     readonly s3?: Partial<Record<"url" | "endpoint" | "region", string>>;
   };
   readonly log?: { readonly level?: LogLevel };
@@ -247,7 +248,7 @@ function assemble(
     const given = values.filter(([, value]) => value !== undefined);
     if (listen !== undefined) servers.set(name, { listen, tls: tls(name), settings: Object.fromEntries(given) });
   }
-  const { hours = 24, keep = 7, s3: { url = "", endpoint, region } = {} } = parsed.backup ?? {};
+  const { archive = true, hours = 24, keep = 7, s3: { url = "", endpoint, region } = {} } = parsed.backup ?? {};
   // The verbs read these variables too. Without them, a replica would send its backups to AWS.
   const service = {
     endpoint: endpoint ?? (env["AWS_ENDPOINT_URL"] || undefined),
@@ -258,7 +259,7 @@ function assemble(
   const join = joinConfigOf(parsed, path, service);
   const folder = parseS3Url(url);
   const s3 = folder && { ...service, folder };
-  const backup = { directory: path("backup.directory"), s3, everyHours: hours, keep };
+  const backup = { directory: path("backup.directory"), s3, everyHours: hours, keep, archive };
   return {
     member: parsed.member,
     genesis: path("genesis")!,

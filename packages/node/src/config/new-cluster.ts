@@ -171,7 +171,7 @@ async function writeCluster(options: NewClusterOptions): Promise<Genesis> {
   return genesis;
 }
 
-async function checkEmpty(directory: string, except?: string): Promise<void> {
+export async function checkEmpty(directory: string, except?: string): Promise<void> {
   const found = (await readdir(directory)).filter((name) => name !== except);
   if (found.length > 0) {
     const what = `the directory contains ${found.slice(0, 3).join(", ")}${found.length > 3 ? " and more" : ""}; name a new one with --dir`;

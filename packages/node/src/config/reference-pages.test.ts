@@ -44,7 +44,7 @@ describe("docs/reference/metrics.md", () => {
     for (const service of SERVICES) await service.routes?.(testHost(replica, { instruments }));
     Object.assign(replica, { genesis: { ...replica.genesis, services: { ledger: { stake: {} } } } });
     for (const service of SERVICES) await service.start?.(testHost(replica, { instruments }));
-    await scheduleBackups(replica, { everyHours: 1, keep: 1 }, { instruments, logger: SILENT })();
+    await scheduleBackups(replica, { everyHours: 1, keep: 1 }, { instruments, logger: SILENT }).stop();
     const peers = [
       {
         ...newPeerCounters(),

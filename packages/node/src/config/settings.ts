@@ -191,6 +191,14 @@ export const SETTINGS: readonly Setting[] = [
     default: "7",
   },
   {
+    key: "backup.archive",
+    help: "also archive all commits beside the backups, so that quorate restore can return to any time",
+    value: "true|false",
+    fromText: yesNo,
+    schema: z.boolean({ error: "give true or false" }),
+    default: "true",
+  },
+  {
     key: "log.level",
     help: "lowest level to log to standard error",
     value: "debug|info|warn|error",

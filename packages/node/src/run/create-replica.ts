@@ -41,6 +41,7 @@ export interface ReplicaOptions
       | "logger"
       | "onStep"
       | "skip"
+      | "recorder"
       | "allowsSmallHeap"
       | "snapshotBytesPerSecond"
       | "byzantineMin"

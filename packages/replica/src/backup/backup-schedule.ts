@@ -1,12 +1,17 @@
-// Makes backups of a running replica at intervals, and deletes old ones.
+// Makes backups of a running replica at intervals, keeps the archive of its commits beside them, and deletes old ones.
 //
 // A backup contains all writes that were acknowledged before it became due. So a replica that is behind or cut off never has the newest name.
 import { once } from "node:events";
 import { join, posix } from "node:path";
 import { setTimeout } from "node:timers/promises";
 import { currentBackup, type Instruments, type Logger, type OpenBackup, type RunningReplica } from "@quorate/server";
+import { CommitRecorder } from "./archive/recorder.ts";
+import { ArchiveWriter } from "./archive/writer.ts";
 import { type BackupPlace, folderPlace, s3Place } from "./backup-places.ts";
+import { archiveNameOf, backupNameOf, isArchiveName, isScheduledName, scheduledName, timeOfName } from "./names.ts";
+import { expiredNames } from "./retention.ts";
 import type { S3Location, S3Options } from "./s3/location.ts";
+import { S3Objects } from "./s3/objects.ts";
 
 export interface BackupScheduleOptions {
   /** The local directory for the backups. It is created if it does not exist. */
@@ -15,6 +20,22 @@ export interface BackupScheduleOptions {
   readonly everyHours: number;
   /** The number of backups to keep in each destination. */
   readonly keep: number;
+  /** Whether the replica archives its commits beside the backups. */
+  readonly archive?: boolean | undefined;
+}
+
+interface ScheduleTools {
+  readonly instruments: Instruments;
+  readonly logger: Logger;
+  /** The result of `recorderFor`, with which the replica was opened. */
+  readonly recorder?: CommitRecorder | undefined;
+}
+
+export interface ScheduledBackups {
+  /** Stops the backups. A backup that is being written is deleted. Call it before the replica closes. */
+  stop(): Promise<void>;
+  /** Stops the backups, and archives the last commits, for at most `waitMs`. Call it after the replica has stopped. */
+  close(waitMs: number): Promise<void>;
 }
 
 const HOUR_MS = 3_600_000;
@@ -22,29 +43,34 @@ const HOUR_MS = 3_600_000;
 const CHECK_MS = 60_000;
 /** The pause between two attempts to confirm that the replica's state is up to date. */
 const CONFIRM_MS = 1_000;
-/**
- * The pattern of a scheduled backup's name, such as `quorate-2026-12-24T01-30-00Z.backup`. The name contains the time of the
- * backup in UTC.
- */
-const NAME = /^quorate-(\d{4}-\d\d-\d\dT\d\d-\d\d-\d\dZ)\.backup$/;
+/** The pause while the name for a new backup, which has whole seconds, is taken. */
+const NAME_MS = 100;
+/** The time for which deleting old archive files may delay a backup that the archive needs, and the files between two checks. */
+const REMOVAL_MS = 10_000;
+const REMOVED_FILES = 256;
 
-/** Whether this is the name of a scheduled backup. Such names sort by their time. */
-export const isScheduledName = (name: string): boolean => NAME.test(name);
+/** Returns the recorder with which a replica must be opened for these options, or undefined if it keeps no archive. */
+export function recorderFor({ archive, directory, s3 }: BackupScheduleOptions): CommitRecorder | undefined {
+  return archive === true ? new CommitRecorder([directory, s3].filter(Boolean).length) : undefined;
+}
 
-export const scheduledName = (): string =>
-  `quorate-${new Date().toISOString().slice(0, 19).replaceAll(":", "-")}Z.backup`;
-
-/** Starts the scheduled backups, and returns a function that stops them. A backup that is being written at that time is deleted. */
 export function scheduleBackups(
   replica: RunningReplica,
   options: BackupScheduleOptions,
-  { instruments, logger }: { readonly instruments: Instruments; readonly logger: Logger },
-): () => Promise<void> {
-  const ending = new AbortController();
-  const { signal } = ending;
+  tools: ScheduleTools,
+): ScheduledBackups {
+  const { instruments } = tools;
+  const [ending, closing] = [new AbortController(), new AbortController()];
+  // The archive has its own signal, because it continues until the replica has stopped.
+  const archivePlaces = placesOf(replica, options, closing.signal);
   // Each destination has its own schedule, so that a destination that hangs does not delay the other one.
-  const schedules = placesOf(replica, options, signal).map(
-    (place) => new Schedule(place, { ...options, replica, instruments, logger, signal }),
+  const schedules = placesOf(replica, options, ending.signal).map(
+    (place, at) =>
+      new Schedule(
+        place,
+        { ...options, ...tools, replica, signal: ending.signal },
+        { place: archivePlaces[at]!, signal: closing.signal },
+      ),
   );
   instruments.counterOf(
     "backup_failures_total",
@@ -71,10 +97,43 @@ export function scheduleBackups(
     },
     ["place"],
   );
-  return async () => {
+  watchArchives(schedules, instruments);
+  const stop = async (): Promise<void> => {
     ending.abort();
     await Promise.all(schedules.map(({ ended }) => ended));
   };
+  return {
+    stop,
+    async close(waitMs) {
+      const timer = globalThis.setTimeout(() => closing.abort(), waitMs);
+      // A write to a disk that hangs cannot be cancelled.
+      const written = Promise.all([stop(), ...schedules.map(({ archive }) => archive?.close())]);
+      await Promise.race([written, once(closing.signal, "abort")]);
+      clearTimeout(timer);
+      closing.abort();
+    },
+  };
+}
+
+function watchArchives(schedules: readonly Schedule[], instruments: Instruments): void {
+  const archives = schedules.flatMap(({ archive, place }) => (archive ? { archive, place: place.kind } : []));
+  instruments.counterOf(
+    "archive_failures_total",
+    "Failed writes of the archive, and times that it dropped commits, by place.",
+    (set) => {
+      for (const { archive, place } of archives) set(archive.failures, { place });
+    },
+    ["place"],
+  );
+  instruments.gauge(
+    "archive_lag_seconds",
+    "Age of the oldest commit that cannot be restored from the archive yet, by place.",
+    (set) => {
+      for (const { archive, place } of archives) set(archive.lagMs / 1000, { place });
+    },
+    ["place"],
+  );
+  if (archives.length > 0) instruments.noteArchive(() => Math.max(...archives.map(({ archive }) => archive.lagMs)));
 }
 
 /**
@@ -91,18 +150,17 @@ function placesOf(
   const places = directory === undefined ? [] : [folderPlace(join(directory, clusterId, member), signal)];
   if (s3 === undefined) return places;
   const key = `${posix.join(s3.folder.key, clusterId, member)}/`;
-  return [...places, s3Place({ bucket: s3.folder.bucket, key }, s3, signal)];
+  return [...places, s3Place({ bucket: s3.folder.bucket, key }, new S3Objects(s3, signal))];
 }
 
-interface ScheduleOptions extends Pick<BackupScheduleOptions, "everyHours" | "keep"> {
+interface ScheduleOptions extends Pick<BackupScheduleOptions, "everyHours" | "keep">, ScheduleTools {
   readonly replica: RunningReplica;
-  readonly instruments: Instruments;
-  readonly logger: Logger;
   readonly signal: AbortSignal;
 }
 
 class Schedule {
   readonly place: BackupPlace;
+  readonly archive: ArchiveWriter | undefined;
   readonly ended: Promise<void>;
   failures = 0;
   /** The time of the newest backup in this destination. */
@@ -110,9 +168,14 @@ class Schedule {
   readonly #options: ScheduleOptions;
   /** The time at which the next backup is due. If the destination has no backup, the first one is due at the start. */
   #dueAt = Date.now();
+  /** Ends the pause between two checks, unless the last check has failed. */
+  #wake: (() => void) | undefined;
 
-  constructor(place: BackupPlace, options: ScheduleOptions) {
+  constructor(place: BackupPlace, options: ScheduleOptions, ofArchive: { place: BackupPlace; signal: AbortSignal }) {
+    const { logger, recorder, replica } = options;
+    const requestBackup = (): void => this.#wake?.();
     this.place = place;
+    this.archive = recorder && new ArchiveWriter({ ...ofArchive, recorder, replica, logger, requestBackup });
     this.#options = options;
     this.ended = this.#run();
   }
@@ -124,37 +187,73 @@ class Schedule {
   async #run(): Promise<void> {
     const { logger, signal } = this.#options;
     while (!signal.aborted) {
-      await this.#backUpIfDue().catch((error: unknown) => {
+      try {
+        await this.#backUpIfDue();
+      } catch (error) {
         if (signal.aborted) return;
         this.failures++;
         logger.error({ error: String(error) }, "the scheduled backup failed");
-      });
+        await this.#pause(CHECK_MS);
+        continue;
+      }
       // Sleep until the backup is due, up to an hour, because each request to S3 costs money.
-      await this.#pause(Math.min(HOUR_MS, Math.max(CHECK_MS, this.#dueAt - Date.now())));
+      await this.#sleep(Math.min(HOUR_MS, Math.max(CHECK_MS, this.#dueAt - Date.now())));
     }
   }
 
   async #backUpIfDue(): Promise<void> {
-    const { keep, logger } = this.#options;
+    const { everyHours, keep, logger, signal } = this.#options;
+    await this.place.prepare();
     // Ignore names in the future, because a name from a wrong clock would stop the backups until its time.
-    const older = (await this.place.list()).filter((name) => isScheduledName(name) && name <= scheduledName()).sort();
-    if (older.length === 0) this.#dueAt = Math.min(this.#dueAt, Date.now());
-    else this.#setNewest(older.at(-1)!);
-    if (Date.now() < this.#dueAt) return;
+    const names = (await this.place.list())
+      .map(({ name }) => name)
+      .filter((name) => (isScheduledName(name) || isArchiveName(name)) && backupNameOf(name) <= scheduledName())
+      .sort();
+    const [newest, lastTaken] = [names.findLast(isScheduledName), backupNameOf(names.at(-1) ?? "")];
+    if (newest === undefined) this.#dueAt = Math.min(this.#dueAt, Date.now());
+    else this.#setNewest(newest);
+    await this.archive?.resume(newest === lastTaken ? newest : undefined);
+    if (Date.now() < this.#dueAt && this.archive?.needsBackup !== true) return;
+    while (scheduledName() === lastTaken && !signal.aborted) await this.#pause(NAME_MS);
     const backup = await this.#currentState();
     if (backup === undefined) return;
     const name = scheduledName();
+    const finish = this.archive?.begin(name, backup.index);
     try {
-      logger.info({ path: await this.place.write(name, backup.bytes), commit: backup.index }, "made a backup");
+      await this.place.write(name, backup.bytes);
+    } catch (error) {
+      // At a stop, the waiting commits are still written.
+      if (!signal.aborted) finish?.(false);
+      throw error;
     } finally {
       backup.close();
     }
+    finish?.(true);
+    logger.info({ path: this.place.locate(name), commit: backup.index }, "made a backup");
     this.#setNewest(name);
-    for (const old of [...new Set([...older, name])].slice(0, -keep)) await this.place.remove(old);
+    const rules = { keep, everyMs: everyHours * HOUR_MS, now: Date.now(), hasArchive: this.archive !== undefined };
+    await this.#remove(expiredNames([...names, name, archiveNameOf(name)], rules));
+  }
+
+  /** Deletes backups and archive folders. If the archive needs a backup meanwhile, the rest is deleted after that backup. */
+  async #remove(names: readonly string[]): Promise<void> {
+    const { signal } = this.#options;
+    const until = performance.now() + REMOVAL_MS;
+    await this.place.remove(names.filter(isScheduledName));
+    for (const name of names.filter(isArchiveName).reverse()) {
+      const folder = this.place.below(name);
+      // The newest files go first, so that the remaining ones have no gap.
+      const files = (await folder.list()).map((file) => file.name).sort();
+      while (files.length > 0) {
+        if (signal.aborted || (this.archive?.needsBackup === true && performance.now() > until)) return;
+        await folder.remove(files.splice(-REMOVED_FILES).reverse());
+      }
+      await folder.removeFolder();
+    }
   }
 
   #setNewest(name: string): void {
-    this.newestAt = timeOf(name);
+    this.newestAt = timeOfName(name);
     this.#dueAt = this.newestAt + this.#options.everyHours * HOUR_MS;
     this.#options.instruments.noteBackup(this.newestAt);
   }
@@ -183,12 +282,20 @@ class Schedule {
     return undefined;
   }
 
+  /** Pauses until the time has passed, the schedule is stopped, or the archive needs a backup. */
+  async #sleep(ms: number): Promise<void> {
+    const { signal } = this.#options;
+    if (signal.aborted) return;
+    const woken = new AbortController();
+    const wake = (): void => woken.abort();
+    this.#wake = wake;
+    signal.addEventListener("abort", wake);
+    await setTimeout(ms, undefined, { signal: woken.signal, ref: false }).catch(() => undefined);
+    signal.removeEventListener("abort", wake);
+    this.#wake = undefined;
+  }
+
   #pause(ms: number): Promise<void> {
     return setTimeout(ms, undefined, { signal: this.#options.signal, ref: false }).catch(() => undefined);
   }
-}
-
-function timeOf(name: string): number {
-  const [date, time] = NAME.exec(name)![1]!.split("T");
-  return Date.parse(`${date}T${time!.replaceAll("-", ":")}`);
 }

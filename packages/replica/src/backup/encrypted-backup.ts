@@ -150,11 +150,38 @@ export function plainChunks(
 ): Generator<Buffer, void> {
   const id = backupKeyId(path);
   if (id === undefined && keys !== undefined && !acceptsPlain) throw notEncrypted(path);
-  const chunks = id === undefined ? fileChunks(path) : decrypted(path, findKey(keys, id, path));
+  const chunks = id === undefined ? fileChunks(path) : decrypted(fileChunks(path), path, findKey(keys, id, path));
   return hash === undefined ? chunks : withHash(chunks, hash, path);
 }
 
-function* decrypted(path: string, key: EncryptionKey): Generator<Buffer, void> {
+/**
+ * Returns the decrypted content of a file that is in memory, under the same rules as `plainChunks`. `refusal` makes the error for
+ * a file that cannot be trusted.
+ */
+export function plainBytes(
+  bytes: Buffer,
+  path: string,
+  keys: EncryptionKeys | undefined,
+  refusal: (why: string) => Error,
+): Buffer {
+  const id = keyIdIn(bytes.subarray(0, HEAD_BYTES_MAX));
+  if (id === undefined && keys === undefined) return bytes;
+  if (id === undefined)
+    throw refusal(
+      "it is not encrypted, so the key cannot show that it is yours. If you trust the file, encrypt its backup: quorate encryption backups --plain",
+    );
+  const key = findKey(keys, id, path);
+  function* chunks(): Generator<Buffer, void> {
+    yield bytes;
+  }
+  try {
+    return Buffer.concat([...decrypted(chunks(), path, key)]);
+  } catch (error) {
+    throw error instanceof StorageError ? refusal("it is incomplete or was changed") : error;
+  }
+}
+
+function* decrypted(chunks: Generator<Buffer, void>, path: string, key: EncryptionKey): Generator<Buffer, void> {
   const library = sodium();
   const added = library.crypto_secretstream_xchacha20poly1305_ABYTES;
   const [state, tag] = [Buffer.alloc(library.crypto_secretstream_xchacha20poly1305_STATEBYTES), Buffer.alloc(1)];
@@ -165,7 +192,7 @@ function* decrypted(path: string, key: EncryptionKey): Generator<Buffer, void> {
       throw changed(path);
     }
   };
-  const reader = new ByteReader(fileChunks(path));
+  const reader = new ByteReader(chunks);
   try {
     reader.takeLine(HEAD_BYTES_MAX);
     const header = takeFrame(reader, path, HEAD_BYTES_MAX);

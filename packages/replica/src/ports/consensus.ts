@@ -8,6 +8,7 @@ import {
   checkCommand,
   commandBytesMax,
   createCommittee,
+  type Digest,
   encodeCommand,
   type Level,
   type MachineSnapshot,
@@ -89,6 +90,7 @@ export interface ConsensusOptions
     | "onCommit"
     | "onFailure"
     | "onPlace"
+    | "recorder"
   > {
   readonly machine: Machine;
   readonly store: LmdbStore;
@@ -453,6 +455,15 @@ export class Consensus {
       snapshot = this.#machine.snapshot();
     });
     return snapshot;
+  }
+
+  /** Returns the digest of the state, or undefined while a commit is partly applied. */
+  digest(): Digest | undefined {
+    let digest: Digest | undefined;
+    this.#guard(() => {
+      if (!this.#options.machine.isApplying) digest = this.#machine.digest();
+    });
+    return digest;
   }
 
   witnesses({ round }: BlockRef, index: CommitIndex): number {

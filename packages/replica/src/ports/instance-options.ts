@@ -3,6 +3,7 @@
 import type { CommitIndex } from "@quorate/core";
 import type { SupervisorPorts } from "@quorate/engine";
 import type { SpacePressure } from "@quorate/server";
+import type { CommitRecorder } from "../backup/archive/recorder.ts";
 import type { Clock } from "../base/clock.ts";
 import type { Durability } from "../disk/log/data-directory.ts";
 import type { Files } from "../disk/log/files.ts";
@@ -37,6 +38,7 @@ export interface InstanceOptions extends StateOptions {
   readonly createTransport: (boot: number) => Transport;
   readonly clock: Clock;
   readonly observer: ReplicaObserver;
+  readonly recorder: CommitRecorder | undefined;
   readonly onPressure: (pressure: SpacePressure) => void;
   /** Called with the payload of each accepted block that has commands. */
   readonly onBlock: (payload: Uint8Array) => void;

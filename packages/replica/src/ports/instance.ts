@@ -90,6 +90,7 @@ async function open(options: InstanceOptions): Promise<Instance> {
     const { consensusOptions, start } = await prepareConsensus(options, data, state);
     options.onStep("records");
     const { store } = state;
+    options.recorder?.opened(state.machine, data.start.kind === "amnesia" || data.hasLostState);
     if (data.blockLog !== undefined) data.blockLog.reusableBytes = () => store.reusableBytes;
     consensus = new Consensus({ ...consensusOptions, onFailure });
     await consensus.start(start);

@@ -3,6 +3,7 @@ import { type CommitIndex, type Level, LevelError } from "@quorate/core";
 import type { MachineHooks, ReplyTicket } from "@quorate/engine";
 import { type Machine, piecesFrom, type Reply } from "@quorate/machine";
 import type { Logger } from "@quorate/server";
+import type { CommitRecorder } from "../backup/archive/recorder.ts";
 import type { Clock } from "../base/clock.ts";
 import { StorageError } from "../base/storage-error.ts";
 import type { LmdbStore } from "../disk/state/index.ts";
@@ -12,7 +13,8 @@ import { StartMarker } from "./start-marker.ts";
 export type CommandTicket = ReplyTicket<Reply>;
 
 export interface MachineOptions {
-  readonly machine: Pick<Machine, "lastWork" | "level" | "observer">;
+  readonly machine: Machine;
+  readonly recorder: CommitRecorder | undefined;
   readonly store: LmdbStore;
   /** Records a feature level durably. */
   readonly keepLevel: (level: Level) => void;
@@ -56,7 +58,7 @@ export interface ReplicaHooks extends MachineHooks<Reply> {
 }
 
 export function machineHooks(options: MachineOptions): ReplicaHooks {
-  const { applied, clock, flush, keepLevel, logger, machine, observer, room, store } = options;
+  const { applied, clock, flush, keepLevel, logger, machine, observer, recorder, room, store } = options;
   const marker = new StartMarker(options.marker);
   const suspect = marker.found === undefined ? undefined : reportLastStart(marker.found, logger);
   const markWork = (name: string, kind: string): void => marker.write(`${name} ${kind}`);
@@ -100,9 +102,10 @@ export function machineHooks(options: MachineOptions): ReplicaHooks {
       machine.observer.begun = isStarting && index === suspect ? markWork : undefined;
     },
     // The log has the blocks of the commit, and the store syncs the log before it flushes.
-    applied({ index }) {
+    applied(commit, replies) {
       noteLevel();
-      store.release(index);
+      store.release(commit.index);
+      recorder?.applied(commit, replies, machine);
     },
     answered({ blocks, index }, tookMs) {
       const commands = blocks.reduce((count, block) => count + block.commands, 0);
@@ -146,6 +149,7 @@ export function machineHooks(options: MachineOptions): ReplicaHooks {
     restored(index) {
       noteLevel();
       store.keepRestored();
+      recorder?.restored(machine);
       logger.info({ index }, "restored the state of a peer's snapshot");
       applied(index);
     },

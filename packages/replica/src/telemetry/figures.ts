@@ -29,6 +29,7 @@ export class Figures {
   #commands = 0;
   #failed = 0;
   #backupTime = 0;
+  #archiveLagMs: (() => number) | undefined;
   #sampledAt = performance.now();
   #cpuMicroseconds = cpuTime();
   #timer: NodeJS.Timeout | undefined;
@@ -58,6 +59,10 @@ export class Figures {
     clearInterval(this.#timer);
   }
 
+  noteArchive(lagMs: () => number): void {
+    this.#archiveLagMs = lagMs;
+  }
+
   noteBackup(time: number): void {
     this.#backupTime = Math.max(this.#backupTime, time);
   }
@@ -76,6 +81,7 @@ export class Figures {
       version,
       ...(freeBytes === undefined ? {} : { freeBytes }),
       ...(this.#backupTime === 0 ? {} : { backupTime: this.#backupTime }),
+      ...(this.#archiveLagMs === undefined ? {} : { archiveLagMs: Math.round(this.#archiveLagMs()) }),
       events: this.#events.after(after),
       ready,
       mode,

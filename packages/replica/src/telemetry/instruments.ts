@@ -51,9 +51,11 @@ export const LATENCY_BUCKETS: readonly number[] = [
   0.0001, 0.00025, 0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10,
 ];
 
-type ForConsole = Pick<Instruments, "figures" | "noteBackup">;
+type ForConsole = Pick<Instruments, "figures" | "noteArchive" | "noteBackup">;
 
-export function createInstruments(forConsole: ForConsole = { figures: () => undefined, noteBackup() {} }): Instruments {
+const NO_CONSOLE: ForConsole = { figures: () => undefined, noteArchive() {}, noteBackup() {} };
+
+export function createInstruments(forConsole: ForConsole = NO_CONSOLE): Instruments {
   const registry = new Registry();
   const counters = new Map<string, Counter>();
   const named = (name: string, help: string, labels: readonly string[] = []) => ({

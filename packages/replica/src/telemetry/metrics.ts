@@ -43,6 +43,7 @@ export function createMetrics(): Metrics {
   const figures = new Figures();
   const instruments = createInstruments({
     figures: (after) => figures.report(after),
+    noteArchive: (lagMs) => figures.noteArchive(lagMs),
     noteBackup: (time) => figures.noteBackup(time),
   });
   addProcessMetrics(instruments);

@@ -2,9 +2,11 @@
 import { dirname, join } from "node:path";
 import type { FaultBounds } from "@quorate/core";
 import {
+  type CommitRecorder,
   createLogger,
   nextKeyFile,
   type RootLogger,
+  recorderFor,
   type StartStep,
   StartSteps,
   scheduleBackups,
@@ -45,6 +47,8 @@ const READY_POLL_MS = 25;
 const PROGRESS_MS = 5_000;
 /** The time that a failed replica's process gets to print the failure and exit by itself, before it is killed. */
 const EXIT_MS = 2_000;
+/** The time that a stopping replica waits for its last commits to be archived. After a failure, it waits half of `EXIT_MS`. */
+const ARCHIVE_MS = 5_000;
 const INTERRUPTED = 130;
 
 /**
@@ -76,7 +80,8 @@ export async function runReplica({ onOpen, reload, ...options }: RunOptions, io:
   const faults = io.host && new LocalFaults(io.host);
   const steps = new StartSteps();
   steps.end("program");
-  const opening = openReplica({ ...options, logger, faults, onStep: steps.end });
+  const recorder = config.backup && recorderFor(config.backup);
+  const opening = openReplica({ ...options, logger, faults, recorder, onStep: steps.end });
   let endWatch: (() => void) | undefined;
   const watch = (replica: DeployedReplica, { servers }: ReplicaConfig, certificates: ReplicaFiles["tls"]): void => {
     endWatch?.();
@@ -116,17 +121,17 @@ export async function runReplica({ onOpen, reload, ...options }: RunOptions, io:
     }, READY_POLL_MS);
     logLearner(replica, logger);
     onOpen?.(replica);
-    const endBackups =
-      config.backup && scheduleBackups(replica, config.backup, { instruments: replica.instruments, logger });
+    const { instruments } = replica;
+    const backups = config.backup && scheduleBackups(replica, config.backup, { instruments, logger, recorder });
     void stopRequested.then(async () => {
-      await endBackups?.();
+      await backups?.stop();
       // `stopped` reports the failure.
       await replica.close().catch(() => undefined);
     });
     const { failure } = await replica.stopped;
     clearInterval(poll);
     if (failure !== undefined) io.host?.killAfter(EXIT_MS);
-    await endBackups?.();
+    await backups?.close(failure === undefined ? ARCHIVE_MS : EXIT_MS / 2);
     if (failure !== undefined) throw failure;
     if (replica.role === "retired") {
       io.host?.tell({ kind: "retired" } satisfies ReplicaMessage);
@@ -169,6 +174,7 @@ function logLearner(replica: RunningReplica, logger: Logger): void {
 interface OpenOptions extends ReplicaOptions {
   readonly logger: Logger;
   readonly faults?: LocalFaults | undefined;
+  readonly recorder?: CommitRecorder | undefined;
   readonly onStep?: (step: StartStep) => void;
 }
 
@@ -180,6 +186,7 @@ export function openReplica({
   logger,
   onStep,
   rebuild,
+  recorder,
   secretServer,
 }: OpenOptions): Promise<DeployedReplica> {
   const { access, data, durability, member, peers, skip } = config;
@@ -202,6 +209,7 @@ export function openReplica({
     encryptionKeys: files.encryptionKeys,
     rebuild,
     skip,
+    recorder,
     allowsSmallHeap: config.allowsSmallHeap,
     snapshotBytesPerSecond: config.snapshotBytesPerSecond,
     byzantineMin: config.byzantineMin,

@@ -7,6 +7,11 @@ export interface S3Object extends S3Location {
   readonly bytes: number;
 }
 
+interface S3Listing {
+  readonly files: readonly S3Object[];
+  readonly folders: readonly string[];
+}
+
 /**
  * The size of each part of a multipart upload, and of each range of a download. It is fixed, because some services need parts of
  * equal size.
@@ -29,19 +34,34 @@ export class S3Objects {
 
   /** Lists the objects whose keys begin with the key of `prefix`. */
   async list(prefix: S3Location): Promise<readonly S3Object[]> {
+    return (await this.#list(prefix, {})).files;
+  }
+
+  /** Lists the objects in a folder, and the keys of its subfolders. */
+  listFolder(folder: S3Location): Promise<S3Listing> {
+    return this.#list(folder, { delimiter: "/" });
+  }
+
+  async #list(prefix: S3Location, options: Readonly<Record<string, string>>): Promise<S3Listing> {
     const { bucket } = prefix;
-    const objects: S3Object[] = [];
+    const [files, folders] = [[] as S3Object[], new Set<string>()];
     let next = {};
     for (let page = 0; page < PAGES_MAX; page++) {
-      const query = { "list-type": "2", prefix: prefix.key, ...next };
+      const query = { "list-type": "2", prefix: prefix.key, ...options, ...next };
       const xml = String((await this.#send({ method: "GET", bucket, key: "", query })).body);
       if (!xml.includes("<ListBucketResult")) throw notS3(prefix);
       for (const entry of elementsOf(xml, "Contents"))
-        objects.push({ bucket, key: textsOf(entry, "Key")[0] ?? "", bytes: Number(textsOf(entry, "Size")[0]) });
-      if (textsOf(xml, "IsTruncated")[0] !== "true") return objects;
+        files.push({ bucket, key: textsOf(entry, "Key")[0] ?? "", bytes: Number(textsOf(entry, "Size")[0]) });
+      for (const entry of elementsOf(xml, "CommonPrefixes")) folders.add(textsOf(entry, "Prefix")[0] ?? "");
+      if (textsOf(xml, "IsTruncated")[0] !== "true") return { files, folders: [...folders] };
       next = { "continuation-token": textsOf(xml, "NextContinuationToken")[0] ?? "" };
     }
     throw new S3Error("failed", `${printS3Url(prefix)} has too many objects; name a folder with fewer`);
+  }
+
+  /** Writes an object in one request. Unlike `write`, it allocates no buffer for a part. */
+  async put(location: S3Location, body: Uint8Array): Promise<void> {
+    await this.#send({ ...location, method: "PUT", body });
   }
 
   async write(location: S3Location, chunks: Iterable<Uint8Array> | AsyncIterable<Uint8Array>): Promise<void> {
@@ -49,10 +69,7 @@ export class S3Objects {
     const tags: string[] = [];
     try {
       for await (const body of partsOf(chunks)) {
-        if (uploadId === undefined && body.length < PART_BYTES) {
-          await this.#send({ ...location, method: "PUT", body });
-          return;
-        }
+        if (uploadId === undefined && body.length < PART_BYTES) return await this.put(location, body);
         if (body.length === 0) break;
         if (tags.length === PARTS_MAX)
           throw new S3Error("failed", `the backup exceeds ${(PARTS_MAX * PART_BYTES) / 2 ** 30} GiB; use a directory`);

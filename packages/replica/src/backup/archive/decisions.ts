@@ -1,0 +1,48 @@
+// The facts besides its commands that determine the result of a commit, and the rules by which a replay follows them.
+//
+// There are two such facts: the units of work that were skipped, and whether a counter has stopped a unit or raised its cost. Only
+// this file knows where they come from, and which builds can reproduce them.
+import { type CommitIndex, LEVEL_MAX } from "@quorate/core";
+import type { Machine } from "@quorate/machine";
+
+export interface Decisions {
+  /** The skipped work of the commit, in the form of `MachineOptions.skip`. */
+  readonly skipped: readonly string[];
+  readonly hasCounterDecided: boolean;
+}
+
+/**
+ * Identifies how this build counts the work of commands. Each release that counts differently has a higher `LEVEL_MAX`, which
+ * `npm run release` checks.
+ */
+export const COUNTS: string = String(LEVEL_MAX);
+
+/** Returns the decisions of the commit that `machine` has just finished. `skip` is the setting with which the machine runs. */
+export function decisionsOf(
+  { counterDecidedAt, index }: Pick<Machine, "counterDecidedAt" | "index">,
+  skip: readonly string[],
+): Decisions {
+  const isOfCommit = (name: string): boolean => Number.parseInt(name, 10) === index;
+  return { skipped: skip.filter(isOfCommit), hasCounterDecided: counterDecidedAt === index };
+}
+
+/**
+ * Whether this build can reproduce a commit that a build with the counts `counts` has applied. If the counts differ, it could
+ * apply a command that a counter has refused.
+ */
+export function canReproduce(
+  { hasCounterDecided }: Decisions,
+  counts: string,
+  { lacksCounts }: Pick<Machine, "lacksCounts">,
+): boolean {
+  return !hasCounterDecided || (counts === COUNTS && !lacksCounts);
+}
+
+/** Whether the counters have decided in the replayed commit `index` exactly if they decided in the archived one. */
+export function hasReproduced(
+  { hasCounterDecided }: Decisions,
+  index: CommitIndex,
+  { counterDecidedAt }: Pick<Machine, "counterDecidedAt">,
+): boolean {
+  return hasCounterDecided === (counterDecidedAt === index);
+}

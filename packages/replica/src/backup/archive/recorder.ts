@@ -1,0 +1,156 @@
+// Encodes each commit that the replica has finished, and passes it to the archive writers. It never waits for a writer.
+//
+// The recorder exists before the replica opens, because a start applies the last commits of the block log again. It keeps these
+// commits until each writer has found the end of its archive.
+import { type CommitIndex, type Digest, isDigestDue, type Millis } from "@quorate/core";
+import type { Commit } from "@quorate/engine";
+import type { Machine, Reply } from "@quorate/machine";
+import type { EncryptionKeys } from "../../crypto/encryption-key.ts";
+import type { Moment } from "../names.ts";
+import { encodeCommit, failedPositions, WAITING_BYTES_MAX } from "./archive-file.ts";
+import { COUNTS, decisionsOf } from "./decisions.ts";
+
+export interface RecordedCommit extends Moment {
+  readonly kind: "commit";
+  readonly bytes: Uint8Array;
+  /** The estimated memory of this object, in bytes. */
+  readonly weight: number;
+  readonly hasDigest: boolean;
+  readonly hasSkips: boolean;
+  /** When the replica finished the commit, by the monotonic clock. */
+  readonly appliedAt: Millis;
+}
+
+export type Recorded =
+  | RecordedCommit
+  /** The replica has opened its state, which includes the commit `index`. */
+  | { readonly kind: "opened"; readonly index: CommitIndex }
+  /** The next commit does not continue the earlier ones. */
+  | { readonly kind: "gap"; readonly why: string };
+
+/** The facts that the recorder reads from its replica. */
+export interface RecordedReplica {
+  /** The text of the genesis file. */
+  readonly genesis: string;
+  readonly modules: readonly string[];
+  readonly skip: readonly string[];
+  keys(): EncryptionKeys | undefined;
+  /** Returns the digest of the state, or undefined during a commit and while the state is closed. */
+  digest(): Digest | undefined;
+}
+
+/** The memory of a recorded commit in addition to its bytes. */
+const COMMIT_WEIGHT = 400;
+
+export class CommitRecorder {
+  /** The last finished commit. */
+  index: CommitIndex = 0;
+  #replica: RecordedReplica | undefined;
+  #level = 0;
+  #logTime: Millis = 0;
+  /** The Unix time of the last commit, if this process has applied that commit. */
+  #unixTime: Millis | undefined;
+  readonly #listeners = new Set<(event: Recorded) => void>();
+  /** The number of writers that have not subscribed yet. */
+  #awaited: number;
+  #backlog: Recorded[] = [];
+  #backlogWeight = 0;
+
+  constructor(writers: number) {
+    this.#awaited = writers;
+  }
+
+  attach(replica: RecordedReplica): void {
+    this.#replica = replica;
+  }
+
+  get replica(): RecordedReplica {
+    return this.#replica!;
+  }
+
+  /**
+   * The facts whose change starts a new backup: the feature level, the counts of the build, and the encryption key. So the newest
+   * backup and its archive need only one version of Quorate and one key.
+   */
+  get basis(): string {
+    return `level ${this.#level} counts ${COUNTS} key ${this.replica.keys()?.[0].id ?? "none"}`;
+  }
+
+  /** Returns the last finished commit. If its time is not known, the current time stands for it. */
+  get moment(): Moment {
+    return { index: this.index, time: (this.#unixTime ??= Date.now()) };
+  }
+
+  /** Calls `listener` with all events since the start, and then with each new event. */
+  subscribe(listener: (event: Recorded) => void): void {
+    for (const event of this.#backlog) listener(event);
+    this.#listeners.add(listener);
+    if (--this.#awaited === 0) this.#backlog = [];
+  }
+
+  opened(machine: Machine, hasLostState: boolean): void {
+    this.#moveTo(machine);
+    // The lost state may have differed from that of the other members, and then the archived digests are wrong.
+    this.#emit(
+      hasLostState ? { kind: "gap", why: "the replica has lost its state" } : { kind: "opened", index: machine.index },
+    );
+  }
+
+  /** Called after a snapshot of another member has replaced the state. */
+  restored(machine: Machine): void {
+    this.#moveTo(machine);
+    this.#emit({ kind: "gap", why: "the replica has copied the state of another member" });
+  }
+
+  applied(commit: Commit, replies: readonly (readonly Reply[])[], machine: Machine): void {
+    const { blocks, digest, endsEpoch, index, time } = commit;
+    const { hasCounterDecided, skipped } = decisionsOf(machine, this.replica.skip);
+    const hasSkips = skipped.length > 0;
+    // The machine has just flushed for the periodic digest and for a counter's decision, so the digest costs little.
+    const hasDigest = isDigestDue(this.#logTime, time) || hasCounterDecided || hasSkips;
+    const unixTime = Math.min(Date.now(), Math.max(this.#unixTime ?? 0, unixTimeOf(commit)));
+    const bytes = encodeCommit({
+      index,
+      time,
+      unixTime,
+      digest,
+      stateDigest: hasDigest ? machine.digest : undefined,
+      endsEpoch,
+      hasCounterDecided,
+      skipped,
+      failed: failedPositions(replies),
+      blocks,
+    });
+    this.#moveTo(machine);
+    this.#unixTime = unixTime;
+    const [weight, appliedAt] = [bytes.length + COMMIT_WEIGHT, performance.now()];
+    this.#emit({ kind: "commit", index, time: unixTime, bytes, weight, hasDigest, hasSkips, appliedAt });
+  }
+
+  #moveTo({ index, level, time }: Machine): void {
+    this.index = index;
+    this.#level = level;
+    this.#logTime = time;
+    this.#unixTime = undefined;
+  }
+
+  #emit(event: Recorded): void {
+    for (const listener of this.#listeners) listener(event);
+    if (this.#awaited <= 0 || this.#backlogWeight > WAITING_BYTES_MAX) return;
+    this.#backlog.push(event);
+    this.#backlogWeight += event.kind === "commit" ? event.weight : COMMIT_WEIGHT;
+    if (this.#backlogWeight > WAITING_BYTES_MAX)
+      this.#backlog = [{ kind: "gap", why: "too many commits have waited for the archive since the start" }];
+  }
+}
+
+/**
+ * Returns the Unix time of a commit. Log time can be earlier than the blocks of the commit, and a restore to a time before a
+ * command was sent must not include that command. So the newest block with commands counts too. The caller limits the result by
+ * its own clock, because a Byzantine member can put any time into its block.
+ */
+function unixTimeOf({ blocks, time }: Commit): Millis {
+  let newest = time - (blocks.at(-1)?.aheadMs ?? 0);
+  for (const block of blocks) if (block.commands > 0) newest = Math.max(newest, block.time - block.aheadMs);
+  return newest;
+}
