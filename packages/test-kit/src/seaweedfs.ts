@@ -1,5 +1,5 @@
 // Runs one SeaweedFS process with an S3 port. The process is stopped when the test ends.
-import { spawnSync } from "node:child_process";
+import { type ChildProcess, spawnSync } from "node:child_process";
 import { closeSync, existsSync, openSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -50,10 +50,13 @@ export interface SeaweedfsOptions {
    */
   readonly filer?: string;
   readonly flags?: readonly string[];
+  /** Called with the process of the server. */
+  readonly onProcess?: (child: ChildProcess) => void;
 }
 
 /** Starts SeaweedFS, waits until the bucket accepts objects, and returns the URL of the S3 endpoint. */
-export async function startSeaweedfs(weed: string, { bucket, filer, flags = [] }: SeaweedfsOptions): Promise<string> {
+export async function startSeaweedfs(weed: string, settings: SeaweedfsOptions): Promise<string> {
+  const { bucket, filer, flags = [], onProcess } = settings;
   const dir = temporaryDirectory("seaweedfs");
   const credentials = [{ accessKey: S3_KEY.AWS_ACCESS_KEY_ID, secretKey: S3_KEY.AWS_SECRET_ACCESS_KEY }];
   const identities = [{ name: "quorate", credentials, actions: ["Admin", "Read", "Write", "List"] }];
@@ -84,6 +87,7 @@ export async function startSeaweedfs(weed: string, { bucket, filer, flags = [] }
     { cwd: dir, env: { PATH: process.env["PATH"], TMPDIR: dir }, stdio: ["ignore", log, log] },
   );
   closeSync(log);
+  onProcess?.(child);
   const options = { endpoint: `http://127.0.0.1:${ports[SERVERS.indexOf("s3")]}`, env: S3_KEY };
   const accepts = (key: string, body = Buffer.alloc(0)) => {
     if (child.exitCode !== null)

@@ -9,6 +9,7 @@ import { ADMIN_KEY_FILE, AUTHORITY_FILES, isHost, type SecureOptions, TOKEN_FILE
 import { readEncryptionKeys } from "../config/encryption-keys.ts";
 import {
   CONFIG_FILE,
+  checkEmpty,
   listenHost,
   localServers,
   makeCluster,
@@ -18,6 +19,8 @@ import {
 } from "../config/new-cluster.ts";
 import { isMemberName } from "../config/settings.ts";
 import { SERVERS, type ServerFlags, serversWith } from "../services/services.ts";
+import { catalogOf, namesFolder, timeOrCommit } from "./archive/place.ts";
+import { rewind } from "./archive/rewind.ts";
 import { UsageError } from "./base/exit-code.ts";
 import { type Context, commandName } from "./base/io.ts";
 import { servicesWithLedger } from "./base/ledger-option.ts";
@@ -33,6 +36,7 @@ import {
   valueMib,
   wholeNumber,
 } from "./base/options.ts";
+import { temporaryFolder } from "./base/s3.ts";
 import { memberColumns, printSize } from "./base/text.ts";
 import { hostName, readAuthority, userName } from "./certificate.ts";
 import { keySourceOf, withKeyOptions } from "./encryption.ts";
@@ -86,12 +90,20 @@ Examples:
 export function addRestore(program: Command, context: Context): void {
   const command = program
     .command("restore")
-    .description("create a new cluster with the content of a backup")
-    .argument("<file>", "a file that quorate backup wrote", text);
+    .description("create a new cluster with the content of a backup, or with the state at an earlier time")
+    .argument("<place>", "a file that quorate backup wrote, or the folder of the scheduled backups", text);
   withKeyOptions(withClusterOptions(command))
+    .option(
+      "--until <time|commit>",
+      "the last time or commit to restore (default: the newest in a folder)",
+      timeOrCommit,
+    )
     .addHelpText(
       "after",
       `
+With a folder or with --until, the command chooses a scheduled backup, and replays the archive of the later commits. TMPDIR
+needs space for about four times the backup. quorate archive finds the time or the commit.
+
 The new cluster has the keys, users, locks, sessions, ledger and feature level of the backup, and new members and keys of
 members. Its folder of each member also contains the backup, which the member reads at its first start.
 Without --value-mib, the largest value has the same size as in the old cluster.
@@ -101,27 +113,43 @@ An encrypted backup needs its key. Each member then gets that option as a settin
 With a key, a backup without encryption is refused; see quorate encryption backups --help.
 See quorate init --help for the options and the files.
 
-Example:
-  quorate restore monday.backup --members a=10.0.0.1:9001,b=10.0.0.2:9001,c=10.0.0.3:9001 --dir cluster`,
+Examples:
+  quorate restore monday.backup --members a=10.0.0.1:9001,b=10.0.0.2:9001,c=10.0.0.3:9001 --dir cluster
+  quorate restore /backups --until 2027-01-31T12:00:00Z --members a=10.0.0.1:9001 --dir cluster`,
     )
-    .action(async (path, options) => {
+    .action(async (place, { until, ...options }) => {
       const encryption = keySourceOf(options, context);
-      const { bytes, facts, hash } = await checkBackup(
-        path,
-        encryption && (await readEncryptionKeys(encryption, context.env)),
-      );
-      checkLevel(facts.level);
-      if (options.byzantine > 0 && facts.lacksKeyAdministrator === true && options.secure !== true)
-        throw new UsageError(
-          "the backup has users, but no administrator with a key, which Byzantine mode needs; add --secure",
-        );
-      context.stderr(`${path}: ${printSize(bytes)} of ${facts.time}\n`);
-      await createCluster(options, context, {
-        backup: { ...facts, path, hash },
-        services: facts.services,
-        encryption,
-      });
+      const keys = encryption && (await readEncryptionKeys(encryption, context.env));
+      const restore = async (path: string, name?: string): Promise<void> => {
+        const { bytes, facts, hash } = await checkBackup(path, keys);
+        checkLevel(facts.level);
+        if (options.byzantine > 0 && facts.lacksKeyAdministrator === true && options.secure !== true)
+          throw new UsageError(
+            "the backup has users, but no administrator with a key, which Byzantine mode needs; add --secure",
+          );
+        if (name !== undefined) context.stderr(`${name}: ${printSize(bytes)} of ${facts.time}\n`);
+        await createCluster(options, context, {
+          backup: { ...facts, path, hash },
+          services: facts.services,
+          encryption,
+        });
+      };
+      if (until === undefined && !namesFolder(place)) return await restore(place, place);
+      // A replay can take long, so a mistake in the options must show before it.
+      await checkOptions(options);
+      const catalog = await catalogOf(place, options, context);
+      const { path: folder, remove } = temporaryFolder(context);
+      try {
+        await restore(await rewind({ catalog, until, keys, folder }, context));
+      } finally {
+        remove();
+      }
     });
+}
+
+async function checkOptions(options: ClusterOptions): Promise<void> {
+  readMembers(options.members, (await secureOptions(options)) !== undefined, options, options.stakes);
+  if (namesFolder(options.dir)) await checkEmpty(resolve(options.dir));
 }
 
 function withClusterOptions<Args extends unknown[]>(command: Command<Args>) {

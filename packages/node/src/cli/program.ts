@@ -1,6 +1,7 @@
 // The `quorate` command line: parses it, runs the verb, and turns an error into a message and an exit code.
 import { Command, CommanderError } from "@commander-js/extra-typings";
 import { readVersion } from "@quorate/replica";
+import { addArchive } from "./archive.ts";
 import { addAudit } from "./audit.ts";
 import { addBackup } from "./backup.ts";
 import { EXIT, EXIT_MEANINGS, errorCode, exitCodeOf, UsageError } from "./base/exit-code.ts";
@@ -84,6 +85,7 @@ export function createProgram(context: Context): Command {
     addLevel,
     addAudit,
     addBackup,
+    addArchive,
     addRestore,
     addRecover,
     addEncryption,

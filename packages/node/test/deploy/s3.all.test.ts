@@ -1,6 +1,7 @@
 // Backups to SeaweedFS, and restores from there. The commands are those of docs/s3.md.
+import type { ChildProcess } from "node:child_process";
 import { randomBytes } from "node:crypto";
-import { readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { createServer, request as httpRequest } from "node:http";
 import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
@@ -10,8 +11,11 @@ import { fileURLToPath } from "node:url";
 import { S3Objects } from "@quorate/replica";
 import { sendToS3 } from "@quorate/replica/internals";
 import { atEnd, freePorts, RespClient, temporaryDirectory, waitUntil } from "@quorate/test-kit";
+import { startProcessCluster } from "@quorate/test-kit/process-cluster";
 import { installSeaweedfs, S3_KEY as KEY, startSeaweedfs } from "@quorate/test-kit/seaweedfs";
+import { Writers } from "@quorate/test-kit/writers";
 import { beforeAll, describe, expect, it, vi } from "vitest";
+import { logOf, madeBackups, metricOf, restore, stateOf } from "../archive/archives.ts";
 import { start } from "../cli/run.ts";
 import { createInitialMembers, formed, TOKENS, valueAt } from "../members/initial-members.ts";
 
@@ -24,9 +28,10 @@ const bucket = "backups";
 describe.runIf(WEED !== undefined)("with SeaweedFS", () => {
   let endpoint: string;
   let objects: S3Objects;
+  let server: ChildProcess;
 
   beforeAll(async () => {
-    endpoint = await startSeaweedfs(WEED!, { bucket });
+    endpoint = await startSeaweedfs(WEED!, { bucket, onProcess: (child) => (server = child) });
     objects = new S3Objects({ endpoint, env: KEY });
   }, 600_000);
 
@@ -74,7 +79,11 @@ describe.runIf(WEED !== undefined)("with SeaweedFS", () => {
       () => second.output.stderr,
       120_000,
     );
-    expect(await keysIn(folder)).toEqual([`${folder}notes`, old[2], expect.stringMatching(/Z\.backup$/)]);
+    expect((await keysIn(folder)).filter((key) => !key.endsWith(".commits"))).toEqual([
+      `${folder}notes`,
+      old[2],
+      expect.stringMatching(/Z\.backup$/),
+    ]);
     await waitUntil(() =>
       readdirSync(join(dir, "local"), { recursive: true }).some((name) => /\.backup$/.test(`${name}`)),
     );
@@ -140,7 +149,71 @@ describe.runIf(WEED !== undefined)("with SeaweedFS", () => {
       expect(await valueAt(cluster, name)).toBe('"kept"\n');
       await cluster.logs(name, /made a backup/);
     }
-    expect(await keysIn(`initial/${cluster.clusterOf("a")}/`)).toHaveLength(3);
+    expect((await keysIn(`initial/${cluster.clusterOf("a")}/`)).filter((key) => key.endsWith(".backup"))).toHaveLength(
+      3,
+    );
+  });
+
+  function archiveFlags(folder: string): readonly string[] {
+    const credentials = join(temporaryDirectory("s3"), "credentials");
+    const { AWS_ACCESS_KEY_ID: id, AWS_SECRET_ACCESS_KEY: secret } = KEY;
+    writeFileSync(credentials, `[default]\naws_access_key_id=${id}\naws_secret_access_key=${secret}\n`);
+    return ["--backup-s3-url", folder, "--backup-s3-endpoint", endpoint, "--backup-s3-credentials", credentials];
+  }
+  const runWithS3 = (...argv: readonly string[]) => quorate(argv);
+
+  it("the archive restores a cluster whose members have all lost their disks under load", async () => {
+    const cluster = await startProcessCluster({ flags: archiveFlags("s3://backups/lost") });
+    const writers = new Writers(cluster, 4);
+    await madeBackups(cluster, 0, 1);
+    await writers.progress(100);
+    const state = await stateOf(cluster.httpUrl(0));
+    const newest = async (): Promise<{ time: string; commit: number }> => {
+      const { ranges } = JSON.parse((await quorate(["archive", "ranges", "s3://backups/lost/", "--json"])).stdout);
+      return ranges.map(({ to }: { to: object }) => to).sort((a: never, b: never) => b["commit"] - a["commit"])[0];
+    };
+    await expect
+      .poll(async () => (await newest()).commit, { interval: 1000, timeout: 120_000 })
+      .toBeGreaterThan(state.index);
+    await writers.progress(100);
+    const lostAt = Date.now();
+    await Promise.all([0, 1, 2].map((replica) => cluster.kill(replica)));
+    for (const replica of [0, 1, 2]) rmSync(join(cluster.directoryOf(replica), "data"), { recursive: true });
+
+    const last = await restore(["s3://backups/lost/"], undefined, runWithS3);
+    expect(last.stderr).toMatch(/ ([2-9]|\d\d+) digests compared, all equal/);
+    expect(last.state!.index).toBeGreaterThan(state.index);
+    const until = ["--until", String(state.index)];
+    expect((await restore(["s3://backups/lost/", ...until], undefined, runWithS3)).state).toEqual(state);
+    console.info(`the restore lacks the last ${lostAt - Date.parse(/up to (\S+)/.exec(last.stderr)![1]!)} ms`);
+  });
+
+  it("a replica writes while the server is frozen, drops its waiting commits, and starts again with a new backup", async () => {
+    const flags = [...archiveFlags("s3://backups/frozen"), "--backup-keep", "1"];
+    const cluster = await startProcessCluster({ replicas: 1, flags });
+    const [client, url] = [await RespClient.connect(cluster.redisPort(0)), cluster.httpUrl(0)];
+    await client.run("SET", "a", "1");
+    await madeBackups(cluster, 0, 1);
+    await waitUntil(async () => (await keysIn("frozen/")).length === 2, "the first file of the archive");
+    const old = await keysIn("frozen/");
+    server.kill("SIGSTOP");
+    try {
+      for (let count = 0; count < 140; count++) expect(await client.run("SET", "a", "x".repeat(MIB))).toBe("OK");
+      expect(logOf(cluster, 0)).toContain("the archive has dropped commits");
+      expect(await metricOf(url, "archive_failures_total")).toBe(1);
+      expect(await metricOf(url, "archive_lag_seconds")).toBeGreaterThan(0);
+    } finally {
+      server.kill("SIGCONT");
+    }
+    await madeBackups(cluster, 0, 2);
+    await client.run("SET", "a", "2");
+    const state = await stateOf(url);
+    await waitUntil(
+      async () => !(await keysIn("frozen/")).some((key) => old.includes(key)),
+      "the end of the old backup",
+    );
+    await cluster.stop(0);
+    expect((await restore(["s3://backups/frozen/"], undefined, runWithS3)).state).toEqual(state);
   });
 
   it("a command names TMPDIR if it cannot write there", async () => {

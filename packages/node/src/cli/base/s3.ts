@@ -10,12 +10,14 @@ import {
   isS3Endpoint,
   isS3Region,
   isScheduledName,
+  listBelow,
   parseS3Url,
   printS3Url,
   S3Error,
   type S3Location,
   type S3Object,
   S3Objects,
+  s3Place,
   scheduledName,
 } from "@quorate/replica";
 import { variableOf } from "../../config/settings.ts";
@@ -24,8 +26,9 @@ import type { Context } from "./io.ts";
 
 const HELP = `
 S3:
-  Instead of a file, name s3://BUCKET/KEY. With a slash at its end, backup chooses a name, and verify and restore take the
-  newest backup below that folder. AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY sign in. TMPDIR needs space for the file.`;
+  Instead of a file, name s3://BUCKET/KEY. With a slash at its end, backup chooses a name, verify takes the newest backup
+  below that folder, and restore also replays its archive. AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY sign in. TMPDIR
+  needs space for the file.`;
 const SIGNALS = { SIGINT: 130, SIGTERM: 143 } as const;
 
 /**
@@ -33,26 +36,11 @@ const SIGNALS = { SIGINT: 130, SIGTERM: 143 } as const;
  * that removes that file; call it when the subcommand has ended.
  */
 export function addS3(program: CommandUnknownOpts, context: Context): () => void {
-  const ends: ((() => void) | undefined)[] = [];
-  const end = (): void => {
-    for (const each of ends.splice(0)) each?.();
-  };
-  const temporaryFile = ({ key }: S3Location): string => {
-    const folder = temporaryFolder();
-    ends.push(() => rmSync(folder, { recursive: true, force: true }));
-    for (const signal of ["SIGINT", "SIGTERM"] as const) {
-      const exit = (): void => {
-        end();
-        context.host?.exit(SIGNALS[signal]);
-      };
-      ends.push(context.host?.on(signal, exit));
-    }
-    return join(folder, posix.basename(key));
-  };
+  let temporary: TemporaryFolder | undefined;
+  const temporaryFile = ({ key }: S3Location): string =>
+    join((temporary = temporaryFolder(context)).path, posix.basename(key));
   for (const verb of program.commands.filter((each) => ["backup", "restore"].includes(each.name()))) {
-    verb.option("--s3-endpoint <url>", "S3 endpoint, if it is not AWS (AWS_ENDPOINT_URL)");
-    verb.option("--s3-region <name>", "region of the bucket (AWS_REGION; default: us-east-1)");
-    verb.option("--s3-credentials <file>", "access key, in the format of ~/.aws/credentials");
+    withS3Options(verb);
     verb.addHelpText("after", HELP);
     let upload: (() => Promise<void>) | undefined;
     verb.hook("preAction", async () => {
@@ -60,6 +48,8 @@ export function addS3(program: CommandUnknownOpts, context: Context): () => void
       const at = verb.name() === "backup" && args[0] === "verify" && args[1] !== undefined ? 1 : 0;
       if (!args[at]!.startsWith("s3://")) return;
       const [location, objects] = [locationOf(args[at]!), connect(verb.opts(), context)];
+      // `restore` itself reads the files of an archive.
+      if (verb.name() === "restore" && (isFolder(location) || verb.opts()["until"] !== undefined)) return;
       if (verb.name() === "backup" && at === 0) {
         const target = await freeLocation(objects, location);
         const path = (args[at] = temporaryFile(target));
@@ -76,10 +66,38 @@ export function addS3(program: CommandUnknownOpts, context: Context): () => void
     });
     verb.hook("postAction", () => upload?.());
   }
-  return end;
+  return () => temporary?.remove();
 }
 
-function temporaryFolder(): string {
+export function withS3Options<Verb extends { option(flags: string, help: string): unknown }>(verb: Verb): Verb {
+  verb.option("--s3-endpoint <url>", "S3 endpoint, if it is not AWS (AWS_ENDPOINT_URL)");
+  verb.option("--s3-region <name>", "region of the bucket (AWS_REGION; default: us-east-1)");
+  verb.option("--s3-credentials <file>", "access key, in the format of ~/.aws/credentials");
+  return verb;
+}
+
+interface TemporaryFolder {
+  readonly path: string;
+  remove(): void;
+}
+
+/** Creates a folder in TMPDIR. A signal that ends the process removes the folder too. */
+export function temporaryFolder({ host }: Context): TemporaryFolder {
+  const path = makeFolder();
+  const remove = (): void => {
+    rmSync(path, { recursive: true, force: true });
+    for (const removeListener of listeners) removeListener?.();
+  };
+  const listeners = (["SIGINT", "SIGTERM"] as const).map((signal) =>
+    host?.on(signal, () => {
+      remove();
+      host.exit(SIGNALS[signal]);
+    }),
+  );
+  return { path, remove };
+}
+
+function makeFolder(): string {
   try {
     return mkdtempSync(join(tmpdir(), "quorate-s3-"));
   } catch (error) {
@@ -88,7 +106,7 @@ function temporaryFolder(): string {
   }
 }
 
-function locationOf(url: string): S3Location {
+export function locationOf(url: string): S3Location {
   const location = parseS3Url(url);
   if (location !== undefined) return location;
   throw new UsageError(`${JSON.stringify(url)} is invalid; write s3://BUCKET/KEY with letters, digits and . _ = @ -`);
@@ -98,7 +116,7 @@ function locationOf(url: string): S3Location {
  * Creates the S3 client from the flags and the environment. It also reads the environment variables of a replica's `backup.s3`
  * settings, so that `quorate backup` and `quorate restore` need no flags inside the replica's container.
  */
-function connect(flags: Readonly<Record<string, unknown>>, { env }: Context): S3Objects {
+export function connect(flags: Readonly<Record<string, unknown>>, { env }: Context): S3Objects {
   const value = (flag: string, setting: string, variable = ""): string | undefined =>
     (flags[flag] as string | undefined) || env[variableOf(`backup.s3.${setting}`)] || env[variable] || undefined;
   const endpoint = value("s3Endpoint", "endpoint", "AWS_ENDPOINT_URL");
@@ -109,7 +127,7 @@ function connect(flags: Readonly<Record<string, unknown>>, { env }: Context): S3
   return new S3Objects({ endpoint, region, credentials: value("s3Credentials", "credentials"), env });
 }
 
-const isFolder = ({ key }: S3Location): boolean => key === "" || key.endsWith("/");
+export const isFolder = ({ key }: S3Location): boolean => key === "" || key.endsWith("/");
 
 async function freeLocation(objects: S3Objects, location: S3Location): Promise<S3Location> {
   const target = isFolder(location) ? { ...location, key: location.key + scheduledName() } : location;
@@ -118,9 +136,21 @@ async function freeLocation(objects: S3Objects, location: S3Location): Promise<S
   return target;
 }
 
+/** Lists the objects below a folder, except the files of archives. */
+async function filesBelow(objects: S3Objects, folder: S3Location): Promise<readonly S3Object[]> {
+  const listed = await listBelow(s3Place(folder, objects));
+  if (listed === undefined) throw new UsageError(`${printS3Url(folder)} has too many folders; name one with fewer`);
+  const keyOf = (url: string): string => url.slice(printS3Url({ ...folder, key: "" }).length);
+  return listed.flatMap(({ entries, place }) =>
+    entries.flatMap(({ bytes, name }) =>
+      bytes === undefined ? [] : { ...folder, key: keyOf(place.locate(name)), bytes },
+    ),
+  );
+}
+
 export async function findBackup(objects: S3Objects, location: S3Location): Promise<S3Object> {
   const name = ({ key }: S3Location): string => posix.basename(key);
-  const found = (await objects.list(location))
+  const found = (await (isFolder(location) ? filesBelow(objects, location) : objects.list(location)))
     .filter((object) => (isFolder(location) ? isScheduledName(name(object)) : object.key === location.key))
     .sort((left, right) => name(right).localeCompare(name(left)));
   if (found.length === 0) {

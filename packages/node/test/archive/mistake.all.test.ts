@@ -1,0 +1,207 @@
+// Follows "Undo a mistake" of docs/repair.md, and gives `quorate restore` broken archives.
+import { cpSync, existsSync, readFileSync, renameSync, rmSync, truncateSync, writeFileSync } from "node:fs";
+import { basename, dirname, join } from "node:path";
+import { makeEncryptionKey, parseEncryptionKeys } from "@quorate/replica";
+import { pause, RespClient, temporaryDirectory, waitUntil } from "@quorate/test-kit";
+import { startProcessCluster } from "@quorate/test-kit/process-cluster";
+import { beforeAll, describe, expect, it } from "vitest";
+import { EXIT } from "../../src/cli/base/exit-code.ts";
+import { consoleExamples } from "../cli/console-examples.ts";
+import { readPage } from "../cli/page-shell.ts";
+import { run } from "../cli/run.ts";
+import { filesIn, madeBackups, metricOf, restore, type State, stateOf } from "./archives.ts";
+
+const orders = (from: number, to: number): string[] =>
+  Array.from({ length: to - from }, (_, at) => `order:${from + at}`);
+
+it("the runbook restores each write before a mistake, and none after it", async () => {
+  const [folder, dir] = [temporaryDirectory("backups"), temporaryDirectory("restored")];
+  const cluster = await startProcessCluster({ replicas: 1, etcd: true, flags: ["--backup-directory", folder] });
+  const client = await RespClient.connect(cluster.redisPort(0));
+  const write = (from: number, to: number, value: string) =>
+    client.run("MSET", ...orders(from, to).flatMap((key) => [key, value]));
+  await write(0, 1000, "open");
+  await madeBackups(cluster, 0, 1);
+  await write(0, 500, "paid");
+  await write(1000, 1500, "paid");
+  await client.run("ACL", "SETUSER", "ann", "on", ">swordfish", "+@all", "~*");
+  await client.run("ETCD.TXN", "IF", "4", "a", "VERSION", "=", "0", "THEN", "3", "PUT", "/config", "swordfish");
+  await client.run("SET", "large", "swordfish".repeat(500_000));
+  // After an idle time, log time is older than the next command.
+  await pause(300);
+  const moment = new Date().toISOString();
+  await pause(50);
+  const ann = await RespClient.connect(cluster.redisPort(0));
+  expect(await ann.run("AUTH", "ann", "swordfish")).toBe("OK");
+  expect(await ann.run("FLUSHALL")).toBe("OK");
+  await write(0, 10, "after the mistake");
+  const lastToken = await client.run("LOCK.TRY", "lock", "old", "1000");
+  const lastRevision = await client.run("ETCD.PUT", "/config", "later");
+  for (const line of ["SELECT 2", "MULTI", "SET a swordfish", "DEL b\x1b", "EXEC", "INCR a"])
+    await ann.run(...line.split(" "));
+  expect(await metricOf(cluster.httpUrl(0), "archive_lag_seconds")).toBeGreaterThan(0);
+  await waitUntil(async () => (await metricOf(cluster.httpUrl(0), "archive_lag_seconds")) === 0, "the archive");
+
+  const names: Record<string, string> = { "/backups": folder, "2027-01-31T12:00:00Z": moment, restored: dir };
+  const [ranges, commands, whole] = consoleExamples(readPage("docs/repair.md")).map(({ line, output }) => async () => {
+    const words = line.split(" ").slice(1);
+    const { code, stderr, stdout } = await run(...words.map((word) => names[word] ?? word));
+    expect(code, stderr).toBe(0);
+    const shape = (text: string) => text.replace(/\/\S+/g, "PATH").replace(/\d+/g, "0").replace(/\s+/g, " ").trim();
+    for (const shown of output.split("\n").filter((each) => each !== "…"))
+      expect(shape(stderr + stdout)).toContain(shape(shown));
+    return stdout;
+  });
+  await ranges!();
+  const [, commit] = /(\d+) +ann +0 +ok +FLUSHALL/.exec(await commands!())!;
+  names["1206"] = String(Number(commit) - 1);
+  await whole!();
+
+  const list = async (...flags: readonly string[]) => (await run("archive", "commands", folder, ...flags)).stdout;
+  const all = await list();
+  expect(all + (await list("--json"))).not.toMatch(/swordfish|PART/);
+  expect(all).toMatch(/USER.RULES\n.*ETCD.TXN +"\/config"\n.*SET +"large"\n/);
+  expect(all).toMatch(/ann +2 +ok +TXN SET DEL +"a" "b\\x1b"\n.*ann +2 +error +INCR +"a"\n/);
+  expect(await list("--key", "order:14??")).toMatch(/^.*\n.*MSET +"order:1000" .* and 497 more\n$/);
+  expect(await list("--user", "ann", "--command", "del")).toMatch(/^.*\n.*TXN.*\n$/);
+  expect(await list("--around", commit!, "--limit", "1")).toMatch(/^.*\n.*FLUSHALL\n$/);
+
+  const byTime = temporaryDirectory("restored");
+  await run("restore", folder, "--until", moment, "--members", "a=127.0.0.1:1", "--dir", byTime);
+  for (const made of [dir, byTime]) {
+    const copy = await startProcessCluster({ replicas: 1, backup: join(made, "a/initial-state") });
+    const reader = await RespClient.connect(copy.redisPort(0));
+    const expected = orders(0, 1500).map((_, at) => (at >= 500 && at < 1000 ? '"open"' : '"paid"'));
+    expect(await reader.run("MGET", ...orders(0, 1500))).toBe(`[${expected.join(" ")}]`);
+    expect(await reader.run("DBSIZE")).toBe(":1501");
+    const numberIn = (reply: string): number => Number(/:(\d+)/.exec(reply)![1]);
+    expect(numberIn(await reader.run("LOCK.TRY", "lock", "new", "1000"))).toBeGreaterThan(numberIn(lastToken));
+    expect(numberIn(await reader.run("ETCD.PUT", "/other", "1"))).toBeGreaterThan(numberIn(lastRevision));
+  }
+});
+
+describe.each(["plain", "encrypted"] as const)("a %s archive", (kind) => {
+  const key = makeEncryptionKey();
+  const keys = kind === "plain" ? undefined : parseEncryptionKeys(key);
+  const keyFlags = kind === "plain" ? [] : ["--encryption-command", `echo ${key}`];
+  let [original, foreign] = ["", ""];
+  /** The states at the ends of the archive's files 1 to 3. */
+  const states: State[] = [];
+
+  /** Makes an archive with one file for each run of a replica. */
+  async function makeArchive(runs: number, ends: State[]): Promise<string> {
+    const folder = temporaryDirectory("backups");
+    const cluster = await startProcessCluster({ replicas: 1, flags: ["--backup-directory", folder, ...keyFlags] });
+    for (let count = 0; count < runs; count++) {
+      if (count > 0) await cluster.start(0);
+      const client = await RespClient.connect(cluster.redisPort(0));
+      await client.run("SET", "first", "swordfish");
+      await madeBackups(cluster, 0, 1);
+      await client.run("RPUSH", "runs", "swordfish");
+      ends.push(await stateOf(cluster.httpUrl(0), keys));
+      await cluster.stop(0);
+    }
+    return folder;
+  }
+
+  beforeAll(async () => {
+    [original, foreign] = await Promise.all([makeArchive(3, states), makeArchive(1, [])]);
+  });
+
+  function copyArchive(): { readonly folder: string; readonly files: readonly string[] } {
+    const folder = temporaryDirectory("copy");
+    cpSync(original, folder, { recursive: true });
+    return { folder, files: filesIn(folder, ".commits") };
+  }
+
+  function flip(path: string): void {
+    const bytes = readFileSync(path);
+    bytes[bytes.length - 70]! ^= 1;
+    writeFileSync(path, bytes);
+  }
+
+  it("continues after each orderly restart, and is restored to its newest commit", async () => {
+    expect([filesIn(original, ".backup").length, filesIn(original, ".commits").length]).toEqual([1, 4]);
+    expect(await restore([original, ...keyFlags], keys)).toMatchObject({ code: 0, state: states[2] });
+    const isPlain = filesIn(original, ".commits").some((path) => readFileSync(path).includes("swordfish"));
+    expect(isPlain).toBe(kind === "plain");
+  });
+
+  it.each<[string, (file: string, next: string) => void]>([
+    ["missing", (file) => rmSync(file)],
+    ["cut", (file) => truncateSync(file, readFileSync(file).length - 40)],
+    ["empty", (file) => truncateSync(file)],
+    ["changed", flip],
+    [
+      "reordered",
+      (file, next) => {
+        renameSync(file, `${file}.old`);
+        renameSync(next, file);
+        renameSync(`${file}.old`, next);
+      },
+    ],
+    ["foreign", (file) => cpSync(filesIn(foreign, ".commits")[1]!, file)],
+    [
+      "foreign, and has its own name",
+      (file) => {
+        const other = filesIn(foreign, ".commits")[1]!;
+        rmSync(file);
+        cpSync(
+          other,
+          join(dirname(file), basename(file).replace(/-\d{4}-.*/, basename(other).replace(/^\d+-\d+/, ""))),
+        );
+      },
+    ],
+  ])("is refused with the last time that can be restored if a file is %s", async (_, damage) => {
+    const { files, folder } = copyArchive();
+    damage(files[2]!, files[3]!);
+    const { code, stderr, written } = await restore([folder, ...keyFlags], keys);
+    expect({ code, written }, stderr).toEqual({ code: EXIT.corruption, written: [] });
+    expect(stderr).toMatch(new RegExp(`last time that can be restored is \\S+Z .* give --until ${states[0]!.index}\n`));
+    expect((await restore([folder, "--until", String(states[0]!.index), ...keyFlags], keys)).state).toEqual(states[0]);
+  });
+
+  it("is refused if its backup is of another cluster", async () => {
+    const { folder } = copyArchive();
+    cpSync(filesIn(foreign, ".backup")[0]!, filesIn(folder, ".backup")[0]!);
+    expect(await restore([folder, ...keyFlags], keys)).toMatchObject({
+      code: EXIT.corruption,
+      stderr: expect.stringContaining("is not the backup that the archive file"),
+    });
+  });
+
+  it.each([
+    ["2000-01-01T00:00:00Z", EXIT.notFound, "The next time that can be restored"],
+    ["2999-01-01 00:00 UTC", EXIT.notFound, "The last time that can be restored"],
+    ["2027-01-31T12:00:00", EXIT.usage, "a time with its zone"],
+    ["2027-02-30T12:00:00Z", EXIT.usage, "a time with its zone"],
+  ])("refuses --until %s", async (until, code, message) => {
+    expect(await restore([original, "--until", until, ...keyFlags], keys)).toMatchObject({
+      code,
+      stderr: expect.stringContaining(message),
+      written: [],
+    });
+  });
+
+  it("moves to another key with its backup", async () => {
+    const [{ folder }, next] = [copyArchive(), makeEncryptionKey()];
+    const only = ["--encryption-command", `echo ${next}`];
+    expect((await restore([folder, ...only])).code).toBe(kind === "plain" ? EXIT.corruption : EXIT.configuration);
+    const both = ["--encryption-command", `echo ${next}; echo ${key}`, "--plain"];
+    expect((await run("encryption", "backups", ...both, ...filesIn(folder, ".backup"))).stdout).toContain("4 files");
+    expect((await restore([folder, ...only], parseEncryptionKeys(next))).state).toEqual(states[2]);
+  });
+});
+
+it("a replica with backup.archive false makes backups without an archive", async () => {
+  const folder = temporaryDirectory("backups");
+  const cluster = await startProcessCluster({
+    replicas: 1,
+    flags: ["--backup-directory", folder, "--backup-archive", "false"],
+  });
+  await (await RespClient.connect(cluster.redisPort(0))).run("SET", "a", "1");
+  await madeBackups(cluster, 0, 1);
+  await cluster.stop(0);
+  expect(existsSync(filesIn(folder, ".backup")[0]!.replace(/backup$/, "archive"))).toBe(false);
+  expect(await restore([folder])).toMatchObject({ code: 0, stderr: expect.stringContaining("has no archive") });
+});
