@@ -32,6 +32,7 @@
 //                                      (`round-cost 30`: up to 30)
 //   npm run bench -- flood             writes of three members in signed-command mode while the fourth one floods, three runs
 //   npm run bench -- encryption        writes with and without encryption at rest, five pairs of runs (`encryption 1`: one pair)
+//   npm run bench -- archive           writes with and without the archive of commits, its size and its replay, five pairs of runs
 //   npm run bench -- ledger            ERC-20 transfers and swaps compared with SET, geth and CometBFT, also with a killed
 //                                      replica; a bridge
 //   npm run bench -- five              writes of five replicas compared with three, three runs
@@ -60,6 +61,7 @@ import { benchMemberChanges } from "./cluster/member-changes.ts";
 import { benchSize } from "./cluster/size.ts";
 import { benchStart } from "./cluster/start.ts";
 import { benchVotes } from "./cluster/votes.ts";
+import { benchArchive } from "./compare/archive.ts";
 import { benchByzantine, benchFive, benchKilled, benchValidators } from "./compare/committees.ts";
 import { benchCompare, WRITES } from "./compare/compare.ts";
 import { benchEncryption } from "./compare/encryption.ts";
@@ -83,6 +85,7 @@ const MILLION = 1_000_000;
 const FAILOVER_RUNS = 5;
 const COMPARE_RUNS = 3;
 const ENCRYPTION_PAIRS = 5;
+const ARCHIVE_PAIRS = 5;
 const SYNC_DELAY_MS = 2;
 const HOUR_MIN = 60;
 const LARGE_MIB = 2048;
@@ -138,6 +141,7 @@ const sections: Readonly<
   "round-cost": (most = "100") => benchRoundCost(committeesUpTo(Number(most))),
   flood: (runs) => benchFlood(Number(runs ?? COMPARE_RUNS)),
   encryption: (pairs) => benchEncryption(Number(pairs ?? ENCRYPTION_PAIRS)),
+  archive: (pairs) => benchArchive(Number(pairs ?? ARCHIVE_PAIRS)),
   ledger: async () => (await import("./compare/ledger.ts")).benchLedger(),
   five: (runs) => benchFive(Number(runs ?? COMPARE_RUNS)),
   killed: (runs) => benchKilled(Number(runs ?? COMPARE_RUNS)),
