@@ -74,6 +74,13 @@ groups:
           summary: The backup of {{ $labels.instance }} to {{ $labels.place }} is more than two hours late
           description: Look for "the scheduled backup failed" in its log. A replica without a quorum makes no backup.
           repair: docs/backup.md#make-one-each-night
+      - alert: QuorateArchiveBehind
+        expr: quorate_archive_lag_seconds > 60 or increase(quorate_archive_failures_total[15m]) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: The archive of {{ $labels.instance }} in {{ $labels.place }} is behind, or has failed
+          description: A restore from it would lack recent writes. The lines with "archive" or "backup" in its log have the reason.
+          repair: docs/backup.md#if-the-archive-is-behind
       - alert: QuorateSlowDisk
         expr: histogram_quantile(0.99, rate(quorate_wal_fsync_seconds_bucket[5m])) > 0.05
         for: 10m

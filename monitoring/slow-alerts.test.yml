@@ -30,6 +30,28 @@ tests:
               summary: The backup of a to s3 is more than two hours late
               description: Look for "the scheduled backup failed" in its log. A replica without a quorum makes no backup.
               repair: docs/backup.md#make-one-each-night
+  - name: an archive is behind, and another one has dropped commits
+    interval: 10m
+    input_series:
+      - { series: 'quorate_archive_lag_seconds{instance="a", place="s3"}', values: "6 6 600 4" }
+      - { series: 'quorate_archive_failures_total{instance="b", place="directory"}', values: "0 0 1 1" }
+    alert_rule_test:
+      - eval_time: 10m
+        alertname: QuorateArchiveBehind
+        exp_alerts: []
+      - eval_time: 20m
+        alertname: QuorateArchiveBehind
+        exp_alerts:
+          - exp_labels: { severity: warning, instance: a, place: s3 }
+            exp_annotations:
+              summary: The archive of a in s3 is behind, or has failed
+              description: A restore from it would lack recent writes. The lines with "archive" or "backup" in its log have the reason.
+              repair: docs/backup.md#if-the-archive-is-behind
+          - exp_labels: { severity: warning, instance: b, place: directory }
+            exp_annotations:
+              summary: The archive of b in directory is behind, or has failed
+              description: A restore from it would lack recent writes. The lines with "archive" or "backup" in its log have the reason.
+              repair: docs/backup.md#if-the-archive-is-behind
   - interval: 1h
     input_series:
       - { series: 'quorate_disk_free_bytes{instance="a"}', values: "2000-1x48" }

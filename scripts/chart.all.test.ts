@@ -90,6 +90,11 @@ describe.skipIf(helm("version").status !== 0)("the chart", () => {
     },
   );
 
+  it("keeps an archive beside the backups, unless backups.archive is false", async () => {
+    expect((await loadPod("backups.existingClaim=b")).config.backup?.archive).toBe(true);
+    expect((await loadPod("backups.existingClaim=b,backups.archive=false")).config.backup?.archive).toBe(false);
+  });
+
   it("gives a replica the settings and the Secrets for S3 and for encryption", async () => {
     const { config, env } = await loadPod(ENCRYPTED_IN_S3);
     const endpoint = "https://s3.example";
@@ -158,5 +163,14 @@ it("etcd.yaml of Compose makes each replica serve etcd under its own name and on
     const { servers } = await load("", { ...services[name].environment, ...added[name].environment });
     expect(servers.get("etcd")).toMatchObject({ listen: { host: "0.0.0.0", port: 2379 }, settings: { hosts: [name] } });
     expect(added[name].ports).toEqual([`127.0.0.1:${2379 + at}:2379`]);
+  }
+});
+
+it("backups.yaml of Compose makes each replica keep backups and an archive on a volume", async () => {
+  const [services, added] = ["compose.yaml", "backups.yaml"].map(composeServices);
+  for (const name of "abc") {
+    const { backup } = await load("", { ...services[name].environment, ...added[name].environment });
+    expect(backup).toMatchObject({ directory: "/backups", archive: true });
+    expect(added[name].volumes).toEqual(["backups:/backups"]);
   }
 });

@@ -53,6 +53,8 @@ backups:
     existingSecret: ""
   hours: 24
   keep: 7
+  # Also archive all commits beside the backups, so that quorate restore can return to any time.
+  archive: true
   # A new cluster starts with this backup: a path inside the claim, or s3://BUCKET/KEY.
   restore: ""
 

@@ -79,7 +79,7 @@ securityContext: {{ toJson .Values.podSecurityContext }}
   {{- $_ := set $config $server $settings -}}
 {{- end -}}
 {{- if not .Values.tls.enabled }}{{ $_ := set $config "insecure" true }}{{ end -}}
-{{- $_ := set $config "backup" (pick .Values.backups "hours" "keep") -}}
+{{- $_ := set $config "backup" (pick .Values.backups "hours" "keep" "archive") -}}
 {{- with .Values.backups.restore -}}
   {{- if hasPrefix "s3://" . -}}
     {{- $_ := set $join "restore" . -}}

@@ -533,6 +533,16 @@ function lastBackup(): string {
   );
 }
 
+function archiveLag(): string {
+  const [best] = replicas.value
+    .flatMap(({ figures, name }) => (figures?.archiveLagMs === undefined ? [] : { name, lagMs: figures.archiveLagMs }))
+    .sort((one, other) => one.lagMs - other.lagMs);
+  if (best === undefined) return t("No member reports an archive of the commits.", "没有成员报告提交归档。");
+  if (best.lagMs === 0) return t(`The archive of ${best.name} has all commits.`, `${best.name} 的归档包含全部提交。`);
+  const lag = duration(best.lagMs);
+  return t(`The archive of ${best.name} is ${lag} behind.`, `${best.name} 的归档落后 ${lag}。`);
+}
+
 function Backup() {
   const state = useSignal<"ready" | "loading">("ready");
   const problem = useSignal("");
@@ -560,6 +570,7 @@ function Backup() {
         )}
       </p>
       <p>{lastBackup()}</p>
+      <p>{archiveLag()}</p>
       <p>
         <button type="button" disabled={state.value === "loading"} onClick={() => void save()}>
           {state.value === "loading" ? t("Loading …", "加载中 …") : t("Download a backup", "下载备份")}

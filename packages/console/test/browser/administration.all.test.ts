@@ -85,4 +85,5 @@ it.skipIf(chromium === undefined)("the console shows the last backup and slow co
   await cluster.stop(0);
   await cluster.start(0, ["--backup-directory", temporaryDirectory("backups")]);
   await page.getByText(/^Last scheduled backup: .* ago, by \w+\.$/).waitFor();
+  await page.getByText(/^The archive of \w+ has all commits\.$/).waitFor();
 });
