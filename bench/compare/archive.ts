@@ -1,22 +1,23 @@
-// Measures the archive of commits on three replicas, which all keep one: its CPU time, its size, and the rate of its replay. The
-// runs with and without the archive alternate.
+// Measures the archive of commits on three replicas, which all keep one: its CPU time, its size, and the rate of its replay. A
+// second cluster without the archive has the same load at the same time, so that other work on the machine slows both alike.
 import { execFileSync } from "node:child_process";
 import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { copyBundle } from "../cluster/bundle.ts";
+import { medianOf } from "../cluster/median.ts";
 import { cpuMicros, type System } from "./compare.ts";
-import { compare, type Run, small, start } from "./versions.ts";
+import { type Run, small, start } from "./versions.ts";
 
 /** The duration of a run. It includes several files of the archive. */
-const RUN_MS = 8_000;
+const RUN_MS = 20_000;
 const REPLICAS = 3;
 
 export async function benchArchive(pairs: number): Promise<object[]> {
   const bundle = await copyBundle();
   const rows: object[] = [];
   try {
-    for (const connections of [1, 64]) {
+    for (const connections of [64, 1]) {
       rows.push({ connections, ...(await measureLoad(bundle.entry, small("write", connections, RUN_MS), pairs)) });
       console.error(rows.at(-1));
     }
@@ -31,13 +32,16 @@ async function measureLoad(entry: string, run: Run, pairs: number): Promise<obje
   const systems: System[] = [];
   try {
     for (const flags of [["--backup-directory", join(folder, "backups")], []]) systems.push(await start(entry, flags));
-    const rates: number[] = [];
-    const noted: Run = async (system, pair) => {
-      const result = await run(system, pair);
-      if (system === systems[0]) rates.push(result.perSecond);
-      return result;
+    const runs = [];
+    for (let count = 0; count <= pairs; count++)
+      runs.push(await Promise.all(systems.map((system) => run(system, count))));
+    // The first pair warms the processes up.
+    const measured = runs.slice(1).map(([own, other]) => ({ own: own!, other: other! }));
+    const cost = {
+      "CPU µs/write": Math.round(medianOf(measured.map(({ own }) => own.cpu))),
+      "without the archive": Math.round(medianOf(measured.map(({ other }) => other.cpu))),
+      "ratio of CPU": medianOf(measured.map(({ other, own }) => own.cpu / other.cpu)).toFixed(2),
     };
-    const cost = await compare(systems, noted, "without the archive", pairs);
     const writtenMicros = cpuMicros(systems[0]!.members, REPLICAS);
     await Promise.all(systems.splice(0).map(({ members }) => members.close()));
 
@@ -53,7 +57,7 @@ async function measureLoad(entry: string, run: Run, pairs: number): Promise<obje
     });
     const [seconds, micros] = [(performance.now() - startedAt) / 1000, childMicros() - before];
     const commands = Number(/with (\d+) commands/.exec(output)![1]);
-    const perSecond = rates.reduce((sum, rate) => sum + rate) / rates.length;
+    const perSecond = medianOf(measured.map(({ own }) => own.perSecond));
     return {
       ...cost,
       "bytes/write": Math.round(bytes / commands),

@@ -1,4 +1,5 @@
 // Follows "Undo a mistake" of docs/repair.md, and gives `quorate restore` broken archives.
+import { createHash } from "node:crypto";
 import { cpSync, existsSync, readFileSync, renameSync, rmSync, truncateSync, writeFileSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
 import { makeEncryptionKey, parseEncryptionKeys } from "@quorate/replica";
@@ -24,7 +25,8 @@ it("the runbook restores each write before a mistake, and none after it", async 
   await madeBackups(cluster, 0, 1);
   await write(0, 500, "paid");
   await write(1000, 1500, "paid");
-  await client.run("ACL", "SETUSER", "ann", "on", ">swordfish", "+@all", "~*");
+  const hash = createHash("sha256").update("swordfish").digest("hex");
+  expect(await client.run("ACL", "SETUSER", "ann", "on", `#${hash}`, "+@all", "~*")).toBe("OK");
   await client.run("ETCD.TXN", "IF", "4", "a", "VERSION", "=", "0", "THEN", "3", "PUT", "/config", "swordfish");
   await client.run("SET", "large", "swordfish".repeat(500_000));
   // After an idle time, log time is older than the next command.
@@ -59,7 +61,7 @@ it("the runbook restores each write before a mistake, and none after it", async 
 
   const list = async (...flags: readonly string[]) => (await run("archive", "commands", folder, ...flags)).stdout;
   const all = await list();
-  expect(all + (await list("--json"))).not.toMatch(/swordfish|PART/);
+  expect(all + (await list("--json"))).not.toMatch(new RegExp(`swordfish|${hash}|PART`));
   expect(all).toMatch(/USER.RULES\n.*ETCD.TXN +"\/config"\n.*SET +"large"\n/);
   expect(all).toMatch(/ann +2 +ok +TXN SET DEL +"a" "b\\x1b"\n.*ann +2 +error +INCR +"a"\n/);
   expect(await list("--key", "order:14??")).toMatch(/^.*\n.*MSET +"order:1000" .* and 497 more\n$/);
@@ -159,6 +161,18 @@ describe.each(["plain", "encrypted"] as const)("a %s archive", (kind) => {
     expect({ code, written }, stderr).toEqual({ code: EXIT.corruption, written: [] });
     expect(stderr).toMatch(new RegExp(`last time that can be restored is \\S+Z .* give --until ${states[0]!.index}\n`));
     expect((await restore([folder, "--until", String(states[0]!.index), ...keyFlags], keys)).state).toEqual(states[0]);
+  });
+
+  it("is refused if a command was changed, and the hash at the end of the file with it", async () => {
+    const { files, folder } = copyArchive();
+    const content = readFileSync(files[3]!).subarray(0, -32);
+    content[kind === "plain" ? content.lastIndexOf("swordfish") : content.length - 30]! ^= 1;
+    writeFileSync(files[3]!, Buffer.concat([content, createHash("sha256").update(content).digest()]));
+    expect(await restore([folder, ...keyFlags], keys)).toMatchObject({
+      code: EXIT.corruption,
+      stderr: expect.stringMatching(kind === "plain" ? /digest of the state .* differs.*--until/ : /was changed/),
+      written: [],
+    });
   });
 
   it("is refused if its backup is of another cluster", async () => {

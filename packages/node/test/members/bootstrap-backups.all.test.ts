@@ -73,7 +73,8 @@ describe("scheduled backups", () => {
     await waitUntil(() => /made a backup/.test(cluster.logOf("a")), "a backup", 30_000);
     const second = await scheduled(cluster, "a");
     await cluster.end("a");
-    expect(readdirSync(dirname(first)).sort()).toEqual([basename(second), basename(future)]);
+    const names = readdirSync(dirname(first)).filter((name) => !name.endsWith(".archive"));
+    expect(names.sort()).toEqual([basename(second), basename(future)]);
   });
 
   it.each([

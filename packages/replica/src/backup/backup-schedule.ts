@@ -100,6 +100,7 @@ export function scheduleBackups(
   watchArchives(schedules, instruments);
   const stop = async (): Promise<void> => {
     ending.abort();
+    for (const { archive } of schedules) archive?.prepareClose();
     await Promise.all(schedules.map(({ ended }) => ended));
   };
   return {

@@ -86,6 +86,7 @@ export class ArchiveWriter {
   #hash = "";
   /** When the replica was last ready, and all its commits could be restored or waited in memory. */
   #coveredAt: Millis = performance.now();
+  #closing: { readonly index: CommitIndex; readonly digest: Digest | undefined } | undefined;
   #loggedAt: Millis = Number.NEGATIVE_INFINITY;
 
   constructor(options: ArchiveWriterOptions) {
@@ -159,10 +160,16 @@ export class ArchiveWriter {
     };
   }
 
+  /** Notes the digest of the state for the last file. Call it before the replica closes its state. */
+  prepareClose(): void {
+    const { index, replica } = this.#options.recorder;
+    this.#closing ??= { index, digest: replica.digest() };
+  }
+
   /** Writes the waiting commits. Resolves when they are written, or when the signal has cancelled the writes. */
   async close(): Promise<void> {
     clearInterval(this.#timer);
-    this.#endFile();
+    this.#endFile(this.#closing?.index === this.#end?.last.index ? this.#closing?.digest : undefined);
     this.#end = this.#basis = undefined;
     await this.#writing;
   }
