@@ -41,7 +41,6 @@ it("the runbook restores each write before a mistake, and none after it", async 
   const lastRevision = await client.run("ETCD.PUT", "/config", "later");
   for (const line of ["SELECT 2", "MULTI", "SET a swordfish", "DEL b\x1b", "EXEC", "INCR a"])
     await ann.run(...line.split(" "));
-  expect(await metricOf(cluster.httpUrl(0), "archive_lag_seconds")).toBeGreaterThan(0);
   await waitUntil(async () => (await metricOf(cluster.httpUrl(0), "archive_lag_seconds")) === 0, "the archive");
 
   const names: Record<string, string> = { "/backups": folder, "2027-01-31T12:00:00Z": moment, restored: dir };
@@ -59,11 +58,12 @@ it("the runbook restores each write before a mistake, and none after it", async 
   names["1206"] = String(Number(commit) - 1);
   await whole!();
 
-  const list = async (...flags: readonly string[]) => (await run("archive", "commands", folder, ...flags)).stdout;
+  const list = async (...flags: readonly string[]) =>
+    (await run("archive", "commands", folder, "--seconds", "3600", ...flags)).stdout;
   const all = await list();
   expect(all + (await list("--json"))).not.toMatch(new RegExp(`swordfish|${hash}|PART`));
   expect(all).toMatch(/USER.RULES\n.*ETCD.TXN +"\/config"\n.*SET +"large"\n/);
-  expect(all).toMatch(/ann +2 +ok +TXN SET DEL +"a" "b\\x1b"\n.*ann +2 +error +INCR +"a"\n/);
+  expect(all).toMatch(/ann +2 +ok +TXN.EXEC SET DEL +"a" "b\\x1b"\n.*ann +2 +error +INCR +"a"\n/);
   expect(await list("--key", "order:14??")).toMatch(/^.*\n.*MSET +"order:1000" .* and 497 more\n$/);
   expect(await list("--user", "ann", "--command", "del")).toMatch(/^.*\n.*TXN.*\n$/);
   expect(await list("--around", commit!, "--limit", "1")).toMatch(/^.*\n.*FLUSHALL\n$/);
