@@ -14,7 +14,7 @@ export interface State {
   readonly hash: string;
 }
 
-export async function stateIn(path: string, keys?: EncryptionKeys): Promise<State> {
+async function stateIn(path: string, keys?: EncryptionKeys): Promise<State> {
   const hash = createHash("sha256");
   for (const piece of backupPieces(path, keys)) hash.update(piece);
   return { index: (await checkBackup(path, keys)).facts.index, hash: hash.digest("hex") };

@@ -31,7 +31,7 @@ interface ScheduleTools {
   readonly recorder?: CommitRecorder | undefined;
 }
 
-export interface ScheduledBackups {
+interface ScheduledBackups {
   /** Stops the backups. A backup that is being written is deleted. Call it before the replica closes. */
   stop(): Promise<void>;
   /** Stops the backups, and archives the last commits, for at most `waitMs`. Call it after the replica has stopped. */

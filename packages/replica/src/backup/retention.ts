@@ -5,7 +5,7 @@
 import type { Millis } from "@quorate/core";
 import { archivesOf, isArchiveName, isScheduledName, timeOfName } from "./names.ts";
 
-export interface RetentionRules {
+interface RetentionRules {
   readonly keep: number;
   readonly everyMs: Millis;
   readonly now: Millis;

@@ -2,6 +2,8 @@
 import { createWriteStream } from "node:fs";
 import { join } from "node:path";
 import { pipeline } from "node:stream/promises";
+import type { Genesis } from "@quorate/core";
+import type { Module } from "@quorate/machine";
 import {
   type Catalog,
   deviceError,
@@ -18,7 +20,7 @@ import { allModules } from "../../services/services.ts";
 import type { Context } from "../base/io.ts";
 import { counted } from "../base/text.ts";
 
-export interface RewindOptions {
+interface RewindOptions {
   readonly catalog: Catalog;
   readonly until: Until | undefined;
   readonly keys: EncryptionKeys | undefined;
@@ -27,7 +29,9 @@ export interface RewindOptions {
 }
 
 /** Parses the genesis of an archive, and loads the modules of that cluster. */
-export async function loadCluster(text: string) {
+export async function loadCluster(
+  text: string,
+): Promise<{ readonly genesis: Genesis; readonly modules: readonly Module[] }> {
   const genesis = readGenesis(text, "the genesis in the archive");
   return { genesis, modules: await allModules(genesis) };
 }

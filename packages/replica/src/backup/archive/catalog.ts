@@ -28,12 +28,12 @@ export interface Chain {
 }
 
 /** A range that can be restored: a chain whose first file has a backup. */
-export interface Range extends Chain {
+interface Range extends Chain {
   readonly from: Moment;
   readonly to: Moment;
 }
 
-export interface ListedBackup {
+interface ListedBackup {
   readonly place: BackupPlace;
   readonly entry: PlaceEntry;
   readonly time: Millis;

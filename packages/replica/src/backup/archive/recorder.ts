@@ -29,7 +29,7 @@ export type Recorded =
   | { readonly kind: "gap"; readonly why: string };
 
 /** The facts that the recorder reads from its replica. */
-export interface RecordedReplica {
+interface RecordedReplica {
   /** The text of the genesis file. */
   readonly genesis: string;
   readonly modules: readonly string[];

@@ -24,7 +24,7 @@ import { adviceFor, compare, type Plan, type Until } from "./catalog.ts";
 import { COUNTS, canReproduce, hasReproduced } from "./decisions.ts";
 import { type CheckedFile, readChain } from "./reader.ts";
 
-export interface ReplayOptions {
+interface ReplayOptions {
   readonly plan: Plan & { readonly until: Until };
   /** The path of a local copy of the plan's backup. */
   readonly backup: string;
@@ -37,7 +37,7 @@ export interface ReplayOptions {
   onProgress(moment: Moment): void;
 }
 
-export interface Replayed {
+interface Replayed {
   /** The path of the new backup, which the first of the keys encrypts. */
   readonly path: string;
   readonly last: Moment;

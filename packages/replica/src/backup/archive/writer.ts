@@ -36,7 +36,7 @@ const LOG_EVERY_MS = 60_000;
  */
 const FREE_BYTES_MIN = 2 * DEFAULT_LOG_TUNING.softFreeBytes;
 
-export interface ArchiveWriterOptions {
+interface ArchiveWriterOptions {
   readonly place: BackupPlace;
   readonly recorder: CommitRecorder;
   readonly replica: RunningReplica;
