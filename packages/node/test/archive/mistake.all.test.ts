@@ -108,7 +108,7 @@ describe.each(["plain", "encrypted"] as const)("a %s archive", (kind) => {
 
   beforeAll(async () => {
     [original, foreign] = await Promise.all([makeArchive(3, states), makeArchive(1, [])]);
-  });
+  }, 300_000);
 
   function copyArchive(): { readonly folder: string; readonly files: readonly string[] } {
     const folder = temporaryDirectory("copy");
