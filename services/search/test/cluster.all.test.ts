@@ -125,16 +125,16 @@ it("an import copies documents with their expiry, and the index of the target fi
   await source.run("JSON.SET", "imported:1", "$", '{"n":9007199254740993,"t":"word"}');
   await source.run("EXPIRE", "imported:1", "3600");
   await target.run(..."FT.CREATE imported ON JSON PREFIX 1 imported: SCHEMA $.t AS t TEXT".split(" "));
-  const addressOf = (each: Cluster) => ({
-    host: "127.0.0.1",
-    port: each.redisPort(0),
+  const serversOf = (each: Cluster) => ({
+    addresses: [{ host: "127.0.0.1", port: each.redisPort(0) }],
     tls: false,
     user: "",
     password: "",
   });
   await importRedis(
-    { source: addressOf(other), target: addressOf(cluster), database: 0, replace: false, report: expect.fail },
-    { total: 0, copied: 0, bytes: 0, kept: 0, failed: 0 },
+    { ...serversOf(other), database: 0 },
+    { target: serversOf(cluster), match: undefined, replace: false, isDryRun: false, report: expect.fail },
+    { total: 0, copied: 0, bytes: 0, kept: 0, gone: 0, failed: 0 },
   );
   expect(await target.run("FT.SEARCH", "imported", "word")).toMatch(/imported:1.*9007199254740993/);
   expect(await target.run("TTL", "imported:1")).toMatch(/^:3\d{3}$/);

@@ -1,15 +1,7 @@
 // The two sides of a connector. After each failure, the connector closes both and opens them again.
 import type { ByteString } from "@quorate/machine";
-import type { Address } from "@quorate/server";
+import type { Servers } from "../import/resp-client.ts";
 import type { FeedChange } from "../module/feeds/format.ts";
-
-export interface Servers {
-  /** The addresses of the servers. `quorate forward` uses one at a time, and switches to the next one after a failure. */
-  readonly addresses: readonly Address[];
-  readonly tls: boolean;
-  readonly user: string;
-  readonly password: string;
-}
 
 export interface RedisEndpoint extends Servers {
   /**

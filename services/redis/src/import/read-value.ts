@@ -1,10 +1,15 @@
 // Reads the value of a key of a Redis server, as the commands that create it elsewhere. It uses only plain reads, so the versions
 // of the servers may differ.
 import { type ByteString, DOCUMENT } from "@quorate/machine";
-import type { RespClient, RespReply } from "./resp-client.ts";
+import { type RespClient, RespError, type RespReply } from "./resp-client.ts";
 
 /** A function that builds one command for writing a value, given the name of the target key. */
 export type Step = (key: ByteString) => readonly ByteString[];
+
+/** The error for a key that cannot be copied. The message gives the reason. */
+export class NotCopied extends Error {
+  override readonly name: string = "NotCopied";
+}
 
 type Reader = (source: RespClient, key: ByteString) => AsyncGenerator<Step>;
 
@@ -69,10 +74,13 @@ function scanned(
   };
 }
 
+/** A stream may have no entries. It is created with this group, which is removed at the end. */
+const CREATING_GROUP = "\0import";
+export const CREATE_STREAM: Step = (name) => ["XGROUP", "CREATE", name, CREATING_GROUP, "0", "MKSTREAM"];
+export const END_STREAM: Step = (name) => ["XGROUP", "DESTROY", name, CREATING_GROUP];
+
 async function* readStream(source: RespClient, key: ByteString): AsyncGenerator<Step> {
-  // A stream may have no entries. It exists because of this group, which is removed at the end.
-  const group = "\0import";
-  yield (name) => ["XGROUP", "CREATE", name, group, "0", "MKSTREAM"];
+  yield CREATE_STREAM;
   for await (const [id, fields] of pages(source, ["XRANGE", key]))
     yield (name) => ["XADD", name, textOf(id), ...textsOf(fields)];
   const info = fieldsOf(await source.run("XINFO", "STREAM", key));
@@ -81,7 +89,7 @@ async function* readStream(source: RespClient, key: ByteString): AsyncGenerator<
     : [];
   yield (name) => ["XSETID", name, textOf(info.get("last-generated-id")), ...counts];
   for (const each of itemsOf(await source.run("XINFO", "GROUPS", key))) yield* readGroup(source, key, fieldsOf(each));
-  yield (name) => ["XGROUP", "DESTROY", name, group];
+  yield END_STREAM;
 }
 
 async function* readGroup(
@@ -97,7 +105,7 @@ async function* readGroup(
     yield (name) => ["XGROUP", "CREATECONSUMER", name, group, textOf(fieldsOf(consumer).get("name"))];
   for await (const [id, consumer, idle, deliveries] of pages(source, ["XPENDING", key, group])) {
     const [owner, entry] = [textOf(consumer), textOf(id)];
-    const state = ["IDLE", textOf(idle), "RETRYCOUNT", textOf(deliveries), "FORCE", "JUSTID"];
+    const state = ["IDLE", textOf(idle), "RETRYCOUNT", textOf(deliveries), "FORCE", "KEEPREF"];
     yield (name) => ["XCLAIM", name, group, owner, "0", entry, ...state];
   }
 }
@@ -125,7 +133,7 @@ export function idAfter(id: string): string {
  * `width` elements, such as a field and its value, stays in one part. The limits are needed because a scan may return more
  * elements than its COUNT, and elements may be large.
  */
-function* parts(elements: readonly ByteString[], width: number): Generator<readonly ByteString[]> {
+export function* parts(elements: readonly ByteString[], width: number): Generator<readonly ByteString[]> {
   let part: ByteString[] = [];
   let bytes = 0;
   for (let at = 0; at < elements.length; at += width) {
@@ -139,6 +147,64 @@ function* parts(elements: readonly ByteString[], width: number): Generator<reado
     bytes += size;
   }
   if (part.length > 0) yield part;
+}
+
+/**
+ * Returns the expiry of a key as Unix time in milliseconds: -1 if it has none, and -2 if the key is missing. Redis before 7.0 tells
+ * only the remaining time, so the result is then not exact.
+ */
+export async function expiryOf(source: RespClient, key: ByteString): Promise<{ at: number; isExact: boolean }> {
+  const exact = await source.send(["PEXPIRETIME", key]);
+  if (typeof exact === "number") return { at: exact, isExact: true };
+  const [ttl, time] = await Promise.all([source.run("PTTL", key), source.run("TIME")]);
+  const [seconds, micros] = itemsOf(time).map(Number);
+  return { at: Number(ttl) + (Number(ttl) < 0 ? 0 : seconds! * 1000 + Math.floor(micros! / 1000)), isExact: false };
+}
+
+/** Returns the databases that have keys, with the number of keys in each. With `only`, no other database is returned. */
+export async function databasesOf(
+  source: RespClient,
+  only: number | undefined,
+): Promise<readonly { readonly database: number; readonly keys: number }[]> {
+  const found: { readonly database: number; readonly keys: number }[] = [];
+  for (let database = only ?? 0; database === only || only === undefined; database++) {
+    const selected = await source.send(["SELECT", String(database)]);
+    if (selected instanceof RespError && database === (only ?? 0) && database !== 0) throw selected;
+    // A Redis cluster has only database 0, and may refuse to select it.
+    if (selected instanceof RespError && database !== 0) break;
+    const keys = Number(await source.run("DBSIZE"));
+    if (keys > 0) found.push({ database, keys });
+  }
+  return found;
+}
+
+/** Returns the source code of each library of functions. Redis before 7.0 has none. */
+export async function librariesOf(source: RespClient): Promise<readonly ByteString[]> {
+  const reply = await source.send(["FUNCTION", "LIST", "WITHCODE"]);
+  if (reply instanceof RespError && !/unknown command/.test(reply.message)) throw reply;
+  return itemsOf(reply).map((library) => textOf(fieldsOf(library).get("library_code")));
+}
+
+const SCAN_COUNT = "1000";
+
+/** Calls `visit` for the keys of the selected database that match a pattern, with `workers` concurrent calls. */
+export async function forEachKey(
+  source: RespClient,
+  match: ByteString | undefined,
+  workers: number,
+  visit: (key: ByteString, worker: number) => Promise<void>,
+): Promise<void> {
+  let cursor = "0";
+  do {
+    const pattern = match === undefined ? [] : ["MATCH", match];
+    const [next, found] = itemsOf(await source.run("SCAN", cursor, ...pattern, "COUNT", SCAN_COUNT));
+    cursor = textOf(next);
+    const keys = [...textsOf(found)];
+    const work = async (_: unknown, worker: number): Promise<void> => {
+      for (let key = keys.pop(); key !== undefined; key = keys.pop()) await visit(key, worker);
+    };
+    await Promise.all(Array.from({ length: workers }, work));
+  } while (cursor !== "0");
 }
 
 export function itemsOf(reply: RespReply | undefined): readonly RespReply[] {

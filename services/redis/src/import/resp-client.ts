@@ -3,7 +3,7 @@
 import { connect, isIP, type Socket } from "node:net";
 import { connect as connectTls } from "node:tls";
 import { type ByteString, bytesOf, utf8 } from "@quorate/machine";
-import { printAddress } from "@quorate/server";
+import { type Address, printAddress } from "@quorate/server";
 
 export class RespError extends Error {
   override readonly name: string = "RespError";
@@ -23,6 +23,11 @@ export interface RespAddress {
   readonly tls: boolean;
   readonly user: string;
   readonly password: string;
+}
+
+export interface Servers extends Omit<RespAddress, "host" | "port"> {
+  /** The addresses of the servers. One is used at a time, and the next one after a failure. */
+  readonly addresses: readonly Address[];
 }
 
 const CONNECT_MS = 10_000;
@@ -71,6 +76,16 @@ export class RespClient {
     if (!(reply instanceof RespError)) return client;
     client.close();
     throw new ConnectionLost(`${name} refused the password: ${reply.message}`);
+  }
+
+  /** Connects to the first of several servers that accepts the connection. */
+  static async connectAny({ addresses: [first, ...others], ...credentials }: Servers): Promise<RespClient> {
+    try {
+      return await RespClient.connect({ ...credentials, ...first! });
+    } catch (error) {
+      if (others.length === 0) throw error;
+      return await RespClient.connectAny({ ...credentials, addresses: others });
+    }
   }
 
   /** Sends a command and returns its reply. An error reply of the server is returned, not thrown. */

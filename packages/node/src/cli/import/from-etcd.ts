@@ -1,18 +1,18 @@
 // `quorate import etcd://`: connects to both sides, and shows the progress.
 import { readFile } from "node:fs/promises";
 import type { EtcdAddress, EtcdImportProgress } from "@quorate/etcd/import";
-import { ConnectionLost, type RespAddress, RespClient, RespError } from "@quorate/redis";
+import { ConnectionLost, RespClient, RespError, type Servers } from "@quorate/redis";
 import { EXIT, UsageError } from "../base/exit-code.ts";
 import type { Context } from "../base/io.ts";
 import { untilStopped } from "../base/until-stopped.ts";
 
 const PROGRESS_MS = 1000;
 
-export async function importFromEtcd(from: string, to: RespAddress, follows: boolean, context: Context): Promise<void> {
+export async function importFromEtcd(from: string, to: Servers, follows: boolean, context: Context): Promise<void> {
   const source = await readSource(from, context.env);
   // Loaded here, because the other verbs need no Protocol Buffers.
   const { importEtcd } = await import("@quorate/etcd/import");
-  const target = await RespClient.connect(to);
+  const target = await RespClient.connectAny(to);
   const run = async (words: readonly string[]): Promise<unknown> => {
     const reply = await target.send(words);
     if (!(reply instanceof RespError)) return reply;

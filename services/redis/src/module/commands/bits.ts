@@ -84,22 +84,53 @@ function findBit(value: ByteString, range: BitRange, bit: number): number | unde
 
 type Combine = (left: number, right: number) => number;
 
-const COMBINE: ReadonlyMap<string, Combine> = new Map([
-  ["and", (left: number, right: number): number => left & right],
-  ["or", (left: number, right: number): number => left | right],
-  ["xor", (left: number, right: number): number => left ^ right],
-]);
+const and: Combine = (left, right) => left & right;
+const or: Combine = (left, right) => left | right;
+const xor: Combine = (left, right) => left ^ right;
+const andNot: Combine = (left, right) => left & ~right;
 
-/** Combines strings byte by byte. Shorter strings are padded with zeros. */
+/** Combines strings byte by byte with a commutative operation. Shorter strings are padded with zeros. */
 function combineStrings(values: readonly ByteString[], combine: Combine): ByteString {
   const [longest = "", ...others] = values.toSorted((left, right) => right.length - left.length);
   const result = bytesOf(longest);
   for (const other of others) {
     for (let at = 0; at < other.length; at++) result[at] = combine(result[at]!, other.charCodeAt(at));
   }
-  if (combine(1, 0) === 0) result.fill(0, (others.at(-1) ?? longest).length);
+  if (combine === and) result.fill(0, (others.at(-1) ?? longest).length);
   return byteString(result);
 }
+
+/** Combines the first string with the union of the other ones. */
+function againstOthers([first = "", ...others]: readonly ByteString[], combine: Combine): ByteString {
+  const result = bytesOf(combineStrings(others, or).padEnd(first.length, "\0"));
+  for (let at = 0; at < result.length; at++)
+    result[at] = combine(at < first.length ? first.charCodeAt(at) : 0, result[at]!);
+  return byteString(result);
+}
+
+/** Returns the bits that are set in exactly one of the strings. */
+function inOneString(values: readonly ByteString[]): ByteString {
+  const length = values.reduce((max, value) => Math.max(max, value.length), 0);
+  const [once, twice] = [new Uint8Array(length), new Uint8Array(length)];
+  for (const value of values)
+    for (let at = 0; at < value.length; at++) {
+      twice[at] = twice[at]! | (once[at]! & value.charCodeAt(at));
+      once[at] = (once[at]! | value.charCodeAt(at)) & ~twice[at]!;
+    }
+  return byteString(once);
+}
+
+const OPERATIONS = new Map<string, (values: readonly ByteString[]) => ByteString>([
+  ["and", (values) => combineStrings(values, and)],
+  ["or", (values) => combineStrings(values, or)],
+  ["xor", (values) => combineStrings(values, xor)],
+  ["not", ([value]) => byteString(bytesOf(value!).map((byte) => ~byte))],
+  ["diff", (values) => againstOthers(values, andNot)],
+  ["diff1", (values) => againstOthers(values, (first, others) => andNot(others, first))],
+  ["andor", (values) => againstOthers(values, and)],
+  ["one", inOneString],
+]);
+const WITH_TWO_SOURCES = ["diff", "diff1", "andor"];
 
 export const bitCommands: CommandFamily = {
   name: "bitmap",
@@ -137,8 +168,8 @@ export const bitCommands: CommandFamily = {
       flags: ["write", "grows"],
       keys: { first: 2, last: -1, step: 1 },
       summary:
-        "Combines strings bit by bit, stores the result in `destkey` and returns its length. Shorter strings continue with zeros. NOT takes one string.",
-      syntax: "BITOP <AND | OR | XOR | NOT> destkey key [key ...]",
+        "Combines strings bit by bit, stores the result in `destkey` and returns its length. Shorter strings continue with zeros. NOT takes one string. DIFF keeps the bits of the first string that no other has, DIFF1 those of the others that the first lacks, ANDOR those of the first that another has too, and ONE those that exactly one string has.",
+      syntax: "BITOP <AND | OR | XOR | NOT | DIFF | DIFF1 | ANDOR | ONE> destkey key [key ...]",
       examples: [
         { run: "MSET a abc b ab", reply: "OK" },
         { run: "BITOP AND both a b", reply: "(integer) 3" },
@@ -146,18 +177,16 @@ export const bitCommands: CommandFamily = {
       ],
       run({ meter, keys }, [operation, target, ...sources]) {
         const name = word(operation);
-        const combine = COMBINE.get(name);
-        if (combine === undefined && name !== "not") throw syntaxError();
+        const combine = OPERATIONS.get(name);
+        if (combine === undefined) throw syntaxError();
+        if (WITH_TWO_SOURCES.includes(name) && sources.length < 2) throw errors.bitopTwoSources(name.toUpperCase());
         if (name === "not" && sources.length !== 1) throw errors.bitopNotSources();
         const values = sources.map((source) => keys.readString(source) ?? "");
         meter.chargeScan(
           values.reduce((bytes, { length }) => bytes + length, 0),
           COMBINED_BYTES_PER_STEP,
         );
-        const result =
-          combine === undefined
-            ? byteString(bytesOf(values[0]!).map((byte) => ~byte))
-            : combineStrings(values, combine);
+        const result = combine(values);
         if (result !== "") keys.writeString(target!, result, "set");
         else if (keys.read(target!) !== undefined) keys.remove(target!, "del");
         return integer(result.length);

@@ -14,8 +14,8 @@ import {
   word,
 } from "@quorate/machine";
 import { errors } from "../errors.ts";
-import { sealed, unsealed } from "../rdb/seal.ts";
-import { readDocument, readValue, versionOf, writeValue } from "../rdb/values.ts";
+import { dumpOf } from "../rdb/encode.ts";
+import { restoreValue } from "../rdb/restore.ts";
 import { expireTime, hasPassed } from "./expiry.ts";
 import { fieldCount } from "./hash-fields.ts";
 
@@ -50,19 +50,17 @@ function restore(context: CommandContext, [key, ttl, dump, ...options]: Argument
   if (int64(ttl!) < 0n) throw errors.restoreTtl();
   // Charge for two passes: one for the checksum, and one to read the elements.
   context.meter.chargeScan(2 * dump!.length);
-  const content = unsealed(dump!);
-  const document = readDocument(context, content);
-  const value = document ?? readValue(context, content);
+  const { kind, value } = restoreValue(context, dump!);
   const form = { unit: 1, absolute } as const;
   const expireAt = ttl === "0" ? 0 : expireTime(context, "RESTORE", form, ttl!);
   const hasNoFields = typeof value !== "string" && fieldCount(context, value) === 0;
   if (hasNoFields || (expireAt !== 0 && hasPassed(context, form, expireAt))) {
     if (typeof value !== "string") keys.discard(value);
     if (before !== undefined) keys.remove(key!, "del");
-  } else if (document !== undefined) {
+  } else if (kind === "document") {
     if (before !== undefined) keys.remove(key!, "del");
     // Only the search service can check the text.
-    const reply = context.call(["JSON.SET", key!, "$", document]);
+    const reply = context.call(["JSON.SET", key!, "$", value]);
     if (reply.kind === "error") throw new DeclaredError(reply);
     if (expireAt !== 0) keys.expire(key!, expireAt, "restore");
   } else if (typeof value === "string") keys.writeString(key!, value, "restore", expireAt);
@@ -84,10 +82,7 @@ export const dumpCommands: readonly CommandDefinition[] = [
     ],
     run(context, [key]) {
       const entry = context.keys.read(key!);
-      if (entry === undefined) return NULL;
-      const value = writeValue(context, entry);
-      context.meter.chargeScan(2 * value.length);
-      return bulk(sealed(value, versionOf(value)));
+      return entry === undefined ? NULL : bulk(dumpOf(context, entry));
     },
   },
   {
@@ -96,7 +91,7 @@ export const dumpCommands: readonly CommandDefinition[] = [
     flags: ["write", "grows"],
     keys: FIRST_KEY,
     summary:
-      "Creates a key from the result of DUMP, also of Redis 5.0 to 7.4. A time to live of 0 means none. IDLETIME and FREQ have no effect.",
+      "Creates a key from the result of DUMP, also of Redis 5.0 to 8.8 and of Valkey. A time to live of 0 means none. IDLETIME and FREQ have no effect.",
     syntax: "RESTORE key ttl-milliseconds serialized-value [REPLACE] [ABSTTL] [IDLETIME seconds] [FREQ frequency]",
     examples: [{ run: "RESTORE city 0 x", reply: "(error) ERR DUMP payload version or checksum are wrong" }],
     run(context, args) {

@@ -24,6 +24,7 @@ import {
   wrongArity,
 } from "@quorate/machine";
 import { errors } from "../errors.ts";
+import { OPCODE } from "../rdb/format.ts";
 import { DumpReader } from "../rdb/reader.ts";
 import { sealed, unsealed } from "../rdb/seal.ts";
 import { dumpString } from "../rdb/writer.ts";
@@ -295,7 +296,7 @@ function addLibrary(context: CommandContext, source: ByteString, isReplaced: boo
 }
 
 /** The byte that precedes each function library in the output of FUNCTION DUMP. */
-const LIBRARY = "\xf5";
+const LIBRARY = String.fromCharCode(OPCODE.library);
 const POLICIES = ["flush", "append", "replace"];
 
 function restoreLibraries(context: CommandContext, dump: ByteString, policy: string): void {

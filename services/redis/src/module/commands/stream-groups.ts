@@ -197,19 +197,22 @@ interface ClaimOptions {
   readonly lastId: StreamId;
   readonly force: boolean;
   readonly justId: boolean;
+  /** Whether an entry may be pending although the stream no longer has it. An import needs this to copy such a group. */
+  readonly keepsDeleted?: boolean;
 }
 
 function claimOptions({ aheadMs, start }: CommandContext, args: Arguments): ClaimOptions {
   let deliveredAt = -1;
   let deliveries = -1;
   let lastId = LOWEST_ID;
-  let [force, justId] = [false, false];
+  let [force, justId, keepsDeleted] = [false, false, false];
   for (let at = 0; at < args.length; at++) {
     const option = word(args[at]);
     const value = args[at + 1];
     const number = (): number => integerArgument(value!, () => errors.claimOptionValue(option.toUpperCase()));
     if (option === "force") force = true;
     else if (option === "justid") justId = true;
+    else if (option === "keepref") justId = keepsDeleted = true;
     else if (value === undefined) throw errors.claimOption(shown(args[at]!));
     else {
       if (option === "idle") deliveredAt = start - number();
@@ -226,6 +229,7 @@ function claimOptions({ aheadMs, start }: CommandContext, args: Arguments): Clai
     lastId,
     force,
     justId,
+    keepsDeleted,
   };
 }
 
@@ -261,8 +265,8 @@ class Claimer {
 
   claim(id: StreamId, before: Pending | undefined): void {
     const { stream, group } = this.#open;
-    const { deliveredAt, deliveries, force, justId } = this.#options;
-    if (!stream.has(id)) {
+    const { deliveredAt, deliveries, force, justId, keepsDeleted = false } = this.#options;
+    if (!keepsDeleted && !stream.has(id)) {
       if (before === undefined) return;
       stream.deletePending(group, before);
       this.deleted.push(id);
@@ -401,9 +405,9 @@ export const groupCommands: readonly CommandDefinition[] = [
     flags: ["write", "fast"],
     keys: FIRST_KEY,
     summary:
-      "Gives pending entries that are idle for some time to a consumer and returns them. FORCE also takes entries that are not pending.",
+      "Gives pending entries that are idle for some time to a consumer and returns them. FORCE also takes entries that are not pending. KEEPREF, which Redis lacks, implies JUSTID and also takes entries that were deleted from the stream.",
     syntax:
-      "XCLAIM key group consumer min-idle-milliseconds id [id ...] [IDLE milliseconds] [TIME unix-time-milliseconds] [RETRYCOUNT count] [FORCE] [JUSTID] [LASTID id]",
+      "XCLAIM key group consumer min-idle-milliseconds id [id ...] [IDLE milliseconds] [TIME unix-time-milliseconds] [RETRYCOUNT count] [FORCE] [JUSTID] [KEEPREF] [LASTID id]",
     examples: [
       ...GROUP_EXAMPLE,
       { run: "XCLAIM trips drivers bob 60000 5-1", reply: "(empty array)" },

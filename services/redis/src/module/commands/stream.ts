@@ -173,6 +173,11 @@ export class Stream {
     }
   }
 
+  /** Returns the ID of the entry at a position, which must exist. */
+  idAt(rank: number): StreamId {
+    return this.#entries.at(rank)![0];
+  }
+
   delete(id: StreamId): boolean {
     if (!this.#entries.delete(id)) return false;
     if (id > this.maxDeletedId) this.maxDeletedId = id;
@@ -336,6 +341,10 @@ export class Stream {
   /** The pending entries of a consumer from an ID on, with their content. */
   *pendingEntries(group: Group, start: StreamId, consumer: Consumer): Generator<Entry> {
     for (const { id } of this.pendingFrom(group, start, consumer)) yield this.entry(id) ?? { id, words: undefined };
+  }
+
+  *pendingIds(group: Group, consumer: Consumer): Generator<StreamId> {
+    for (const [id] of this.#withPrefix(pendingPrefix(group, consumer), 1)) yield id;
   }
 
   lastPendingId(group: Group): StreamId | undefined {

@@ -21,6 +21,7 @@ import {
 } from "@quorate/machine";
 import { errors } from "../errors.ts";
 import { BLOCK_ENTRIES, editStream, entryCount, entryReply, readStream, type Stream, takeEntries } from "./stream.ts";
+import { deletionCommands, type Policy, policyOf, trimReferenced } from "./stream-deletion.ts";
 import { groupCommands } from "./stream-groups.ts";
 import {
   formatId,
@@ -40,6 +41,9 @@ import { readCommands } from "./stream-reads.ts";
 interface Trim {
   /** Returns how many of the oldest entries must be removed from the stream. */
   excess(stream: Stream): number;
+  /** Returns the rank before which the policy ACKED looks for entries that it may remove. */
+  end(stream: Stream): number;
+  readonly policy?: Policy | undefined;
 }
 
 interface TrimOptions {
@@ -62,6 +66,7 @@ function trimOptions(args: Arguments, isAdd: boolean): TrimOptions {
   let approximate = false;
   let limit: number | undefined;
   let creates = true;
+  let policy: Policy | undefined;
   let at = 0;
   for (; at < args.length; at++) {
     const option = word(args[at]);
@@ -75,6 +80,7 @@ function trimOptions(args: Arguments, isAdd: boolean): TrimOptions {
       limit = integerArgument(args[++at]!);
       if (limit < 0) throw errors.trimLimitNegative();
     } else if (isAdd && option === "nomkstream") creates = false;
+    else if (policy === undefined && policyOf(option) !== undefined) policy = policyOf(option);
     else if (isAdd) break;
     else throw syntaxError();
   }
@@ -82,31 +88,33 @@ function trimOptions(args: Arguments, isAdd: boolean): TrimOptions {
   if (limit !== undefined && limit > 0 && trim === undefined) throw errors.limitWithoutStrategy();
   if (!isAdd && trim === undefined) throw errors.trimWithoutStrategy();
   if (limit !== undefined && !approximate) throw errors.limitWithoutTilde();
-  if (!approximate) return { trim, creates, end: at };
+  if (trim === undefined || !approximate) return { trim: trim && { ...trim, policy }, creates, end: at };
   const most = limit === undefined ? APPROXIMATE_MAX : limit || Infinity;
-  const inBlocks = trim && {
-    excess: (stream: Stream): number => stream.inWholeBlocks(Math.min(most, trim.excess(stream))),
-  };
-  return { trim: inBlocks, creates, end: at };
+  const { excess, end } = trim;
+  const inBlocks = (stream: Stream): number => stream.inWholeBlocks(Math.min(most, excess(stream)));
+  return { trim: { excess: inBlocks, end, policy }, creates, end: at };
 }
 
 function toLength(arg: ByteString): Trim {
   const length = integerArgument(arg);
   if (length < 0) throw errors.trimMaxlenNegative();
-  return { excess: (stream) => Math.max(0, stream.length - length) };
+  return { excess: (stream) => Math.max(0, stream.length - length), end: (stream) => stream.length };
 }
 
 function toId(arg: ByteString): Trim {
   const id = parseId(arg);
-  return { excess: (stream) => stream.rank(id) };
+  const rank = (stream: Stream): number => stream.rank(id);
+  return { excess: rank, end: rank };
 }
 
 /** Removes old entries and returns their number. */
 function trimStream(context: CommandContext, key: ByteString, stream: Stream, trim: Trim): number {
-  const count = trim.excess(stream);
+  const { policy = "keepref" } = trim;
+  let count = trim.excess(stream);
   if (count === 0) return 0;
-  stream.trim(count);
-  stream.save(context, key, "xtrim");
+  if (policy === "keepref") stream.trim(count);
+  else count = trimReferenced(context, stream, policy, count, trim.end(stream));
+  if (count > 0) stream.save(context, key, "xtrim");
   return count;
 }
 
@@ -146,6 +154,7 @@ export const streamCommands: CommandFamily = {
   commands: [
     ...readCommands,
     ...groupCommands,
+    ...deletionCommands,
     infoCommand,
     {
       name: "XADD",
@@ -153,9 +162,9 @@ export const streamCommands: CommandFamily = {
       flags: ["write", "grows", "fast"],
       keys: FIRST_KEY,
       summary:
-        "Adds an entry with fields and values to a stream and returns its ID. `*` makes an ID from the time of the commit, `ms-*` only the sequence number. MAXLEN and MINID remove the oldest entries.",
+        "Adds an entry with fields and values to a stream and returns its ID. `*` makes an ID from the time of the commit, `ms-*` only the sequence number. MAXLEN and MINID remove the oldest entries, as XTRIM does.",
       syntax:
-        "XADD key [NOMKSTREAM] [<MAXLEN | MINID> [= | ~] threshold [LIMIT count]] <* | id> field value [field value ...]",
+        "XADD key [NOMKSTREAM] [KEEPREF | DELREF | ACKED] [<MAXLEN | MINID> [= | ~] threshold [LIMIT count]] <* | id> field value [field value ...]",
       examples: [
         { run: "XADD trips * from Delft to Utrecht", reply: '"1000000-0"' },
         { run: "XADD trips MAXLEN 1 * from Leiden", reply: '"1000000-1"' },
@@ -271,8 +280,8 @@ export const streamCommands: CommandFamily = {
       flags: ["write"],
       keys: FIRST_KEY,
       summary:
-        "Removes the oldest entries until MAXLEN are left, or those before the ID MINID, and returns their number. LIMIT is the highest number to remove; it requires `~`.",
-      syntax: "XTRIM key <MAXLEN | MINID> [= | ~] threshold [LIMIT count]",
+        "Removes the oldest entries until MAXLEN are left, or those before the ID MINID, and returns their number. LIMIT is the highest number to remove; it requires `~`. KEEPREF, DELREF and ACKED are those of XDELEX.",
+      syntax: "XTRIM key <MAXLEN | MINID> [= | ~] threshold [LIMIT count] [KEEPREF | DELREF | ACKED]",
       examples: [
         { run: "XADD trips 5-1 to Utrecht", reply: '"5-1"' },
         { run: "XADD trips 6-1 to Delft", reply: '"6-1"' },

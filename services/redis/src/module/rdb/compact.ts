@@ -11,7 +11,7 @@ export function readListpack(dump: DumpReader): readonly ByteString[] {
   const bytes = dump.string();
   const reader = new ByteReader(bytes);
   if (reader.unsigned(4) !== bytes.length) throw errors.badFormat();
-  reader.take(LISTPACK_HEADER_BYTES - 4);
+  const count = reader.unsigned(2);
   const elements: ByteString[] = [];
   for (let first = reader.byte(); first !== END; first = reader.byte()) {
     dump.count();
@@ -19,7 +19,8 @@ export function readListpack(dump: DumpReader): readonly ByteString[] {
     elements.push(element);
     reader.take(backLengthBytes(size));
   }
-  if (!reader.done) throw errors.badFormat();
+  // The highest count stands for an unknown one.
+  if (!reader.done || (count !== elements.length && count !== 0xffff)) throw errors.badFormat();
   return elements;
 }
 
@@ -72,7 +73,7 @@ function backLength(size: number): ByteString {
 /** Encodes strings and integers as a listpack. Redis requires integers in some places of a stream. */
 export function writeListpack(elements: readonly (ByteString | bigint)[]): ByteString {
   const parts = elements.map((element) => {
-    const code = typeof element === "bigint" ? `\xf4${littleEndian(element, 8)}` : textCode(element.length) + element;
+    const code = typeof element === "bigint" ? integerCode(element) : textCode(element.length) + element;
     return code + backLength(code.length);
   });
   const content = parts.join("");
@@ -80,6 +81,13 @@ export function writeListpack(elements: readonly (ByteString | bigint)[]): ByteS
   const size = LISTPACK_HEADER_BYTES + content.length + 1;
   return `${littleEndian(size, 4)}${littleEndian(count, 2)}${content}\xff`;
 }
+
+/**
+ * Encodes an integer. A small one must have the short form: XTRIM of Redis rewrites the flags of an entry in that form, and crashes
+ * if the size of the listpack changes.
+ */
+const integerCode = (value: bigint): ByteString =>
+  value >= 0n && value < 128n ? String.fromCharCode(Number(value)) : `\xf4${littleEndian(value, 8)}`;
 
 function textCode(length: number): ByteString {
   if (length < 64) return String.fromCharCode(0x80 | length);

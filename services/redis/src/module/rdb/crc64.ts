@@ -21,9 +21,19 @@ for (let byte = 0; byte < 256; byte++) {
   LOW[byte] = low;
 }
 
-/** Returns the CRC-64 checksum of `bytes` as eight little-endian bytes. */
-export function crc64(bytes: ByteString): ByteString {
-  let [high, low] = [0, 0];
+/** The checksum of no bytes. An RDB file that was written without a checksum ends with it. */
+export const NO_CHECKSUM: ByteString = "\0".repeat(8);
+
+const wordAt = (bytes: ByteString, at: number): number =>
+  bytes.charCodeAt(at) |
+  (bytes.charCodeAt(at + 1) << 8) |
+  (bytes.charCodeAt(at + 2) << 16) |
+  (bytes.charCodeAt(at + 3) << 24);
+
+/** Returns the CRC-64 checksum of `bytes` as eight little-endian bytes. `before` is the checksum of the preceding bytes. */
+export function crc64(bytes: ByteString, before: ByteString = NO_CHECKSUM): ByteString {
+  let high = wordAt(before, 4);
+  let low = wordAt(before, 0);
   for (let at = 0; at < bytes.length; at++) {
     const index = (low ^ bytes.charCodeAt(at)) & 0xff;
     low = ((low >>> 8) | (high << 24)) ^ LOW[index]!;

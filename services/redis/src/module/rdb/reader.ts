@@ -1,16 +1,26 @@
 // Reads the encodings of Redis's dumps. A dump comes from a client, so every length is checked.
 //
 // A compressed dump can stand for millions of elements. Readers count a step for each element before they build it.
-import { type ByteString, byteString, type CommandContext } from "@quorate/machine";
+import { type ByteString, byteString, type Meter } from "@quorate/machine";
 import { errors } from "../errors.ts";
+
+/** Returns the next bytes of an input that is not in memory as a whole: at least `length` bytes, or none if it has fewer. */
+type Refill = (length: number) => ByteString;
 
 /** Reads bytes in order. Numbers are little-endian unless stated. */
 export class ByteReader {
-  readonly #bytes: ByteString;
+  readonly #refill: Refill | undefined;
+  #bytes: ByteString;
   #offset = 0;
 
-  constructor(bytes: ByteString) {
+  constructor(bytes: ByteString, refill?: Refill) {
     this.#bytes = bytes;
+    this.#refill = refill;
+  }
+
+  /** The number of bytes that are in memory and not read yet. */
+  get unread(): number {
+    return this.#bytes.length - this.#offset;
   }
 
   get done(): boolean {
@@ -18,6 +28,10 @@ export class ByteReader {
   }
 
   take(length: number): ByteString {
+    if (this.#refill !== undefined && length > this.unread) {
+      this.#bytes = this.#bytes.slice(this.#offset) + this.#refill(length - this.unread);
+      this.#offset = 0;
+    }
     const end = this.#offset + length;
     if (!(end <= this.#bytes.length)) throw errors.badFormat();
     const taken = this.#bytes.slice(this.#offset, end);
@@ -59,12 +73,18 @@ const COMPRESSED = 3;
 /** The highest expansion factor of LZF compression: three compressed bytes can stand for 264 bytes. */
 const EXPANSION_MAX = 88;
 
-/** Reads the lengths and strings of a dump. */
-export class DumpReader extends ByteReader {
-  readonly #context: CommandContext;
+/** The limits of a `DumpReader`. A command passes its context. */
+interface DumpLimits {
+  readonly config: { readonly valueBytesMax: number };
+  readonly meter: Pick<Meter, "chargeScan" | "step">;
+}
 
-  constructor(bytes: ByteString, context: CommandContext) {
-    super(bytes);
+/** Reads the lengths and strings of a dump or an RDB file. */
+export class DumpReader extends ByteReader {
+  readonly #context: DumpLimits;
+
+  constructor(bytes: ByteString, context: DumpLimits, refill?: Refill) {
+    super(bytes, refill);
     this.#context = context;
   }
 

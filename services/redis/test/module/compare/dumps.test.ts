@@ -36,6 +36,13 @@ describe.skipIf(!hasReference())("DUMP and RESTORE", () => {
   });
 });
 
+it.skipIf(!hasReference())("Redis can trim a stream that it has restored from DUMP", async () => {
+  const [client, driver] = [await RespClient.connect((await RedisServer.start()).port), new Driver()];
+  for (const id of [1, 2, 3]) driver.run("XADD", "s", `${id}-1`, "field", "value");
+  client.send(["RESTORE", "s", "0", String(toWire(driver.run("DUMP", "s"), 2).value)], ["XTRIM", "s", "MAXLEN", "1"]);
+  expect(await client.replies(2)).toEqual(["OK", ":2"]);
+});
+
 describe.skipIf(!hasReference())("small collections", () => {
   it("have the order of Redis", async () => {
     const client = await RespClient.connect((await RedisServer.start()).port);
@@ -94,7 +101,7 @@ describe("RESTORE", () => {
           chance.pick([0, 0x7f, 0x80, 0x81, 0xff, chance.below(256)]),
         );
       const reply = driver.run("RESTORE", "copy", "0", bytes.join("") + crc64(bytes.join("")), "REPLACE");
-      outcomes.add(reply.kind === "error" ? reply.text : reply.kind);
+      outcomes.add(reply.kind === "error" ? reply.text.replace(/: Quorate has no type .*/, "") : reply.kind);
     }
     expect([...outcomes].sort()).toEqual(["ERR Bad data format", "simple"]);
   });

@@ -1,4 +1,4 @@
-// Compares the conditional commands of Redis 8 with a real server, as `redis.test.ts` does for Redis 7.4.
+// Compares the newer commands of Redis 8 with a real server, as `redis.test.ts` does for Redis 7.4.
 import { SEED, scaled } from "@quorate/test-kit";
 import { expect, it } from "vitest";
 import type { Chance } from "./chance.ts";
@@ -51,17 +51,47 @@ const conditional: Generator = (chance) => {
   return [make()];
 };
 
-it.runIf(hasRedis8).each([2, 3] as const)(
-  "the conditional commands reply as Redis 8 does in RESP%i",
-  async (protocol) => {
-    const { port } = await RedisServer.start({}, REDIS_8);
-    const compared = await compare({
-      port,
-      protocol,
-      generators: [conditional],
-      seed: SEED + protocol,
-      commands: COMMANDS,
-    });
-    expect(compared).toBeGreaterThanOrEqual(COMMANDS);
-  },
-);
+const deleting: Generator = (chance) => {
+  const [id, group] = [() => `1-${chance.below(30)}`, () => `g${chance.below(2)}`];
+  const policy = (): Words => chance.pick([[], ["KEEPREF"], ["DELREF"], ["acked"], ["ACKED"], ["ACKED", "DELREF"]]);
+  const ids = (): Words => {
+    const some = chance.some(1, 4, () => (chance.once(50) ? "x" : id()));
+    return ["IDS", chance.once(15) ? chance.pick(["0", "x", "1", "9"]) : String(some.length), ...some];
+  };
+  const trim = (): Words => (chance.once(2) ? ["MAXLEN", String(chance.below(9))] : ["MINID", id()]);
+  const bits = (): string => `b${chance.below(4)}`;
+  const make = chance.weighted<() => readonly Words[]>(
+    [8, () => [["XADD", "s", "1-*", "f", "v"]]],
+    [1, () => [["XADD", "s", ...policy(), ...trim(), "1-*", "f", "v"]]],
+    [1, () => [["XTRIM", "s", ...trim(), ...policy()]]],
+    [2, () => [["XGROUP", "CREATE", "s", group(), "0"]]],
+    [4, () => [["XREADGROUP", "GROUP", group(), "c", "COUNT", "3", "STREAMS", "s", ">"]]],
+    [3, () => [["XDELEX", "s", ...policy(), ...ids()]]],
+    [4, () => [["XACKDEL", "s", group(), ...ids(), ...policy()]]],
+    [
+      3,
+      () => [
+        ["XRANGE", "s", "-", "+"],
+        ["XPENDING", "s", group()],
+      ],
+    ],
+    [1, () => (chance.once(3) ? [["DEL", "s"]] : [])],
+    [2, () => [["SET", bits(), chance.value()]]],
+    [
+      2,
+      () => [
+        ["BITOP", chance.pick(["DIFF", "diff1", "ANDOR", "ONE"]), "b0", ...chance.some(1, 4, bits)],
+        ["GET", "b0"],
+      ],
+    ],
+  );
+  return make();
+};
+
+it.runIf(hasRedis8).each([2, 3] as const)("the newer commands reply as Redis 8 does in RESP%i", async (protocol) => {
+  const { port } = await RedisServer.start({}, REDIS_8);
+  for (const generator of [conditional, deleting]) {
+    const options = { port, protocol, generators: [generator], seed: SEED + protocol, commands: COMMANDS };
+    expect(await compare(options)).toBeGreaterThanOrEqual(COMMANDS);
+  }
+});

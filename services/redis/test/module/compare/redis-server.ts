@@ -14,6 +14,11 @@ const INSTALLED = installed("7.4");
 export const REDIS_8: string = installed("8");
 export const hasRedis8: boolean = existsSync(REDIS_8);
 
+/** The path of the newest Valkey server. `.ci/install` installs it. */
+export const VALKEY: string = fileURLToPath(
+  new URL("../../../../../.campaign/valkey/bin/valkey-server", import.meta.url),
+);
+
 /**
  * The reference server program: Redis 7.4 in the folder where `.ci/run` installs it, or else `redis-server` from the PATH. It is
  * installed separately because distributions ship other versions than the one that Quorate follows.
