@@ -157,6 +157,8 @@ export interface Stats {
    * all replicas still get the same results, the counters in counted code do not stop any command of the log during that time.
    */
   readonly isUpgrading: boolean;
+  /** Whether the setting `import-mode` suspends expiry and eviction. */
+  readonly isImporting: boolean;
   /** Whether clients need not sign in, although there are users other than `default`. */
   readonly isOpenDespiteUsers: boolean;
   /**
@@ -409,6 +411,7 @@ export class Machine {
       polls: pollStats(context),
       tenants: tenants.list().map(({ database, name }) => ({ name, ...tenants.usageOf(database) })),
       isUpgrading: this.isUpgrading,
+      isImporting: meta.isImporting !== 0,
       isOpenDespiteUsers: users.isOpenDespiteOthers,
       refusedCommands: guard.isOn ? this.#parts.guard.refused : undefined,
       rateLimitWaitMs: new Map(isByzantine ? members.roster.members.map(waitOf) : []),

@@ -24,6 +24,7 @@ const FIELDS = [
   "evictedCount",
   "evictionFailures",
   "isFull",
+  "isImporting",
   "timersLast",
   "writingUntil",
   "gapUntil",
@@ -95,6 +96,8 @@ export interface Meta extends Database {
   evictionFailures: number;
   /** A flag that is 1 if the data exceed `dataBytesMax` and no key may be evicted. Commands that add data are then refused. */
   isFull: number;
+  /** A flag that is 1 in import mode, which suspends eviction, and the expiry of keys that belong to no tenant. */
+  isImporting: number;
   /**
    * A flag that is 1 if timers have used up the commit budget and left none for a command. In the next commit, timers then run
    * after the commands instead of before them.
@@ -149,6 +152,7 @@ function newMeta(): Meta {
     evictedCount: 0,
     evictionFailures: 0,
     isFull: 0,
+    isImporting: 0,
     timersLast: 0,
     writingUntil: 0,
     gapUntil: 0,
@@ -190,6 +194,7 @@ export function copyMeta(meta: Meta): Meta {
     evictedCount: meta.evictedCount,
     evictionFailures: meta.evictionFailures,
     isFull: meta.isFull,
+    isImporting: meta.isImporting,
     timersLast: meta.timersLast,
     writingUntil: meta.writingUntil,
     gapUntil: meta.gapUntil,

@@ -83,7 +83,9 @@ export class Eviction {
 
   /** Whether this commit should read another sample. */
   get mayTry(): boolean {
-    return this.#policy !== "noeviction" && this.#failures < FAILURES_MAX && dataBytes(this.#parts.meta) > 0;
+    const { meta } = this.#parts;
+    if (meta.isImporting !== 0) return false;
+    return this.#policy !== "noeviction" && this.#failures < FAILURES_MAX && dataBytes(meta) > 0;
   }
 
   /** Whether no key can be evicted, as far as the samples of this commit and of earlier ones show. */

@@ -196,6 +196,14 @@ export class Keyspace {
   }
 
   /**
+   * Whether the keys and hash fields of the selected database expire. In import mode they do not, because the command that renews a
+   * key may still be on its way from the source.
+   */
+  get isExpiring(): boolean {
+    return this.#meta.isImporting === 0 || isTenant(this.#meta.database);
+  }
+
+  /**
    * Whether the eviction policy removes the least recently used keys (`lru`) or the least frequently used ones (`lfu`). Undefined
    * if it does not track the use of keys.
    */
@@ -301,7 +309,7 @@ export class Keyspace {
    */
   saveCollection(key: ByteString, collection: Collection, event: string, emptied = "del"): number {
     const { type, generation, index, scores, expiries, expireAt } = collection;
-    if (index.size === 0 || expiries?.countDue(this.#meta.time) === index.size) {
+    if (index.size === 0 || (expiries?.countDue(this.#meta.time) === index.size && this.isExpiring)) {
       // Redis also emits two events: the change, and the removal of the key.
       if (this.read(key) === undefined) return this.#meta.revision;
       this.#log.record(event, this.#nameOf(key), "changed");
@@ -601,7 +609,7 @@ export class Keyspace {
    */
   #live(key: ByteString, entry: KeyEntry, removing = true): KeyEntry | undefined {
     const end = earlier(entry.expireAt, entry.trees?.expiries?.last ?? 0);
-    if (end === 0) return entry;
+    if (end === 0 || !this.isExpiring) return entry;
     if (!this.#hasPassed(end)) {
       this.checkDeadline(end);
       return entry;
@@ -615,7 +623,7 @@ export class Keyspace {
   }
 
   #hasPassed(deadline: Millis): boolean {
-    return deadline !== 0 && deadline <= this.#meta.time;
+    return deadline !== 0 && deadline <= this.#meta.time && this.isExpiring;
   }
 
   /**

@@ -5,6 +5,7 @@ import { type Deadline, deadlineOf, type TimerQueue, type TimerQueueName } from 
 import { SUBJECTS } from "../accounts/suspensions.ts";
 import type { ByteString } from "../base/byte-string.ts";
 import { NO_MEMBER } from "../cluster/rate-limits.ts";
+import { EXPIRY } from "../keys/keyspace.ts";
 import type { KernelContext, RegisteredDeadline } from "./kernel-context.ts";
 import type { Progress, Turn } from "./module.ts";
 import { pacedAt } from "./pace.ts";
@@ -29,13 +30,14 @@ export function kindOf({ commands }: KernelContext, { kind }: TimerQueueName): R
 /**
  * Returns the log time from which the deadlines of a timer queue may run. Deadlines that run commands wait until the tenant's
  * step quota and the rate limits allow that. Other deadlines do not wait. The result is `Infinity` if the queue's tenant was
- * removed or its module is suspended.
+ * removed or its module is suspended, and for the expiry of keys in import mode.
  */
 function readyAt(context: KernelContext, timerQueue: TimerQueue): Millis {
   const { rateLimits, suspensions, tenants } = context;
   const { module, payersOf, runsCommands } = kindOf(context, timerQueue);
   // The release of a removed tenant deletes its deadlines.
   if (!tenants.exists(timerQueue.tenant) || suspensions.has(SUBJECTS.module(module))) return Infinity;
+  if (context.meta.isImporting !== 0 && timerQueue.kind === EXPIRY && timerQueue.tenant === 0) return Infinity;
   if (runsCommands !== true) return 0;
   const tenant = tenants.at(timerQueue.tenant);
   return Math.max(

@@ -96,6 +96,7 @@ export type HostKeys = Pick<
   Keyspace,
   | "count"
   | "isFull"
+  | "isExpiring"
   | "useOrder"
   | "read"
   | "peek"

@@ -76,6 +76,7 @@ describe("docs/reference/metrics.md", () => {
         tenants: [{ name: "shop", keys: 1, bytes: 66 }],
         suspended: 0,
         isUpgrading: false,
+        isImporting: false,
         isOpenDespiteUsers: false,
       }),
       transport,

@@ -50,6 +50,7 @@ function metrics() {
       tenants: [{ name: "shop", keys: 1, bytes: 66 }],
       suspended: 0,
       isUpgrading: false,
+      isImporting: false,
       isOpenDespiteUsers: false,
       audit: {
         admin: { first: 1, last: 2 },

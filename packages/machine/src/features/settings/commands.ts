@@ -7,7 +7,7 @@ import { rangedInteger, word } from "../../base/arguments.ts";
 import type { ByteString } from "../../base/byte-string.ts";
 import { type Arguments, NO_KEYS } from "../../base/command.ts";
 import { isTenant } from "../../base/database-names.ts";
-import { errors, wrongArity } from "../../base/errors.ts";
+import { errors, syntaxError, wrongArity } from "../../base/errors.ts";
 import { array, bulk, integer, OK, type Reply } from "../../base/reply.ts";
 import { dataBytes } from "../../keys/databases.ts";
 import { exceedsLimit } from "../../keys/eviction.ts";
@@ -77,6 +77,17 @@ const SETTINGS: readonly Setting[] = [
       rateLimits.setBytesPerSecond(rangedInteger(bytes!, BYTES_PER_SECOND_MIN, BYTES_PER_SECOND_MAX));
     },
   },
+  {
+    name: "import-mode",
+    valueCount: 1,
+    get: ({ meta }) => bulk(meta.isImporting === 0 ? "no" : "yes"),
+    set({ meta }, [value]) {
+      if (word(value) !== "yes" && word(value) !== "no") throw syntaxError();
+      meta.isImporting = word(value) === "yes" ? 1 : 0;
+      // The end of the commit evicts keys again, or finds that it cannot.
+      if (meta.isImporting === 0) meta.isFull = 0;
+    },
+  },
 ];
 const NAMES = SETTINGS.map(({ name }) => name);
 
@@ -97,7 +108,7 @@ export const settingCommands: BuiltInFamily = {
       flags: ["readonly", "fast"],
       keys: NO_KEYS,
       summary:
-        "Returns a setting of the cluster. `memory-limit` returns the limit in bytes, the eviction policy, the current size of the keys and values, and the number of evicted keys; a key counts with its name, its value and 64 bytes. `step-limit` returns the limit of the calling user, and the setting of the cluster. In Byzantine mode, the default step limit depends on the member's stake, and a read shows the limit of an average member. `rate-limit` returns the bytes per second.",
+        "Returns a setting of the cluster. `memory-limit` returns the limit in bytes, the eviction policy, the current size of the keys and values, and the number of evicted keys; a key counts with its name, its value and 64 bytes. `step-limit` returns the limit of the calling user, and the setting of the cluster. In Byzantine mode, the default step limit depends on the member's stake, and a read shows the limit of an average member. `rate-limit` returns the bytes per second, and `import-mode` yes or no.",
       syntax: `SETTING.GET <${NAMES.join(" | ")}>`,
       examples: [
         { run: "SET a 1", reply: "OK" },
@@ -120,8 +131,8 @@ export const settingCommands: BuiltInFamily = {
       rules: { alias: "config|set" },
       keys: NO_KEYS,
       summary:
-        "Changes a setting on all replicas. `memory-limit` limits the size of the keys and values; 0 means no limit. Above the limit, the policy `noeviction` refuses commands that add data. The other policies remove keys from random samples: the least recently used (`lru`), the least frequently used (`lfu`), those that expire first (`ttl`), or any. `volatile` policies remove only keys with an expiry, and no policy removes a lock. `KEEP` leaves the limit or the policy as it is. `step-limit` limits the work of one command, script or transaction; 0 selects the default, and `USER.SET` sets a lower limit for one user. A step takes about half a microsecond. In Byzantine mode, `rate-limit` limits the bytes that all members together may write in a second, from the next commit on. The share of each member is proportional to its stake. The permission rule `+config|set` covers this command too.",
-      syntax: `SETTING.SET {memory-limit {bytes | KEEP} <${EVICTION_POLICIES.join(" | ")} | KEEP> | step-limit steps | rate-limit bytes}`,
+        "Changes a setting on all replicas. `memory-limit` limits the size of the keys and values; 0 means no limit. Above the limit, the policy `noeviction` refuses commands that add data. The other policies remove keys from random samples: the least recently used (`lru`), the least frequently used (`lfu`), those that expire first (`ttl`), or any. `volatile` policies remove only keys with an expiry, and no policy removes a lock. `KEEP` leaves the limit or the policy as it is. `step-limit` limits the work of one command, script or transaction; 0 selects the default, and `USER.SET` sets a lower limit for one user. A step takes about half a microsecond. In Byzantine mode, `rate-limit` limits the bytes that all members together may write in a second, from the next commit on. The share of each member is proportional to its stake. `import-mode yes` suspends eviction, and the expiry of keys that belong to no tenant, while another server is the source of the data. The permission rule `+config|set` covers this command too.",
+      syntax: `SETTING.SET {memory-limit {bytes | KEEP} <${EVICTION_POLICIES.join(" | ")} | KEEP> | step-limit steps | rate-limit bytes | import-mode <yes | no>}`,
       examples: [
         { run: "SETTING.SET memory-limit 1000000 allkeys-lru", reply: "OK" },
         { run: "SETTING.SET memory-limit 2000000 KEEP", reply: "OK" },
@@ -130,6 +141,7 @@ export const settingCommands: BuiltInFamily = {
         { run: "SETTING.SET step-limit 1000000", reply: "OK" },
         { run: "SETTING.GET step-limit", reply: "1) (integer) 1000000\n2) (integer) 1000000" },
         { run: "SETTING.SET step-limit 0", reply: "OK" },
+        { run: "SETTING.SET import-mode no", reply: "OK" },
       ],
       run(context, [name, ...values]) {
         const setting = settingOf(name!);
