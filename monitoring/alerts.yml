@@ -276,6 +276,14 @@ groups:
           summary: "{{ $labels.job }} has reached maxmemory, and refuses commands that add data"
           description: Delete keys, raise `maxmemory`, or choose a policy that evicts.
           repair: docs/redis.md#use-it-as-a-cache
+      - alert: QuorateImportModeLeftOn
+        expr: max by (job) (quorate_import_mode) == 1
+        for: 1d
+        labels: { severity: warning }
+        annotations:
+          summary: No key of {{ $labels.job }} has expired for a day, because it is in import mode
+          description: Finish the import, or run `CONFIG SET import-mode no`.
+          repair: docs/redis-migration.md#if-something-fails
       - alert: QuorateEvictsKeys
         expr: max by (job) (increase(quorate_keys_evicted_total[10m])) > 0
         labels: { severity: info }

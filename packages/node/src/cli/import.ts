@@ -7,7 +7,7 @@ import { EXIT, UsageError } from "./base/exit-code.ts";
 import type { Context } from "./base/io.ts";
 import { text } from "./base/options.ts";
 import { importFromEtcd } from "./import/from-etcd.ts";
-import { copyFromFile, copyFromRedis } from "./import/from-redis.ts";
+import { copyFromFile, copyFromRedis, followRedis, verifyRedis } from "./import/from-redis.ts";
 
 const DEFAULT_TARGET = "redis://127.0.0.1:7001";
 
@@ -24,7 +24,8 @@ export function addImport(program: Command, context: Context): void {
     .option("--replace", "for Redis: replace keys that the cluster already has; by default they stay as they are")
     .option("--match <pattern>", "for Redis: copy only the keys that match this glob pattern", text)
     .option("--dry-run", "for Redis: write nothing, and list the keys that the cluster would refuse")
-    .option("--follow", "for etcd: also copy later changes, until Ctrl-C")
+    .option("--follow", "also copy later changes, until Ctrl-C")
+    .option("--verify", "for Redis: compare all keys instead of copying them; with --follow, compare them at the end")
     .addHelpText(
       "after",
       `
@@ -34,7 +35,11 @@ before the first write. Each key that cannot be copied is printed with the reaso
 copied.
 
 If the import is interrupted, run it again: it continues with the keys that are missing. Keys that change meanwhile are copied
-in their old or new state. For an exact copy, stop all writers first.
+in their old or new state. For an exact copy, stop all writers first, or use --follow.
+
+With --follow, the import acts as a replica of Redis. It needs a cluster without keys, or --replace to delete them all, and suspends
+expiry and eviction in the cluster. After any failure, run it again: it continues at the next command. To switch, block the writers
+of Redis and press Ctrl-C. It keeps temporary files in TMPDIR. See docs/redis-migration.md.
 
 Other users of the machine can see the passwords in the URLs. Prefer REDISCLI_AUTH for the Redis server, and QUORATE_USER and
 QUORATE_TOKEN for the cluster.
@@ -48,39 +53,54 @@ ETCDCTL_CERT and ETCDCTL_KEY give the credentials. See docs/etcd-migration.md.
 
 Exit codes:
   ${EXIT.ok} everything was copied; ${EXIT.failed} some keys or changes were not; ${EXIT.unavailable} a connection failed;
-  ${EXIT.configuration} the file has an unknown type; ${EXIT.corruption} the file is corrupt
+  ${EXIT.notFound} --verify found differences; ${EXIT.configuration} the file has an unknown type; ${EXIT.corruption} the file is corrupt
 
 Examples:
   quorate import dump.rdb --match 'user:*' --dry-run
   quorate import redis://127.0.0.1:6379
   quorate import rediss://default:secret@cache.example:6380/2 --to redis://10.0.0.1:7001 --replace
+  quorate import redis://127.0.0.1:6379 --follow --to redis://10.0.0.1:7001,10.0.0.2:7001
   quorate import etcd://127.0.0.1:2379 --follow`,
     )
     .action(async (from, { to, match, ...flags }) => {
-      const { dryRun = false, follow = false, replace = false } = flags;
+      const { dryRun = false, follow = false, replace = false, verify = false } = flags;
+      const given = {
+        "--dry-run": dryRun,
+        "--follow": follow,
+        "--replace": replace,
+        "--verify": verify,
+        "--match": match,
+      };
+      const refuse = (names: readonly (keyof typeof given)[], why: string): void => {
+        const name = names.find((each) => (given[each] ?? false) !== false);
+        if (name !== undefined) throw new UsageError(`${name} ${why}; omit it`);
+      };
       const { REDISCLI_AUTH, QUORATE_USER, QUORATE_TOKEN } = context.env;
       const target = readAddress(to, { user: QUORATE_USER, password: QUORATE_TOKEN });
       if (target.database !== undefined)
         throw new UsageError("--to takes no database: each one is copied to its own number");
       if (/^etcds?:/.test(from)) {
-        refuse({ "--replace": replace, "--match": match !== undefined, "--dry-run": dryRun }, "is for Redis");
+        refuse(["--replace", "--match", "--dry-run", "--verify"], "is for Redis");
         return await importFromEtcd(from, target, follow, context);
       }
-      refuse({ "--follow": follow }, "is for etcd");
       const options = { target, match: match === undefined ? undefined : utf8(match), replace, isDryRun: dryRun };
       if ((options.match?.length ?? 0) > PATTERN_BYTES_MAX)
         throw new UsageError(`the pattern of --match may have at most ${PATTERN_BYTES_MAX} bytes`);
-      if (!from.includes("://")) return await copyFromFile(from, options, context);
+      if (!from.includes("://")) {
+        refuse(["--follow", "--verify"], "needs a running server, not a file");
+        return await copyFromFile(from, options, context);
+      }
       const source = readAddress(from, { password: REDISCLI_AUTH });
       if (source.addresses.length > 1) throw new UsageError("the source is one server; give only its address");
-      await copyFromRedis(source, options, context);
+      if (follow) {
+        refuse(["--match", "--dry-run"], "does not apply to --follow, because a replica gets all commands");
+        if (source.database !== undefined) throw new UsageError("--follow copies all databases; omit the database");
+        await followRedis({ source, target, replace, verifies: verify }, context);
+      } else if (verify) {
+        refuse(["--replace", "--dry-run"], "does not apply to --verify, which writes nothing");
+        await verifyRedis({ source, target, match: options.match, mayLag: true }, context);
+      } else await copyFromRedis(source, options, context);
     });
-}
-
-/** Throws if one of these flags is given. */
-function refuse(flags: Readonly<Record<string, boolean>>, why: string): void {
-  const given = Object.keys(flags).find((name) => flags[name]);
-  if (given !== undefined) throw new UsageError(`${given} ${why}; omit it`);
 }
 
 interface Credentials {

@@ -43,6 +43,7 @@ export function addStateMetrics({ counterOf, gauge }: Instruments, stats: () => 
   count("keys", "Keys of all types.", ({ keys }) => keys);
   count("data_bytes", "Size of the keys and values, as `maxmemory` counts it.", ({ data }) => data.bytes);
   count("data_limit_bytes", "The setting `maxmemory`; 0 without a limit.", ({ data }) => data.bytesMax);
+  count("import_mode", "1 while `import-mode` suspends expiry and eviction.", ({ isImporting }) => Number(isImporting));
   const total = (name: string, help: string, read: (stats: Stats) => number): void => counterOf(name, help, of(read));
   total("keys_evicted_total", "Keys that the whole cluster has removed at `maxmemory`.", ({ data }) => data.evicted);
   total("keys_expired_total", "Keys that have expired.", ({ keyCounts }) => keyCounts.expired);

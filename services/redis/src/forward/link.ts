@@ -3,8 +3,8 @@
 
 import { type ByteString, textOf } from "@quorate/machine";
 import { printAddress } from "@quorate/server";
-import { ConnectionLost, RespClient, RespError, type RespReply } from "../import/resp-client.ts";
-import { ForwardError, Interrupted, type RedisEndpoint } from "./sides.ts";
+import { ConnectionLost, RespClient, RespError, type RespReply, type Servers } from "../import/resp-client.ts";
+import { ForwardError, Interrupted } from "./sides.ts";
 
 /** The reply timeout. It is needed because a broken network can leave a connection open. */
 const REPLY_MS = 30_000;
@@ -18,12 +18,19 @@ const DENIED = new RegExp(`${NESTED}(NOAUTH|WRONGPASS|NOPERM) `);
 export const wordsOf = ({ message }: RespError): string => textOf(message) ?? message;
 
 export class Link {
-  readonly #endpoint: RedisEndpoint;
+  readonly #endpoint: Servers & { readonly database: number };
   readonly #side: string;
+  /** The environment variable that has the password. */
+  readonly #variable: string;
   #client: RespClient | undefined;
   #at = 0;
 
-  constructor(endpoint: RedisEndpoint, side: "source" | "target") {
+  constructor(
+    endpoint: Servers & { readonly database: number },
+    side: "source" | "target",
+    variable = `FORWARD_${side.toUpperCase()}_PASSWORD`,
+  ) {
+    this.#variable = variable;
     this.#endpoint = endpoint;
     this.#side = side;
   }
@@ -97,7 +104,7 @@ export class Link {
   }
 
   #denied(reply: RespError): ForwardError {
-    const advice = `check the user, its permissions, and FORWARD_${this.#side.toUpperCase()}_PASSWORD`;
+    const advice = `check the user, its permissions, and ${this.#variable}`;
     return new ForwardError(
       `${this.#server} denied access: ${wordsOf(reply).replace(/\.$/, "")}; ${advice}`,
       "not-allowed",

@@ -46,6 +46,11 @@ const LIMITS = { config: { valueBytesMax: STRING_BYTES_MAX }, meter: { step() {}
 const COPY_AGAIN = "save or download the file again";
 
 export class RdbFile {
+  /**
+   * The database that is selected for the commands after the file; `check` sets it. A server that is itself a replica passes on the
+   * commands of its primary, and adds no SELECT.
+   */
+  streamDatabase = 0;
   readonly #descriptor: number;
   readonly #name: string;
   /** The offset of the checksum. */
@@ -64,7 +69,7 @@ export class RdbFile {
   }
 
   /** Verifies the checksum and reads the whole file. Calls `visit` for each key. */
-  async check(visit: (key: FileKey) => void): Promise<void> {
+  async check(visit: (key: FileKey) => void | Promise<void>): Promise<void> {
     const stored = this.#read(this.#end, NO_CHECKSUM.length);
     let checksum = NO_CHECKSUM;
     for (let at = 0; at < this.#end && stored !== NO_CHECKSUM; at += READ_BYTES) {
@@ -75,7 +80,7 @@ export class RdbFile {
       throw new UnreadableFile(`${this.#name} is incomplete or corrupt: its checksum is wrong; ${COPY_AGAIN}`);
     let count = 0;
     for (const item of this.items()) {
-      if (item.kind === "key") visit(item);
+      if (item.kind === "key") await visit(item);
       if (++count % 1000 === 0) await setImmediate();
     }
   }
@@ -99,6 +104,7 @@ export class RdbFile {
         else if (code === OPCODE.expiryMs) expiry = reader.signed(8);
         else if (code === OPCODE.expirySeconds) expiry = String(1000 * Number(reader.signed(4)));
         else if (code === OPCODE.library) yield { kind: "library", source: reader.string() };
+        else if (code === OPCODE.auxiliary) this.#note(reader.string(), reader.string());
         else if (!skipHint(reader, code)) {
           if (code >= FIRST_OPCODE) throw this.#unknown(`the record ${code} at byte ${next - reader.unread}`);
           const key = reader.string();
@@ -115,6 +121,10 @@ export class RdbFile {
     }
     if (next - reader.unread !== this.#end)
       throw new UnreadableFile(`${this.#name} has data after its end at byte ${next - reader.unread}; ${COPY_AGAIN}`);
+  }
+
+  #note(name: ByteString, value: ByteString): void {
+    if (name === "repl-stream-db" && /^\d{1,9}$/.test(value)) this.streamDatabase = Number(value);
   }
 
   #unreadable({ reply }: CommandError, place: string): UnreadableFile {
@@ -150,10 +160,7 @@ function skipHint(reader: DumpReader, code: number): boolean {
   const skipNumbers = (count: number): void => {
     for (let left = count; left > 0; left--) reader.u64();
   };
-  if (code === OPCODE.auxiliary) {
-    reader.string();
-    reader.string();
-  } else if (code === OPCODE.moduleData) {
+  if (code === OPCODE.moduleData) {
     // The id of the module, and an item that says when it loads the data.
     skipNumbers(3);
     skipModuleItems(reader);
@@ -191,7 +198,9 @@ function* stepsOf(value: Iterable<Part>, expiry: string): Generator<Step> {
     }
     if (part.kind === "group") group = part.name;
     for (const [command, ...args] of commandsOf(part, group))
-      yield command === "XGROUP" ? (key) => [command, args[0]!, key, ...args.slice(1)] : (key) => [command!, key, ...args];
+      yield command === "XGROUP"
+        ? (key) => [command, args[0]!, key, ...args.slice(1)]
+        : (key) => [command!, key, ...args];
   }
   if (isStream) yield END_STREAM;
   if (expiry !== NO_EXPIRY) yield (key) => ["PEXPIREAT", key, expiry];
@@ -209,11 +218,18 @@ function* commandsOf(part: Part, group: ByteString): Generator<readonly ByteStri
       for (const elements of parts(part.elements, 1)) yield [part.kind === "list" ? "RPUSH" : "SADD", ...elements];
       return;
     case "hash":
-      for (const words of parts(part.fields.flatMap(({ name, value }) => [name, value]), 2)) yield ["HSET", ...words];
+      for (const words of parts(
+        part.fields.flatMap(({ name, value }) => [name, value]),
+        2,
+      ))
+        yield ["HSET", ...words];
       for (const { at, name } of part.fields) if (at !== 0) yield ["HPEXPIREAT", String(at), "FIELDS", "1", name];
       return;
     case "zset":
-      for (const words of parts(part.members.flatMap(({ member, score }) => [formatDouble(score), member]), 2))
+      for (const words of parts(
+        part.members.flatMap(({ member, score }) => [formatDouble(score), member]),
+        2,
+      ))
         yield ["ZADD", ...words];
       return;
     case "entries":

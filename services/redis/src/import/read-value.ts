@@ -185,6 +185,14 @@ export async function librariesOf(source: RespClient): Promise<readonly ByteStri
   return itemsOf(reply).map((library) => textOf(fieldsOf(library).get("library_code")));
 }
 
+/** Returns the replication id of a server, and the offset after its last write. */
+export async function placeOf(source: RespClient): Promise<{ readonly id: string; readonly offset: number }> {
+  const info = textOf(await source.run("INFO", "replication"));
+  const [id, offset] = [/^master_replid:(\w+)/m.exec(info)?.[1], /^master_repl_offset:(\d+)/m.exec(info)?.[1]];
+  if (id === undefined || offset === undefined) throw new RespError("INFO shows no replication offset");
+  return { id, offset: Number(offset) };
+}
+
 const SCAN_COUNT = "1000";
 
 /** Calls `visit` for the keys of the selected database that match a pattern, with `workers` concurrent calls. */

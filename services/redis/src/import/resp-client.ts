@@ -4,6 +4,7 @@ import { connect, isIP, type Socket } from "node:net";
 import { connect as connectTls } from "node:tls";
 import { type ByteString, bytesOf, utf8 } from "@quorate/machine";
 import { type Address, printAddress } from "@quorate/server";
+import { encodeCommand } from "../module/resp.ts";
 
 export class RespError extends Error {
   override readonly name: string = "RespError";
@@ -32,7 +33,12 @@ export interface Servers extends Omit<RespAddress, "host" | "port"> {
 
 const CONNECT_MS = 10_000;
 
+const RETRY_MS = 500;
+const UNANSWERED = /^(TRYAGAIN|LOADING|INDETERMINATE) /;
+
 export class RespClient {
+  /** How often a command is sent again if a cluster cannot answer it now. Set it only on a connection that changes no data. */
+  retries = 0;
   readonly #socket: Socket;
   readonly #name: string;
   readonly #waiting: { resolve(reply: RespReply): void; reject(error: Error): void }[] = [];
@@ -89,11 +95,15 @@ export class RespClient {
   }
 
   /** Sends a command and returns its reply. An error reply of the server is returned, not thrown. */
-  send(words: readonly ByteString[]): Promise<RespReply> {
+  send(words: readonly ByteString[], retries: number = this.retries): Promise<RespReply> {
+    if (retries > 0)
+      return this.send(words, 0).then(async (reply) => {
+        if (!(reply instanceof RespError && UNANSWERED.test(reply.message))) return reply;
+        await new Promise((resolve) => setTimeout(resolve, RETRY_MS));
+        return await this.send(words, retries - 1);
+      });
     if (this.#end !== undefined) return Promise.reject(this.#end);
-    this.#socket.write(
-      bytesOf(`*${words.length}\r\n${words.map((word) => `$${word.length}\r\n${word}\r\n`).join("")}`),
-    );
+    this.#socket.write(bytesOf(encodeCommand(words)));
     return new Promise((resolve, reject) => this.#waiting.push({ resolve, reject }));
   }
 
@@ -102,6 +112,11 @@ export class RespClient {
     const reply = await this.send(words);
     if (reply instanceof RespError) throw reply;
     return reply;
+  }
+
+  /** Stops reading replies, and returns the paused socket. Its encoding is latin1. No command may be waiting. */
+  detach(): Socket {
+    return this.#socket.pause().removeAllListeners("data");
   }
 
   close(): void {

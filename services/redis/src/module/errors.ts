@@ -211,6 +211,8 @@ const WORDS = {
   registerUnknownFlag: "ERR unknown flag given",
   registrationFailed: "ERR Error registering functions: {0}",
   scriptMemory: "ERR the script exceeds the limit of {0} bytes of memory",
+  importSyntax: "ERR IMPORT.APPLY needs a position of at most {0} bytes, and each command after its number of words",
+  importModeOff: "ERR import mode is off, so keys may have expired; run quorate import again",
   feedName: "ERR the name of a feed has 1 to 64 letters, digits, dots, dashes and underscores",
   feedPrefix: "ERR a feed needs one PREFIX of at most {0} bytes; an empty prefix covers all keys",
   feedLimit: "ERR MAXLEN must be from 10 to 2^40, and MAXBYTES from 10000 to 2^40",

@@ -1,5 +1,5 @@
 // The commands of Redis in the state machine. They keep their data in the keys of the kernel, which locks, transactions and
-// watches also use. So this module has no records, and every replica loads it.
+// watches also use. Every replica loads this module.
 import type { Module } from "@quorate/machine";
 import { bitCommands } from "./commands/bits.ts";
 import { blockingListCommands, blockingSortedSetCommands } from "./commands/blocking.ts";
@@ -7,6 +7,7 @@ import { connectionCommands } from "./commands/connection.ts";
 import { geoCommands } from "./commands/geo.ts";
 import { hashCommands } from "./commands/hashes.ts";
 import { hyperLogLogCommands } from "./commands/hyperloglog.ts";
+import { importCommands } from "./commands/import.ts";
 import { keyCommands } from "./commands/keys.ts";
 import { listCommands } from "./commands/lists.ts";
 import { messageCommands } from "./commands/messages.ts";
@@ -38,7 +39,9 @@ export const redisModule: Module = {
     scriptCommands,
     connectionCommands,
     transactionCommands,
-  ].map(withRuleFacts),
+  ]
+    .map(withRuleFacts)
+    .concat(importCommands),
   serverCommands: [...SERVER_CATEGORIES.keys()],
   captures: feedHooks,
   belongingsOf: (context, user) => (feedsOfUser(context, user).length > 0 ? "feeds" : undefined),

@@ -1,10 +1,10 @@
-// The parameters of CONFIG GET and CONFIG SET. Each replica has its own, until it restarts. Only the limit for the data is
-// replicated.
+// The parameters of CONFIG GET and CONFIG SET. Each replica has its own, until it restarts. Only the limit for the data and
+// `import-mode` are replicated.
 //
 // Most parameters of Redis concern the memory layout or files of one server. They can be set, because programs set them, and
 // have no effect. A parameter whose effect a program would miss is refused.
 import { type ByteString, CommandError, DATABASES, EVICTION_POLICIES } from "@quorate/machine";
-import { isReplicated, type ReplicatedParameter } from "./memory-limit.ts";
+import { isReplicated, type ReplicatedParameter } from "./replicated-parameters.ts";
 
 interface Parameter {
   readonly value: string;
@@ -141,6 +141,7 @@ function parametersOf(server: ServerValues): Readonly<Record<string, Parameter>>
     "hash-max-listpack-value": whole(64),
     "hll-sparse-max-bytes": whole(3000),
     hz: whole(10, 1, 500),
+    "import-mode": yesOrNo("no"),
     "latency-monitor-threshold": whole(0),
     "latency-tracking": yesOrNo("yes"),
     "lazyfree-lazy-eviction": yesOrNo("yes"),
@@ -205,10 +206,7 @@ const ALIASES: Readonly<Record<string, string>> = {
 };
 
 interface ParameterOptions {
-  /**
-   * Returns the current value of `maxmemory` or `maxmemory-policy`, which are stored in the replicated state instead of in this
-   * server.
-   */
+  /** Returns the current value of a parameter that is stored in the replicated state instead of in this server. */
   readonly replicated: (name: ReplicatedParameter) => string;
   /** Called after parameters have been set, as by CONFIG SET. */
   readonly onSet: () => void;
@@ -243,7 +241,7 @@ export class Parameters {
   }
 
   /**
-   * Sets all given parameters, or throws and sets none. The exceptions are `maxmemory` and `maxmemory-policy`, which belong to
+   * Sets all given parameters, or throws and sets none. The exceptions are those, such as `maxmemory`, that belong to
    * the replicated state. They are only validated and returned, and the caller must submit their new values to the cluster.
    */
   set(pairs: readonly (readonly [name: ByteString, value: ByteString])[]): ReadonlyMap<ReplicatedParameter, string> {

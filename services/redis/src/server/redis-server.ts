@@ -31,7 +31,7 @@ import { Denials, type Refused } from "./denials.ts";
 import { describeClient } from "./describe-client.ts";
 import { LatencyHistogram, LatencySpikes } from "./latency.ts";
 import { DEFAULT_REDIS_LIMITS, type RedisLimits } from "./limits.ts";
-import { readLimit } from "./memory-limit.ts";
+import { readParameter } from "./replicated-parameters.ts";
 import { isOwnScript, Monitors } from "./monitors.ts";
 import { SERVICE } from "./name.ts";
 import { Parameters } from "./parameters.ts";
@@ -363,7 +363,7 @@ class Clients implements ClientHost {
     const { valueBytesMax } = this.replica.machineConfig;
     const idleSeconds = Math.floor(idleMs / 1000);
     const values = { port: this.port, clientsMax, requestBytesMax, valueBytesMax, idleSeconds, durability };
-    return new Parameters(values, { replicated: (name) => readLimit(this.replica)[name], onSet });
+    return new Parameters(values, { replicated: (name) => readParameter(this.replica, name), onSet });
   }
 
   #apply(parameters: Parameters): void {

@@ -46,10 +46,10 @@ function timeOf(context: CommandContext, name: string, { unit, absolute }: TimeF
 /**
  * Whether the new expiry time `at` has already passed, so that the key expires immediately. If the command gave a relative time,
  * `at` is compared with the time from which it was counted (`context.start`). If it gave an absolute time, `at` is compared with
- * log time, so that no key expires early.
+ * log time, so that no key expires early. In import mode, no absolute time after 1970 has passed.
  */
 export function hasPassed(context: CommandContext, { absolute }: TimeForm, at: Millis): boolean {
-  return at <= (absolute ? context.time : context.start);
+  return at <= (absolute ? (context.keys.isExpiring ? context.time : 0) : context.start);
 }
 
 /** Whether NX, XX, GT or LT, in lower case, allows a change of the expiry from `before` (0: none) to `at`. */

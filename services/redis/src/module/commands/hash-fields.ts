@@ -3,10 +3,10 @@
 import type { Millis } from "@quorate/core";
 import { type ByteString, type Collection, type CommandContext, filtered, type TreeEntry } from "@quorate/machine";
 
-const isDue = ({ time }: CommandContext, at: Millis): boolean => at !== 0 && at <= time;
+const isDue = ({ keys, time }: CommandContext, at: Millis): boolean => at !== 0 && at <= time && keys.isExpiring;
 
 export function hasExpired(context: CommandContext, { expiries }: Collection, field: ByteString): boolean {
-  if (expiries === undefined) return false;
+  if (expiries === undefined || !context.keys.isExpiring) return false;
   const at = expiries.get(field);
   context.keys.checkDeadline(at);
   return isDue(context, at);
@@ -21,7 +21,7 @@ export function fieldValue(
 }
 
 export function fieldCount({ keys, time }: CommandContext, { index, expiries }: Collection): number {
-  if (expiries === undefined) return index.size;
+  if (expiries === undefined || !keys.isExpiring) return index.size;
   const expired = expiries.countDue(time);
   keys.checkDeadline(expiries.at(expired));
   return index.size - expired;

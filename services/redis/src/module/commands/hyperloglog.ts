@@ -50,7 +50,7 @@ interface Sketch {
 
 const emptySketch = (): Sketch => ({ registers: new Uint8Array(REGISTERS), isDense: false });
 
-function unpackSketch(value: ByteString): Sketch {
+export function unpackSketch(value: ByteString): Sketch {
   const encoding = value.charCodeAt(4);
   const isDense = encoding === 0;
   const isValid =

@@ -4,7 +4,7 @@
 import { bytesOf, DATABASES, databaseAt, locatedWords, type Stats, utf8 } from "@quorate/machine";
 import type { RunningReplica } from "@quorate/server";
 import { REDIS_VERSION } from "../../module/version.ts";
-import { readLimit } from "../memory-limit.ts";
+import { readLimit } from "../replicated-parameters.ts";
 import type { CommandCall, ServerCommand, ServerView } from "../server-command.ts";
 import { modulesOf } from "./modules.ts";
 

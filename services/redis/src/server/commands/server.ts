@@ -1,6 +1,6 @@
 // Commands about the server: CONFIG, SAVE, ROLE, SLOWLOG, LATENCY, MEMORY, CLUSTER, and those that are not supported.
 import { type ByteString, DEFAULT_USER, type Reply } from "@quorate/machine";
-import { readLimit, setLimit } from "../memory-limit.ts";
+import { readLimit, setParameters } from "../replicated-parameters.ts";
 import {
   array,
   attempt,
@@ -238,7 +238,7 @@ function setConfig({ client, server }: CommandCall, args: readonly ByteString[])
   const pairs = Array.from({ length: args.length / 2 }, (_, at) => [args[2 * at]!, args[2 * at + 1]!] as const);
   return attempt(() => {
     const replicated = server.parametersOf(client.connection.tenant).set(pairs);
-    return replicated.size === 0 ? OK : setLimit(server.replica, replicated, client.connection);
+    return replicated.size === 0 ? OK : setParameters(server.replica, replicated, client.connection);
   });
 }
 
@@ -247,7 +247,7 @@ const config: ServerCommand = {
   arity: -2,
   group: "server",
   summary:
-    "Returns and sets parameters of this replica. Most have no effect. `maxmemory` and `maxmemory-policy` concern all replicas.",
+    "Returns and sets parameters of this replica. Most have no effect. `maxmemory`, `maxmemory-policy` and `import-mode` concern all replicas.",
   syntax: "CONFIG subcommand [argument ...]",
   subcommands: ["get", "set", "resetstat", "rewrite", "help"],
   need: ([subcommand]) => (subcommand?.toLowerCase() === "get" ? "rules" : "replica-admin"),
@@ -313,7 +313,7 @@ const refused = (name: string, why: string): ServerCommand => ({
   run: () => error(`ERR ${name} is refused: ${why}`),
 });
 
-const NO_PRIMARY = "all replicas are equal; change the members with quorate member";
+const NO_PRIMARY = "all replicas are equal; change the members with quorate member, or follow a Redis server with quorate import --follow";
 const OTHER_PROTOCOL = "replicas use their own protocol";
 
 /**
