@@ -190,6 +190,7 @@ export type {
 } from "./run/module.ts";
 export type { WorkObserver } from "./run/runner.ts";
 export { commandsWithin, type InnerCommand, mayGrow, mayGrowCaptures } from "./run/table.ts";
+export type { SnapshotReader } from "./snapshot-reader.ts";
 export { Batch } from "./store/batch.ts";
 export { cryptographicDigester } from "./store/cryptographic-digester.ts";
 export { type ContentHash, type Digester, fastDigester } from "./store/digester.ts";

@@ -72,6 +72,7 @@ import { isStackOverflow } from "./run/pipeline.ts";
 import { Runner, type WorkObserver } from "./run/runner.ts";
 import { Schedule } from "./run/schedule.ts";
 import { moduleOfDerivedIndex } from "./run/table.ts";
+import { type SnapshotReader, snapshotReaderOf } from "./snapshot-reader.ts";
 import { STAGES } from "./stages.ts";
 import { type Digester, fastDigester } from "./store/digester.ts";
 import { type Digesters, Digests } from "./store/digests.ts";
@@ -650,6 +651,16 @@ export class Machine {
   /** Returns a snapshot of the current state, in pieces. Later commits do not change it. */
   snapshot(): MachineSnapshot {
     return snapshotOf(this.#store, this.digest, this.level);
+  }
+
+  /** Returns a reader of the current state. Later commits do not change it. `aheadMs` is that of `query`. */
+  snapshotReader(aheadMs: Millis = 0): SnapshotReader {
+    invariant(!this.isApplying, "a snapshot in the middle of a commit");
+    this.flush();
+    const options = { ...this.#options, cacheBytes: CACHE_BYTES / 16 };
+    return snapshotReaderOf(this.#store.snapshot(), aheadMs, (store, module) =>
+      createMachine({ ...options, store, modules: [...this.#modules, module] }),
+    );
   }
 
   /** Replaces the state. If the pieces do not match the digest, throws and changes nothing. */
