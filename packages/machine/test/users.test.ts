@@ -192,6 +192,7 @@ describe("commandsWithin", () => {
     const takers = [...table.values()].filter(({ syntax }) => /\bcommand \[argument/.test(syntax));
     expect(takers.map(({ name }) => name).sort()).toEqual([
       "FENCE",
+      "IMPORT.APPLY",
       "ONCE",
       "RECEIPT.RUN",
       "TIMER.AT",

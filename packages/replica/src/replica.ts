@@ -37,6 +37,7 @@ import {
   type Message,
   type Module,
   type ScriptRun,
+  type SnapshotReader,
   type Stats,
   uncountedModules,
 } from "@quorate/machine";
@@ -48,6 +49,7 @@ import {
   type Identity,
   type Logger,
   type OpenBackup,
+  type OpenSnapshotReader,
   type Outcome,
   parseAddress,
   type ReadOrigin,
@@ -242,7 +244,7 @@ class OpenReplica implements OpenedReplica {
   readonly stopped: Promise<{ readonly failure: Error | undefined }>;
   readonly #options: ReplicaOptions;
   readonly #cluster: Cluster;
-  readonly #backups = new Set<OpenBackup>();
+  readonly #backups = new Set<OpenBackup | SnapshotReader>();
   readonly #keys: KeyRing;
   readonly #firstLinks: FirstLinks;
   readonly #encryption: ReplicaEncryption | undefined;
@@ -580,6 +582,24 @@ class OpenReplica implements OpenedReplica {
       close: () => {
         this.#backups.delete(backup);
         backup.close();
+      },
+    };
+  }
+
+  snapshotReader(): OpenSnapshotReader | undefined {
+    // Opening a backup checks the conditions, and completes a commit that is partly applied.
+    const backup = this.backup();
+    if (backup === undefined) return undefined;
+    backup.close();
+    const { consensus, machine } = this.#instance!;
+    const reader = machine.snapshotReader(consensus.aheadMs);
+    this.#backups.add(reader);
+    return {
+      read: reader.read,
+      release: reader.close,
+      close: () => {
+        this.#backups.delete(reader);
+        reader.close();
       },
     };
   }

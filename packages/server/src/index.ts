@@ -59,6 +59,7 @@ export {
   type CommitListener,
   type Identity,
   type OpenBackup,
+  type OpenSnapshotReader,
   type Outcome,
   PAUSE_MS_MAX,
   PEER_BYTES_MAX,

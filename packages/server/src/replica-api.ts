@@ -21,6 +21,7 @@ import type {
   Message,
   Reply,
   ScriptRun,
+  SnapshotReader,
   Stats,
 } from "@quorate/machine";
 import type { Address } from "./address.ts";
@@ -133,6 +134,12 @@ export interface OpenBackup {
   /** The content of a backup file, which is read from the state piece by piece. */
   readonly bytes: Iterable<Uint8Array>;
   close(): void;
+}
+
+/** A reader of the state that counts as an open backup until it is closed. */
+export interface OpenSnapshotReader extends SnapshotReader {
+  /** Ends the reads. An open snapshot keeps the store from reusing space, so call it as early as possible. */
+  release(): void;
 }
 
 export type Role = StatusReport["role"];
@@ -299,6 +306,8 @@ export interface ReplicaApi {
    * undefined while the state is empty, is being recovered or has diverged, or while eight backups are open.
    */
   backup(): OpenBackup | undefined;
+  /** Opens a reader of the local state, under the same conditions as `backup`. The caller must close it. */
+  snapshotReader(): OpenSnapshotReader | undefined;
 
   status(): StatusReport;
   explain(): ExplainReport;

@@ -295,6 +295,11 @@ class Solo implements SoloReplica {
     return openBackup(this.machine.snapshot(), this.machine, this.genesis);
   }
 
+  snapshotReader(): ReturnType<RunningReplica["snapshotReader"]> {
+    const reader = this.machine.snapshotReader();
+    return { ...reader, release: reader.close };
+  }
+
   status(): StatusReport {
     const { members, fault, clusterId } = this.genesis;
     const { quorum, total } = this.#thresholds;

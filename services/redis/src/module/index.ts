@@ -1,6 +1,6 @@
 // The commands of Redis in the state machine. They keep their data in the keys of the kernel, which locks, transactions and
 // watches also use. Every replica loads this module.
-import type { Module } from "@quorate/machine";
+import type { CaptureHooks, DerivedIndex, Module } from "@quorate/machine";
 import { bitCommands } from "./commands/bits.ts";
 import { blockingListCommands, blockingSortedSetCommands } from "./commands/blocking.ts";
 import { connectionCommands } from "./commands/connection.ts";
@@ -18,8 +18,12 @@ import { stringCommands } from "./commands/strings.ts";
 import { transactionCommands } from "./commands/transactions.ts";
 import { sortedSetCommands } from "./commands/zsets.ts";
 import { dropFeedsOfUser, feedCommands, feedsOfUser } from "./feeds/commands.ts";
+import { isFeed } from "./feeds/feed.ts";
 import { feedHooks } from "./feeds/record.ts";
+import { syncCommands, syncHooks, syncLease } from "./feeds/sync-feed.ts";
 import { SERVER_CATEGORIES, withRuleFacts } from "./rule-facts.ts";
+
+const hooksOf = (capture: DerivedIndex): CaptureHooks => (isFeed(capture) ? feedHooks : syncHooks);
 
 export const redisModule: Module = {
   name: "redis",
@@ -41,9 +45,17 @@ export const redisModule: Module = {
     transactionCommands,
   ]
     .map(withRuleFacts)
-    .concat(importCommands),
+    .concat(importCommands, syncCommands),
   serverCommands: [...SERVER_CATEGORIES.keys()],
-  captures: feedHooks,
+  deadlines: [syncLease],
+  captures: {
+    onChange: (context, capture, change) => hooksOf(capture).onChange(context, capture, change),
+    onOverflow: (context, capture, change) => hooksOf(capture).onOverflow(context, capture, change),
+    nextWork: (context, capture) => hooksOf(capture).nextWork(context, capture),
+    onChangeRecords: (context, capture, records, next) =>
+      hooksOf(capture).onChangeRecords(context, capture, records, next),
+    countsOf: (capture) => hooksOf(capture).countsOf(capture),
+  },
   belongingsOf: (context, user) => (feedsOfUser(context, user).length > 0 ? "feeds" : undefined),
   release: dropFeedsOfUser,
 };

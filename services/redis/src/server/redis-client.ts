@@ -27,7 +27,6 @@ import {
   auditTo,
   Connection,
   clientCertificate,
-  type Logger,
   type Opening,
   onInput,
   type Words,
@@ -53,7 +52,6 @@ import type { Answered } from "./tracking.ts";
 export interface ClientHost extends ServerView {
   readonly router: Router;
   readonly pushes: Pushes;
-  readonly logger: Logger;
   readonly deadlineMs: number | undefined;
   /** Monotonic time, updated every second. */
   readonly coarseNow: number;
@@ -164,6 +162,7 @@ export class RedisClient implements ClientView {
   #out = "";
   #isFlushScheduled = false;
   #openWrites = 0;
+  #onWrite: (() => void) | undefined;
   /** When the socket last finished a write. */
   #writtenAt: number;
   /**
@@ -276,6 +275,10 @@ export class RedisClient implements ClientView {
     this.#accountMemory();
   }
 
+  written(): Promise<void> {
+    return new Promise((resolve) => (this.#onWrite = resolve));
+  }
+
   end(): void {
     this.#isEnding = true;
     this.#scheduleFlush();
@@ -304,8 +307,9 @@ export class RedisClient implements ClientView {
 
   /** Whether the client waits for a reply or for messages. As in Redis, such a client is not idle. */
   get #isWaiting(): boolean {
-    const { monitors, subscriptions } = this.#host;
-    return this.connection.pendingCount > 0 || subscriptions.has(this) || monitors.has(this);
+    const { monitors, subscriptions, syncReaders } = this.#host;
+    const isCopying = (syncReaders.get(this)?.state ?? "handshake") !== "handshake";
+    return this.connection.pendingCount > 0 || subscriptions.has(this) || monitors.has(this) || isCopying;
   }
 
   /**
@@ -689,6 +693,7 @@ export class RedisClient implements ClientView {
 
   readonly #onWritten = (): void => {
     this.#openWrites--;
+    this.#onWrite?.();
     this.#writtenAt = this.#host.coarseNow;
     if (this.#isPaused) this.#scheduleFlush();
     else this.#accountMemory();
@@ -759,6 +764,7 @@ export class RedisClient implements ClientView {
     this.#forgetUsers();
     this.#releaseMemory();
     this.#host.closed(this);
+    this.#onWrite?.();
   }
 }
 

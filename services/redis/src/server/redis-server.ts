@@ -31,12 +31,12 @@ import { Denials, type Refused } from "./denials.ts";
 import { describeClient } from "./describe-client.ts";
 import { LatencyHistogram, LatencySpikes } from "./latency.ts";
 import { DEFAULT_REDIS_LIMITS, type RedisLimits } from "./limits.ts";
-import { readParameter } from "./replicated-parameters.ts";
 import { isOwnScript, Monitors } from "./monitors.ts";
 import { SERVICE } from "./name.ts";
 import { Parameters } from "./parameters.ts";
 import { Pushes } from "./pushes.ts";
 import { type AnsweredCall, type ClientHost, RedisClient } from "./redis-client.ts";
+import { readParameter } from "./replicated-parameters.ts";
 import { createRouter, type Route, SERVER_COMMANDS } from "./router.ts";
 import { withoutSecrets } from "./secret-words.ts";
 import { SentinelEvents } from "./sentinel-events.ts";
@@ -44,6 +44,7 @@ import { Sentinels } from "./sentinels.ts";
 import { type ClientView, newStatistics } from "./server-command.ts";
 import { printable, SlowLog } from "./slow-log.ts";
 import { Subscriptions } from "./subscriptions.ts";
+import type { SyncReader } from "./sync-reader.ts";
 import { Tracking } from "./tracking.ts";
 
 export interface RedisSettings {
@@ -244,6 +245,7 @@ class Clients implements ClientHost {
   readonly subscriptions: Subscriptions;
   readonly tracking: Tracking;
   readonly monitors: Monitors;
+  readonly syncReaders = new Map<ClientView, SyncReader>();
   readonly cluster: ClusterClients = new ClusterClients(this);
   readonly sentinels: Sentinels;
   readonly sentinelEvents: SentinelEvents = new SentinelEvents(this, (client) => {
@@ -416,6 +418,8 @@ class Clients implements ClientHost {
     this.subscriptions.removeAll(client);
     this.tracking.stop(client);
     this.monitors.remove(client);
+    this.syncReaders.get(client)?.close();
+    this.syncReaders.delete(client);
   }
 
   allRemoved(): Promise<void> {

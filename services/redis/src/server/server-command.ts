@@ -2,7 +2,7 @@
 // protocol. router.ts lists them.
 
 import { type ByteString, copyOf, type KeySpec, type Reply } from "@quorate/machine";
-import type { Access, Connection, LocalOptions, Need, RunningReplica } from "@quorate/server";
+import type { Access, Connection, LocalOptions, Logger, Need, RunningReplica } from "@quorate/server";
 import type { BlockingCommands } from "../connection/blocking.ts";
 import type { Transaction } from "../connection/transaction.ts";
 import type { ClientPause } from "./client-pause.ts";
@@ -18,6 +18,7 @@ import type { SentinelEvents } from "./sentinel-events.ts";
 import type { Sentinels } from "./sentinels.ts";
 import type { SlowLog } from "./slow-log.ts";
 import type { Subscriptions } from "./subscriptions.ts";
+import type { SyncReader } from "./sync-reader.ts";
 import type { Tracking } from "./tracking.ts";
 
 export interface ServerCommand extends LocalOptions {
@@ -99,6 +100,8 @@ export interface ClientView {
   maySee(key: ByteString): boolean;
   /** Sends a complete message that answers no command. */
   push(text: ByteString): void;
+  /** Resolves when the socket has taken more bytes, or has closed. */
+  written(): Promise<void>;
   /** Closes the connection when the replies so far are written. */
   end(): void;
   /** Closes the connection immediately. */
@@ -114,6 +117,7 @@ export const PUSHED: Reply = { kind: "null" };
 /** The parts of the Redis server that are available to the commands which the server answers itself. */
 export interface ServerView {
   readonly replica: RunningReplica;
+  readonly logger: Logger;
   readonly port: number;
   readonly limits: RedisLimits;
   readonly parameters: Parameters;
@@ -125,6 +129,8 @@ export interface ServerView {
   readonly sentinels: Sentinels;
   readonly sentinelEvents: SentinelEvents;
   readonly monitors: Monitors;
+  /** The clients that have sent REPLCONF, SYNC or PSYNC. */
+  readonly syncReaders: Map<ClientView, SyncReader>;
   readonly slowLog: SlowLog;
   readonly latencySpikes: LatencySpikes;
   readonly pause: ClientPause;

@@ -26,6 +26,7 @@ let requests = 0;
 const WRAPPERS: Readonly<Record<string, (count: string) => Words>> = {
   FENCE: () => ["lock", "1"],
   ONCE: () => [`id${++requests}`],
+  "IMPORT.APPLY": (count) => ["", "", count],
   "RECEIPT.RUN": () => ["tag"],
   TXN: (count) => ["THEN", count],
   "TXN.EXEC": (count) => ["0", count],

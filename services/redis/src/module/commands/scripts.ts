@@ -24,6 +24,7 @@ import {
   wrongArity,
 } from "@quorate/machine";
 import { errors } from "../errors.ts";
+import { sendToReplicas } from "../feeds/sync-feed.ts";
 import { OPCODE } from "../rdb/format.ts";
 import { DumpReader } from "../rdb/reader.ts";
 import { sealed, unsealed } from "../rdb/seal.ts";
@@ -292,6 +293,7 @@ function addLibrary(context: CommandContext, source: ByteString, isReplaced: boo
   if (taken !== undefined) throw errors.functionExists(taken);
   removeLibrary(context, name);
   scripts.addLibrary(name, source, functions);
+  sendToReplicas(context, ["FUNCTION", "LOAD", source]);
   return name;
 }
 
@@ -303,7 +305,7 @@ function restoreLibraries(context: CommandContext, dump: ByteString, policy: str
   if (!POLICIES.includes(policy)) throw errors.restorePolicy();
   context.meter.chargeScan(dump.length);
   const reader = new DumpReader(unsealed(dump), context);
-  if (policy === "flush") context.scripts.removeLibraries();
+  if (policy === "flush") removeLibraries(context);
   while (!reader.done) {
     if (reader.take(1) !== LIBRARY) throw errors.payloadNotAFunction();
     const source = reader.string();
@@ -337,7 +339,13 @@ function removeLibrary(context: CommandContext, name: ByteString): boolean {
   const source = scripts.library(name);
   if (source === undefined) return false;
   scripts.removeLibrary(name, [...functionsOf(context, source).keys()]);
+  sendToReplicas(context, ["FUNCTION", "DELETE", name]);
   return true;
+}
+
+function removeLibraries(context: CommandContext): void {
+  context.scripts.removeLibraries();
+  sendToReplicas(context, ["FUNCTION", "FLUSH"]);
 }
 
 function listLibraries(context: CommandContext, args: Arguments): Reply {
@@ -385,7 +393,7 @@ function runFunctionCommand(context: CommandContext, [subcommand, ...args]: Argu
     case "flush":
       if (args.length > 1) throw subcommandSyntaxError("FUNCTION", subcommand!);
       if (!isFlushOption(args)) throw errors.functionFlushOption();
-      context.scripts.removeLibraries();
+      removeLibraries(context);
       return OK;
     case "list":
       return listLibraries(context, args);

@@ -251,14 +251,17 @@ export class Stream {
   }
 
   createGroup(name: ByteString, lastId: StreamId, entriesRead: number | undefined): void {
+    this.#note("CREATE", name);
     this.saveGroup({ name, number: this.#nextNumber++, lastId, entriesRead });
   }
 
   saveGroup({ name, number, lastId, entriesRead }: Group): void {
+    this.#note("SETID", name);
     this.#state.put(`g${name}`, lastId + varint(number) + (entriesRead === undefined ? "" : varint(entriesRead)));
   }
 
   deleteGroup(group: Group): void {
+    this.#note("DESTROY", group.name);
     this.#state.delete(`g${group.name}`);
     this.#deletePrefix(membersOf(group));
   }
@@ -294,6 +297,7 @@ export class Stream {
   }
 
   createConsumer(group: Group, name: ByteString, seenAt: Millis, activeAt: Millis = 0): Consumer {
+    this.#note("CREATECONSUMER", group.name, name);
     const consumer = { name, number: this.#nextNumber++, seenAt, activeAt };
     this.#state.put(`${membersOf(group)}c${name}`, u48(consumer.number));
     this.#saveConsumer(group, consumer);
@@ -306,6 +310,7 @@ export class Stream {
 
   /** Removes a consumer with its pending entries. */
   deleteConsumer(group: Group, { name, number }: Consumer): void {
+    this.#note("DELCONSUMER", group.name, name);
     const members = membersOf(group);
     const queue = `${members}q${u48(number)}`;
     for (const id of Array.from(this.#withPrefix(queue, 1), ([key]) => key)) this.#state.delete(`${members}p${id}`);
@@ -355,6 +360,7 @@ export class Stream {
 
   /** Adds or replaces a pending entry. `before` is the existing pending entry, or undefined if the entry is new. */
   savePending(group: Group, { id, consumer, deliveredAt, deliveries }: Pending, before: Pending | undefined): void {
+    this.#note("PENDING", group.name, id);
     const members = membersOf(group);
     // RESTORE accepts no higher count.
     const count = Math.min(deliveries, Number.MAX_SAFE_INTEGER);
@@ -365,8 +371,17 @@ export class Stream {
   }
 
   deletePending(group: Group, { id, consumer }: Pending): void {
+    this.#note("PENDING", group.name, id);
     this.#state.delete(`${membersOf(group)}p${id}`);
     this.#state.delete(`${membersOf(group)}q${u48(consumer)}${id}`);
+  }
+
+  /**
+   * Notes a change of a group among the edits of the entries, which exist only if the database has a feed. `change` is a subcommand
+   * of XGROUP or `PENDING`, and `subject` is the consumer or the ID.
+   */
+  #note(change: string, group: ByteString, subject: ByteString = ""): void {
+    this.#entries.edits?.push({ kind: "command", words: [change, group, subject], ranks: [] });
   }
 
   get #state(): CountedIndex {

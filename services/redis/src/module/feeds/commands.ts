@@ -26,6 +26,7 @@ import {
   type Feed,
   feedOf,
   fullness,
+  isFeed,
   isFull,
   isPermitted,
   MODULE,
@@ -75,8 +76,7 @@ function optionsOf({ config }: CommandContext, args: Arguments): Options {
   return options;
 }
 
-const capturesOf = ({ derivedIndexes }: CommandContext): readonly DerivedIndex[] =>
-  derivedIndexes.all.filter(({ module }) => module === MODULE);
+const capturesOf = ({ derivedIndexes }: CommandContext): readonly DerivedIndex[] => derivedIndexes.all.filter(isFeed);
 
 /**
  * Whether the user has `access` to the stream of the feed `name`. The permissions are checked as if the stream's key were an
@@ -123,7 +123,7 @@ function removeStream({ keys }: CommandContext, capture: DerivedIndex): void {
 
 /** Returns the feeds that a user owns, in all databases. */
 export const feedsOfUser = (context: CommandContext, user: number): readonly LocatedDerivedIndex[] =>
-  context.databases.derivedIndexesWhere((each) => each.module === MODULE && feedOf(each).owner.id === user);
+  context.databases.derivedIndexesWhere((each) => isFeed(each) && feedOf(each).owner.id === user);
 
 export function dropFeedsOfUser(context: CommandContext, user: number): void {
   for (const capture of feedsOfUser(context, user))

@@ -21,6 +21,12 @@ import { FEED_KEYS } from "./format.ts";
 
 export const MODULE = "redis";
 
+/** The name of the change captures of sync-feed.ts. No other feed can have it. */
+export const SYNC_NAME = "";
+
+export const isFeed = ({ module, name }: DerivedIndex): boolean => module === MODULE && name !== SYNC_NAME;
+export const isSyncCapture = ({ module, name }: DerivedIndex): boolean => module === MODULE && name === SYNC_NAME;
+
 /** Why a feed has stopped; empty while it runs. */
 export type Stop = "" | "permission" | "stream-changed";
 
@@ -112,8 +118,7 @@ export const streamOf = ({ name }: Pick<DerivedIndex, "name">): ByteString => FE
  * a command that only moves a key.
  */
 export function checkMovable({ derivedIndexes }: CommandContext, key: ByteString): void {
-  if (derivedIndexes.all.some((each) => each.module === MODULE && streamOf(each) === key))
-    throw errors.feedStreamMoved(key);
+  if (derivedIndexes.all.some((each) => isFeed(each) && streamOf(each) === key)) throw errors.feedStreamMoved(key);
 }
 
 /** Returns the number of entries and the bytes of a feed's stream, without the entries that the current commit will add. */

@@ -6,7 +6,6 @@ import {
   type ByteString,
   type Collection,
   type CommandContext,
-  type DerivedIndex,
   DOCUMENT,
   formatDouble,
   type KeyEntry,
@@ -18,7 +17,7 @@ import {
 import { readScore } from "../commands/sorted-set.ts";
 import { Stream } from "../commands/stream.ts";
 import { formatId } from "../commands/stream-id.ts";
-import { feedOf, unixTimeOf } from "./feed.ts";
+import { unixTimeOf } from "./feed.ts";
 
 /**
  * The number of words at which a command in a feed entry, such as an HSET with many fields, ends and continues in a new entry.
@@ -37,25 +36,32 @@ const REMOVE = { hash: "HDEL", set: "SREM", zset: "ZREM" } as const;
 export const isRecorded = (entry: KeyEntry | undefined): entry is KeyEntry =>
   entry !== undefined && (entry.trees !== undefined || entry.type === "string" || entry.type === DOCUMENT);
 
+/** The feed to which a `KeyWriter` writes. */
+interface Output {
+  readonly hasExpiries: boolean;
+  /** Emits a command, and returns the steps that this costs. */
+  add(words: readonly ByteString[]): number;
+}
+
 export class KeyWriter {
   /** The steps that the feed entries from this writer have cost so far. */
   steps = 0;
   readonly #context: CommandContext;
-  readonly #capture: DerivedIndex;
+  readonly #output: Output;
   readonly #key: ByteString;
   /** The words of the command that is being built for the next feed entry. More elements can still be appended to it. */
   #open: ByteString[] | undefined;
   #openBytes = 0;
 
-  constructor(context: CommandContext, capture: DerivedIndex, key: ByteString) {
+  constructor(context: CommandContext, key: ByteString, output: Output) {
     this.#context = context;
-    this.#capture = capture;
+    this.#output = output;
     this.#key = key;
   }
 
   write(command: string, args: readonly ByteString[] = []): void {
     this.#close();
-    this.steps += this.#context.derivedIndexes.addChangeRecord(this.#capture, [command, this.#key, ...args]);
+    this.steps += this.#output.add([command, this.#key, ...args]);
   }
 
   /**
@@ -78,7 +84,7 @@ export class KeyWriter {
   }
 
   expires({ expireAt }: KeyEntry): boolean {
-    return expireAt !== 0 && feedOf(this.#capture).hasExpiries;
+    return expireAt !== 0 && this.#output.hasExpiries;
   }
 
   writeExpiry(entry: KeyEntry): void {
@@ -198,7 +204,7 @@ export class KeyWriter {
     else if (type === "zset") this.#add(ADD.zset, formatDouble(readScore(value)), memberOf(key));
     else if (type === "hash") {
       this.#add(ADD.hash, memberOf(key), value);
-      const at = feedOf(this.#capture).hasExpiries ? (expiries?.get(key) ?? 0) : 0;
+      const at = this.#output.hasExpiries ? (expiries?.get(key) ?? 0) : 0;
       if (at !== 0) this.write("HPEXPIREAT", [this.#unixTime(at), "FIELDS", "1", memberOf(key)]);
     } else {
       const args = [formatId(key)];
@@ -218,7 +224,7 @@ export class KeyWriter {
   }
 
   #close(): void {
-    if (this.#open !== undefined) this.steps += this.#context.derivedIndexes.addChangeRecord(this.#capture, this.#open);
+    if (this.#open !== undefined) this.steps += this.#output.add(this.#open);
     this.#open = undefined;
     this.#openBytes = 0;
   }

@@ -74,6 +74,12 @@ const mark = (
   ...args: readonly ByteString[]
 ): number => derivedIndexes.addChangeRecord(capture, [name, capture.prefixes[0]!, ...args]);
 
+const writerOf = (context: CommandContext, capture: DerivedIndex, key: ByteString): KeyWriter =>
+  new KeyWriter(context, key, {
+    hasExpiries: feedOf(capture).hasExpiries,
+    add: (words) => context.derivedIndexes.addChangeRecord(capture, words),
+  });
+
 /** Returns whether the feed is running. If its owner has lost a permission, this first stops the feed. */
 function isRunning(context: CommandContext, capture: DerivedIndex): boolean {
   if (feedOf(capture).stop !== "") return false;
@@ -139,7 +145,7 @@ function onChange(context: CommandContext, capture: DerivedIndex, change: Captur
   const { key, before, entry, kind } = change;
   if (isBookkeeping(key) || !(isRecorded(before) || isRecorded(entry)) || !isRunning(context, capture)) return 0;
   const feed = feedOf(capture);
-  const writer = new KeyWriter(context, capture, key);
+  const writer = writerOf(context, capture, key);
   const isRefused = feed.refuses && entry !== undefined && kind !== "fields" && isFull(context, capture);
   const recorded = recordedOf(feed, key);
   if (recorded === true) writeChange(writer, change);
@@ -155,7 +161,7 @@ function onOverflow(context: CommandContext, capture: DerivedIndex, change: Capt
   if (!isRunning(context, capture)) return 0;
   if (change === undefined) return reset(context, capture, false);
   const [feed, { key }] = [feedOf(capture), change];
-  const writer = new KeyWriter(context, capture, key);
+  const writer = writerOf(context, capture, key);
   if (recordedOf(feed, key) !== true) movePart(context, capture, key, undefined);
   else {
     const keys = [...feed.deferred.keys, key];
@@ -227,7 +233,7 @@ function copyKeys(context: CommandContext, capture: DerivedIndex, stepsMax: numb
       const from = next === start.next ? start.part : undefined;
       if (steps >= stepsMax || keyBytes(key, entry) > bytesMax || fullness(context, capture, capacity) >= COPY_SHARE)
         return pause({ next, part: from });
-      const writer = new KeyWriter(context, capture, key);
+      const writer = writerOf(context, capture, key);
       const part = writer.writeWhole(entry, from, stepsMax - steps);
       steps += writer.steps;
       if (part !== undefined) return pause({ next, part });
@@ -249,7 +255,7 @@ function copyDeferred(context: CommandContext, capture: DerivedIndex, stepsMax: 
   // If the key has expired, this changes the feed.
   const entry = context.keys.read(key);
   const { copy, deferred } = feedOf(currentCapture(context, capture));
-  const writer = new KeyWriter(context, capture, key);
+  const writer = writerOf(context, capture, key);
   const part = isRecorded(entry) ? writer.writeWhole(entry, deferred.part, stepsMax) : undefined;
   updateFeed(context, capture, { deferred: { keys: part === undefined ? others : deferred.keys, part } });
   const isReady = part === undefined && others.length === 0 && copy === undefined;

@@ -123,14 +123,24 @@ const stats: Section = ({ replica, statistics, subscriptions, tracking: { counts
   tracking_total_prefixes: counts.prefixes,
 });
 
-const replication: Section = ({ replica }) => ({
-  // Every replica accepts writes, and none is a replica of this one in the sense of Redis.
-  role: "master",
-  connected_slaves: 0,
-  master_failover_state: "no-failover",
-  master_replid: replica.genesis.clusterId.padEnd(40, "0"),
-  master_repl_offset: replica.appliedIndex,
-});
+/** Every replica accepts writes. The only replicas in the sense of Redis are the clients that have sent SYNC or PSYNC. */
+const replication: Section = ({ replica, syncReaders }, { client }) => {
+  const readers =
+    client.connection.tenant !== 0 ? [] : [...syncReaders].filter(([, { state }]) => state !== "handshake");
+  const lines = readers.map(([{ activeAt, address }, { acknowledged = 0, port, state }], at) => {
+    const lag = Math.floor((performance.now() - activeAt) / 1000);
+    const ip = address.slice(0, address.lastIndexOf(":"));
+    return [`slave${at}`, `ip=${ip},port=${port},state=${state},offset=${acknowledged},lag=${lag}`] as const;
+  });
+  return {
+    role: "master",
+    connected_slaves: readers.length,
+    ...Object.fromEntries(lines),
+    master_failover_state: "no-failover",
+    master_replid: replica.genesis.clusterId.padEnd(40, "0"),
+    master_repl_offset: readers.length === 0 ? replica.appliedIndex : Math.max(...readers.map(([, { end }]) => end)),
+  };
+};
 
 const cpu: Section = () => {
   const { user, system } = process.cpuUsage();

@@ -20,6 +20,7 @@ import {
 import { type CommandCall, resetStatistics, type ServerCommand, type ServerView } from "../server-command.ts";
 import { nameGlob } from "./command.ts";
 import { moduleCommand } from "./modules.ts";
+import { SYNC_COMMANDS } from "./sync.ts";
 
 const durabilityOf = ({ replica }: ServerView): string => replica.status().replica.durability;
 
@@ -313,8 +314,8 @@ const refused = (name: string, why: string): ServerCommand => ({
   run: () => error(`ERR ${name} is refused: ${why}`),
 });
 
-const NO_PRIMARY = "all replicas are equal; change the members with quorate member, or follow a Redis server with quorate import --follow";
-const OTHER_PROTOCOL = "replicas use their own protocol";
+const NO_PRIMARY =
+  "all replicas are equal; change the members with quorate member, or follow a Redis server with quorate import --follow";
 
 /**
  * The names of the Redis commands that are not supported yet, keyed by their command family. If the state machine has a command
@@ -361,8 +362,6 @@ export const ADMINISTRATION_COMMANDS: readonly ServerCommand[] = [
   refused("REPLICAOF", NO_PRIMARY),
   refused("SLAVEOF", NO_PRIMARY),
   refused("FAILOVER", "there is no leader"),
-  refused("SYNC", OTHER_PROTOCOL),
-  refused("PSYNC", OTHER_PROTOCOL),
-  refused("REPLCONF", OTHER_PROTOCOL),
+  ...SYNC_COMMANDS,
   moduleCommand,
 ];
