@@ -13,9 +13,13 @@ const SHOP = new Wallet(3).address;
 const PAYMENT = { to: SHOP, value: 5, price: 1 } as const;
 const COST = 21_005n;
 
+const orderWords = (raw: string, address: string = SHOP): readonly string[] =>
+  `TXN THEN 6 EVAL script 1 orders ${raw} ${address}`.split(" ").with(4, SCRIPT);
+const paid = ({ hash }: Signed): string => `1) (integer) 1\n2) 1) "${hash}"`;
+
 class Shop extends LedgerDriver {
   order({ raw }: Signed, address: string = SHOP): string {
-    return printReply(this.run("EVAL", SCRIPT, "1", "orders", raw, address));
+    return printReply(this.run(...orderWords(raw, address)));
   }
 
   get outcome(): { readonly orders: unknown; readonly paid: bigint } {
@@ -33,7 +37,7 @@ describe("the payment script", () => {
   it.each([SHOP, `0x${SHOP.slice(2).toUpperCase()}`])("takes the money and writes the order for the shop %s", (to) => {
     const shop = new Shop();
     const payment = shop.alice.sign(PAYMENT);
-    expect(shop.order(payment, to)).toBe(`"${payment.hash}"`);
+    expect(shop.order(payment, to)).toBe(paid(payment));
     expect(shop.outcome).toEqual({ orders: [shop.alice.address], paid: COST });
     expect(shop.balance(SHOP)).toBe(5n);
   });
@@ -73,23 +77,22 @@ describe("the payment script", () => {
     expect([shop.balance(shop.alice.address), shop.keys]).toEqual([FUNDS, []]);
   });
 
-  it("leaves no unpaid order if its user may not remove one", () => {
+  it("leaves no unpaid order if its user may not send the payment", () => {
     const shop = new Shop();
     shop.cli(`USER.SET root TOKENHASH ${"1".repeat(64)} +@all`);
     shop.user = "root";
     shop.cli(`USER.SET shop TOKENHASH ${"2".repeat(64)} +@all`);
-    expect(shop.cli("USER.RULES shop -rpop")).toBe("OK");
+    expect(shop.cli("USER.RULES shop -eth.send")).toBe("OK");
     shop.user = "shop";
-    expect(shop.order(shop.alice.sign({ ...PAYMENT, nonce: 1 }))).toContain("can't run this command");
+    expect(shop.order(shop.alice.sign(PAYMENT))).toContain("can't run this command");
     expect(shop.outcome).toEqual(NOTHING);
   });
 
   it("takes one payment and writes one order when it is retried", () => {
     const shop = new Shop();
     const payment = shop.alice.sign(PAYMENT);
-    const once = () =>
-      printReply(shop.run("ONCE", "order-0123456789abcdef", "EVAL", SCRIPT, "1", "orders", payment.raw, SHOP));
-    expect([once(), once()]).toEqual([`"${payment.hash}"`, `"${payment.hash}"`]);
+    const once = () => printReply(shop.run("ONCE", "order-0123456789abcdef", ...orderWords(payment.raw)));
+    expect([once(), once()]).toEqual([paid(payment), paid(payment)]);
     expect(shop.order(payment)).toContain("already known");
     expect(shop.outcome).toEqual({ orders: [shop.alice.address], paid: COST });
   });
@@ -110,10 +113,7 @@ describe("the payment script", () => {
     expect(shop.send(second)).toEqual(["parked"]);
     expect(shop.order(second)).toContain("nonce too high");
     expect(shop.outcome).toEqual(NOTHING);
-    shop.commit([
-      ["ETH.SEND", first.raw],
-      ["EVAL", SCRIPT, "1", "orders", second.raw, SHOP],
-    ]);
+    shop.commit([["ETH.SEND", first.raw], orderWords(second.raw)]);
     expect(shop.outcome).toEqual({ orders: [shop.alice.address], paid: COST });
   });
 });
