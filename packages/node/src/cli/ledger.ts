@@ -23,7 +23,7 @@ export function addLedger(program: Command, context: Context): void {
     .addHelpText(
       "after",
       `
-See docs/moving-in.md and docs/ledger.md.
+See docs/ledger-migration.md and docs/ledger.md.
 prepare, import and export sort the state in the temporary folder, which needs 300 bytes for each slot.
 
 Exit codes:

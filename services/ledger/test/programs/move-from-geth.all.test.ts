@@ -1,4 +1,4 @@
-// A chain of geth with Uniswap, an upgraded proxy and a large storage moves into four replicas, as docs/moving-in.md describes.
+// A chain of geth with Uniswap, an upgraded proxy and a large storage moves into four replicas, as docs/ledger-migration.md describes.
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -7,7 +7,7 @@ import { scaled, WITH_LARGE_PROGRAMS, waitUntil } from "@quorate/test-kit";
 import { startProcessCluster } from "@quorate/test-kit/process-cluster";
 import { expect, it } from "vitest";
 import { artifactOf } from "../../contracts/compile.mjs";
-import { Guide } from "../moving-in.ts";
+import { Guide } from "../ledger-migration.ts";
 import { rpc, rpcWithRetries } from "../rpc.ts";
 import { CHAIN_ID, type Signed, Wallet, word } from "../wallet.ts";
 import { startGeth } from "./geth.ts";

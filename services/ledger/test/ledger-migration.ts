@@ -1,4 +1,4 @@
-// Runs the commands of docs/moving-in.md in a folder.
+// Runs the commands of docs/ledger-migration.md in a folder.
 import { execFile } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -6,15 +6,15 @@ import { promisify } from "node:util";
 import { temporaryDirectory } from "@quorate/test-kit";
 import { quorateCommand } from "@quorate/test-kit/process-cluster";
 
-const PAGE = readFileSync(new URL("../../../docs/moving-in.md", import.meta.url), "utf8");
+const PAGE = readFileSync(new URL("../../../docs/ledger-migration.md", import.meta.url), "utf8");
 const LINES = [...PAGE.matchAll(/```sh\n(.*)\n```/g)].map(([, line = ""]) => line);
 
 export class Guide {
-  readonly folder = temporaryDirectory("moving-in");
+  readonly folder = temporaryDirectory("ledger-migration");
   readonly variables = { BLOCK: "", ROOT: "" };
 
   /**
-   * Finds the command in docs/moving-in.md that contains `words`, and returns the program and the arguments that run it against
+   * Finds the command in docs/ledger-migration.md that contains `words`, and returns the program and the arguments that run it against
    * the replica at `url`.
    */
   async command(words: string, url = "", more = ""): Promise<readonly string[]> {

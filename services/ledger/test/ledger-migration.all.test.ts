@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { scaled, startProcess, waitUntil } from "@quorate/test-kit";
 import { startProcessCluster } from "@quorate/test-kit/process-cluster";
 import { expect, it } from "vitest";
-import { Guide } from "./moving-in.ts";
+import { Guide } from "./ledger-migration.ts";
 import { rpc } from "./rpc.ts";
 import { COUNTER, ledgerOf, STORE, Wallet, word } from "./wallet.ts";
 
