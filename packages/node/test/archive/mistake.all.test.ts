@@ -44,8 +44,9 @@ it("the runbook restores each write before a mistake, and none after it", async 
   await waitUntil(async () => (await metricOf(cluster.httpUrl(0), "archive_lag_seconds")) === 0, "the archive");
 
   const names: Record<string, string> = { "/backups": folder, "2027-01-31T12:00:00Z": moment, restored: dir };
-  const [ranges, commands, whole] = consoleExamples(readPage("docs/repair.md")).map(({ line, output }) => async () => {
-    const words = line.split(" ").slice(1);
+  const examples = consoleExamples(readPage("docs/repair.md"));
+  const [ranges, commands, whole, some] = examples.map(({ line, output }) => async () => {
+    const words = line.replaceAll("'", "").split(" ").slice(1);
     const { code, stderr, stdout } = await run(...words.map((word) => names[word] ?? word));
     expect(code, stderr).toBe(0);
     const shape = (text: string) => text.replace(/\/\S+/g, "PATH").replace(/\d+/g, "0").replace(/\s+/g, " ").trim();
@@ -79,7 +80,14 @@ it("the runbook restores each write before a mistake, and none after it", async 
     const numberIn = (reply: string): number => Number(/:(\d+)/.exec(reply)![1]);
     expect(numberIn(await reader.run("LOCK.TRY", "lock", "new", "1000"))).toBeGreaterThan(numberIn(lastToken));
     expect(numberIn(await reader.run("ETCD.PUT", "/other", "1"))).toBeGreaterThan(numberIn(lastRevision));
+    names["redis://127.0.0.1:7101"] = `redis://127.0.0.1:${copy.redisPort(0)}`;
   }
+
+  names["redis://127.0.0.1:7001"] = `redis://127.0.0.1:${cluster.redisPort(0)}`;
+  expect(await some!()).toContain("copied 1490 of 1500 keys");
+  expect(await client.run("MGET", "order:9", "order:10", "order:500", "large")).toBe(
+    '["after the mistake" "paid" "open" nil]',
+  );
 });
 
 describe.each(["plain", "encrypted"] as const)("a %s archive", (kind) => {
