@@ -106,7 +106,7 @@ it("the garbage list pauses after a value of several MiB, unless commands write 
   expect(stored()).toBe(4);
   expect(driver.nextDeadline).toBeGreaterThan(driver.time + 50);
   driver.run(...write("new"));
-  expect(stored()).toBe(3);
+  expect(stored()).toBe(2);
   while (driver.nextDeadline !== undefined) {
     driver.time = driver.nextDeadline;
     driver.commit([]);
