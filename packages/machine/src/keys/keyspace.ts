@@ -203,6 +203,11 @@ export class Keyspace {
     return this.#meta.isImporting === 0 || isTenant(this.#meta.database);
   }
 
+  /** The log time up to which keys and hash fields have expired; 0 in import mode. Compare expiry times with this value. */
+  get expiredUntil(): Millis {
+    return this.isExpiring ? this.#meta.time : 0;
+  }
+
   /**
    * Whether the eviction policy removes the least recently used keys (`lru`) or the least frequently used ones (`lfu`). Undefined
    * if it does not track the use of keys.

@@ -97,6 +97,7 @@ export type HostKeys = Pick<
   | "count"
   | "isFull"
   | "isExpiring"
+  | "expiredUntil"
   | "useOrder"
   | "read"
   | "peek"

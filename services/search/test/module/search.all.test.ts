@@ -27,6 +27,18 @@ function library(options = ""): SearchDriver {
   return driver;
 }
 
+it("in import mode, an index keeps overdue keys and fields, and has no work for them until the mode ends", () => {
+  const driver = new SearchDriver({ config: FEW_STEPS });
+  const writes = ["HSET good n 1", "HSET bad n text", "HSET field n 2 other 1", "HPEXPIRE field 10 FIELDS 1 n"];
+  for (const line of ["SETTING.SET import-mode yes", ...writes, "PEXPIRE good 10", "PEXPIRE bad 10"]) driver.do(line);
+  driver.passDeadlines(100);
+  driver.do("FT.CREATE i SCHEMA n NUMERIC");
+  driver.passDeadlines(100);
+  expect([driver.find("i", "@n:[1 2]", "SORTBY n"), driver.nextDeadline]).toEqual([["good", "field"], undefined]);
+  driver.do("SETTING.SET import-mode no");
+  expect(driver.find("i", "@n:[1 2]")).toEqual([]);
+});
+
 describe("words", () => {
   it("have the stems of Porter2", () => {
     const pairs =

@@ -254,7 +254,8 @@ export class SearchIndex {
    * must be indexed again. Undefined if there is no such key.
    */
   get staleKey(): ByteString | undefined {
-    return this.#records.range({ from: "r", to: `r${u48(this.context.time + 1)}`, limit: 1 })[0]?.[1];
+    const to = `r${u48(this.context.keys.expiredUntil + 1)}`;
+    return this.#records.range({ from: "r", to, limit: 1 })[0]?.[1];
   }
 
   /**
@@ -272,7 +273,7 @@ export class SearchIndex {
         keys.checkDeadline(readU48(name, 1));
     for (let key = this.staleKey; key !== undefined; key = this.staleKey) this.update(key, keys.read(key));
     const expired = new Map<number, number>();
-    for (const page of pagesOf(this.#records, "x", `x${future}`))
+    for (const page of pagesOf(this.#records, "x", `x${u48(keys.expiredUntil + 1)}`))
       for (const [name, record] of page) expired.set(readU48(name, 7), new Unpacker(record).varint());
     return expired;
   }

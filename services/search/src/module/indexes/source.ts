@@ -81,11 +81,11 @@ export class Source {
   /** The log time at which the next field of the hash expires, or 0 if no field will expire. */
   get nextFieldExpiry(): number {
     const expiries = this.#hash?.expiries;
-    return expiries?.at(expiries.countDue(this.#context.time)) ?? 0;
+    return expiries?.at(expiries.countDue(this.#context.keys.expiredUntil)) ?? 0;
   }
 
   #hasExpired(field: ByteString): boolean {
     const at = this.#hash!.expiries?.get(field) ?? 0;
-    return at !== 0 && at <= this.#context.time;
+    return at !== 0 && at <= this.#context.keys.expiredUntil;
   }
 }
