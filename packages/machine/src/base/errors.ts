@@ -45,6 +45,7 @@ const WORDS = {
   userSteps: "ERR the command exceeds the limit of {0} steps for this user; split it, or raise STEPS with USER.SET",
   backgroundSteps: "ERR the work exceeds the limit of {0} steps",
   tooMuchInnerWork: "ERR the votes or hooks that the command runs exceed the limits of a commit; split the command",
+  capturedOutput: "ERR a change capture has written a key that a feed or another capture covers; drop that one first",
   skipped: "ERR an operator skipped this work, because it stopped replicas",
   moduleSuspended:
     "ERR the module '{0}' is suspended, because its hook has failed; an administrator must run WORK.LIST and WORK.RETRY",

@@ -4,6 +4,7 @@
 import { SUBJECTS } from "../accounts/suspensions.ts";
 import { type ByteString, compareByteStrings } from "../base/byte-string.ts";
 import { tenantOf } from "../base/database-names.ts";
+import { errors } from "../base/errors.ts";
 import { dataBytes } from "../keys/databases.ts";
 import { isCapture, isDue } from "../keys/derived-indexes.ts";
 import { applyReads, Eviction, fittingBytes } from "../keys/eviction.ts";
@@ -131,6 +132,8 @@ export function* deliverChangeRecords(context: KernelContext): Steps {
             changeRecords.slice(from, to),
             changeRecords[to],
           );
+          // New records would wait in memory for the next commit, so a replica that restarts would lose them.
+          if (context.derivedIndexes.changeRecordCount > 0) throw errors.capturedOutput();
         },
       });
       yield;

@@ -242,6 +242,7 @@ export interface CaptureHooks {
    * A hook that runs at the end of a commit. It receives the change records (notes on changed keys) that the hook `onChange` has
    * emitted for `capture` during that commit. If there are many records, the hook is called several times, and `next` is the
    * first record that the next call will receive. The hook may write only keys that no change capture, such as a feed, covers.
+   * Otherwise its writes are undone, and `capture` is suspended.
    */
   onChangeRecords(
     context: CommandContext,

@@ -1,0 +1,51 @@
+// The change records of a commit exist only in memory, so none may be left when the commit ends.
+import { Driver } from "@quorate/test-kit/driver";
+import { expect, it } from "vitest";
+import { MemoryStore, type Module, NO_KEYS, OK } from "../src/index.ts";
+
+/** Captures the keys that begin with `in:`, and writes the key `out` for their changes. */
+const mirror: Module = {
+  name: "mirror",
+  families: [
+    {
+      name: "mirror",
+      title: "Mirror",
+      commands: [
+        {
+          name: "MIRROR",
+          arity: 1,
+          flags: ["write"],
+          keys: NO_KEYS,
+          summary: "Starts the capture.",
+          syntax: "MIRROR",
+          examples: [],
+          run({ derivedIndexes }) {
+            derivedIndexes.create({ module: "mirror", name: "m", type: "all", prefixes: ["in:"], state: "" });
+            return OK;
+          },
+        },
+      ],
+    },
+  ],
+  captures: {
+    onChange: ({ derivedIndexes }, capture) => derivedIndexes.addChangeRecord(capture, ["changed"]),
+    onOverflow: () => 0,
+    nextWork: () => undefined,
+    countsOf: () => ({ changeRecords: 0, isStopped: false }),
+    onChangeRecords: ({ keys }) => void keys.writeString("out", "changed", "set"),
+  },
+};
+
+it("a capture that writes a key of a feed is suspended, and a restart changes nothing", () => {
+  const digests = [false, true].map((restarts) => {
+    const options = { store: new MemoryStore(), modules: [mirror] };
+    let driver = new Driver(options);
+    for (const line of ["MIRROR", "FEED.CREATE f PREFIX out", "SET in:1 v"]) driver.cli(line);
+    driver.machine.flush();
+    if (restarts) driver = new Driver({ ...options, time: driver.time });
+    driver.commit([]);
+    expect([driver.machine.stats.suspended, driver.cli("EXISTS out")]).toEqual([1, "(integer) 0"]);
+    return driver.machine.digest;
+  });
+  expect(digests[1]).toBe(digests[0]);
+});
