@@ -19,7 +19,7 @@ const ARGUMENTS = [
   ["on", "x", "["],
 ];
 /** Matches the commands that the test skips, because they close the connection or change its replies. */
-const SKIPPED = /^(QUIT|MONITOR|[PS]?SUBSCRIBE)$/;
+const SKIPPED = /^(QUIT|MONITOR|[PS]?SUBSCRIBE|P?SYNC)$/;
 
 it("no command of the server fails internally, alone or in a transaction", async () => {
   const defects: unknown[] = [];

@@ -46,7 +46,7 @@ const sync: ServerCommand = {
 const psync: ServerCommand = {
   ...sync,
   name: "PSYNC",
-  arity: 3,
+  arity: -3,
   summary: "Like SYNC, for a server that has run REPLICAOF. The reply is always FULLRESYNC.",
   syntax: "PSYNC replication-id offset",
   run: (call) => synchronize(call, true),
@@ -66,16 +66,17 @@ function configure(reader: SyncReader, option: string, value: ByteString): boole
 const replconf: ServerCommand = {
   ...COMMON,
   name: "REPLCONF",
-  arity: -3,
+  arity: -1,
   // An administrative command is logged, and a replica sends this one every second.
   need: "rules",
   summary: "Describes the client before SYNC or PSYNC, or acknowledges an offset.",
   syntax: "REPLCONF option value [option value ...]",
   run(call) {
     const [{ args }, reader] = [call, readerOf(call)];
-    if (args[0]!.toLowerCase() === "ack") reader.acknowledge(wholeNumber(args[1]!) ?? 0);
+    const isAck = args[0]?.toLowerCase() === "ack";
+    if (isAck) reader.acknowledge(wholeNumber(args[1] ?? "") ?? 0);
     // A reply would be a part of the copy.
-    if (args[0]!.toLowerCase() === "ack" || reader.state !== "handshake") return PUSHED;
+    if (isAck || reader.state !== "handshake") return PUSHED;
     if (args.length % 2 !== 0) return SYNTAX_ERROR;
     for (let at = 0; at < args.length; at += 2)
       if (!configure(reader, args[at]!.toLowerCase(), args[at + 1]!))
