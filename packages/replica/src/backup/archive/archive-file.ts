@@ -6,6 +6,7 @@ import { createHash } from "node:crypto";
 import { type CommitIndex, type Digest, type Millis, Reader, Writer } from "@quorate/core";
 import { type Commit, type CommittedBlock, isPayload } from "@quorate/engine";
 import type { Reply } from "@quorate/machine";
+import { listOf } from "@quorate/server";
 import { z } from "zod";
 import { StorageError } from "../../base/storage-error.ts";
 import type { EncryptionKeys } from "../../crypto/encryption-key.ts";
@@ -57,7 +58,7 @@ const HEAD = z.object({
   counts: WORD,
   basis: WORD,
   digest: WORD.optional(),
-  start: z.object({ genesis: z.string(), modules: z.array(z.string()) }).optional(),
+  start: z.object({ genesis: z.string(), modules: listOf(z.string()) }).optional(),
 });
 
 export function failedPositions(replies: readonly (readonly Reply[])[]): readonly number[] {
@@ -94,7 +95,7 @@ export function encodeCommit(commit: ArchivedCommit): Uint8Array {
 /** Decodes the commits of a file, which must follow the commit `after`. Returns undefined if the bytes are malformed. */
 export function decodeCommits(bytes: Uint8Array, after: CommitIndex): readonly ArchivedCommit[] | undefined {
   const reader = new Reader(bytes);
-  const listOf = <Item>(itemBytesMin: number, read: () => Item): Item[] =>
+  const readList = <Item>(itemBytesMin: number, read: () => Item): Item[] =>
     Array.from({ length: reader.count(bytes.length, itemBytesMin) }, read);
   const commits: ArchivedCommit[] = [];
   while (reader.remaining > 0) {
@@ -106,9 +107,9 @@ export function decodeCommits(bytes: Uint8Array, after: CommitIndex): readonly A
       stateDigest: reader.sizedHex(DIGEST_BYTES_MAX) || undefined,
       endsEpoch: reader.flag(),
       hasCounterDecided: reader.flag(),
-      skipped: listOf(1, () => Buffer.from(reader.sized(WORK_NAME_BYTES_MAX)).toString()),
-      failed: listOf(1, () => reader.varint()),
-      blocks: listOf(5, () => ({
+      skipped: readList(1, () => Buffer.from(reader.sized(WORK_NAME_BYTES_MAX)).toString()),
+      failed: readList(1, () => reader.varint()),
+      blocks: readList(5, () => ({
         author: reader.varint(),
         time: reader.varint(),
         aheadMs: reader.varint(),
