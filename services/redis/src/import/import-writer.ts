@@ -159,7 +159,7 @@ export class ImportWriter {
       checkedSize(words, this.#config);
       await this.#write([() => words], "");
     } catch (error) {
-      if (error instanceof RespError && /Library '.*' already exists/.test(error.message)) return;
+      if (error instanceof RespError && /Library '\w{1,4096}' already exists/.test(error.message)) return;
       this.#fail(`the library ${quote(source.slice(0, 200).split("\n")[0]!)}`, error);
     }
   }

@@ -39,7 +39,10 @@ function apply(context: CommandContext, args: Arguments): boolean {
   const { commands, isComplete } = commandsIn(args);
   if (!isComplete || next.length > POSITION_BYTES_MAX) throw errors.importSyntax(POSITION_BYTES_MAX);
   const records = context.records(RECORDS);
-  if ((records.get(POSITION) ?? "") !== expected) return false;
+  // The reply tells something about the position, so the caller needs the permission to read it.
+  const stored = context.call(["IMPORT.POSITION"]);
+  if (stored.kind === "error") throw kernelErrors.aborted("position", stored);
+  if (stored.kind !== "bulk" || stored.value !== expected) return false;
   const [{ selected }, wasImporting] = [databases, !keys.isExpiring];
   for (let at = 0; at < commands.length; at++) {
     const words = commands[at]!;
@@ -72,7 +75,7 @@ export const importCommands: CommandFamily = {
       rules: { allKeys: () => "both", categories: (derived) => [...derived, "dangerous"] },
       isInternal: true,
       summary:
-        "Runs commands atomically and stores the position `next`, if the stored position is `expected`; otherwise returns 0. `SELECT` applies to the commands after it. It needs import mode, and the permission for all keys.",
+        "Runs commands atomically and stores the position `next`, if the stored position is `expected`; otherwise returns 0. `SELECT` applies to the commands after it. It needs import mode, and the permissions for all keys and for IMPORT.POSITION.",
       syntax: "IMPORT.APPLY expected next [words command [argument ...] ...]",
       examples: [BEGIN, { run: 'IMPORT.APPLY "" second 2 INCR a', reply: "(integer) 0" }, END],
       within: (args) => commandsIn(args).commands.filter((words) => !isSelect(words)),
