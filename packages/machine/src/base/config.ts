@@ -139,7 +139,7 @@ export const DEFAULT_CONFIG: MachineConfig = {
   recordBytesPerCommand: 160 * 1024 * 1024,
   writtenBytesPerCommit: 16 * 1024 * 1024,
   readBytesPerCommit: 64 * 1024 * 1024,
-  backgroundStepsPerCommit: 50_000,
+  backgroundStepsPerCommit: 70_000,
   backgroundStepsPerStep: 4,
   timersPerCommit: 1024,
   logEntriesMax: 100_000,

@@ -44,10 +44,10 @@ const REMOVED_SHARE = 1 / 4;
  * data are then refused.
  */
 const FAILURES_MAX = 64;
-/** The steps for reading an evicted key again and deleting it at a random place of the store, which its writes do not cover. */
-const EVICTED_STEPS = 40;
+/** The steps for deleting an evicted key at a random place of the store, which its writes do not cover. */
+const EVICTED_STEPS = 20;
 /** The steps of one evicted key, including its part of the sample. */
-const STEPS_PER_KEY = 100;
+const STEPS_PER_KEY = 80;
 const POSITIONS = 2 ** 48;
 /** The size with which a state without keys counts against `maxmemory`. With a limit below it, no command can add data. */
 const EMPTY_BYTES = 64;

@@ -55,10 +55,10 @@ const PAGE_BYTES = 1024 * 1024;
  * The steps for each deleted record, in addition to those of the deletion itself, and the bytes of its value that cost one step.
  * They pay for the next flush, which has to read and hash the record to update the digests.
  */
-const RECORD_STEPS = 40;
+const RECORD_STEPS = 56;
 const BYTES_PER_STEP = 24;
 /** The steps of a small record, including those of reading and deleting it. */
-const STEPS_PER_RECORD = 50;
+const STEPS_PER_RECORD = 70;
 /**
  * The number of bytes by which a turn may exceed its steps without causing a pause. It can exceed them because a large record is
  * deleted as a whole. After a greater excess, the deletion of garbage pauses for a while, so that commands do not have to wait for

@@ -17,6 +17,8 @@ import { measure, type Source } from "./scheduler.ts";
  * wait, each tenant with a backlog would cost every commit a tick.
  */
 const TICK_PATIENCE_MS = 50;
+/** The steps for each item of a turn. An item deletes records at a random place of the store, which its writes do not cover. */
+const ITEM_STEPS = 20;
 
 export function kindOf({ commands }: KernelContext, { kind }: TimerQueueName): RegisteredDeadline {
   const found = commands.deadlines.get(kind);
@@ -130,7 +132,13 @@ class DeadlineSource implements Source {
 function turnOf({ budget }: KernelContext, stepsMax: number): Turn {
   const measured = measure(budget);
   let items = 0;
-  return { takeItem: () => stepsMax > 0 && (items++ === 0 || measured() + budget.ownSteps < stepsMax) };
+  return {
+    takeItem() {
+      const isTaken = stepsMax > 0 && (items++ === 0 || measured() + budget.ownSteps < stepsMax);
+      if (isTaken) budget.step(ITEM_STEPS);
+      return isTaken;
+    },
+  };
 }
 
 function runDeadline(context: KernelContext, key: ByteString, kind: RegisteredDeadline, stepsMax: number): Progress {

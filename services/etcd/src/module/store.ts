@@ -72,6 +72,8 @@ const CLUSTER_CHARACTERS = 16;
 
 /** The steps for each key that a command keeps in memory until it has built its reply. */
 export const COLLECTED_STEPS = 16;
+/** The steps for removing an event, whose old value the store has to find although the command never reads it. */
+const REMOVED_EVENT_STEPS = 16;
 
 /** The maximum number of changes in one revision. No store has this many keys. */
 export const CHANGES_MAX: number = 2 ** 32;
@@ -550,6 +552,7 @@ export class Store {
       const { isDeletion, key, replaced, replacedBytes, revision } = unpackChange(position, record);
       state.oldest = revision;
       if (!takeItem(1 + Math.floor(replacedBytes / BYTES_PER_ITEM))) return;
+      this.context.meter.step(REMOVED_EVENT_STEPS);
       this.#history.delete(`${this.prefix}e${position}`);
       if (replaced !== "") this.#history.delete(`${this.prefix}v${replaced}`);
       if (isDeletion && this.#head(key)?.last.position === position) this.records.delete(this.#headKey(key, false));
