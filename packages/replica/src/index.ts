@@ -5,6 +5,7 @@ export {
   type Catalog,
   type Chain,
   compare as compareWithUntil,
+  filesBetween,
   planRestore,
   printMoment,
   readCatalog,

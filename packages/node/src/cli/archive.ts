@@ -8,6 +8,7 @@ import {
   compareWithUntil,
   deviceError,
   type EncryptionKeys,
+  filesBetween,
   type Moment,
   REPEAT,
   readChain,
@@ -142,8 +143,8 @@ async function findCommands(
   const middle = around ?? { kind: "commit", index: Math.max(...readable.map(({ files }) => files.at(-1)!.index)) };
   const time = await timeOf(middle, readable, keys);
   const [from, to] = [time - withinMs, time + withinMs];
-  const near = readable.filter(({ files }) => files[0]!.time <= to && files.at(-1)!.time >= from);
-  if (near.length === 0)
+  const near = readable.flatMap((chain) => filesBetween(chain, from, to).map((run) => ({ chain, ...run })));
+  if (Number.isNaN(time) || near.length === 0)
     throw new ArchiveError(
       "not-found",
       `${where} has no archive near that point; quorate archive ranges lists the times`,
@@ -151,13 +152,13 @@ async function findCommands(
   let [before, after] = [[] as DescribedCommand[], [] as DescribedCommand[]];
   let [count, last] = [0, 0];
   // Several members can have archived the same commits.
-  for (const chain of near) {
-    const first = chain.files.findIndex((file) => file.time >= from && file.index > last);
+  for (const { chain, end, first: start } of near) {
+    const files = chain.files.slice(0, end);
+    const first = files.findIndex((file, at) => at >= start && file.index > last);
     if (first < 0) continue;
     if (last > 0 && chain.files[0]!.index > last)
       context.stderr(`the archive lacks the commits ${last + 1} to ${chain.files[0]!.index}\n`);
     const describer = await describerOf(chain, keys);
-    const files = chain.files.slice(0, chain.files.findIndex((file) => file.time > to) + 1 || undefined);
     for await (const { commits } of readChain({ ...chain, files }, keys, first))
       for (const commit of commits.filter(({ index }) => index > last)) {
         last = commit.index;

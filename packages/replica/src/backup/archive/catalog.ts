@@ -155,6 +155,36 @@ async function replicaFolders(root: BackupPlace): Promise<readonly ListedPlace[]
   throw new ArchiveError("usage", `${root.locate()} may have backups of several clusters; name one folder:${choices}`);
 }
 
+/**
+ * Returns the sequences of a chain's files that can have commits from `from` to `to`, as the position of the first file and the
+ * position after the last one. There are several only if the clocks were set back.
+ */
+export function filesBetween({ files }: Chain, from: Millis, to: Millis): readonly { first: number; end: number }[] {
+  const runs: { first: number; end: number }[] = [];
+  for (const [at, { time }] of files.entries()) {
+    if (time < from || Math.min(time, files[at - 1]?.time ?? time) > to) continue;
+    const last = runs.at(-1);
+    if (last?.end === at) last.end++;
+    else runs.push({ first: at, end: at + 1 });
+  }
+  return runs;
+}
+
+/** Throws if the clocks were set back across `time`. The archive cannot show whether they were wrong before or afterwards. */
+function checkOccursOnce(chains: readonly Chain[], time: Millis): void {
+  for (const [at, { files, place }] of chains.entries()) {
+    let before = chains[at - 1]?.place === place ? chains[at - 1]!.files.at(-1) : undefined;
+    for (const file of files) {
+      if (before !== undefined && before.index <= file.index && before.time > time && file.time <= time)
+        throw new ArchiveError(
+          "usage",
+          `${new Date(time).toISOString()} occurs twice in the archive, because the clocks went back from ${printMoment(before)} to ${printMoment(file)}. Find the commit with quorate archive commands, and give it to --until`,
+        );
+      before = file;
+    }
+  }
+}
+
 /** The files for a restore: a backup, and the archive files from that backup's file 0 on. */
 export interface Plan extends Chain {
   readonly backup: PlaceEntry;
@@ -168,6 +198,7 @@ export interface Plan extends Chain {
  */
 export function planRestore(catalog: Catalog, wanted: Until | undefined): Plan {
   const { bare, chains, ranges, where } = catalog;
+  if (wanted?.kind === "time") checkOccursOnce(chains, wanted.time);
   const ends = chains.map(({ files }) => files.at(-1)!).sort((left, right) => left.index - right.index);
   const [newest, newestBare] = [ends.at(-1), bare.at(-1)];
   if (wanted === undefined && newestBare !== undefined && newestBare.time >= (newest?.time ?? 0))

@@ -41,6 +41,8 @@ interface RecordedReplica {
 
 /** The memory of a recorded commit in addition to its bytes. */
 const COMMIT_WEIGHT = 400;
+/** The times of commits do not go back, unless the clocks were set back by more than this. */
+const SET_BACK_MS = 2_000;
 
 export class CommitRecorder {
   /** The last finished commit. */
@@ -76,9 +78,9 @@ export class CommitRecorder {
     return `level ${this.#level} counts ${COUNTS} key ${this.replica.keys()?.[0].id ?? "none"}`;
   }
 
-  /** Returns the last finished commit. If its time is not known, the current time stands for it. */
-  get moment(): Moment {
-    return { index: this.index, time: (this.#unixTime ??= Date.now()) };
+  /** Returns the last finished commit. If its time is not known, `now`, the cluster's Unix time, stands for it. */
+  moment(now: Millis): Moment {
+    return { index: this.index, time: (this.#unixTime ??= now) };
   }
 
   /** Calls `listener` with all events since the start, and then with each new event. */
@@ -108,7 +110,10 @@ export class CommitRecorder {
     const hasSkips = skipped.length > 0;
     // The machine has just flushed for the periodic digest and for a counter's decision, so the digest costs little.
     const hasDigest = isDigestDue(this.#logTime, time) || hasCounterDecided || hasSkips;
-    const unixTime = Math.min(Date.now(), Math.max(this.#unixTime ?? 0, unixTimeOf(commit)));
+    const [stated, before] = [unixTimeOf(commit), this.#unixTime ?? 0];
+    // The own clock must confirm that the clocks were set back, because a Byzantine member can state any `aheadMs`.
+    const isSetBack = before - Math.max(stated, Date.now()) > SET_BACK_MS;
+    const unixTime = Math.max(stated, isSetBack ? 0 : before);
     const bytes = encodeCommit({
       index,
       time,
@@ -146,8 +151,10 @@ export class CommitRecorder {
 
 /**
  * Returns the Unix time of a commit. Log time can be earlier than the blocks of the commit, and a restore to a time before a
- * command was sent must not include that command. So the newest block with commands counts too. The caller limits the result by
- * its own clock, because a Byzantine member can put any time into its block.
+ * command was sent must not include that command. So the newest block with commands counts too.
+ *
+ * The times of blocks follow the majority of the clocks. The clock of this replica must not limit them: if it were an hour behind,
+ * a restore would include an hour of later commands.
  */
 function unixTimeOf({ blocks, time }: Commit): Millis {
   let newest = time - (blocks.at(-1)?.aheadMs ?? 0);

@@ -141,7 +141,8 @@ export class ArchiveWriter {
    */
   begin(name: string, index: CommitIndex): (isComplete: boolean) => void {
     const { recorder } = this.#options;
-    const { basis, moment, replica } = recorder;
+    const { basis, replica } = recorder;
+    const moment = recorder.moment(Math.floor(this.#options.replica.unixTime()));
     const digest = replica.digest();
     if (digest === undefined || moment.index !== index) return () => undefined;
     this.#endFile();
@@ -191,11 +192,14 @@ export class ArchiveWriter {
       this.#overflow();
       return;
     }
+    // The names of the files must show both times, so that a restore knows which times occur twice.
+    const isSetBack = commit.time < this.#end!.last.time;
+    if (isSetBack) this.#endFile();
     this.#commits.push(commit);
     this.#commitsWeight += commit.weight;
     this.#end!.last = commit;
     const isOld = commit.hasDigest && commit.appliedAt - this.#commits[0]!.appliedAt >= FILE_AGE_MS;
-    if (isOld || this.#commitsWeight >= FILE_BYTES) this.#endFile();
+    if (isOld || isSetBack || this.#commitsWeight >= FILE_BYTES) this.#endFile();
   }
 
   #overflow(): void {

@@ -1,0 +1,126 @@
+// Runs the recorder and the writer with a replica that only counts its commits, and plans restores from their files.
+import { writeFileSync } from "node:fs";
+import type { Commit } from "@quorate/engine";
+import type { Machine } from "@quorate/machine";
+import { type RunningReplica, SILENT } from "@quorate/server";
+import { temporaryDirectory, waitUntil } from "@quorate/test-kit";
+import { expect, it, onTestFinished, vi } from "vitest";
+import { type BackupPlace, folderPlace } from "../backup-places.ts";
+import { archiveNameOf, printFileName } from "../names.ts";
+import { encodeFile } from "./archive-file.ts";
+import { filesBetween, planRestore, readCatalog, type Until } from "./catalog.ts";
+import { readChain } from "./reader.ts";
+import { CommitRecorder } from "./recorder.ts";
+import { ArchiveWriter } from "./writer.ts";
+
+const [MINUTE, HOUR, MIB] = [60_000, 3_600_000, 2 ** 20];
+const NOON = Date.parse("2027-01-31T12:00:00Z");
+const backupAt = (hour: number): string => `quorate-2027-01-31T${hour}-00-00Z.backup`;
+
+/** Returns an empty place whose free space does not depend on the machine. */
+function newPlace(freeBytes = () => Number.POSITIVE_INFINITY): BackupPlace {
+  return { ...folderPlace(temporaryDirectory("archive")), freeBytes: () => Promise.resolve(freeBytes()) };
+}
+
+interface Start {
+  /** The last commit of the replica's state. */
+  readonly index?: number;
+  /** The backup whose archive the replica continues. */
+  readonly newest?: string;
+  /** The time of the cluster. */
+  readonly time?: number;
+  /** How far the clock of the replica is ahead of the cluster. */
+  readonly skewMs?: number;
+}
+
+async function start(place: BackupPlace, { index = 10, newest, skewMs = 0, time = NOON }: Start = {}) {
+  const machine = { index, level: 1, time, counterDecidedAt: 0, digest: "aa" };
+  const clock = vi.spyOn(Date, "now").mockImplementation(() => time + skewMs);
+  const [recorder, stop] = [new CommitRecorder(1), new AbortController()];
+  recorder.attach({ genesis: "{}", modules: [], skip: [], keys: () => undefined, digest: () => machine.digest });
+  recorder.opened(machine as Machine, false);
+  const replica = { genesis: { clusterId: "c" }, ready: () => ({ ready: true }), unixTime: () => time };
+  const writer = new ArchiveWriter({
+    place,
+    recorder,
+    replica: replica as RunningReplica,
+    logger: SILENT,
+    signal: stop.signal,
+    requestBackup: () => undefined,
+  });
+  onTestFinished(async () => {
+    stop.abort();
+    await writer.close();
+    clock.mockRestore();
+  });
+  await writer.resume(newest);
+  return {
+    recorder,
+    writer,
+    backUp(name: string): void {
+      writeFileSync(place.locate(name), "");
+      writer.begin(name, machine.index)(true);
+    },
+    /** Applies one commit at each of these times of the members' clocks. */
+    commitAt(...times: readonly number[]): void {
+      for (time of times) {
+        machine.time = Math.max(machine.time, time);
+        const block = {
+          author: 0,
+          time: machine.time,
+          aheadMs: machine.time - time,
+          commands: 0,
+          payload: Buffer.of(),
+        };
+        const commit = { index: ++machine.index, time: machine.time, digest: "bb", endsEpoch: false, blocks: [block] };
+        recorder.applied(commit as unknown as Commit, [], machine as Machine);
+      }
+    },
+  };
+}
+
+/** Returns the last commit that a restore applies, after it has read the files. */
+async function restoredCommit(place: BackupPlace, until?: Until): Promise<number> {
+  const plan = planRestore(await readCatalog(place), until);
+  let last = plan.files[0]!.index;
+  for await (const { commits } of readChain(plan, undefined))
+    for (const { index, unixTime } of commits) {
+      if (plan.until!.kind === "time" ? unixTime > plan.until!.time : index > plan.until!.index) return last;
+      last = index;
+    }
+  return last;
+}
+
+const at = (time: number): Until => ({ kind: "time", time });
+
+it.each([-HOUR, HOUR])("a time selects the same commit if the clock of the replica is off by %i ms", async (skewMs) => {
+  const place = newPlace();
+  const { backUp, commitAt, writer } = await start(place, { skewMs });
+  backUp(backupAt(12));
+  commitAt(NOON + MINUTE, NOON + 30 * MINUTE, NOON + 2 * HOUR);
+  await writer.close();
+  expect(await restoredCommit(place, at(NOON + 2 * MINUTE))).toBe(11);
+});
+
+it("a time that occurs twice is refused, and a search finds the commits around it", async () => {
+  const place = newPlace();
+  const { backUp, commitAt, writer } = await start(place);
+  backUp(backupAt(12));
+  commitAt(NOON + MINUTE, NOON + 24 * HOUR, NOON + 2 * MINUTE, NOON + 3 * MINUTE, NOON + HOUR);
+  await writer.close();
+  await expect(restoredCommit(place, at(NOON + 4 * MINUTE))).rejects.toThrow(/occurs twice.*commit 12.*commit 13/);
+  expect(await restoredCommit(place, at(NOON + MINUTE))).toBe(11);
+  expect(await restoredCommit(place)).toBe(15);
+  const chain = (await readCatalog(place)).chains[0]!;
+  const runs = filesBetween(chain, NOON + 3 * MINUTE, NOON + 4 * MINUTE);
+  expect(runs.map(({ end, first }) => chain.files.slice(first, end).map(({ index }) => index))).toEqual([[12], [15]]);
+});
+
+it("a block with a false aheadMs does not set the times back", async () => {
+  const { commitAt, recorder } = await start(newPlace());
+  commitAt(NOON + MINUTE);
+  const blocks = [{ author: 0, time: NOON + MINUTE, aheadMs: HOUR, commands: 0, payload: Buffer.of() }];
+  const commit = { index: 12, time: NOON + MINUTE, digest: "bb", blocks };
+  recorder.applied(commit as unknown as Commit, [], { index: 12 } as Machine);
+  expect(recorder.moment(0)).toEqual({ index: 12, time: NOON + MINUTE });
+});
