@@ -124,3 +124,26 @@ it("a block with a false aheadMs does not set the times back", async () => {
   recorder.applied(commit as unknown as Commit, [], { index: 12 } as Machine);
   expect(recorder.moment(0)).toEqual({ index: 12, time: NOON + MINUTE });
 });
+
+it("the archive continues after repeated commits, but not if the cluster starts again from an earlier state", async () => {
+  const [place, newest] = [newPlace(), backupAt(12)];
+  const first = await start(place);
+  first.backUp(newest);
+  first.commitAt(NOON + 1, NOON + 2, NOON + 3);
+  await first.writer.close();
+  const second = await start(place, { index: 11, newest });
+  second.commitAt(NOON + 2, NOON + 3, NOON + 4);
+  expect(second.writer.needsBackup).toBe(false);
+  await second.writer.close();
+
+  const third = await start(place, { newest });
+  third.commitAt(NOON + HOUR);
+  expect(third.writer.needsBackup).toBe(true);
+  third.backUp(backupAt(13));
+  third.commitAt(NOON + HOUR + 1, NOON + HOUR + 2);
+  await third.writer.close();
+  await expect(restoredCommit(place)).rejects.toThrow("two histories");
+  await expect(restoredCommit(place, { kind: "commit", index: 12 })).rejects.toThrow("two histories");
+  expect(await restoredCommit(place, { kind: "commit", index: 14 })).toBe(14);
+  expect(await restoredCommit(place, at(NOON + HOUR + 1))).toBe(12);
+});

@@ -185,6 +185,24 @@ function checkOccursOnce(chains: readonly Chain[], time: Millis): void {
   }
 }
 
+/**
+ * Throws if a replica has archived lower commits after higher ones. That happens if all members start again from old copies of
+ * their folders. A commit number then does not say which history is meant, and the highest one need not be the newest.
+ */
+function checkOneHistory(ranges: readonly Range[]): void {
+  for (const earlier of ranges) {
+    const later = ranges.find(
+      ({ from, place, to }) =>
+        place === earlier.place && from.index < earlier.to.index && Math.min(from.time, to.time) > earlier.to.time,
+    );
+    if (later === undefined) continue;
+    throw new ArchiveError(
+      "usage",
+      `${earlier.place.locate()} has two histories: after ${printMoment(earlier.to)}, the cluster started again from an earlier state, and reached ${printMoment(later.to)}. Give --until a time; quorate archive ranges lists the times`,
+    );
+  }
+}
+
 /** The files for a restore: a backup, and the archive files from that backup's file 0 on. */
 export interface Plan extends Chain {
   readonly backup: PlaceEntry;
@@ -204,8 +222,9 @@ export function planRestore(catalog: Catalog, wanted: Until | undefined): Plan {
   if (wanted === undefined && newestBare !== undefined && newestBare.time >= (newest?.time ?? 0))
     return { place: newestBare.place, backup: newestBare.entry, files: [], until: undefined };
   const until = wanted ?? { kind: "commit", index: newest!.index };
-  const plans = ranges
-    .filter(({ from, to }) => compare(from, until) <= 0 && compare(to, until) >= 0)
+  const covering = ranges.filter(({ from, to }) => compare(from, until) <= 0 && compare(to, until) >= 0);
+  if (until.kind === "commit") checkOneHistory(wanted === undefined ? ranges : covering);
+  const plans = covering
     .map(({ files, place }): Plan => {
       const first = files.findLastIndex((file) => file.backup !== undefined && compare(file, until) <= 0);
       // The next file can have more commits with the same time.
