@@ -147,3 +147,15 @@ it("the archive continues after repeated commits, but not if the cluster starts 
   expect(await restoredCommit(place, { kind: "commit", index: 14 })).toBe(14);
   expect(await restoredCommit(place, at(NOON + HOUR + 1))).toBe(12);
 });
+
+it("an archive that starts again at its last commit can be read across that point", async () => {
+  const place = newPlace();
+  const first = await start(place);
+  first.backUp(backupAt(12));
+  first.commitAt(NOON + MINUTE);
+  await first.writer.close();
+  const second = await start(place, { index: 11, time: NOON + HOUR });
+  second.backUp(backupAt(13));
+  await second.writer.close();
+  expect(await restoredCommit(place, at(NOON + 2 * MINUTE))).toBe(11);
+});

@@ -43,7 +43,9 @@ export async function* readChain(
     const path = place.below(listed.folder).locate(listed.entry.name);
     if (before !== undefined && head.cluster !== before.head.cluster)
       throw unusable(path, `it belongs to the cluster ${head.cluster}`);
-    if (before !== undefined && head.previous !== before.hash)
+    // An archive that has started again at the same commit lacks nothing. A replay compares the digest of its file 0.
+    const isNewStart = listed.number === 0 && head.previous === "" && head.digest !== undefined;
+    if (before !== undefined && head.previous !== before.hash && !isNewStart)
       throw unusable(path, "it does not continue the file before it");
     const after = listed.number === 0 ? listed.index : files[at - 1]!.index;
     const commits = decodeCommits(body, after);
