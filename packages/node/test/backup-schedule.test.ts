@@ -1,6 +1,7 @@
-import { mkdirSync, readdirSync, writeFileSync } from "node:fs";
+import { mkdirSync, readdirSync, truncateSync, writeFileSync } from "node:fs";
+import { statfs } from "node:fs/promises";
 import { join } from "node:path";
-import { checkBackup, scheduleBackups } from "@quorate/replica";
+import { checkBackup, recorderFor, scheduleBackups, scheduledName } from "@quorate/replica";
 import { createMetrics } from "@quorate/replica/open";
 import { SILENT } from "@quorate/server";
 import { temporaryDirectory, waitUntil } from "@quorate/test-kit";
@@ -38,6 +39,28 @@ it("a replica makes a backup when the last one is old enough, and keeps the newe
   } finally {
     await cluster.close();
   }
+});
+
+it("a gap in the archive starts no backup if the directory lacks the space for it", async () => {
+  const cluster = await createLocalCluster({ replicas: 1 });
+  onTestFinished(() => cluster.close());
+  await write(cluster.replica(0), "SET a 1");
+  const options = { directory: temporaryDirectory("backups"), everyHours: 1, keep: 2, archive: true };
+  const [directory, newest] = [join(options.directory, cluster.genesis.clusterId, "r1"), scheduledName()];
+  mkdirSync(directory, { recursive: true });
+  const { bavail, bsize } = await statfs(directory);
+  // The file is sparse, so it takes no space.
+  writeFileSync(join(directory, newest), "");
+  truncateSync(join(directory, newest), bavail * bsize + 2 ** 34);
+  const errors: unknown[] = [];
+  const logger = { ...SILENT, error: (facts: unknown) => void errors.push(facts) };
+  const recorder = recorderFor(options)!;
+  recorder.attach({ genesis: "", modules: [], skip: [], keys: () => undefined, digest: () => undefined });
+  const tools = { instruments: createMetrics().instruments, logger, recorder };
+  const { close } = scheduleBackups(cluster.replica(0), options, tools);
+  await waitUntil(() => errors.length > 0).finally(() => close(0));
+  expect(errors).toEqual([{ error: expect.stringContaining("MiB free") }]);
+  expect(readdirSync(directory)).toEqual([newest]);
 });
 
 it("the backups of a member with the name .. stay in the folder of its cluster", async () => {

@@ -33,6 +33,8 @@ export interface BackupPlace {
   removeFolder(): Promise<void>;
   /** Creates the place, and deletes the unfinished backups that a killed process has left in it. */
   prepare(): Promise<void>;
+  /** Returns how much of the space that `freeBytes` counts a file takes: its size, or 0 in S3. */
+  usedBytes(name: string): Promise<number>;
   /** Returns the free space in bytes, which is infinite in S3. */
   freeBytes(): Promise<number>;
 }
@@ -79,6 +81,15 @@ export function folderPlace(directory: string, signal?: AbortSignal): BackupPlac
       for (const left of await readdir(directory))
         if (left.endsWith(`.backup${DRAFT}`)) await rm(join(directory, left));
     },
+    async usedBytes(name) {
+      try {
+        return (await stat(join(directory, name))).size;
+      } catch (error) {
+        // Another program may move the backups away.
+        if (isMissing(error)) return 0;
+        throw error;
+      }
+    },
     async freeBytes() {
       for (let path = directory; ; path = dirname(path)) {
         try {
@@ -116,6 +127,7 @@ export function s3Place(folder: S3Location, objects: S3Objects): BackupPlace {
     // Some services keep an empty folder as an object.
     removeFolder: () => objects.remove(folder),
     prepare: () => Promise.resolve(),
+    usedBytes: () => Promise.resolve(0),
     freeBytes: () => Promise.resolve(Number.POSITIVE_INFINITY),
   };
 }

@@ -212,9 +212,12 @@ class Schedule {
       .sort();
     const [newest, lastTaken] = [names.findLast(isScheduledName), backupNameOf(names.at(-1) ?? "")];
     if (newest === undefined) this.#dueAt = Math.min(this.#dueAt, Date.now());
-    else this.#setNewest(newest);
+    else await this.#setNewest(newest);
     await this.archive?.resume(newest === lastTaken ? newest : undefined);
-    if (Date.now() < this.#dueAt && this.archive?.needsBackup !== true) return;
+    if (Date.now() < this.#dueAt) {
+      if (this.archive?.needsBackup !== true) return;
+      await this.archive.checkRoom();
+    }
     while (scheduledName() === lastTaken && !signal.aborted) await this.#pause(NAME_MS);
     const backup = await this.#currentState();
     if (backup === undefined) return;
@@ -231,7 +234,7 @@ class Schedule {
     }
     finish?.(true);
     logger.info({ path: this.place.locate(name), commit: backup.index }, "made a backup");
-    this.#setNewest(name);
+    await this.#setNewest(name);
     const rules = { keep, everyMs: everyHours * HOUR_MS, now: Date.now(), hasArchive: this.archive !== undefined };
     await this.#remove(expiredNames([...names, name, archiveNameOf(name)], rules));
   }
@@ -253,10 +256,11 @@ class Schedule {
     }
   }
 
-  #setNewest(name: string): void {
+  async #setNewest(name: string): Promise<void> {
     this.newestAt = timeOfName(name);
     this.#dueAt = this.newestAt + this.#options.everyHours * HOUR_MS;
     this.#options.instruments.noteBackup(this.newestAt);
+    if (this.archive !== undefined) this.archive.backupBytes = await this.place.usedBytes(name);
   }
 
   /**

@@ -159,3 +159,40 @@ it("an archive that starts again at its last commit can be read across that poin
   await second.writer.close();
   expect(await restoredCommit(place, at(NOON + 2 * MINUTE))).toBe(11);
 });
+
+it.each([0, 100 * MIB])("the archive leaves 512 MiB free beside a next backup of %i bytes", async (backupBytes) => {
+  let freeBytes = 512 * MIB + backupBytes;
+  const place = newPlace(() => freeBytes);
+  const { backUp, commitAt, writer } = await start(place);
+  const files = () => place.below(archiveNameOf(backupAt(12))).list();
+  writer.backupBytes = backupBytes;
+  backUp(backupAt(12));
+  await expect.poll(async () => (await files()).at(0)?.name, { timeout: 30_000 }).toMatch(/commits$/);
+  freeBytes--;
+  commitAt(NOON + MINUTE);
+  void writer.close();
+  await waitUntil(() => writer.failures > 0);
+  expect(await files()).toHaveLength(1);
+  expect(writer.lagMs).toBeGreaterThan(0);
+});
+
+it("the archive needs a new backup when its folder has 50,000 files, and continues without a gap", async () => {
+  const [real, newest] = [newPlace(), backupAt(12)];
+  const folder = archiveNameOf(newest);
+  const names = Array.from({ length: 49_999 }, (_, number) => printFileName({ number, index: number, time: NOON }));
+  const { basis } = (await start(real)).recorder;
+  const head = { name: `${folder}/${names.at(-1)}`, cluster: "c", previous: "", version: "1", counts: "1", basis };
+  await real.below(folder).write(names.at(-1)!, encodeFile(head, [], undefined).bytes);
+  const list = () => Promise.resolve(names.map((name) => ({ name, isFolder: false })));
+  const place = { ...real, below: (name: string) => ({ ...real.below(name), list }) };
+  const { backUp, commitAt, writer } = await start(place, { index: 49_998, newest, time: NOON - 1 });
+  expect(writer.needsBackup).toBe(false);
+  // A commit whose time goes back ends its file at once.
+  commitAt(NOON - 1);
+  expect(writer.needsBackup).toBe(true);
+  backUp(backupAt(13));
+  expect(writer.needsBackup).toBe(false);
+  await writer.close();
+  const { chains } = await readCatalog(real);
+  expect(chains.map(({ files }) => files.map(({ number }) => number))).toEqual([[49_998, 49_999, 0]]);
+});

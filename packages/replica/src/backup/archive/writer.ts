@@ -31,8 +31,8 @@ const RETRY_MS = 2_000;
 /** The shortest time between two log messages about failed writes. */
 const LOG_EVERY_MS = 60_000;
 /**
- * The free space below which no file is written to a directory. The directory can be on the disk of the replica, which refuses
- * writes below half of this space.
+ * The space that the archive leaves free in a directory, in addition to the space for the next backup. The directory can be on the
+ * disk of the replica, which refuses writes below half of this space.
  */
 const FREE_BYTES_MIN = 2 * DEFAULT_LOG_TUNING.softFreeBytes;
 
@@ -68,6 +68,8 @@ interface WaitingFile extends Pick<FileHead, "basis" | "digest" | "start"> {
 
 export class ArchiveWriter {
   failures = 0;
+  /** The size of the newest backup in the place. */
+  backupBytes = 0;
   readonly #options: ArchiveWriterOptions;
   readonly #timer: NodeJS.Timeout;
   #isResumed = false;
@@ -105,6 +107,14 @@ export class ArchiveWriter {
   get needsBackup(): boolean {
     if (this.#basis === undefined) return this.#files.length === 0;
     return this.#basis !== this.#options.recorder.basis || this.#end!.number >= FILES_MAX;
+  }
+
+  /** Rejects if the place lacks the space for the next backup. Old archives are deleted only after that backup. */
+  async checkRoom(): Promise<void> {
+    const { place } = this.#options;
+    const bytes = FREE_BYTES_MIN + this.backupBytes;
+    if ((await place.freeBytes()) < bytes)
+      throw new Error(`${place.locate()} has less than ${Math.ceil(bytes / 2 ** 20)} MiB free; free some space`);
   }
 
   /**
@@ -281,8 +291,7 @@ export class ArchiveWriter {
   /** Writes a file, and returns its hash. A repetition writes the same plain content under the same name. */
   async #write({ basis, commits, digest, folder, isChained, start, ...file }: WaitingFile): Promise<string> {
     const { place, recorder, replica } = this.#options;
-    if ((await place.freeBytes()) < FREE_BYTES_MIN)
-      throw new Error(`${place.locate()} has less than ${FREE_BYTES_MIN / 2 ** 20} MiB free; free some space`);
+    await this.checkRoom();
     const name = printFileName(file.name);
     const head: FileHead = {
       name: `${folder}/${name}`,
