@@ -5,7 +5,7 @@ import { basename, dirname, join } from "node:path";
 import { makeEncryptionKey, parseEncryptionKeys } from "@quorate/replica";
 import { pause, RespClient, temporaryDirectory, waitUntil } from "@quorate/test-kit";
 import { startProcessCluster } from "@quorate/test-kit/process-cluster";
-import { beforeAll, describe, expect, it } from "vitest";
+import { beforeAll, describe, expect, it, onTestFinished } from "vitest";
 import { EXIT } from "../../src/cli/base/exit-code.ts";
 import { consoleExamples } from "../cli/console-examples.ts";
 import { readPage } from "../cli/page-shell.ts";
@@ -190,6 +190,31 @@ describe.each(["plain", "encrypted"] as const)("a %s archive", (kind) => {
       code: EXIT.corruption,
       stderr: expect.stringContaining("is not the backup that the archive file"),
     });
+  });
+
+  it("is refused if it is in the folder of another cluster, together with its backup", async () => {
+    const { files, folder } = copyArchive();
+    const member = dirname(dirname(files[0]!));
+    rmSync(member, { recursive: true });
+    cpSync(dirname(filesIn(foreign, ".backup")[0]!), member, { recursive: true });
+    expect(await restore([folder, ...keyFlags], keys)).toMatchObject({
+      code: EXIT.corruption,
+      stderr: expect.stringContaining("is in the folder of the cluster"),
+      written: [],
+    });
+  });
+
+  it("is refused with the command for the archive of another member, even under a relative path", async () => {
+    const { files, folder } = copyArchive();
+    const [member, cwd] = [dirname(dirname(files[0]!)), process.cwd()];
+    cpSync(member, `${member}-other`, { recursive: true });
+    onTestFinished(() => process.chdir(cwd));
+    process.chdir(folder);
+    const args = [basename(dirname(member)), ...keyFlags];
+    const used = /reading (\S+)/.exec((await restore(args, keys)).stderr)![1]!;
+    flip(filesIn(dirname(used), ".commits")[2]!);
+    const [, other] = /first try:\n +quorate restore (.*)\n/.exec((await restore(args, keys)).stderr)!;
+    expect((await restore([...other!.split(" "), ...keyFlags], keys)).state).toEqual(states[2]);
   });
 
   it.each([

@@ -1,6 +1,6 @@
 // Turns the arguments of `quorate restore` and `quorate archive` into a catalog of backups and a point in time.
 import { statSync } from "node:fs";
-import { basename, dirname, posix } from "node:path";
+import { basename, dirname, posix, resolve } from "node:path";
 import { InvalidArgumentError } from "@commander-js/extra-typings";
 import {
   ArchiveError,
@@ -42,8 +42,10 @@ export async function catalogOf(
   try {
     const found = statSync(place, { throwIfNoEntry: false });
     if (found === undefined) throw new ArchiveError("not-found", `${place} does not exist; check the path`);
-    if (found.isDirectory()) return await readCatalog(folderPlace(place));
-    return await readCatalog(folderPlace(dirname(place)), basename(place));
+    // Only the whole path shows the folder of the cluster.
+    const path = resolve(place);
+    if (found.isDirectory()) return await readCatalog(folderPlace(path));
+    return await readCatalog(folderPlace(dirname(path)), basename(path));
   } catch (error) {
     throw deviceError(`list ${place}`, error, REPEAT);
   }

@@ -208,6 +208,8 @@ export interface Plan extends Chain {
   readonly backup: PlaceEntry;
   /** Undefined if the backup has no archive, and is restored as it is. */
   readonly until: Until | undefined;
+  /** The paths or URLs of backups from which other archives lead to `until`. */
+  readonly others: readonly string[];
 }
 
 /**
@@ -220,12 +222,12 @@ export function planRestore(catalog: Catalog, wanted: Until | undefined): Plan {
   const ends = chains.map(({ files }) => files.at(-1)!).sort((left, right) => left.index - right.index);
   const [newest, newestBare] = [ends.at(-1), bare.at(-1)];
   if (wanted === undefined && newestBare !== undefined && newestBare.time >= (newest?.time ?? 0))
-    return { place: newestBare.place, backup: newestBare.entry, files: [], until: undefined };
+    return { place: newestBare.place, backup: newestBare.entry, files: [], until: undefined, others: [] };
   const until = wanted ?? { kind: "commit", index: newest!.index };
   const covering = ranges.filter(({ from, to }) => compare(from, until) <= 0 && compare(to, until) >= 0);
   if (until.kind === "commit") checkOneHistory(wanted === undefined ? ranges : covering);
   const plans = covering
-    .map(({ files, place }): Plan => {
+    .map(({ files, place }) => {
       const first = files.findLastIndex((file) => file.backup !== undefined && compare(file, until) <= 0);
       // The next file can have more commits with the same time.
       const isLast = (file: ListedFile): boolean => compare(file, until) >= (until.kind === "commit" ? 0 : 1);
@@ -233,7 +235,8 @@ export function planRestore(catalog: Catalog, wanted: Until | undefined): Plan {
       return { place, backup: rest[0]!.backup!, files: rest.slice(0, rest.findIndex(isLast) + 1 || undefined), until };
     })
     .sort((left, right) => right.files[0]!.index - left.files[0]!.index);
-  if (plans.length > 0) return plans[0]!;
+  const [best, ...others] = plans;
+  if (best !== undefined) return { ...best, others: others.map(({ backup, place }) => place.locate(backup.name)) };
 
   const earlier = ranges
     .filter(({ to }) => compare(to, until) < 0)

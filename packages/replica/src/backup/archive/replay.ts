@@ -65,7 +65,13 @@ export async function replayArchive(options: ReplayOptions): Promise<Replayed> {
       throw error;
     const advice =
       replay === undefined ? "Name an earlier backup, or the folder of another member" : adviceFor(replay.trusted);
-    throw new StorageError(error.code, `${error.message}. ${advice}`, error);
+    const { others, until } = plan;
+    const flag = `--until ${until.kind === "commit" ? until.index : new Date(until.time).toISOString()}`;
+    const instead =
+      others.length === 0
+        ? ""
+        : `Other archives may be intact, so first try:${others.map((path) => `\n  quorate restore ${path} ${flag}`).join("")}\n`;
+    throw new StorageError(error.code, `${error.message}. ${instead}${advice}`, error);
   } finally {
     await replay?.close();
   }
@@ -76,6 +82,10 @@ async function openReplay(first: CheckedFile, options: ReplayOptions): Promise<R
   const { head, listed, path } = first;
   const name = plan.place.locate(plan.backup.name);
   if (head.start === undefined || head.digest === undefined) throw unusable(path, "it does not describe a backup");
+  // A backup and its archive fit each other even if both were copied from another cluster.
+  const owner = /[/\\]([0-9a-f]{32})[/\\][^/\\]+[/\\]?$/.exec(plan.place.locate())?.[1] ?? head.cluster;
+  if (owner !== head.cluster)
+    throw unusable(path, `it belongs to the cluster ${head.cluster}, but is in the folder of the cluster ${owner}`);
   const { facts, hash } = await checkBackup(backup, keys);
   const foreign = new StorageError("corruption", `${name} is not the backup that the archive file ${path} continues`);
   if (facts.cluster !== head.cluster || facts.index !== listed.index) throw foreign;
