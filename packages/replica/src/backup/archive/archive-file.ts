@@ -21,6 +21,8 @@ export const WAITING_BYTES_MAX: number = 128 * 1024 * 1024;
 const FILE_BYTES_MAX = WAITING_BYTES_MAX + 1024 * 1024;
 const DIGEST_BYTES_MAX = 64;
 const WORK_NAME_BYTES_MAX = 64;
+/** The number of other bytes that the buffer of an encoded commit may have. */
+const SHARED_BYTES_MAX = 1024;
 
 export interface ArchivedCommit extends Omit<Commit, "blocks">, Decisions {
   /** The Unix time by which a restore selects the commit. See `CommitRecorder`. */
@@ -89,7 +91,9 @@ export function encodeCommit(commit: ArchivedCommit): Uint8Array {
     for (const value of [author, time, aheadMs, commands]) writer.varint(value);
     writer.sized(payload);
   }
-  return writer.written();
+  const bytes = writer.written();
+  // A small commit shares its buffer with other data, which it would keep in memory while it waits.
+  return bytes.buffer.byteLength > bytes.length + SHARED_BYTES_MAX ? bytes.slice() : bytes;
 }
 
 /** Decodes the commits of a file, which must follow the commit `after`. Returns undefined if the bytes are malformed. */

@@ -196,3 +196,13 @@ it("the archive needs a new backup when its folder has 50,000 files, and continu
   const { chains } = await readCatalog(real);
   expect(chains.map(({ files }) => files.map(({ number }) => number))).toEqual([[49_998, 49_999, 0]]);
 });
+
+it("a waiting commit keeps no more memory than its weight", async () => {
+  const { commitAt, recorder } = await start(newPlace());
+  const unweighed: number[] = [];
+  recorder.subscribe((event) => {
+    if (event.kind === "commit") unweighed.push(Math.max(0, event.bytes.buffer.byteLength - event.weight));
+  });
+  commitAt(NOON + 1);
+  expect(unweighed).toEqual([0]);
+});
