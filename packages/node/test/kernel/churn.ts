@@ -25,6 +25,9 @@ export function tightConfig(rng: Rng): Partial<MachineConfig> {
   };
 }
 
+/** No generated command is larger than this in the log. */
+export const COMMAND_BYTES_MAX = 21_000;
+
 const POLICIES = ["allkeys-lru", "allkeys-lfu", "allkeys-random", "volatile-lru", "volatile-ttl", "noeviction"];
 
 const ttl = (rng: Rng): number => rng.pick([1, 15, 80, 400, 3000]);

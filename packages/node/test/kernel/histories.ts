@@ -25,7 +25,7 @@ import {
 } from "@quorate/sim";
 import { clusterOf, encoded } from "@quorate/test-kit/driver";
 import { COUNTER, LOGGER, SLOWEST, Wallet, word } from "../../../../services/ledger/test/wallet.ts";
-import { drawMemoryLimit, drawRead, drawWrites, tightConfig } from "./churn.ts";
+import { COMMAND_BYTES_MAX, drawMemoryLimit, drawRead, drawWrites, tightConfig } from "./churn.ts";
 import { EXAMPLES, subjectsOf, withWord } from "./examples.ts";
 import { MODULES } from "./world.ts";
 
@@ -185,6 +185,8 @@ export function randomChurnScenario(seed: number, rounds: number): Scenario {
   return {
     ...scenario,
     name: "churn",
+    // A simulated server does not split a large command into parts, so each command has to fit into a block.
+    rules: { ...scenario.rules, payloadBytesMax: Math.max(COMMAND_BYTES_MAX, scenario.rules.payloadBytesMax!) },
     uses: machineWorkload({ activity, config, exercises: [{ of: churn, weight: 1 }], modules }),
   };
 }
