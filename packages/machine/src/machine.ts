@@ -564,6 +564,8 @@ export class Machine {
     if (runner.reads.size > 0) yield* countUses(runner);
     if (runner.meta.dataBytesMax > 0) yield* schedule.makeRoom();
     if (runner.derivedIndexes.changeRecordCount > 0) yield* deliverChangeRecords(runner);
+    // Hooks may have read keys since. A replica that restarts would lose reads that wait for the next commit.
+    if (runner.reads.size > 0) yield* countUses(runner);
     this.#hasGap = schedule.end();
     return replies;
   }

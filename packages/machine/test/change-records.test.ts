@@ -1,4 +1,4 @@
-// The change records of a commit exist only in memory, so none may be left when the commit ends.
+// The change records and the counted reads of a commit exist only in memory, so none may be left when the commit ends.
 import { Driver } from "@quorate/test-kit/driver";
 import { expect, it } from "vitest";
 import { MemoryStore, type Module, NO_KEYS, OK } from "../src/index.ts";
@@ -45,6 +45,23 @@ it("a capture that writes a key of a feed is suspended, and a restart changes no
     if (restarts) driver = new Driver({ ...options, time: driver.time });
     driver.commit([]);
     expect([driver.machine.stats.suspended, driver.cli("EXISTS out")]).toEqual([1, "(integer) 0"]);
+    return driver.machine.digest;
+  });
+  expect(digests[1]).toBe(digests[0]);
+});
+
+it("the reads of a capture count for eviction in the same commit, so a restart changes nothing", () => {
+  const reader: Module = {
+    ...mirror,
+    captures: { ...mirror.captures!, onChangeRecords: (context) => void context.call(["GET", "in:1"]) },
+  };
+  const digests = [false, true].map((restarts) => {
+    const options = { store: new MemoryStore(), modules: [reader] };
+    let driver = new Driver(options);
+    for (const line of ["SETTING.SET memory-limit 0 allkeys-lfu", "MIRROR", "SET in:1 v"]) driver.cli(line);
+    driver.machine.flush();
+    if (restarts) driver = new Driver({ ...options, time: driver.time });
+    driver.commit([]);
     return driver.machine.digest;
   });
   expect(digests[1]).toBe(digests[0]);
