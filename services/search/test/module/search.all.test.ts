@@ -39,6 +39,15 @@ it("in import mode, an index keeps overdue keys and fields, and has no work for 
   expect(driver.find("i", "@n:[1 2]")).toEqual([]);
 });
 
+it("an index loses a field that has expired in the commit that begins import mode", () => {
+  const driver = new SearchDriver({ config: FEW_STEPS });
+  for (const line of ["FT.CREATE i SCHEMA n NUMERIC", "HSET a n 1 other 1", "HPEXPIRE a 10 FIELDS 1 n"])
+    driver.do(line);
+  driver.time += 10;
+  driver.do("SETTING.SET import-mode yes");
+  expect([driver.do("HEXISTS a n"), driver.find("i", "@n:[1 1]")]).toEqual([0, []]);
+});
+
 describe("words", () => {
   it("have the stems of Porter2", () => {
     const pairs =

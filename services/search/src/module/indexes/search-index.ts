@@ -5,7 +5,8 @@
 //   s              the status
 //   k key          the document of a key
 //   e id           the entries of a document in the lists
-//   r time id      the key of a document that must be read again at this time, because the key or a field expires
+//   r time id      the key of a document that must be read again at this time, because the key or a field expires; at time 0,
+//                  fields were removed
 //   x time id      the length of a document that queries ignore from this time on; at time 0, only its entries are left
 import {
   type Arguments,
@@ -23,6 +24,7 @@ import {
   pagesOf,
   readU48,
   sized,
+  U48_MAX,
   Unpacker,
   u48,
   varint,
@@ -52,6 +54,12 @@ const NUMBERS = ["id", "length", "removalSteps", "expireAt", "fieldExpiry"] as c
 
 /** The record that an index keeps for one key. `expireAt` and `fieldExpiry` are 0 if nothing expires. */
 type StoredDocument = Record<(typeof NUMBERS)[number], number> & Pick<Entries, "kind">;
+
+/**
+ * The `fieldExpiry` of a document whose hash has lost fields. Such a document is stale at any time, even if import mode
+ * suspends expiry before the document is indexed again.
+ */
+const FIELDS_REMOVED = U48_MAX;
 
 const KINDS = ["indexed", "failed", "filtered"] as const;
 const KEPT_PAYLOAD_BYTES = 64;
@@ -149,8 +157,11 @@ export class SearchIndex {
     if (entry === undefined) return this.#remove(key, stepsMax);
     if (kind === "content") return this.update(key, entry);
     const before = this.#document(key);
-    if (kind === "fields") this.context.derivedIndexes.wake(this.derivedIndex);
-    else if (before !== undefined) this.#setDocument(key, before, { ...before, expireAt: entry.expireAt });
+    if (kind === "fields") {
+      if (before !== undefined && before.fieldExpiry !== 0 && before.fieldExpiry <= this.context.time)
+        this.#setDocument(key, before, { ...before, fieldExpiry: FIELDS_REMOVED });
+      this.context.derivedIndexes.wake(this.derivedIndex);
+    } else if (before !== undefined) this.#setDocument(key, before, { ...before, expireAt: entry.expireAt });
     return ENTRY_STEPS;
   }
 
@@ -280,6 +291,7 @@ export class SearchIndex {
 }
 
 function deadlineKey({ id, kind, expireAt, fieldExpiry }: StoredDocument): ByteString | undefined {
+  if (fieldExpiry === FIELDS_REMOVED) return `r${u48(0)}${u48(id)}`;
   if (fieldExpiry !== 0 && (expireAt === 0 || fieldExpiry < expireAt)) return `r${u48(fieldExpiry)}${u48(id)}`;
   return expireAt === 0 ? undefined : `${kind === "indexed" ? "x" : "r"}${u48(expireAt)}${u48(id)}`;
 }
