@@ -41,11 +41,16 @@ function loop(rng: Rng, body: string): Words {
   return ["EVAL", source, 0, ttl(rng), count > 10 ? rng.pick([1, 200]) : rng.pick([1, 200, 5000]), from, count];
 }
 
+/** Writes expiring keys that an index of `rank` cannot index. */
+const UNINDEXABLE =
+  "redis.call('HSET', 'doc:' .. i, 'text', 'red', 'rank', 'no number') redis.call('PEXPIRE', 'doc:' .. i, ms)";
+
 const LOOPS = [
   "redis.call('SET', 'plain:' .. i, v)",
   "redis.call('SET', 'short:' .. i, v, 'PX', ms)",
   "redis.call('SET', 'short:' .. i, v, 'PX', ms + i)",
   "redis.call('HSET', 'doc:' .. i, 'text', 'green word' .. i, 'rank', i) redis.call('PEXPIRE', 'doc:' .. i, ms * 9)",
+  UNINDEXABLE,
   "redis.call('HSETEX', 'doc:fields', 'PX', ms + i, 'FIELDS', 1, i, v)",
   "redis.call('RPUSH', 'list', v) redis.call('ZADD', 'ranks', i, i) redis.call('XADD', 'log', 'MAXLEN', 99, '*', 'n', i)",
   "redis.call('LOCK.TRY', 'lock:' .. i, 'first', ms) redis.pcall('LOCK.WAIT', 'lock:' .. i, 'second', ms, ms + i)",
@@ -69,7 +74,9 @@ const WRITES: readonly Draw[] = [
       rng.pick([
         "FT.CREATE docs ON HASH PREFIX 1 doc: SCHEMA text TEXT rank NUMERIC SORTABLE",
         "FT.CREATE docs ON HASH PREFIX 1 doc: SCHEMA text TEXT",
+        "FT.CREATE ranks ON HASH PREFIX 1 doc: FILTER @rank>100 SCHEMA rank NUMERIC",
         "FT.DROPINDEX docs",
+        "FT.DROPINDEX ranks",
         "FEED.CREATE docs PREFIX doc: MAXLEN 50",
         "FEED.CREATE short PREFIX short:",
         "FEED.DROP short",
@@ -101,12 +108,24 @@ const WRITES: readonly Draw[] = [
 
 export const drawWrites: Draw = (rng) => rng.pick(WRITES)(rng);
 
-/** Returns a command that sets or lifts `maxmemory`. It needs an administrator. */
-export const drawMemoryLimit = (rng: Rng): Words => [
-  ...line("SETTING.SET memory-limit"),
-  rng.pick([0, 80_000, 150_000, 300_000]),
-  rng.pick(POLICIES),
-];
+/** Returns a command that sets or lifts `maxmemory`, or begins or ends import mode. It needs an administrator. */
+export const drawSetting = (rng: Rng): Words =>
+  rng.chance(1 / 4)
+    ? ["SETTING.SET", "import-mode", rng.pick(["yes", "no", "no"])]
+    : ["SETTING.SET", "memory-limit", rng.pick([0, 80_000, 150_000, 300_000]), rng.pick(POLICIES)];
+
+/**
+ * Returns the last commands of an administrator. The commands of `beforePause` write keys that are overdue after a long pause, and
+ * import mode may keep those keys. The commands of `afterPause` begin background work over all keys.
+ */
+export const drawEnding = (rng: Rng): Readonly<Record<"beforePause" | "afterPause", readonly Words[]>> => ({
+  beforePause: [
+    ["SETTING.SET", "import-mode", rng.pick(["yes", "no"])],
+    ["SETTING.SET", "memory-limit", rng.pick([0, 0, "KEEP"]), "KEEP"],
+    loop(rng, UNINDEXABLE),
+  ],
+  afterPause: ["FT.CREATE last ON HASH PREFIX 1 doc: SCHEMA rank NUMERIC", "FEED.CREATE last PREFIX doc:"].map(line),
+});
 
 const READS = [
   "SCAN 0 COUNT 100",

@@ -1,5 +1,6 @@
 // Two state machines with all modules apply the same random log, but have different histories: each has its own reads in the pauses of
-// commits, flush times, cache size, restarts and snapshots. Their replies, counts and digests must be equal.
+// commits, flush times, cache size, restarts and snapshots. Their replies, counts and digests must be equal. After the last command,
+// their background work must end.
 import type { ApplyContext, CommandGroup } from "@quorate/core";
 import {
   databasePrefix,
@@ -25,13 +26,19 @@ import {
 } from "@quorate/sim";
 import { clusterOf, encoded } from "@quorate/test-kit/driver";
 import { COUNTER, LOGGER, SLOWEST, Wallet, word } from "../../../../services/ledger/test/wallet.ts";
-import { COMMAND_BYTES_MAX, drawMemoryLimit, drawRead, drawWrites, tightConfig } from "./churn.ts";
+import { COMMAND_BYTES_MAX, drawEnding, drawRead, drawSetting, drawWrites, tightConfig } from "./churn.ts";
 import { EXAMPLES, subjectsOf, withWord } from "./examples.ts";
 import { MODULES } from "./world.ts";
 
 const COMMITS = 150;
 /** The number of commits between two comparisons of the digests. Each comparison flushes both machines. */
 const DIGEST_COMMITS = 50;
+/** The pause before the last commands. It is longer than each time to live in churn.ts. */
+const LAST_PAUSE_MS = 30_000;
+/** A machine is idle if it needs no commit for this long. Work that waits, such as a full feed, checks again after a longer time. */
+const IDLE_MS = 100;
+/** The most commits that the remaining background work may take. */
+const IDLE_COMMITS_MAX = 2000;
 const USERS = [
   "USER.SET root HASH scrypt$1 +@all",
   "TENANT.SET shop STEPS 2000000",
@@ -49,6 +56,8 @@ interface Commit {
   readonly groups: readonly CommandGroup[];
 }
 
+type Replies = ReturnType<Machine["apply"]>["replies"];
+
 /** A state machine that restarts from time to time. Like a replica, it then applies the commits again that its store lacks. */
 class Restarting {
   machine: Machine;
@@ -65,7 +74,7 @@ class Restarting {
   }
 
   /** Applies the last commit of the log, and returns its results as a text. */
-  follow(log: readonly Commit[]): { readonly replies: ReturnType<Machine["apply"]>["replies"]; readonly text: string } {
+  follow(log: readonly Commit[]): { readonly replies: Replies; readonly text: string } {
     if (this.#rng.chance(1 / 60)) this.machine = this.#open();
     else if (this.#rng.chance(1 / 200)) this.#copy();
     for (;;) {
@@ -117,14 +126,24 @@ export function compareHistories(seed: number): Compared {
   const counts: Record<string, number> = { seeds: 1, commands: 0, "commands that succeeded": 0 };
 
   function drawCommands(): readonly Uint8Array[] {
-    const isAdministrator = rng.chance(1 / 40);
+    const isAdministrator = rng.chance(1 / 30);
     const user = isAdministrator ? users[0]! : rng.pick(users);
     const prefix = user !== "ann" && rng.chance(1 / 10) ? [databasePrefix(1)] : [];
     let lines = rng.chance(0.4) ? drawWrites(rng) : drawExample(rng);
-    if (isAdministrator) lines = [drawMemoryLimit(rng)];
+    if (isAdministrator) lines = [drawSetting(rng)];
     else if (rng.chance(1 / 100)) lines = [drawTransaction(rng, wallet)];
     return lines.map((words) => encoded([...prefix, ...words.map(String)], { user }));
   }
+
+  /** Applies a commit on both machines. Returns its replies, or undefined if the machines differ. */
+  function apply(time: number, groups: readonly CommandGroup[]): Replies | undefined {
+    const index = log.length + 1;
+    log.push({ context: { index, time, chainDigest: `chain ${index}` }, groups });
+    const [one, other] = replicas.map((replica) => replica.follow(log));
+    return one!.text === other!.text && (index % DIGEST_COMMITS !== 0 || haveEqualDigests()) ? one!.replies : undefined;
+  }
+  const haveEqualDigests = (): boolean => replicas[0]!.machine.digest === replicas[1]!.machine.digest;
+  const failure = (text: string): Compared => ({ counts, problems: [`seed ${seed}: ${text} by commit ${log.length}`] });
 
   for (let [index, time] = [1, 1_000_000]; index <= COMMITS; index++, time += rng.pick([0, 1, 1, 3, 20, 90, 700])) {
     const setup = isByzantine ? undefined : USERS[index - 1];
@@ -136,17 +155,29 @@ export function compareHistories(seed: number): Compared {
       const payload = postponed.delete(author) ? [encoded([RESUME]), ...commands] : commands;
       return { author, timestamp: time, aheadMs: 0, payload };
     });
-    log.push({ context: { index, time, chainDigest: `chain ${index}` }, groups });
-    const [one, other] = replicas.map((replica) => replica.follow(log));
-    const digests = index % DIGEST_COMMITS === 0 ? replicas.map(({ machine }) => machine.digest) : [];
-    if (one!.text !== other!.text || digests[0] !== digests[1])
-      return { counts, problems: [`seed ${seed}: the machines differ by commit ${index}`] };
-    for (const [author, replies] of one!.replies.entries()) {
+    const applied = apply(time, groups);
+    if (applied === undefined) return failure("the machines differ");
+    for (const [author, replies] of applied.entries()) {
       if (replies.includes(POSTPONED)) postponed.add(author);
       counts["commands"]! += replies.filter((reply) => reply !== POSTPONED).length;
       counts["commands that succeeded"]! += replies.filter(({ kind }) => kind !== "error").length;
     }
   }
+  const { afterPause, beforePause } = drawEnding(rng);
+  const ending = [...beforePause, ...afterPause];
+  for (let { time } = replicas[0]!.machine; ; ) {
+    const words = ending.shift();
+    if (words === afterPause[0]) time += LAST_PAUSE_MS;
+    const payload = words && [encoded([RESUME]), encoded(words.map(String), { user: users[0]! })];
+    if (apply(time, payload ? [{ author: 0, timestamp: time, aheadMs: 0, payload }] : []) === undefined)
+      return failure("the machines differ");
+    if (ending.length > 0) continue;
+    const { nextDeadline = Infinity } = replicas[0]!.machine;
+    if (nextDeadline >= time + IDLE_MS) break;
+    if (log.length >= COMMITS + IDLE_COMMITS_MAX) return failure("the machines are not idle");
+    time = nextDeadline;
+  }
+  if (!haveEqualDigests()) return failure("the machines differ");
   const { machine } = replicas[0]!;
   const { data, suspended } = machine.stats;
   const problems = replicas.every((replica) => replica.machine.scrub()) ? [] : ["a state does not match its digest"];
@@ -155,7 +186,7 @@ export function compareHistories(seed: number): Compared {
   if (suspended > listed.split("allocates more than").length - 1)
     problems.push(`background work has failed: ${listed}`);
   return {
-    counts: { ...counts, "evicted keys": data.evicted },
+    counts: { ...counts, "evicted keys": data.evicted, "commits until idle": log.length - COMMITS },
     problems: problems.map((text) => `seed ${seed}: ${text}`),
   };
 }
@@ -167,7 +198,7 @@ const EXPECTED = ["ERR", "OOM", "WRONGTYPE", "PRECONDITION", "NOTFOUND", "OUTOFR
 const churn = (context: ExerciseContext): Exercise => ({
   *run(client) {
     const { rng } = client;
-    for (const words of rng.chance(1 / 15) ? [drawMemoryLimit(rng)] : drawWrites(rng))
+    for (const words of rng.chance(1 / 12) ? [drawSetting(rng)] : drawWrites(rng))
       if (!context.closing) yield* client.command(words, { expects: EXPECTED });
   },
 });
