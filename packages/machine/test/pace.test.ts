@@ -42,8 +42,8 @@ it.each(Object.keys(WORK))("%s does little in each commit while a client writes,
     driver.run("PUBLISH", "channel", "message");
     done.push(before - left());
   }
-  // The share pays for about 128 items, or for half as many evicted keys.
-  expect(Math.max(...done)).toBeLessThanOrEqual(160);
+  // The share pays for about 180 expired keys, 128 records of garbage, or 110 evicted keys.
+  expect(Math.max(...done)).toBeLessThanOrEqual(name === "expiry" ? 200 : 160);
   expect(done.filter((count) => count > 40).length).toBeGreaterThan(3);
   expect(done.filter((count) => count > 40).length).toBeLessThan(10);
   expect(done.filter((count) => count <= 16).length, "commits inside gaps").toBeGreaterThan(90);

@@ -104,8 +104,8 @@ describe("deleting a collection", () => {
     ["FLUSHALL", hash, ["FLUSHALL"]],
   ] as const)("with %s writes a limited number of records per commit", (_, [head, entry], command) => {
     const { driver, store } = filled(LARGE, head, entry);
-    // A record costs 50 steps, and a small command earns fewer than 8 of them.
-    const most = DEFAULT_CONFIG.backgroundStepsPerCommit / 50 + 8 + 4 * ENTRIES_MAX;
+    // A record costs 70 steps, and a small command earns fewer than 8 of them.
+    const most = DEFAULT_CONFIG.backgroundStepsPerCommit / 70 + 8 + 4 * ENTRIES_MAX;
     for (let commits = 0; commits < 200; commits++, driver.time += 20) {
       const before = store.written;
       if (commits === 0) driver.run(...command);

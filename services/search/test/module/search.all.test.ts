@@ -267,7 +267,8 @@ describe("an index", () => {
   it("spreads the expiry of large documents over several commits, and hides them meanwhile", () => {
     const driver = new SearchDriver();
     driver.do("FT.CREATE i SCHEMA t TAG");
-    const tags = Array.from({ length: 3000 }, (_, at) => at).join();
+    // The removal of one document takes all steps that a commit has for background work.
+    const tags = Array.from({ length: 4200 }, (_, at) => at).join();
     for (const key of "abc")
       driver.commit([
         ["HSET", key, "t", tags],
