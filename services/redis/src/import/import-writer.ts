@@ -1,7 +1,9 @@
 // Writes imported keys to a cluster, over the Redis protocol.
 //
 // A key appears in the cluster as a whole: small values are written by one transaction, large ones under another name that is
-// renamed at the end. So an import that was interrupted can be repeated.
+// renamed at the end. So an import that was interrupted can be repeated. All imports use the same temporary names, so that
+// they remove the keys of an interrupted one. A second key names the owner of each, so that two imports cannot mix their values.
+import { randomUUID } from "node:crypto";
 import {
   type ByteString,
   configOf,
@@ -59,6 +61,9 @@ export class KeyGone extends Error {
 }
 
 const partialName = (worker: number): ByteString => `quorate:import:${worker}`;
+const ownerName = (partial: ByteString): ByteString => `${partial}:owner`;
+const PARTIAL_LOST =
+  "a second import or an eviction has removed its first parts; run one import at a time, and repeat this one";
 
 /** Runs `work` with a writer, and closes the writer's connection afterwards. */
 export async function withWriter(
@@ -89,6 +94,7 @@ export class ImportWriter {
   readonly #config: MachineConfig;
   readonly #options: ImportOptions;
   readonly #counts: ImportCounts;
+  readonly #token = randomUUID();
   #database = 0;
 
   constructor(target: RespClient, config: MachineConfig, options: ImportOptions, counts: ImportCounts) {
@@ -104,7 +110,8 @@ export class ImportWriter {
     if (database >= DATABASES) return;
     await this.#target.run("SELECT", String(database));
     // An interrupted import may have left these temporary keys.
-    await this.#write([() => ["DEL", ...Array.from({ length: PARTIAL_KEYS }, (_, worker) => partialName(worker))]], "");
+    const partials = Array.from({ length: PARTIAL_KEYS }, (_, worker) => partialName(worker));
+    await this.#write([() => ["DEL", ...partials, ...partials.map(ownerName)]], "");
   }
 
   /** Returns whether a key need not be read because the cluster keeps its own, and counts it then. */
@@ -118,7 +125,16 @@ export class ImportWriter {
   /** Writes a key, or reports why it cannot. Concurrent calls with large values need different numbers as `worker`. */
   async copy(key: ByteString, source: Iterable<Step> | AsyncIterable<Step>, worker: number): Promise<void> {
     const [counts, partial] = [this.#counts, partialName(worker)];
-    let isPartial = false;
+    const isOwn = ["VALUE", ownerName(partial), "=", this.#token];
+    const claim: Step = () => ["SET", ownerName(partial), this.#token];
+    const release: Step = () => ["DEL", partial, ownerName(partial)];
+    let [isPartial, mayExpire] = [false, false];
+    const writePart = async (steps: readonly Step[]): Promise<void> => {
+      const isIntact = mayExpire ? isOwn : [...isOwn, "EXISTS", partial];
+      if (!isPartial) await this.#write([claim, remove, ...steps], partial);
+      else if (!(await this.#write(steps, partial, isIntact))) throw new NotCopied(PARTIAL_LOST);
+      isPartial = true;
+    };
     try {
       checkKey(this.#database, key, this.#config);
       let steps: Step[] = [];
@@ -127,9 +143,10 @@ export class ImportWriter {
         const words = step(key);
         const size = checkedSize(words, this.#config);
         if (steps.length > 0 && (bytes + size > PART_BYTES || count + words.length > PART_WORDS)) {
-          await this.#write(isPartial ? steps : [remove, ...steps], partial);
-          [isPartial, steps, bytes, count] = [true, [], 0, 0];
+          await writePart(steps);
+          [steps, bytes, count] = [[], 0, 0];
         }
+        mayExpire ||= words[0] === "HPEXPIREAT" || words[0] === "HDEL";
         steps.push(step);
         count += words.length;
         bytes += size;
@@ -137,19 +154,21 @@ export class ImportWriter {
       }
       if (steps.length === 0) throw new KeyGone();
       const { replace } = this.#options;
-      if (isPartial) await this.#write(steps, partial);
-      const last = isPartial ? [() => ["RENAME", partial, key]] : replace ? [remove, ...steps] : steps;
-      if (await this.#write(last, key, replace ? [] : ["IF", "MISSING", key])) {
+      if (isPartial) await writePart(steps);
+      const last = isPartial ? [() => ["RENAME", partial, key], release] : replace ? [remove, ...steps] : steps;
+      if (await this.#write(last, key, [...(isPartial ? isOwn : []), ...(replace ? [] : ["MISSING", key])])) {
         counts.copied++;
         counts.bytes += total;
         return;
       }
+      if (isPartial && !(await this.#write([release], partial, isOwn))) throw new NotCopied(PARTIAL_LOST);
       counts.kept++;
+      return;
     } catch (error) {
       if (error instanceof KeyGone) counts.gone++;
       else this.fail(key, error);
     }
-    if (isPartial) await this.#write([remove], partial);
+    if (isPartial) await this.#write([release], partial, isOwn);
   }
 
   /** Loads a library of functions. A library that the cluster already has is treated like a key that it has. */
@@ -177,13 +196,19 @@ export class ImportWriter {
 
   /**
    * Writes to `key` in the cluster with one transaction, whose commands the functions in `steps` build. Returns false if
-   * `condition` did not hold, so that nothing was written.
+   * `conditions` did not hold, so that nothing was written.
    */
-  async #write(steps: readonly Step[], key: ByteString, condition: readonly ByteString[] = []): Promise<boolean> {
+  async #write(steps: readonly Step[], key: ByteString, conditions: readonly ByteString[] = []): Promise<boolean> {
     if (this.#options.isDryRun) return true;
     const commands = steps.map((step) => step(key)).flatMap((words) => [String(words.length), ...words]);
     for (let attempt = 0; ; attempt++) {
-      const reply = await this.#target.send(["TXN", ...condition, "THEN", ...commands]);
+      const reply = await this.#target.send([
+        "TXN",
+        ...(conditions.length > 0 ? ["IF"] : []),
+        ...conditions,
+        "THEN",
+        ...commands,
+      ]);
       if (!(reply instanceof RespError)) return (reply as readonly RespReply[])[0] === 1;
       if (reply.message.startsWith("INDETERMINATE"))
         throw new ConnectionLost(`the cluster did not answer in time (${reply.message})`);

@@ -4,6 +4,8 @@ import { join } from "node:path";
 import { temporaryDirectory } from "@quorate/test-kit";
 import { describe, expect, it } from "vitest";
 import { run } from "../../../../packages/node/test/cli/run.ts";
+import { withWriter } from "../../src/import/import-writer.ts";
+import type { Step } from "../../src/import/read-value.ts";
 import { crc64 } from "../../src/module/rdb/crc64.ts";
 import { sealed } from "../../src/module/rdb/seal.ts";
 import { dumpString } from "../../src/module/rdb/writer.ts";
@@ -119,6 +121,23 @@ describe("quorate import of a file", () => {
     );
     cluster.client.send(...commandsIn("LRANGE l 0 -1; HGET h a; ZSCORE z a"));
     expect(await cluster.client.replies(3)).toEqual(['["a" "1"]', '"1"', '"1"']);
+  });
+
+  it.each(["a second import", "an eviction"])("reports a large key whose first parts %s has removed", async (cause) => {
+    const cluster = await openCluster();
+    const target = { addresses: [{ host: "127.0.0.1", port: cluster.port }], tls: false, user: "", password: "" };
+    const counts = { total: 0, copied: 0, bytes: 0, kept: 0, gone: 0, failed: 0 };
+    const options = { target, match: undefined, replace: false, isDryRun: false, report() {} };
+    const part: Step = (key) => ["RPUSH", key, ...Array<string>(1500).fill("x")];
+    async function* steps(): AsyncGenerator<Step> {
+      yield* [part, part];
+      if (cause === "an eviction") await write(cluster, ["DEL", "quorate:import:0"]);
+      else expect((await run("import", fileOf(STRING), "--to", cluster.url)).code).toBe(0);
+      yield part;
+    }
+    await withWriter(options, counts, (writer) => writer.copy("list", steps(), 0));
+    expect(counts).toMatchObject({ copied: 0, failed: 1 });
+    expect(await cluster.client.run("KEYS", "[lq]*")).toBe("[]");
   });
 
   it("writes nothing if the file is damaged, and says why", async () => {
