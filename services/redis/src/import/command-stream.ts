@@ -1,6 +1,7 @@
 // Parses the commands that a Redis primary sends to its replicas, and groups them into transactions.
 import { type ByteString, DATABASES, type MachineConfig, quote } from "@quorate/machine";
 import { ForwardError } from "../forward/sides.ts";
+import { redisModule } from "../module/index.ts";
 
 export type Words = readonly ByteString[];
 
@@ -19,6 +20,17 @@ export interface Transaction {
 /** Room for the words that the import adds to a transaction. */
 const RESERVE = { bytes: 4096, words: 16 };
 const LENGTH_BYTES_MAX = 16;
+
+/**
+ * The commands that the cluster shares with Redis, except those that run scripts. The import signs in as an administrator, so the
+ * source must not get at the cluster's own commands, such as those for settings, timers and votes.
+ */
+const SHARED: ReadonlySet<string> = new Set(
+  redisModule.families.flatMap(({ commands }) =>
+    commands.flatMap(({ name, runsScript }) => (name.includes(".") || runsScript === true ? [] : name)),
+  ),
+);
+const OF_REDIS_MODULES = /^(JSON|FT)\./;
 
 export class CommandStream {
   readonly #take: () => ByteString;
@@ -63,12 +75,17 @@ export class CommandStream {
           if (isOpen === (name === "MULTI") || words.length > 1) throw this.#malformed();
           isOpen = !isOpen;
         } else if (name === "SELECT") commands.push(this.#select(words));
-        else if (name === "XADD" || name === "XTRIM") commands.push(withoutLimit(words));
-        else if (name !== "PING" && name !== "REPLCONF") commands.push(words);
+        else if (name === "XADD" || name === "XTRIM") commands.push(withoutLimit(words, this.#start));
+        else if (name !== "PING" && name !== "REPLCONF") commands.push(this.#shared(name, words));
       } while (isOpen);
       const [start, end] = [this.#start, this.#offset];
       yield { commands, bytes: end - start, start, end, database: this.#database };
     }
+  }
+
+  #shared(name: string, words: Words): Words {
+    if (SHARED.has(name) || OF_REDIS_MODULES.test(name)) return words;
+    throw refusal(words, this.#start, "the import does not support this command");
   }
 
   #select(words: Words): Words {
@@ -144,12 +161,13 @@ export function refusal([name = "a command", ...args]: Words, offset: number, wh
 
 /**
  * Removes the option LIMIT from XADD or XTRIM. A primary turns `~` into an exact threshold but keeps that option, which only its
- * replicas accept and then ignore.
+ * replicas accept and then ignore. Throws for the option IDMP, which the cluster would report as an invalid ID.
  */
-function withoutLimit(words: Words): Words {
+function withoutLimit(words: Words, offset: number): Words {
   for (let at = 2; at < words.length; at++) {
     const option = words[at]!.toUpperCase();
-    if (option === "LIMIT") return words.toSpliced(at, 2);
+    if (option === "LIMIT") return withoutLimit(words.toSpliced(at, 2), offset);
+    if (option.startsWith("IDMP")) throw refusal(words, offset, "the import does not support the option IDMP");
     if (option === "MAXLEN" || option === "MINID") at += words[at + 1] === "=" ? 2 : 1;
     else if (!/^[A-Z]+$/.test(option)) break;
   }

@@ -146,6 +146,17 @@ it("a damaged stream of commands gives a clear error or the commands of a strict
   }
 });
 
+it.each([
+  "SETTING.SET step-limit 1000",
+  "TXN THEN 1 PING",
+  "timer.set t 1 2 DEL a",
+  "EVAL return 0",
+  "XADD s MAXLEN = 5 LIMIT 9 IDMPAUTO p 1-1 a 1",
+])("a stream of commands must not contain %s", (line) => {
+  const stream = new CommandStream(() => encode(line.split(" ")), 0, 0, DEFAULT_CONFIG);
+  expect(() => stream.next()).toThrow("the import does not support");
+});
+
 it.runIf(hasServers)(
   "a damaged stream of commands stops the import with the data of Redis up to that command",
   { timeout: TIMEOUT_MS },
