@@ -163,6 +163,7 @@ export { checkJoin } from "./features/members/commands.ts";
 export { PART } from "./features/parts/commands.ts";
 export { PARTS_MAX } from "./features/parts/parts.ts";
 export { EXPIRED } from "./features/replies/replay.ts";
+export { IMPORT_POSITION } from "./features/settings/commands.ts";
 export { type UserChange, userChanges } from "./features/users/commands.ts";
 export { ballotMessage } from "./features/votes/signature.ts";
 export type { Collection } from "./keys/collection.ts";

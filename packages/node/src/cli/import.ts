@@ -39,7 +39,7 @@ in their old or new state. For an exact copy, stop all writers first, or use --f
 
 With --follow, the import acts as a replica of Redis. It needs a cluster without keys, or --replace to delete them all, and suspends
 expiry and eviction in the cluster. After any failure, run it again: it continues at the next command. To switch, block the writers
-of Redis and press Ctrl-C. It keeps temporary files in TMPDIR. See docs/redis-migration.md.
+of Redis and press Ctrl-C; SIGTERM only stops the import. It keeps temporary files in TMPDIR. See docs/redis-migration.md.
 
 Other users of the machine can see the passwords in the URLs. Prefer REDISCLI_AUTH for the Redis server, and QUORATE_USER and
 QUORATE_TOKEN for the cluster.

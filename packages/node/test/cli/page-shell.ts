@@ -106,7 +106,7 @@ export async function openShell({ hasHostNames = false, program }: ShellOptions 
       const describe = () => `${script}\n${output()}`;
       await waitUntil(() => until.test(output()) || child.exitCode !== null, describe, WAIT_MS);
       expect(child.exitCode, describe()).toBeNull();
-      return { output, stop, kill: () => endProcess(child, "SIGKILL") };
+      return { output, stop, kill: () => endProcess(child, "SIGKILL"), interrupt: () => endProcess(child, "SIGINT") };
     },
   };
 }

@@ -1,6 +1,6 @@
 // Writes to a cluster for `quorate import --follow`. Each write compares the stored position with the one that this process has
-// written last, and changes it atomically with the data. So a write that arrives twice or late has no effect, and a second import
-// stops the first one.
+// written last, and changes it atomically with the data. So a write that arrives twice or late has no effect, and of two imports
+// only one continues. The last write stores a position too, so that an import that has waited for its first write cannot begin then.
 import { randomUUID } from "node:crypto";
 import { setTimeout as pause } from "node:timers/promises";
 import { type ByteString, DATABASES, type MachineConfig } from "@quorate/machine";
@@ -20,8 +20,12 @@ export function parsePosition(text: string): Position | undefined {
   return kind === "at" ? { id: fields[0]!, offset: Number(fields[1]), database: Number(fields[2]) } : undefined;
 }
 
-const printPosition = (position: Position): string =>
-  "copied" in position ? `copying ${position.copied}` : `at ${position.id} ${position.offset} ${position.database}`;
+function printPosition(position: Position | "ended"): string {
+  if (position === "ended") return position;
+  return "copied" in position
+    ? `copying ${position.copied}`
+    : `at ${position.id} ${position.offset} ${position.database}`;
+}
 
 /** The reason why the cluster has refused a write. `index` is the command that has failed, unless the write failed as a whole. */
 export interface Refusal {
@@ -54,20 +58,20 @@ export class FollowTarget {
   async open(): Promise<TargetState> {
     // The last database is 0, which stays selected.
     const sizes = Array.from({ length: DATABASES }, (_, at) => [["SELECT", String(DATABASES - 1 - at)], ["DBSIZE"]]);
-    const commands = [["IMPORT.POSITION"], ["SETTING.GET", "import-mode"], LIMITS_QUERY, ...sizes.flat()];
-    const [stored, mode, limits, ...counts] = await this.#send(commands, 2 * this.#addressCount);
+    const commands = [["IMPORT.POSITION"], LIMITS_QUERY, ...sizes.flat()];
+    const [stored, limits, ...counts] = await this.#send(commands, 2 * this.#addressCount);
     if (stored instanceof RespError) throw new ForwardError("--to names a server that is not a replica of Quorate");
     this.#stored = String(stored);
     return {
-      position: mode === "yes" ? parsePosition(this.#stored) : undefined,
+      position: parsePosition(this.#stored),
       hasKeys: counts.some((count) => typeof count === "number" && count > 0),
       config: limitsIn(limits!),
     };
   }
 
-  /** Runs commands exactly once, and stores a position or removes it. Retries until the cluster has applied or refused them. */
-  async write(commands: readonly Words[], position: Position | undefined): Promise<Refusal | undefined> {
-    const next = position === undefined ? "" : `${this.#token} ${printPosition(position)}`;
+  /** Runs commands exactly once, and stores a position. Retries until the cluster has applied or refused them. */
+  async write(commands: readonly Words[], position: Position | "ended"): Promise<Refusal | undefined> {
+    const next = `${this.#token} ${printPosition(position)}`;
     const words = ["IMPORT.APPLY", this.#stored, next];
     for (const command of commands) {
       words.push(String(command.length));
@@ -75,14 +79,13 @@ export class FollowTarget {
     }
     const [reply] = await this.#send([words]);
     if (reply instanceof RespError) {
-      if (reply.message.includes("import mode is off"))
-        throw new ForwardError("import mode was turned off in the cluster, so this import has stopped");
       const [, index, why = wordsOf(reply)] = /^ABORTED '#(\d+)': (.*)$/s.exec(wordsOf(reply)) ?? [];
       return { why, index: index === undefined ? undefined : Number(index) };
     }
     // The position is already the next one if the reply to an earlier attempt was lost.
-    if (reply !== 1 && (await this.#send([["IMPORT.POSITION"]]))[0] !== next)
-      throw new ForwardError("another import has taken over; this one has stopped");
+    const [stored] = reply === 1 ? [next] : await this.#send([["IMPORT.POSITION"]]);
+    if (stored === "") throw new ForwardError("import mode was turned off in the cluster, so this import has stopped");
+    if (stored !== next) throw new ForwardError("another import has taken over; this one has stopped");
     this.#stored = next;
     return undefined;
   }

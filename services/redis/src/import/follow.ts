@@ -18,8 +18,10 @@ export interface FollowOptions {
   readonly target: Servers;
   /** Whether to empty a cluster that has other keys than those of an import that can be resumed. */
   readonly replace: boolean;
-  /** The signal to end the import. */
+  /** The signal to stop the import. */
   readonly until: AbortSignal;
+  /** Whether that signal is the switch. If not, the import stops without ending import mode, so that it can be resumed. */
+  readonly isSwitch: () => boolean;
   /** Runs when the cluster has all commands, before import mode ends. If it throws, the import does not end. */
   readonly beforeEnd: () => Promise<void>;
   readonly report: (message: string) => void;
@@ -92,7 +94,7 @@ export class Follower {
       if (position === undefined && hasKeys && !replace)
         throw new ForwardError("the cluster has keys, and no import to resume; --replace deletes all its keys first");
       let from = position === undefined || "copied" in position ? undefined : position;
-      for (let empties = position !== undefined || hasKeys; ; empties = true) {
+      for (let empties = position !== undefined || replace; ; empties = true) {
         try {
           return await this.#follow(from, empties, config);
         } catch (error) {
@@ -131,6 +133,7 @@ export class Follower {
       await this.#write([{ commands: [], bytes: 0, database, position: { id, offset, database } }]);
       const stream = new CommandStream(() => link.spool.take(), offset, database, config);
       while (!until.aborted) if (!(await this.#applyNext(stream))) await link.changed(until);
+      if (!this.#options.isSwitch()) throw new ForwardError(`the import was stopped without Ctrl-C. ${RESUME}`);
       return await this.#end(stream);
     } finally {
       link.close();
@@ -242,7 +245,12 @@ export class Follower {
   /** Applies the last commands, and ends import mode if Redis has stopped writing. */
   async #end(stream: CommandStream): Promise<number> {
     const catchUp = async (): Promise<void> => {
-      const { offset } = await this.#sourcePlace(stream);
+      const { id, isReplica, offset } = await this.#sourcePlace(stream);
+      // A replica has no new commands while it is paused or cut off, although its primary may take writes.
+      if (isReplica)
+        throw new ForwardError(`Redis is a replica, so it may lack writes. ${RESUME}, with the address of its primary`);
+      // After a restart or a failover, the offset belongs to a stream that the link has not joined yet.
+      if (id !== this.#link!.place!.id) throw new ForwardError(`Redis has restarted, or has failed over. ${RESUME}`);
       while (this.#offset! < offset) if (!(await this.#applyNext(stream))) await this.#link!.changed();
     };
     await catchUp();
@@ -252,12 +260,12 @@ export class Follower {
     await catchUp();
     if (this.#writes > writes)
       throw new ForwardError(`Redis still takes writes. ${RESUME}, and block the writers before Ctrl-C`);
-    const refused = await this.#target.write([["SETTING.SET", "import-mode", "no"]], undefined);
+    const refused = await this.#target.write([["SETTING.SET", "import-mode", "no"]], "ended");
     if (refused !== undefined) throw new ForwardError(`the cluster refuses to end import mode: ${refused.why}`);
     return this.#offset!;
   }
 
-  async #sourcePlace(stream: CommandStream): Promise<Place> {
+  async #sourcePlace(stream: CommandStream): ReturnType<typeof placeOf> {
     let client: RespClient | undefined;
     try {
       return await placeOf((client = await RespClient.connectAny(this.#options.source)));

@@ -185,12 +185,14 @@ export async function librariesOf(source: RespClient): Promise<readonly ByteStri
   return itemsOf(reply).map((library) => textOf(fieldsOf(library).get("library_code")));
 }
 
-/** Returns the replication id of a server, and the offset after its last write. */
-export async function placeOf(source: RespClient): Promise<{ readonly id: string; readonly offset: number }> {
+/** Returns the replication id of a server, the offset after its last write, and whether it follows another server. */
+export async function placeOf(
+  source: RespClient,
+): Promise<{ readonly id: string; readonly offset: number; readonly isReplica: boolean }> {
   const info = textOf(await source.run("INFO", "replication"));
   const [id, offset] = [/^master_replid:(\w+)/m.exec(info)?.[1], /^master_repl_offset:(\d+)/m.exec(info)?.[1]];
   if (id === undefined || offset === undefined) throw new RespError("INFO shows no replication offset");
-  return { id, offset: Number(offset) };
+  return { id, offset: Number(offset), isReplica: !/^role:master/m.test(info) };
 }
 
 const SCAN_COUNT = "1000";

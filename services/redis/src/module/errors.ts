@@ -213,6 +213,8 @@ const WORDS = {
   scriptMemory: "ERR the script exceeds the limit of {0} bytes of memory",
   importSyntax: "ERR IMPORT.APPLY needs a position of at most {0} bytes, and each command after its number of words",
   importModeOff: "ERR import mode is off, so keys may have expired; run quorate import again",
+  importWithReplica: "ERR a Redis server follows this cluster, and may be the source; run REPLICAOF NO ONE there first",
+  syncInImportMode: "ERR the cluster is in import mode, so it may lack data of its source; end the import first",
   syncReaders: "ERR the cluster serves at most {0} replicas of Redis, each under a name of 1 to 40 hexadecimal digits",
   noSyncReader: "ERR this reader has ended; send PSYNC again",
   syncGap: "ERR a change was too large to send, databases were swapped, or the reader is too slow; send PSYNC again",

@@ -45,6 +45,8 @@ export class SyncReader {
   isValkey9 = false;
   acknowledged: number | undefined;
 
+  /** The replication id. It is new for each copy, because the cluster never continues an earlier one. */
+  readonly id: string = randomBytes(20).toString("hex");
   state: "handshake" | "send_bulk" | "online" | "closed" = "handshake";
   /** The offset of the end of the feed, as of the last read. */
   end = 0;
@@ -122,8 +124,7 @@ export class SyncReader {
     const client = this.#client;
     this.#checkOpen();
     this.end = this.#offset = snapshot.read(syncOffset);
-    // The id is new for each copy, because the cluster never continues an earlier one.
-    if (isPsync) client.push(`+FULLRESYNC ${randomBytes(20).toString("hex")} ${this.#offset}\r\n`);
+    if (isPsync) client.push(`+FULLRESYNC ${this.id} ${this.#offset}\r\n`);
     await this.#sendFile(new RdbExport(snapshot));
     if (this.wantsOnlyFile) {
       snapshot.close();

@@ -9,6 +9,7 @@ import { randomWrites } from "./random-writes.ts";
 import {
   arrives,
   commandsIn,
+  contentOf,
   expectEqual,
   hasServers,
   openProxy,
@@ -110,17 +111,60 @@ describe.runIf(hasServers)("quorate import --follow", () => {
     await expectEqual(cluster, redis);
   });
 
-  it("follows a replica of Redis whose primary has selected another database", async () => {
+  it("follows a replica of Redis whose primary has selected another database, and ends only with the primary", async () => {
     const [primary, cluster] = [await startServer("redis-server"), await openCluster()];
     const replica = await startServer("redis-server");
     await write(replica, ["REPLICAOF", "127.0.0.1", String(primary.port)]);
     await arrives(replica, primary);
     await write(primary, ...commandsIn("SELECT 5; INCR n; WAIT 1 0"));
-    follow(replica.url, cluster.url);
+    const running = follow(replica.url, cluster.url);
     await waitUntil(async () => (await cluster.client.run("EXISTS", "mark")) === ":1");
     await write(primary, ["INCR", "n"]);
     await arrives(cluster, primary);
     await expectEqual(cluster, primary);
+    await write(replica, ["CLIENT", "PAUSE", "60000", "WRITE"]);
+    await write(primary, ["INCR", "n"]);
+    expect(await finish(running)).toMatchObject({ code: 1, stderr: expect.stringContaining("Redis is a replica") });
+    const again = follow(primary.url, cluster.url);
+    await arrives(cluster, primary);
+    expect((await finish(again)).code).toBe(0);
+    await expectEqual(cluster, primary);
+  });
+
+  it("stays in import mode after SIGTERM, and if the address of Redis has moved to another server", async () => {
+    const [old, other, cluster] = [await startServer("redis-server"), await startServer(REDIS_8), await openCluster()];
+    const proxy = await openProxy(old.port);
+    const first = follow(old.url, cluster.url);
+    await arrives(cluster, old);
+    first.signal("SIGTERM");
+    expect([await first.code, first.output.stdout]).toEqual([1, ""]);
+    const second = follow(`redis://127.0.0.1:${proxy.port}`, cluster.url);
+    await arrives(cluster, old);
+    proxy.redirect(other.port);
+    expect(await finish(second)).toMatchObject({ code: 1, stderr: expect.stringContaining("has failed over") });
+    expect(await cluster.client.run("SETTING.GET", "import-mode")).toBe('"yes"');
+  });
+
+  it("and a Redis that follows the cluster exclude each other", async () => {
+    const { redis, cluster, running } = await following();
+    expect(await (await sideAt(cluster.port)).client.run("PSYNC", "?", "-1")).toContain("is in import mode");
+    expect((await finish(running)).code).toBe(0);
+    await write(redis, ["REPLICAOF", "127.0.0.1", String(cluster.port)]);
+    await arrives(redis, cluster);
+    const before = await contentOf(cluster);
+    const again = follow(redis.url, cluster.url, "--replace");
+    expect([await again.code, again.output.stderr]).toEqual([1, expect.stringContaining("REPLICAOF NO ONE")]);
+    expect([await contentOf(cluster), await contentOf(redis)]).toEqual([before, before]);
+  });
+
+  it("names a command that the cluster lacks, without its values", async () => {
+    const { redis, running } = await following(REDIS_8);
+    await write(redis, ...commandsIn("XADD s 1-1 a 1; XGROUP CREATE s g 0; XREADGROUP GROUP g c STREAMS s >"));
+    await write(redis, ...commandsIn("MULTI; INCR n; XNACK s g FAIL IDS 1 1-1; EXEC"));
+    expect(await running.code).toBe(1);
+    expect(running.output.stderr).toMatch(
+      /refuses XNACK "s" at offset \d+: the import does not support this command\./,
+    );
   });
 
   it("is stopped by a second import, and by the end of import mode", async () => {

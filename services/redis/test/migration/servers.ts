@@ -145,8 +145,9 @@ export async function arrives(copy: Side, original: Side, describe: () => string
   await waitUntil(async () => (await copy.client.run("GET", "mark")) === `"${mark}"`, describe, 60_000);
 }
 
-/** Opens a TCP proxy whose connections can be cut. */
-export async function openProxy(target: number): Promise<{ readonly port: number; cut(): void }> {
+/** Opens a TCP proxy whose connections can be cut. `redirect` changes the target of later connections. */
+export async function openProxy(first: number) {
+  let target = first;
   const sockets = new Set<Socket>();
   const cut = (): void => {
     for (const socket of sockets) socket.destroy();
@@ -167,5 +168,5 @@ export async function openProxy(target: number): Promise<{ readonly port: number
     cut();
   });
   await once(server.listen(0, "127.0.0.1"), "listening");
-  return { port: (server.address() as AddressInfo).port, cut };
+  return { port: (server.address() as AddressInfo).port, cut, redirect: (port: number): void => void (target = port) };
 }

@@ -41,6 +41,27 @@ describe("IMPORT.APPLY", () => {
     expect([driver.cli("IMPORT.POSITION"), driver.cli("EXISTS a")]).toEqual(['"one"', "(integer) 0"]);
   });
 
+  it("loses its position when import mode ends, even if the mode begins again", () => {
+    const driver = importing('IMPORT.APPLY "" one', "SETTING.SET import-mode yes", "IMPORT.APPLY one two");
+    for (const mode of ["no", "yes"]) driver.cli(`SETTING.SET import-mode ${mode}`);
+    expect(driver.cli("IMPORT.APPLY two three 3 SET a 1")).toBe("(integer) 0");
+  });
+
+  it("selects another database only for a user that may run SELECT, and is refused to a tenant", () => {
+    const driver = importing(
+      `USER.SET root TOKENHASH ${"a".repeat(64)} +@all`,
+      "USER.SET ann +@all -select",
+      "TENANT.SET shop",
+      "USER.SET bob +@all TENANT shop",
+    );
+    driver.user = "ann";
+    expect(driver.cli('IMPORT.APPLY "" one 2 SELECT 0 3 SET a 1')).toBe("(integer) 1");
+    expect(driver.cli("IMPORT.APPLY one two 2 SELECT 1 3 SET a 1")).toMatch(/NOPERM .* 'select'/);
+    driver.user = "bob";
+    for (const line of ["IMPORT.APPLY one two 2 SELECT 0 2 DEL a", "IMPORT.POSITION", "SYNC.OPEN 1", "SYNC.CLOSE 1"])
+      expect(driver.cli(line)).toContain("NOPERM");
+  });
+
   it("changes nothing outside of import mode", () => {
     const driver = new Driver();
     expect(driver.cli('IMPORT.APPLY "" one 3 SET a 1')).toContain("import mode is off");

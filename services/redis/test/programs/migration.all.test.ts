@@ -116,7 +116,7 @@ it.runIf(hasServers)(
     await shows(/caught up/);
     const blockedAt = performance.now();
     await run(block);
-    await importer.stop();
+    await importer.interrupt();
     const pauses = [performance.now() - blockedAt];
     await waitUntil(() => /move the clients now/.test(importer.output()), importer.output);
     await endProcess(app, "SIGKILL");

@@ -37,6 +37,9 @@ export function stepLimitArgument(arg: ByteString): number {
   return rangedInteger(arg, STEP_LIMIT_MIN, STEP_LIMIT_MAX, () => errors.stepLimit(STEP_LIMIT_MIN, STEP_LIMIT_MAX));
 }
 
+/** The record in which an import stores its position in the source. The end of import mode deletes it. */
+export const IMPORT_POSITION = { kind: { name: "settings" }, key: "import" } as const;
+
 const SETTINGS: readonly Setting[] = [
   {
     name: "memory-limit",
@@ -81,8 +84,12 @@ const SETTINGS: readonly Setting[] = [
     name: "import-mode",
     valueCount: 1,
     get: ({ meta }) => bulk(meta.isImporting === 0 ? "no" : "yes"),
-    set({ meta }, [value]) {
+    set(context, [value]) {
+      const { meta } = context;
       if (word(value) !== "yes" && word(value) !== "no") throw syntaxError();
+      // Keys may expire from now on, so no import may continue, even if the mode is turned on again.
+      if (word(value) === "no" && meta.isImporting !== 0)
+        context.records(IMPORT_POSITION.kind).delete(IMPORT_POSITION.key);
       meta.isImporting = word(value) === "yes" ? 1 : 0;
       // The end of the commit evicts keys again, or finds that it cannot.
       if (meta.isImporting === 0) meta.isFull = 0;

@@ -3,12 +3,13 @@ import { once } from "node:events";
 import { createServer, type Server } from "node:http";
 import { type Instruments, parseAddress } from "@quorate/server";
 import { EXIT, UsageError } from "./exit-code.ts";
-import type { Context } from "./io.ts";
+import type { Context, HostEvent } from "./io.ts";
 
 const CONNECTIONS_MAX = 32;
 
 interface Work {
-  run(signal: AbortSignal): Promise<unknown>;
+  /** `cause` returns the event that has aborted `signal`. */
+  run(signal: AbortSignal, cause: () => HostEvent | undefined): Promise<unknown>;
   /** Prints the progress, if it has changed. */
   show(): void;
   readonly showMs: number;
@@ -24,11 +25,16 @@ interface Work {
 export async function untilStopped({ host }: Context, work: Work): Promise<void> {
   const server = work.metrics === undefined ? undefined : await serveMetrics(work.metrics, work);
   const stop = new AbortController();
-  const onSignal = () => (stop.signal.aborted ? host?.exit(EXIT.failed) : stop.abort());
-  const removals = (["SIGINT", "SIGTERM", "orphaned"] as const).map((event) => host?.on(event, onSignal));
+  let cause: HostEvent | undefined;
+  const onSignal = (event: HostEvent): void => {
+    cause ??= event;
+    if (stop.signal.aborted) host?.exit(EXIT.failed);
+    else stop.abort();
+  };
+  const removals = (["SIGINT", "SIGTERM", "orphaned"] as const).map((event) => host?.on(event, () => onSignal(event)));
   const timer = setInterval(work.show, work.showMs);
   try {
-    await work.run(stop.signal);
+    await work.run(stop.signal, () => cause);
   } finally {
     clearInterval(timer);
     for (const remove of removals) remove?.();

@@ -17,7 +17,7 @@ import {
   verify,
 } from "@quorate/redis";
 import { EXIT, errorCode, UsageError } from "../base/exit-code.ts";
-import type { Context } from "../base/io.ts";
+import type { Context, HostEvent } from "../base/io.ts";
 import { untilStopped } from "../base/until-stopped.ts";
 
 const PROGRESS_MS = 1000;
@@ -123,8 +123,10 @@ export async function followRedis({ source, target, replace, verifies }: FollowF
     const line = printProgress(history);
     if (line !== shown) report((shown = line));
   };
-  const run = async (until: AbortSignal): Promise<void> => {
-    follower = new Follower({ source, target, replace, until, beforeEnd, report });
+  const run = async (until: AbortSignal, cause: () => HostEvent | undefined): Promise<void> => {
+    // A shutdown of the machine or the end of the parent process does not mean that the writers are blocked.
+    const isSwitch = (): boolean => cause() === "SIGINT";
+    follower = new Follower({ source, target, replace, until, isSwitch, beforeEnd, report });
     context.stdout(`the cluster has all writes of Redis, up to offset ${await follower.run()}; move the clients now\n`);
   };
   await untilStopped(context, { run, show, showMs: PROGRESS_MS, metrics: undefined, measure() {} });

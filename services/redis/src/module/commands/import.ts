@@ -6,6 +6,7 @@ import {
   type CommandContext,
   type CommandFamily,
   DATABASES,
+  IMPORT_POSITION,
   integer,
   kernelErrors,
   NO_KEYS,
@@ -13,9 +14,10 @@ import {
   word,
 } from "@quorate/machine";
 import { errors } from "../errors.ts";
+import { hasSyncReaders } from "../feeds/sync-feed.ts";
+import { SELECT } from "../scripts/redis-library.ts";
 
-const RECORDS = { name: "redis.import" };
-const POSITION = "p";
+const { kind: RECORDS, key: POSITION } = IMPORT_POSITION;
 const POSITION_BYTES_MAX = 256;
 
 /** Splits words into commands, each of which begins with its number of words. Stops at the first wrong number. */
@@ -32,6 +34,12 @@ function commandsIn(args: Arguments): { readonly commands: readonly Arguments[];
 
 const isSelect = (words: Arguments): boolean => words.length === 2 && word(words[0]) === "select";
 
+function select({ access, databases }: CommandContext, words: Arguments): void {
+  const database = rangedInteger(words[1]!, 0, DATABASES - 1, errors.databaseRange);
+  if (database !== databases.selected && !access.permits(SELECT, words)) throw kernelErrors.noPermission("select");
+  databases.select(database);
+}
+
 function apply(context: CommandContext, args: Arguments): boolean {
   const { databases, keys, meter } = context;
   const [expected = "", next = ""] = args;
@@ -43,10 +51,11 @@ function apply(context: CommandContext, args: Arguments): boolean {
   const stored = context.call(["IMPORT.POSITION"]);
   if (stored.kind === "error") throw kernelErrors.aborted("position", stored);
   if (stored.kind !== "bulk" || stored.value !== expected) return false;
+  if (hasSyncReaders(context)) throw errors.importWithReplica();
   const [{ selected }, wasImporting] = [databases, !keys.isExpiring];
   for (let at = 0; at < commands.length; at++) {
     const words = commands[at]!;
-    if (isSelect(words)) databases.select(rangedInteger(words[1]!, 0, DATABASES - 1, errors.databaseRange));
+    if (isSelect(words)) select(context, words);
     else {
       const reply = context.call(words);
       if (reply.kind === "error") throw kernelErrors.aborted(`#${at}`, reply);
@@ -75,7 +84,7 @@ export const importCommands: CommandFamily = {
       rules: { allKeys: () => "both", categories: (derived) => [...derived, "dangerous"] },
       isInternal: true,
       summary:
-        "Runs commands atomically and stores the position `next`, if the stored position is `expected`; otherwise returns 0. `SELECT` applies to the commands after it. It needs import mode, and the permissions for all keys and for IMPORT.POSITION.",
+        "Runs commands atomically and stores the position `next`, if the stored position is `expected`; otherwise returns 0. `SELECT` applies to the commands after it. It needs import mode, a cluster that Redis does not follow, and the permissions for all keys and for IMPORT.POSITION.",
       syntax: "IMPORT.APPLY expected next [words command [argument ...] ...]",
       examples: [BEGIN, { run: 'IMPORT.APPLY "" second 2 INCR a', reply: "(integer) 0" }, END],
       within: (args) => commandsIn(args).commands.filter((words) => !isSelect(words)),
@@ -88,7 +97,7 @@ export const importCommands: CommandFamily = {
       keys: NO_KEYS,
       rules: { allKeys: () => "read" },
       isInternal: true,
-      summary: "Returns the position that IMPORT.APPLY has stored last.",
+      summary: "Returns the position that IMPORT.APPLY has stored last. The end of import mode deletes it.",
       syntax: "IMPORT.POSITION",
       examples: [BEGIN, { run: "IMPORT.POSITION", reply: '"first"' }, END],
       run: (context) => bulk(context.records(RECORDS).get(POSITION) ?? ""),

@@ -80,6 +80,9 @@ const captureOf = ({ derivedIndexes }: CommandContext): DerivedIndex | undefined
   derivedIndexes.all.find(isSyncCapture);
 const bytesPrefix = (feed: number): ByteString => `b${u48(feed)}`;
 
+/** Whether the feed has a reader. It is always false for a tenant. */
+export const hasSyncReaders = (context: CommandContext): boolean => captureOf(context) !== undefined;
+
 /** Returns the offset after the last byte of the feed; 0 if there is no feed. Database 0 must be selected. */
 export function syncOffset(context: CommandContext): number {
   const capture = captureOf(context);
@@ -251,6 +254,8 @@ function hold(context: CommandContext, reader: ByteString, offset: number): void
 
 function open(context: CommandContext, reader: ByteString): void {
   const { databases, derivedIndexes } = context;
+  // The reader may be the source of the import. It would replace its data by an incomplete copy, and send each change back.
+  if (!context.keys.isExpiring) throw errors.syncInImportMode();
   if (!READER.test(reader) || readersOf(context).length >= READERS_MAX) throw errors.syncReaders(READERS_MAX);
   // The key of the output never exists. A capture needs one to be passive.
   const output = { key: FEED_KEYS, bytes: 0 };
@@ -307,7 +312,7 @@ export const syncCommands: CommandFamily = {
       arity: 2,
       flags: ["write", "admin", "no-multi"],
       rules: { allKeys: () => "read" },
-      summary: `Adds a reader to the feed from which replicas answer PSYNC. The feed exists while it has a reader. A reader ends ${LEASE_MS / 1000} s after its last SYNC.HOLD.`,
+      summary: `Adds a reader to the feed from which replicas answer PSYNC. The feed exists while it has a reader. A reader ends ${LEASE_MS / 1000} s after its last SYNC.HOLD. It is refused in import mode.`,
       syntax: "SYNC.OPEN reader",
       examples: [OPEN],
       run(context, [reader]) {

@@ -188,10 +188,10 @@ function run({ context, isReadonly }: RunningScript, words: readonly ByteString[
 }
 
 /**
- * A stand-in definition of SELECT, against which a user's ACL rules are checked when a script selects a database. It is needed
- * because SELECT is not a command of the state machine.
+ * A stand-in definition of SELECT, against which a user's ACL rules are checked when a script or an import selects a database.
+ * It is needed because SELECT is not a command of the state machine.
  */
-const SELECT: KnownCommand = {
+export const SELECT: KnownCommand = {
   name: "SELECT",
   arity: 2,
   flags: ["connection"],

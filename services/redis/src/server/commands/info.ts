@@ -137,7 +137,7 @@ const replication: Section = ({ replica, syncReaders }, { client }) => {
     connected_slaves: readers.length,
     ...Object.fromEntries(lines),
     master_failover_state: "no-failover",
-    master_replid: replica.genesis.clusterId.padEnd(40, "0"),
+    master_replid: readers.at(-1)?.[1].id ?? replica.genesis.clusterId.padEnd(40, "0"),
     master_repl_offset: readers.length === 0 ? replica.appliedIndex : Math.max(...readers.map(([, { end }]) => end)),
   };
 };
