@@ -169,11 +169,13 @@ tests:
         expr: *firing
         exp_samples:
           - { labels: '{alertname="QuorateEquivocation"}', value: 1 }
-  - name: work is suspended, and a feed stops
+  - name: work is skipped and suspended, and a feed stops
     interval: 1m
     input_series:
       - { series: 'quorate_work_suspended{job="quorate", instance="a"}', values: "0 0 1 1" }
       - { series: 'quorate_work_suspended{job="quorate", instance="b"}', values: "0 0 1 1" }
+      - { series: 'quorate_work_skipped_total{job="quorate", instance="a"}', values: "1 1 2 2" }
+      - { series: 'quorate_work_skipped_total{job="quorate", instance="b"}', values: "0 1 2 2" }
       - { series: 'quorate_feeds_stopped{job="quorate", instance="a"}', values: "0 0 1 1" }
     promql_expr_test:
       - { eval_time: 1m, expr: *firing, exp_samples: [] }
@@ -181,6 +183,7 @@ tests:
         expr: *firing
         exp_samples:
           - { labels: '{alertname="QuorateFeedStopped"}', value: 1 }
+          - { labels: '{alertname="QuorateWorkSkipped"}', value: 1 }
           - { labels: '{alertname="QuorateWorkSuspended"}', value: 1 }
   - name: clocks differ, and then log time jumps
     interval: 1m

@@ -211,6 +211,14 @@ groups:
           summary: "{{ $labels.job }} has suspended work that has failed"
           description: Run `WORK.LIST`, remove the cause, and run `WORK.RETRY`.
           repair: docs/repair.md#suspended-work
+      - alert: QuorateWorkSkipped
+        # A replica that rebuilds its state passes through lower counts, so only the highest count is compared.
+        expr: max by (job) (quorate_work_skipped_total) > min_over_time(max by (job) (quorate_work_skipped_total)[1h:1m])
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.job }} has skipped work that ended its replicas"
+          description: The audit log names the user and the command. Stop that client, and report the defect.
+          repair: docs/fatal-work.md#after-a-skip
       - alert: QuorateFeedStopped
         expr: max by (job) (quorate_feeds_stopped) > 0
         labels: { severity: warning }

@@ -64,6 +64,7 @@ const RUN_BY: Readonly<Record<string, readonly string[]>> = {
   "docs/etcd-kubernetes.md": [ETCD_PAGES],
   "docs/etcd-migration.md": [ETCD_PAGES],
   "docs/etcd.md": [ETCD_PAGES],
+  "docs/fatal-work.md": ["packages/node/test/fatal-work/processes.all.test.ts"],
   "docs/feeds.md": ["packages/node/test/feeds/feeds.all.test.ts", "services/redis/test/programs/forward.all.test.ts"],
   "docs/files.md": ["services/redis/test/programs/juicefs.all.test.ts"],
   "docs/getting-started.md": ["scripts/first-hour.all.test.ts"],

@@ -4,6 +4,7 @@ import {
   missedEvents,
   type Outcome,
   RUN_EVENTS,
+  randomFatalScenario,
   randomForgeryScenario,
   randomMachineScenario,
   randomMemberScenario,
@@ -153,6 +154,14 @@ export const upgrade: Campaign = {
   to: 500,
   size: 25,
   run: (from, to) => runSeeds(from, to, (seed) => randomUpgradeScenario(seed, { rounds: 60 })),
+  report: reportSeeds,
+};
+
+export const fatal: Campaign = {
+  about: "the same while commands and timers end some or all replicas",
+  to: 3_000,
+  size: 25,
+  run: (from, to) => runSeeds(from, to, (seed) => randomFatalScenario(seed, { rounds: 40 })),
   report: reportSeeds,
 };
 

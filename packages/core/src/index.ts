@@ -143,5 +143,17 @@ export {
   type SignInStamp,
 } from "./ports.ts";
 export { isRejection, printRejection, type Rejection } from "./rejection.ts";
+export {
+  compareSkips,
+  NO_SKIPS,
+  PLACE_MAX,
+  parseSkip,
+  printSkip,
+  readSkips,
+  SKIPS_MAX,
+  type Skip,
+  type Skips,
+  writeSkips,
+} from "./skips.ts";
 export { signInStatement, userCommandStatement } from "./user-statements.ts";
 export { isWeakKey } from "./weak-key.ts";

@@ -1,6 +1,7 @@
 // The interfaces that the packages share: cryptography, commands, and how the state machine receives commands.
 import type { AuthorIndex, CommitIndex, Digest, MemberNumber, Millis } from "./ids.ts";
 import type { Level } from "./level.ts";
+import type { Skips } from "./skips.ts";
 
 export interface Crypto {
   /** Returns a collision-resistant 32-byte hash. */
@@ -60,6 +61,8 @@ export interface ApplyContext {
   readonly chainDigest: Digest;
   /** Whether this commit ends the epoch because the epoch has reached its round limit, even if the members do not change. */
   readonly endsEpoch?: boolean;
+  /** The work that this commit leaves out, because it has ended the replicas. Default: none. */
+  readonly skips?: Skips | undefined;
 }
 
 /** The interval, in log time, at which replicas under load compare the digests of their states. */

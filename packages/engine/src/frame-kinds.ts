@@ -39,5 +39,7 @@ export const CHUNKS = 35;
 export const RELEASE = 36;
 export const PROGRESS = 37;
 export const CHOICE = 38;
+export const SKIP_STATUS = 39;
+export const SKIP_DECISION = 40;
 
 export const isSupervisorFrame = (frame: Uint8Array): boolean => frame[0]! >= POSITION;

@@ -44,13 +44,18 @@ export type {
 } from "./ports.ts";
 export { createRuntime } from "./runtime.ts";
 export type { Availability, MemberStatus, Runtime, RuntimeStatus, Start } from "./runtime-interface.ts";
+export { SkipRecords } from "./skips/records.ts";
+export { MARK, MARK_NUMBERS, WorkMark } from "./skips/work-mark.ts";
 export { STALL_CHECK_MS, STALL_MS, StallWatch } from "./stall-watch.ts";
 export { createSupervisor } from "./supervisor.ts";
 export type {
+  FatalWork,
+  ForceRefusal,
   Forwarded,
   Keys,
   Peer,
   Role,
+  SkipPorts,
   SnapshotProblem,
   SupervisedMachine,
   Supervisor,

@@ -77,6 +77,8 @@ export {
   REFUSAL,
   RELEASE,
   SIGNATURE,
+  SKIP_DECISION,
+  SKIP_STATUS,
   SYNC_DONE,
   TARGET,
   TARGET_REQUEST,
@@ -92,6 +94,8 @@ export { graphOf, type SlotState } from "./order/graph.ts";
 export { OwnBlocks } from "./propose/own-blocks.ts";
 export * from "./record-kinds.ts";
 export { EngineRuntime } from "./runtime.ts";
+export { SkipAgreement } from "./skips/agreement.ts";
+export { skipStatement } from "./skips/records.ts";
 export { EpochSupervisor } from "./supervisor.ts";
 export { Answers } from "./sync/answers.ts";
 export { CatchUp } from "./sync/catch-up.ts";

@@ -15,9 +15,11 @@ import {
   type MemberNumber,
   type Membership,
   type Millis,
+  type Skips,
 } from "@quorate/core";
 import { commandsOf } from "./dag/payload.ts";
 import type { Commit, Progress, StateRestore, StateSnapshot, Ticket } from "./ports.ts";
+import type { WorkMark } from "./skips/work-mark.ts";
 import type { SupervisedMachine } from "./supervisor-interface.ts";
 
 /**
@@ -51,6 +53,8 @@ interface Machine<Reply> {
   readonly counterDecidedAt: CommitIndex;
   levelToReport(replica: MemberNumber): LevelSupport | undefined;
   levelOfEpoch(epoch: number): Level;
+  skipsOf(index: CommitIndex): Skips;
+  readonly observer: { begun?: ((place: number, kind: string) => void) | undefined; ended?: (() => void) | undefined };
   flush(): void;
   applyInSteps(context: ApplyContext, groups: readonly CommandGroup[]): Generator<undefined, AppliedCommit<Reply>>;
   snapshot(): MachineSnapshot;
@@ -68,6 +72,8 @@ interface Restoration {
  * listed first, then those for a snapshot, each in the order of their calls.
  */
 export interface MachineHooks<Reply> {
+  /** The mark in which the adapter records the running work. The supervisor's `SkipPorts` must have the same one. */
+  readonly mark?: WorkMark | undefined;
   /**
    * Returns the monotonic time. The adapter reads it repeatedly while it applies a commit, to limit how long it blocks the event
    * loop.
@@ -81,8 +87,11 @@ export interface MachineHooks<Reply> {
   applied?(commit: Commit, replies: AppliedCommit<Reply>["replies"]): void;
   /** Called after the clients have their replies. `tookMs` is the time that the machine worked on the commit. */
   answered?(commit: Commit, tookMs: Millis): void;
-  /** Called if the machine or a hook throws an error during a commit. The adapter then rethrows the error. */
-  failed?(index: CommitIndex, error: unknown): void;
+  /**
+   * Called if the machine throws an error during a commit. Returns whether the work of the commit has caused it, and not, for
+   * example, the disk. The adapter then rethrows the error.
+   */
+  failed?(index: CommitIndex, error: unknown): boolean;
 
   /** Called after the machine has written its changes to its store. The hook must then make those writes durable immediately. */
   flush?(): void;
@@ -115,6 +124,10 @@ export class MachineAdapter<Reply> implements SupervisedMachine<ReplyTicket<Repl
     this.#machine = machine;
     this.#hooks = hooks;
     this.nextDeadline = machine.nextDeadline ?? Number.POSITIVE_INFINITY;
+    const { mark } = hooks;
+    if (mark === undefined) return;
+    machine.observer.begun = (place) => mark.enter(place);
+    machine.observer.ended = () => mark.enter(0);
   }
 
   get index(): CommitIndex {
@@ -153,6 +166,10 @@ export class MachineAdapter<Reply> implements SupervisedMachine<ReplyTicket<Repl
     return this.#machine.levelOfEpoch(epoch);
   }
 
+  skipsOf(index: CommitIndex): Skips {
+    return this.#machine.skipsOf(index);
+  }
+
   flush(): void {
     this.#machine.flush();
     this.#hooks.flush?.();
@@ -165,39 +182,51 @@ export class MachineAdapter<Reply> implements SupervisedMachine<ReplyTicket<Repl
   }
 
   #begin(commit: Commit<ReplyTicket<Reply>>): PartialCommit<Reply> {
-    const { blocks, digest, endsEpoch, index, time } = commit;
+    const { blocks, digest, endsEpoch, index, skips, time } = commit;
     this.#hooks.begin?.(index);
+    this.#hooks.mark?.begin(index, skips?.length ?? 0);
     const groups = blocks.map((block) => ({
       author: block.author,
       timestamp: block.time,
       aheadMs: block.aheadMs,
       payload: commandsOf(block.payload),
     }));
-    const steps = this.#machine.applyInSteps({ index, time, chainDigest: digest, endsEpoch }, groups);
+    const steps = this.#machine.applyInSteps({ index, time, chainDigest: digest, endsEpoch, skips }, groups);
     return { commit, steps, tookMs: 0 };
   }
 
   #work(current: PartialCommit<Reply>, msMax: Millis): Progress {
     const hooks = this.#hooks;
     const startedAt = hooks.now();
-    try {
-      for (;;) {
-        const { done, value } = current.steps.next();
-        const tookMs = hooks.now() - startedAt;
-        if (done !== true && tookMs < msMax) continue;
-        current.tookMs += tookMs;
-        if (done !== true) return "working";
-        this.#finish(current, value);
-        return "done";
+    for (;;) {
+      const { done, value } = this.#step(current);
+      const tookMs = hooks.now() - startedAt;
+      if (done !== true && tookMs < msMax) continue;
+      current.tookMs += tookMs;
+      if (done !== true) {
+        hooks.mark?.pause();
+        return "working";
       }
+      this.#finish(current, value);
+      return "done";
+    }
+  }
+
+  #step({ commit, steps }: PartialCommit<Reply>): IteratorResult<undefined, AppliedCommit<Reply>> {
+    const { mark } = this.#hooks;
+    mark?.step();
+    try {
+      return steps.next();
     } catch (error) {
-      hooks.failed?.(current.commit.index, error);
+      if (this.#hooks.failed?.(commit.index, error) === true) mark?.fail();
+      else mark?.cancel();
       throw error;
     }
   }
 
   #finish({ commit, tookMs }: PartialCommit<Reply>, { nextDeadline, replies }: AppliedCommit<Reply>): void {
     this.#current = undefined;
+    this.#hooks.mark?.reached(commit.index);
     this.nextDeadline = nextDeadline ?? Number.POSITIVE_INFINITY;
     this.#hooks.applied?.(commit, replies);
     for (const [place, { author, round, tickets }] of commit.blocks.entries()) {
@@ -264,6 +293,7 @@ export class MachineAdapter<Reply> implements SupervisedMachine<ReplyTicket<Repl
           return false;
         }
         this.#current = undefined;
+        hooks.mark?.reached(index);
         this.nextDeadline = machine.nextDeadline ?? Number.POSITIVE_INFINITY;
         hooks.restored?.(index, digest);
         return true;

@@ -2,7 +2,7 @@
 //
 // Production, the simulator and tests implement these interfaces; the runtime is the same in all of them. No port may call
 // the runtime back from inside one of these methods, except where the method says so.
-import type { AuthorIndex, CommitIndex, Digest, Millis, Round } from "@quorate/core";
+import type { AuthorIndex, CommitIndex, Digest, Millis, Round, Skips } from "@quorate/core";
 import type { Tracer } from "./trace-events.ts";
 
 /**
@@ -172,6 +172,8 @@ export interface Commit<T extends Ticket = Ticket> {
   readonly digest: Digest;
   /** Whether the epoch has reached its round limit, so that the state machine must end the epoch with this commit. */
   readonly endsEpoch: boolean;
+  /** The work that the commit leaves out, because it has ended the replicas. The graph does not decide that, so a runtime sets none. */
+  readonly skips?: Skips;
   readonly blocks: readonly CommittedBlock<T>[];
 }
 
@@ -225,6 +227,15 @@ export interface StateMachine<T extends Ticket = Ticket> {
   readonly lacksCounts?: boolean;
   /** The last commit in which the counters in counted code have stopped a unit of work or raised its cost; 0 if there is none. */
   readonly counterDecidedAt?: CommitIndex;
+  /**
+   * Whether the replica has promised not to apply the next commit, because work of that commit has ended it. The replica then
+   * refuses clients (`skips/agreement.ts`).
+   */
+  readonly isHeld?: boolean;
+  /** Whether the replica may not apply the next commit, and can copy a later state instead. */
+  readonly needsState?: boolean;
+  /** Whether the next commit may be applied now. If not, the runtime asks again after `Runtime.wake`. Default: true. */
+  mayApply?(commit: Commit<T>): boolean;
   /**
    * Applies the next commit, and delivers the replies to the tickets of its commands. If the result is not `done`, the commit is
    * not completely applied, and the caller must call this method again with the same commit.

@@ -115,6 +115,8 @@ export interface Runtime<T extends Ticket = Ticket> {
   readonly statePoint: CommitPoint | undefined;
   /** Whether this replica's state may be wrong, because too many members report a different state digest. */
   readonly isDoubtful: boolean;
+  /** Whether the member has lost its disk, and too few members have answered its recovery. It applies no commit meanwhile. */
+  readonly lacksAnswers: boolean;
   /** Whether the replica needs a snapshot, for example because an honest member has deleted blocks that this replica needs. */
   readonly needsState: boolean;
   /**
@@ -123,7 +125,7 @@ export interface Runtime<T extends Ticket = Ticket> {
    * Normally, the snapshot must be newer than the last commit that the replica has derived from blocks. It must also not be older
    * than the replica's state, which can be ahead of the derived commits after a restart.
    *
-   * The exception is a replica that has derived its next commit but cannot apply it, which can happen during an upgrade. Any
+   * The exception is a replica that has derived its next commit but cannot apply it, as during an upgrade or after fatal work. Any
    * snapshot that is newer than its state is then useful.
    */
   readonly stateIndexMin: CommitIndex;
@@ -165,6 +167,8 @@ export interface Runtime<T extends Ticket = Ticket> {
    * the blocks after that commit for the next `keptMs`, so that this replica can fetch them.
    */
   restored(point: CommitPoint, keepers: readonly AuthorIndex[], keptMs: Millis): void;
+  /** Schedules an iteration. Call it when the results of the state machine's `isHeld`, `needsState` or `mayApply` may have changed. */
+  wake(): void;
   /** Reports that the state is durable up to this commit. The block log may then delete older records. */
   stateDurable(index: CommitIndex): void;
   status(): RuntimeStatus;

@@ -230,9 +230,18 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
     return this.#comparison.isDoubtful;
   }
 
+  get lacksAnswers(): boolean {
+    return this.#recovery.lacksAnswers;
+  }
+
+  /** Whether the replica needs a snapshot because it cannot apply its next commit. */
+  get #isStuck(): boolean {
+    return this.#vouchers.needsState || this.#ports.machine.needsState === true;
+  }
+
   get stateIndexMin(): CommitIndex {
     // The committer goes on while the state waits, and would overtake each snapshot.
-    if (this.#vouchers.needsState) return this.#ports.machine.index + 1;
+    if (this.#isStuck) return this.#ports.machine.index + 1;
     return Math.max(this.#core.committer.point.index + 1, this.#ports.machine.index);
   }
 
@@ -328,6 +337,10 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
 
   advanceTime(until: Millis): void {
     this.#timeAsked = Math.max(this.#timeAsked, until);
+    this.#schedule();
+  }
+
+  wake(): void {
     this.#schedule();
   }
 
@@ -638,7 +651,14 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
       }
       invariant(commit.index <= machine.index + 1, "rule 9: a commit is missing between the state and the graph");
       const isResumed = this.#progress === "working";
-      if (!isResumed && commit.index > machine.index && !this.#vouchers.mayApply) {
+      const isNew = !isResumed && commit.index > machine.index;
+      if (isNew && (this.lacksAnswers || machine.mayApply?.(commit as Commit<T>) === false)) {
+        this.#progress = "waiting";
+        // The other members may need this member's blocks to finish the commit, or to answer the recovery.
+        backpressure.release();
+        break;
+      }
+      if (isNew && !this.#vouchers.mayApply) {
         this.#progress = "waiting";
         this.#keepAliveAt = Math.min(this.#keepAliveAt, this.#now + VOUCHER_POLL_MS);
         // This wait may end only with an own block, which reports the level of this member.
@@ -749,7 +769,7 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
     this.#fetcher.run(now);
     if (this.#mayCatchUp) this.#catchUp.run(now);
     this.#vouchers.run(now);
-    if ((this.#catchUp.needsState(now) || this.#vouchers.needsState) !== this.needsState) {
+    if ((this.#catchUp.needsState(now) || this.#isStuck) !== this.needsState) {
       this.needsState = !this.needsState;
       this.#ports.needChanged?.();
     }
@@ -849,7 +869,7 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
     if (this.#quorumLostAt > this.#now) this.#patienceMs = QUORUM_PATIENCE_MS;
     // While commits wait for the state machine, more commands would only make them wait longer. Commits that wait for a voucher are
     // the exception, because the report of this member's level ends their wait.
-    const { isSealed, lacksCounts } = this.#ports.machine;
+    const { isHeld, isSealed, lacksCounts } = this.#ports.machine;
     const isBusy = (this.#core.commits.length > 1 && lacksCounts !== true) || isSealed === true;
     this.#submissions.isHeld = this.#quorumLostAt <= this.#now || isBusy || this.#commandsAllowedAt > this.#now;
     const isServing = this.availability === "ready" || this.availability === "overloaded";
@@ -859,7 +879,7 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
       this.#schedule();
     }
     if (this.#comparison.divergence !== undefined) this.availability = "diverged";
-    else if (this.#recovery.isActive || this.#isRestoring) this.availability = "recovering";
+    else if (this.#recovery.isActive || this.#isRestoring || isHeld === true) this.availability = "recovering";
     else if (this.#now >= this.#quorumLostAt + this.#patienceMs) this.availability = "no-quorum";
     else this.availability = this.#submissions.isOverloaded ? "overloaded" : "ready";
     const serves = this.availability === "ready" || this.availability === "overloaded";

@@ -14,11 +14,14 @@ import type {
   Millis,
   Proof,
   Round,
+  Skip,
+  Skips,
 } from "@quorate/core";
 import type { Rules, Tuning } from "./options.ts";
 import type {
   BlockLog,
   Channel,
+  Commit,
   Links,
   LogRecord,
   Loop,
@@ -28,6 +31,7 @@ import type {
   Ticket,
 } from "./ports.ts";
 import type { Runtime, RuntimeStatus } from "./runtime-interface.ts";
+import type { WorkMark } from "./skips/work-mark.ts";
 import type { Tracer } from "./trace-events.ts";
 
 export interface SupervisorOptions {
@@ -71,6 +75,8 @@ export interface SupervisedMachine<T extends Ticket = Ticket> extends StateMachi
    * ended.
    */
   levelOfEpoch(epoch: number): Level;
+  /** Returns the work that an applied commit has left out. */
+  skipsOf(index: CommitIndex): Skips;
   readonly chain: Chain;
   /**
    * Begins to make the state durable now. The implementation calls `stateDurable` when it is done.
@@ -107,6 +113,48 @@ export type Forwarded =
    */
   | { readonly kind: "refused" | "overloaded" | "unknown" };
 
+/** What the supervisor needs to survive work that ends the process (`skips/agreement.ts`). */
+export interface SkipPorts {
+  /** The mark that the state machine's adapter keeps up to date. */
+  readonly mark: WorkMark;
+  /** All records that were stored with `keep`, in order. */
+  readonly records: readonly Uint8Array[];
+  /** Appends a promise or a decision to a list that is never deleted. It is durable when this returns. */
+  keep(record: Uint8Array): void;
+  /** Called once for a commit that the replica may not apply. `place` is the unit of work that has ended it, or 0. */
+  held(commit: Commit, place: number): void;
+  /**
+   * Called if the state includes the commit `index` with work that an operator has skipped. The implementation must stop the
+   * supervisor, and start again with the block log and without the state.
+   */
+  discardState(index: CommitIndex): void;
+}
+
+/** A commit that this replica may not apply, because its work ends replicas. */
+export interface FatalWork {
+  readonly index: CommitIndex;
+  /** The name of the skip that an operator would force. */
+  readonly name: string;
+  /** Whether an honest member has finished the commit, so that this replica copies a later state. */
+  readonly isCopying: boolean;
+  /** Whether this member has signed a forced skip. */
+  readonly isForced: boolean;
+  /** The members that have neither promised nor finished, for example because they are down. */
+  readonly silent: readonly MemberNumber[];
+  /** The members that have promised, but do not know whether they had finished the commit before. */
+  readonly unsure: readonly MemberNumber[];
+  readonly finished: readonly MemberNumber[];
+}
+
+/**
+ * Why a member does not sign a forced skip:
+ * - `not-held`: it is no member, or no work of that commit has ended it.
+ * - `finished`: an honest member has finished the commit, or this member is copying a snapshot.
+ * - `no-quorum`: the linked members that have promised are no quorum.
+ * - `signed-other`: it has signed a skip that the new one may not replace.
+ */
+export type ForceRefusal = "not-held" | "finished" | "no-quorum" | "signed-other";
+
 export interface SupervisorPorts<T extends Ticket = Ticket> {
   readonly loop: Loop;
   /**
@@ -120,6 +168,8 @@ export interface SupervisorPorts<T extends Ticket = Ticket> {
   readonly keys: Keys;
   /** Appends the certificate that ends an epoch to a list that is never deleted. It is durable when this returns. */
   keepCertificate(certificate: Uint8Array): void;
+  /** Without these ports, work that ends the process ends it again after each start. */
+  readonly skips?: SkipPorts | undefined;
   /**
    * Executes a command that an observer has forwarded, like a command of a local client. `answer` may be called before this
    * method returns.
@@ -193,7 +243,9 @@ export interface Supervisor<T extends Ticket = Ticket>
     | "handOver"
     | "statePoint"
     | "isDoubtful"
+    | "lacksAnswers"
     | "needsState"
+    | "wake"
     | "stateIndexMin"
     | "setCopying"
     | "restored"
@@ -219,6 +271,8 @@ export interface Supervisor<T extends Ticket = Ticket>
 
   readonly snapshotProblem: SnapshotProblem | undefined;
 
+  readonly fatalWork: FatalWork | undefined;
+
   /** Whether the newest known epoch tolerates less Byzantine stake than `Tuning.byzantineMin`. */
   readonly isTooWeak: boolean;
 
@@ -236,6 +290,11 @@ export interface Supervisor<T extends Ticket = Ticket>
    * reply arrives once this replica's own state includes the command.
    */
   forward(command: Uint8Array, answer: (result: Forwarded) => void): void;
+  /**
+   * Signs a skip at the request of an operator, although not all members have promised. That can undo results that a missing member
+   * has released. Returns the reason if this member does not sign.
+   */
+  forceSkip(index: CommitIndex, skip: Skip): ForceRefusal | undefined;
   receive(from: MemberNumber, frame: Uint8Array, channel: Channel): void;
   /**
    * Returns the certificates that end this epoch and later ones. They can be verified without trusting the sender, so any process

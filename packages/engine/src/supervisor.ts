@@ -16,7 +16,7 @@
 // applies no commit and answers no read. The member signs the sealed state as soon as that state is durable, even directly after
 // a restart. Only the signatures of a quorum stop the runtime.
 //
-// Rules 23 to 28 of docs/safety.md give the reasons.
+// Rules 23 to 30 of docs/safety.md give the reasons.
 
 import {
   type CommitIndex,
@@ -30,6 +30,7 @@ import {
   type Observer,
   type Proof,
   type Round,
+  type Skip,
 } from "@quorate/core";
 import { Attester, statementOf } from "./epochs/attestations.ts";
 import { DurableState } from "./epochs/durable-state.ts";
@@ -78,6 +79,8 @@ import {
   PROGRESS,
   READY,
   RELEASE,
+  SKIP_DECISION,
+  SKIP_STATUS,
   TARGET,
   TARGET_REQUEST,
 } from "./frame-kinds.ts";
@@ -85,11 +88,15 @@ import type { ReplyTicket } from "./machine-adapter.ts";
 import { ForwardedRequests } from "./observers/forwarded-requests.ts";
 import { AGE_MS_MAX, CURRENT_MS, Observation } from "./observers/observation.ts";
 import { oldestResumable } from "./order/checkpoints.ts";
+import type { EngineCommit } from "./order/commit.ts";
 import type { GraphRound } from "./order/graph.ts";
 import type { Channel, CommandWriter, Counters, LogRecord, Read } from "./ports.ts";
 import { createRuntime, HANDOVER_PATIENCE_MS, newCounters } from "./runtime.ts";
 import type { Availability, Runtime, RuntimeStatus } from "./runtime-interface.ts";
+import { SkipAgreement } from "./skips/agreement.ts";
 import type {
+  FatalWork,
+  ForceRefusal,
   Forwarded,
   Peer,
   Role,
@@ -164,6 +171,7 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
   readonly #observation: Observation<ReplyTicket<Reply>>;
   readonly #forwardedRequests: ForwardedRequests;
   readonly #reports: Reports;
+  readonly #skips: SkipAgreement<ReplyTicket<Reply>>;
   readonly #proof: StateProof;
   readonly #durable: DurableState;
   readonly #timer: SharedTimer;
@@ -218,6 +226,16 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
     this.#timer = new SharedTimer(loop, () => this.#schedule());
     const handover = (this.#handover = new Handover(first.members.length, rules, tuning));
     const common = { epochs, history, keys, trace, send, sign: this.#sign };
+    const skips = (this.#skips = new SkipAgreement({
+      ...common,
+      cluster,
+      machine,
+      host: ports.skips,
+      isUnrecorded: () => this.#isUnrecorded,
+      isCopying: () => this.#stateReceiver.isCopying,
+      reader: () => this.#running?.runtime,
+      changed: (isDecided) => this.#skipsChanged(isDecided),
+    }));
     const observation = (this.#observation = new Observation({
       ...common,
       blockLog: ports.blockLog,
@@ -235,6 +253,7 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
       loop,
       isBarred,
       sources: () => observation.choice.sources(members(), observation.isCurrent, loop.now()),
+      mayApply: (commit) => skips.mayApply(commit, commit.skips),
       misbehaved: (source) => observation.choice.avoid(source, loop.now()),
       verified: (batch, epoch) => observation.verified(batch, epoch),
     });
@@ -328,6 +347,22 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
     return this.#stateReceiver.problem;
   }
 
+  get fatalWork(): FatalWork | undefined {
+    return this.#skips.fatalWork;
+  }
+
+  forceSkip(index: CommitIndex, skip: Skip): ForceRefusal | undefined {
+    return this.#isActive ? this.#skips.force(index, skip) : "not-held";
+  }
+
+  #skipsChanged(isDecided: boolean): void {
+    if (!this.#isActive) return;
+    // The snapshot may include the work that the decision leaves out.
+    if (isDecided) this.#stopTransfer();
+    this.#running?.runtime.wake();
+    this.#schedule();
+  }
+
   transferOf(peer: MemberNumber): TransferStatus | undefined {
     return this.#stateSource.reportOf(peer, this.#ports.loop.now());
   }
@@ -380,7 +415,8 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
     this.#becomeFollowing();
     this.#stateReceiver.start(this.#ports.loop.now());
     this.#updateRole();
-    this.#iterate();
+    this.#skips.start();
+    if (this.#isActive) this.#iterate();
   }
 
   /**
@@ -461,6 +497,7 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
   linkUp(member: MemberNumber): void {
     const link = new Link();
     this.#peers.linked.set(member, link);
+    this.#skips.linkDown(member);
     this.#stateReceiver.linkUp(member);
     this.#connect(member, link);
     this.#linksChanged();
@@ -468,6 +505,7 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
 
   linkDown(member: MemberNumber): void {
     this.#peers.linked.delete(member);
+    this.#skips.linkDown(member);
     const index = this.#running?.indexes.get(member);
     if (index !== undefined) this.#running!.runtime.linkDown(index);
     this.#follower.linkDown(member, this.#ports.loop.now());
@@ -600,6 +638,13 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
         if (frame.epoch !== this.epoch.epoch || link.signatureReceived === frame.epoch || role !== "member") break;
         link.signatureReceived = frame.epoch;
         this.#epochs.signed(from, frame.signature);
+        break;
+      case SKIP_STATUS:
+        if (frame.epoch === this.epoch.epoch && role === "member") this.#skips.reported(from, frame);
+        break;
+      case SKIP_DECISION:
+        link.isIgnored = !this.#skips.decided(frame.decision);
+        if (link.isIgnored) this.#trace("member-ignored", { member: from });
         break;
       case FOLLOW:
         this.#supply(from, frame, now);
@@ -784,7 +829,7 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
     if (isMembershipNew) this.#updateRole();
     if (isMembershipNew || this.#source.isWaiting || this.#stateSource.isWaiting || this.#attester.isWaiting)
       this.#schedule();
-    if (this.#levelToReport !== undefined) this.#schedule();
+    if (this.#levelToReport !== undefined || this.#skips.isAwaited) this.#schedule();
   }
 
   get #levelToReport(): LevelSupport | undefined {
@@ -844,6 +889,7 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
     const running = this.#running?.isAnnounced === true ? this.#running : undefined;
     // An observer that has just got a seat may lack the last state. The old members must not leave before it has that state.
     const isObserving = this.#epochs.self === undefined && this.#observation.isCurrent;
+    this.#skips.inform(member, link.position.epoch);
     this.#peers.inform(member, link, running !== undefined || isObserving);
     const runs = link.runs(this.epoch.epoch);
     if (runs) this.#started.add(member);
@@ -882,6 +928,7 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
     const now = this.#ports.loop.now();
     this.#reports.wakeAt = Number.POSITIVE_INFINITY;
     this.#signEnd();
+    this.#skips.run(now);
     if (this.#phase.kind === "running") this.#supplyRuntime(this.#phase, now);
     else this.#runWithoutRuntime(now);
     if (this.#observation.run(now)) {
@@ -962,11 +1009,16 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
   #stopRuntime(runtime: Runtime<ReplyTicket<Reply>>, epoch: Epoch, self: EpochMember, mayWait: boolean): void {
     const { loop } = this.#ports;
     this.#clock = { offset: runtime.time - loop.wall(), aheadMs: runtime.aheadMs };
+    const { lacksAnswers } = runtime;
     const { commits, ...unfinished } = runtime.handOver();
     this.#timer.forgetRuntime();
     const { partial } = this.#history;
     const made = commits.filter(({ index }) => index <= this.epoch.start);
-    this.#follower.add(made.map((commit) => (commit.index === partial?.index ? partial : commitOf(epoch, commit))));
+    const withSkips = (commit: EngineCommit) =>
+      commitOf<ReplyTicket<Reply>>(epoch, commit, this.#skips.skipsOf(commit.index));
+    this.#follower.add(made.map((commit) => (commit.index === partial?.index ? partial : withSkips(commit))));
+    // The member may have lost a decision about these commits, so it fetches them with their attested skips (rule 30).
+    if (lacksAnswers) this.#follower.stop();
     this.#handover.begin(epoch.epoch, self.number, unfinished, mayWait ? loop.now() + HANDOVER_PATIENCE_MS : undefined);
   }
 
@@ -1107,15 +1159,16 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
    * replica may need the snapshot again a moment later.
    */
   #runTransfer(isNeeded: boolean, need: Need, now: Millis): Restored | undefined {
-    if (!isNeeded && !this.#stateReceiver.isCopying) {
+    if ((!isNeeded && !this.#stateReceiver.isCopying) || this.#skips.isBound) {
       this.#stopTransfer();
       return undefined;
     }
     const restored = this.#stateReceiver.run(now, need);
     if (restored === undefined) return undefined;
     this.#durable.replaced(restored.claim.last);
+    this.#skips.checkState();
     this.#schedule();
-    return restored;
+    return this.#isActive ? restored : undefined;
   }
 
   /**
@@ -1195,7 +1248,7 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
         loop: loopOf(loop, (time, run) => isCurrent() && this.#timer.wakeRuntimeAt(time, run)),
         blockLog: blockLogOf(epoch, blockLog, (bytes) => void (this.#stateSource.logBytes += bytes)),
         links: linksOf(epoch, links, isCurrent),
-        machine: machineOf(epoch, machine, this.#history, (timeBefore, at) => {
+        machine: machineOf(epoch, machine, this.#history, this.#skips, (timeBefore, at) => {
           if (this.#stateSource.isWaiting) this.#stateSource.applied(timeBefore, at, loop.now());
         }),
         accepted: this.#ports.accepted,
@@ -1222,6 +1275,7 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
     this.#proof.beforeRuntime();
     if (epoch.epoch > 0) this.#trace("epoch-started", { epoch: epoch.epoch, members: epoch.members.length });
     runtime.advanceTime(this.#timeAsked);
+    if (this.#ports.skips?.mark.isKnown === false) this.#schedule();
     runtime.start({
       records,
       lostDisk: this.hasLostLog(self, records),
@@ -1254,7 +1308,15 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
   }
 
   #setTimer(now: Millis): void {
-    const parts = [this.#follower, this.#source, this.#attester, this.#prover, this.#reports, this.#observation];
+    const parts = [
+      this.#follower,
+      this.#source,
+      this.#attester,
+      this.#prover,
+      this.#reports,
+      this.#observation,
+      this.#skips,
+    ];
     const transferAt = Math.min(this.#stateReceiver.wakeAt, this.#stateSource.wakeAt);
     // A timer would cost a transfer a millisecond for each step.
     const hasWork = transferAt <= now;

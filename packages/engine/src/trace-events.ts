@@ -40,6 +40,10 @@ export type TraceEvent =
   | "follower-refused"
   | "follower-falls-back"
   | "follower-removed"
+  | "skip-promised"
+  | "skip-proposed"
+  | "skip-decided"
+  | "skip-overrules-state"
   | "frame-malformed"
   | "member-ignored"
   | "budget-exhausted";
@@ -101,6 +105,12 @@ export const TRACE_EVENTS: Readonly<Record<TraceEvent, TraceLine>> = {
   "follower-refused": warn("the commits of a source lack a valid proof: trying the next source"),
   "follower-falls-back": info("the feeders supply no commits, or their regular check is due: following the members"),
   "follower-removed": info("a commit has removed this observer"),
+  "skip-promised": warn("work of this commit ends replicas: waiting for the other members instead of applying it"),
+  "skip-proposed": warn("proposing to leave out the work that ends the replicas"),
+  "skip-decided": warn("the members have agreed to leave out the work that ends the replicas"),
+  "skip-overrules-state": warn(
+    "an operator has skipped work that this replica has applied: discarding the state, whose replies may have been false",
+  ),
   "frame-malformed": warn("a member sent a malformed frame"),
   "member-ignored": warn("a member sent an invalid signature: ignoring the member until the next start"),
   "budget-exhausted": debug("a member has used up its budget: delaying or dropping its requests"),

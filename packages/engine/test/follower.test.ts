@@ -66,7 +66,7 @@ it("a follower needs a snapshot, although a Byzantine member supplies old commit
     }
     now += DRIP_MS;
     const next = history.index + 1;
-    const emptyCommit = Uint8Array.of(0, next, 0, 0, 0, 0, 0, 0);
+    const emptyCommit = Uint8Array.of(0, next, 0, 0, 0, 0, 0, 0, 0);
     const claim = { first: next, last: next, digest: "", bytes: emptyCommit.length, point: new Uint8Array(0) };
     follower.received(
       to,

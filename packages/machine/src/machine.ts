@@ -24,6 +24,7 @@ import {
   type MemberNumber,
   type Millis,
   type SignInStamp,
+  type Skips,
 } from "@quorate/core";
 import { principalOf } from "./access/principals.ts";
 import { POSTPONED } from "./accounts/postponed.ts";
@@ -54,6 +55,7 @@ import { createFirstUsers } from "./features/users/first-users.ts";
 import { lacksKeyAdministrator } from "./features/users/trust.ts";
 import { createFirstOperators } from "./features/votes/operators.ts";
 import { type PollStats, pollStats } from "./features/votes/polls.ts";
+import { keepSkips, type SkipStats, skipStats, skipsOf } from "./features/work/skips.ts";
 import { dataBytes } from "./keys/databases.ts";
 import { type DerivedIndexStats, isCapture } from "./keys/derived-indexes.ts";
 import { isEvicting } from "./keys/eviction.ts";
@@ -104,12 +106,6 @@ export interface MachineOptions {
   /** The highest feature level that the machine supports, for simulations of other builds. Default: that of this build. */
   readonly levelMax?: Level;
   /**
-   * The units of work that the machine skips, because running them makes replicas crash or hang. An item of the form
-   * `COMMIT/PLACE` names one unit by its commit and its position there. An item `COMMIT` names all commands of that commit. All
-   * replicas of a cluster need the same list.
-   */
-  readonly skip?: readonly string[] | undefined;
-  /**
    * For tests: whether the digest also covers how much work and allocation the counted code has counted in each commit. If a
    * count differs between replicas, for example because it depends on a cache, the digests then differ immediately, and not only
    * when a command is close to a limit. All replicas of a cluster need the same setting.
@@ -150,6 +146,7 @@ export interface Stats {
    * them.
    */
   readonly suspended: number;
+  readonly skips: SkipStats;
   /** The number of panels and the number of votes in the state, not counting those that belong to tenants. */
   readonly polls: PollStats;
   readonly tenants: readonly (Usage & { readonly name: string })[];
@@ -238,7 +235,7 @@ export class Machine {
     const commands = commandTable(this.#modules, level);
     const parts = openParts(this.#store, new Digests(this.#store, this.#digesters), this.config, cacheBytes, cluster);
     const shared = { commands, membershipOf, stages: STAGES, observer: this.observer };
-    const runner = new Runner({ ...shared, parts, skipped: new Set(this.#options.skip), watching: BUILT_IN_MODULES });
+    const runner = new Runner({ ...shared, parts, watching: BUILT_IN_MODULES });
     const queries = new Queries(viewOf(parts), { ...shared, cluster, config: this.config });
     for (const { members } of [parts, queries.records])
       members.areSelected = this.#modules.some(({ selectsMembers }) => selectsMembers);
@@ -275,12 +272,22 @@ export class Machine {
   }
 
   /**
-   * The unit of work that the machine has started most recently while applying a commit. `name` is the name by which an operator
-   * can skip this unit (`MachineOptions.skip`). `tenant` is the number of its tenant's database, or 0 if it has no tenant.
+   * The unit of work that the machine has started most recently while applying a commit. `name` has the form `COMMIT/PLACE`.
+   * `tenant` is the number of its tenant's database, or 0 if it has no tenant.
    */
   get lastWork(): { readonly name: string; readonly kind: string; readonly tenant: number } {
     const { workKind, workName, workTenant } = this.#runner;
     return { name: workName, kind: workKind, tenant: workTenant };
+  }
+
+  /** Returns the work that an applied commit has left out. */
+  skipsOf(index: CommitIndex): Skips {
+    return skipsOf(this.#queries.context, index);
+  }
+
+  /** The highest step limit of a command. */
+  get stepsPerCommand(): number {
+    return Math.max(this.#parts.meta.stepsMax, this.config.stepsPerCommand);
   }
 
   /** The commands of the current feature level, by lower-case name. */
@@ -409,6 +416,7 @@ export class Machine {
       sessions: meta.sessionCount,
       scripts: scripts.count,
       suspended: meta.suspendedCount,
+      skips: skipStats(context),
       polls: pollStats(context),
       tenants: tenants.list().map(({ database, name }) => ({ name, ...tenants.usageOf(database) })),
       isUpgrading: this.isUpgrading,
@@ -505,6 +513,7 @@ export class Machine {
     }
     if (context.endsEpoch === true) parts.members.beginEpoch(context.index, parts.members.roster);
     const replies = yield* this.#runWork(context, groups);
+    if (runner.skips.length > 0) keepSkips(runner);
     for (const watcher of runner.watchers.values()) watcher.endCommit();
     const { counts, hasCounterDecided } = parts.budget;
     if (hasCounterDecided) parts.levels.noteCounterDecision(context.index);

@@ -3,22 +3,22 @@
 import { parts } from "./features/parts/stage.ts";
 import { admission } from "./features/replies/admission-stage.ts";
 import { replay } from "./features/replies/replay.ts";
+import { skip } from "./features/work/skips.ts";
 import type { Runner } from "./run/runner.ts";
 import { afterLimit } from "./run/stages/after-limit.ts";
 import { rateLimit } from "./run/stages/rate-limit.ts";
 import { replyBudget } from "./run/stages/reply-budget.ts";
-import { skip } from "./run/stages/skip.ts";
 import { tenant } from "./run/stages/tenant.ts";
 import { watch } from "./run/stages/watch.ts";
 import type { Stage } from "./run/work.ts";
 
 export const STAGES: readonly Stage<Runner>[] = [
-  skip,
   rateLimit,
   replyBudget,
   admission,
   parts,
   replay,
+  skip,
   tenant,
   afterLimit,
   watch,

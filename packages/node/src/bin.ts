@@ -26,6 +26,7 @@ process.exitCode = await runCommand(process.argv.slice(2), {
   host: {
     self: [process.execPath, ...process.execArgv, fileURLToPath(import.meta.url)],
     interactive: process.stdin.isTTY === true,
+    isOwnProcess: true,
     on(event, listener) {
       process.on(eventOf(event), listener);
       return () => void process.off(eventOf(event), listener);

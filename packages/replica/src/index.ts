@@ -61,6 +61,8 @@ export { type KillableFiles, killableFiles } from "./disk/log/killable-files.ts"
 export { makeFolders, nodeFiles } from "./disk/log/node-files.ts";
 export { SUPERSEDED_FILE, successorOf } from "./disk/log/superseded.ts";
 export { bestState, openStopped, type StoppedState, verifyStates } from "./disk/state/stopped-states.ts";
+export { requestSkip, type SkipAnswer } from "./fatal-work/skip-request.ts";
+export { readWorkReport } from "./fatal-work/work-report.ts";
 export { heapLimitBytes } from "./heap-limit.ts";
 export type { NextKey } from "./members/key-ring.ts";
 export { nextKeyFile, nextKeyPath } from "./members/next-key-file.ts";

@@ -140,10 +140,10 @@ export interface ReplicaOptions {
   /** The extensions that the services add to every client connection. */
   readonly extensions?: readonly ConnectionExtension[];
   /**
-   * The units of work to skip because they crash the process. Each entry is `COMMIT/PLACE`, which names a commit and one unit of
-   * work in it, or `COMMIT` for all commands of that commit. The list must be the same on all members.
+   * The CPU time after which a watchdog kills this process, if one unit of work is still running. Default: no watchdog, because
+   * the process may have other tasks than the replica.
    */
-  readonly skip?: readonly string[] | undefined;
+  readonly watchdogMs?: Millis | undefined;
   /** The recorder that gets each finished commit for the archive. It needs `description`. */
   readonly recorder?: CommitRecorder | undefined;
   /** Opens the servers for clients. At shutdown, they are closed before anything else. */
@@ -321,7 +321,6 @@ class OpenReplica implements OpenedReplica {
     options.recorder?.attach({
       genesis: options.description!.genesis,
       modules: modules.map(({ name }) => name),
-      skip: options.skip ?? [],
       keys: () => this.#encryption?.keys,
       digest: () => (this.#state === "running" ? this.#instance?.consensus.digest() : undefined),
     });
@@ -658,7 +657,10 @@ class OpenReplica implements OpenedReplica {
   #explain(hasLinkProblems: boolean): ExplainReport {
     const { ready, why } = this.ready();
     const { p99Ms, maxMs } = eventLoopLag();
+    const last = this.stats()?.skips.last;
     return explainReport({
+      fatalWork: this.#instance?.consensus.fatalWork,
+      lastSkip: last && { name: last.name, agoMs: Math.max(0, this.now() - last.time) },
       status: this.status(),
       waiting: this.#instance?.consensus.waitingFor() ?? [],
       stall: this.#instance?.consensus.stall(),
@@ -824,7 +826,8 @@ class OpenReplica implements OpenedReplica {
       durability,
       rebuild: this.#options.rebuild === true,
       distrust,
-      skip: this.#options.skip,
+      watchdogMs: this.#options.watchdogMs,
+      currentKeys: () => this.#encryption?.keys,
       recorder: this.#options.recorder,
       snapshotBytesPerSecond: this.#options.snapshotBytesPerSecond,
       byzantineMin: this.#options.byzantineMin,

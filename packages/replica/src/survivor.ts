@@ -1,8 +1,16 @@
 // The newest data in the directory of a stopped replica: a state, and the commands that only its log has. They are applied in memory,
 // so no data in the directory change. The caller holds the lock of the directory.
 import { basename, join } from "node:path";
-import { type CommitIndex, concatBytes, decodeEpochCertificate, type Epoch } from "@quorate/core";
-import { divergenceIn, type LogRecord, MachineAdapter, type Replayed, replayLog } from "@quorate/engine";
+import {
+  type CommitIndex,
+  concatBytes,
+  decodeEpochCertificate,
+  type Epoch,
+  printSkip,
+  type Skip,
+  type Skips,
+} from "@quorate/core";
+import { divergenceIn, type LogRecord, MachineAdapter, type Replayed, replayLog, SkipRecords } from "@quorate/engine";
 import type { Machine, Module } from "@quorate/machine";
 import { StorageError } from "./base/storage-error.ts";
 import { sha256 } from "./crypto/node-crypto.ts";
@@ -14,11 +22,14 @@ import { nodeFiles } from "./disk/log/node-files.ts";
 import { scanLog } from "./disk/log/scan.ts";
 import { clusterOf, type OpenedState } from "./disk/state/open-state.ts";
 import { type Cluster, openStopped, verifyStates } from "./disk/state/stopped-states.ts";
+import { SkipsFile } from "./fatal-work/skips-file.ts";
 import { rulesOf } from "./ports/prepare.ts";
 
 export interface SurvivorOptions extends Cluster {
   readonly directory: string;
   readonly modules: readonly Module[];
+  /** Work to leave out in addition to the skips that the members have decided. */
+  readonly skips?: readonly { readonly index: CommitIndex; readonly skip: Skip }[];
 }
 
 interface ReplayedLog extends Replayed {
@@ -102,6 +113,7 @@ export async function replayStopped(
     now: () => 0,
     failed(index) {
       applying = index;
+      return true;
     },
   });
   const [records, certificates] = [
@@ -111,7 +123,16 @@ export async function replayStopped(
   try {
     const hash = (bytes: Uint8Array): Uint8Array => sha256(concatBytes([genesisHash, bytes]));
     const { first } = clusterOf(options);
-    const replayed = replayLog({ first, rules: rulesOf(genesis), hash, machine: adapter, records, certificates });
+    const skipsOf = readSkips(options, problems);
+    const replayed = replayLog({
+      first,
+      rules: rulesOf(genesis),
+      hash,
+      machine: adapter,
+      records,
+      certificates,
+      skipsOf,
+    });
     if (replayed.hasUnread) problems.push(`${path} has later records, which cannot be applied to this state`);
     return { ...replayed, isDiverged: divergenceIn(records) !== undefined };
   } catch (cause) {
@@ -119,10 +140,36 @@ export async function replayStopped(
     const what = `commit ${applying} of ${path} cannot be applied (${String(cause)})`;
     throw new StorageError(
       "corruption",
-      `${what}; to leave out the work, add ${machine.lastWork.name} to the setting skip`,
+      `${what}; to leave out the work, repeat the command with --skip ${machine.lastWork.name}`,
       cause,
     );
   }
+}
+
+/**
+ * Returns a function that gives the skips of a commit. If the replica has promised not to apply the commit, and knows no decision,
+ * the function leaves out the work that has ended the replica. It adds each skip without a decision to `problems`.
+ */
+function readSkips(
+  { directory, genesisHash, skips = [] }: SurvivorOptions,
+  problems: string[],
+): (index: CommitIndex) => Skips {
+  let records = new SkipRecords([]);
+  try {
+    records = new SkipRecords(new SkipsFile(directory, genesisHash).records);
+  } catch (error) {
+    noted(problems)(error);
+  }
+  return (index) => {
+    const added = skips.flatMap((each) => (each.index === index ? [each.skip] : []));
+    if (added.length === 0 && records.isHeld(index)) {
+      const { place, proposal } = records.promises.get(index)!;
+      added.push(proposal?.skips.at(-1) ?? { place: Math.max(1, place), isRest: place === 0 });
+    }
+    for (const skip of added)
+      problems.push(`the work ${printSkip(index, skip)} is left out, although another member may have applied it`);
+    return [...records.skipsOf(index), ...added];
+  };
 }
 
 /** Reads the records of a block log up to the first damage, which it adds to `problems`. */

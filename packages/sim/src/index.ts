@@ -80,6 +80,7 @@ export { createRng, type Rng } from "./rng.ts";
 export { missedEvents, RUN_EVENTS } from "./run/event-counts.ts";
 export { checkRun, type Outcome, type RunStats, runScenario } from "./run/run-scenario.ts";
 export { type RunOptions, ScenarioRun } from "./run/scenario-run.ts";
+export { randomFatalScenario } from "./scenario/fatal-work.ts";
 export { interruptTransfer } from "./scenario/interrupted-transfers.ts";
 export { distantLearner, distantMember } from "./scenario/named/distant.ts";
 export { crashDuringHandover } from "./scenario/named/epochs.ts";

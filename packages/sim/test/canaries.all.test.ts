@@ -27,6 +27,7 @@ const FIRST_SEEDS: Readonly<Record<string, number>> = {
   "own-blocks-dropped": 12,
   "promotion-without-check": 15,
   "single-offer": 84,
+  "skip-by-quorum": 96,
   "unconfirmed-state": 4,
   "vote-runs-twice": 13,
 };

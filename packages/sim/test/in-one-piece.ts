@@ -12,6 +12,7 @@ export const {
   distantMember,
   fuzzFrames,
   interruptTransfer,
+  randomFatalScenario,
   randomForgeryScenario,
   missedEvents,
   randomMachineScenario,

@@ -43,6 +43,12 @@ const SAMPLE = [
   "stolen-key-after-end",
   "stolen-key-between-two-ends",
   "minimum-fault-model",
+  // The rules for fatal work.
+  "fatal-for-two-of-three",
+  "fatal-after-reply",
+  "fatal-after-power-loss",
+  "lost-disk-after-skip-signature",
+  "forced-skip",
 ];
 
 const sample = SCENARIOS.filter(({ name }) => SAMPLE.includes(name));

@@ -55,7 +55,15 @@ function crashAndReplay(seed: number, members: number, byzantine: number) {
   if (state !== undefined) machine.restore(state.pieces, state);
   const replayedDigests = new Map<number, string>();
   const adapter = adaptMachine(machine, { committed: ({ index }) => replayedDigests.set(index, machine.digest) });
-  const replayed = replayLog({ first: world.first, rules: RULES, hash, machine: adapter, records, certificates });
+  const replayed = replayLog({
+    skipsOf: () => [],
+    first: world.first,
+    rules: RULES,
+    hash,
+    machine: adapter,
+    records,
+    certificates,
+  });
   const answer = machine.query(wordsOf(["LRANGE", "list", 0, -1]), 0);
   const list = "reply" in answer ? listOf(answer.reply) : [];
   const differs = [...replayedDigests].some(

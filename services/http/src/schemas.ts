@@ -393,7 +393,7 @@ const column = listOf(z.number().nullable());
 
 const clusterEvent: z.ZodType<ClusterEvent> = z.union([
   z.strictObject({ time: whole, kind: z.enum(["started", "quorum-lost", "quorum-regained"]) }),
-  z.strictObject({ time: whole, kind: z.enum(["member-down", "member-up"]), name: z.string() }),
+  z.strictObject({ time: whole, kind: z.enum(["member-down", "member-up", "work-skipped"]), name: z.string() }),
   z.strictObject({
     time: whole,
     kind: z.literal("epoch"),

@@ -513,6 +513,8 @@ export type ClusterEvent = { readonly time: number } & (
       readonly removed: readonly string[];
     }
   | { readonly kind: "level"; readonly level: number }
+  /** The cluster has skipped the work `name`, because it ended the replicas. */
+  | { readonly kind: "work-skipped"; readonly name: string }
 );
 
 /**
@@ -705,6 +707,8 @@ export type DiagnosticKind =
   | "encryption-incomplete"
   | "default-user-open"
   | "work-suspended"
+  | "work-fatal"
+  | "work-skipped"
   | "feed-stopped";
 
 /** One reason why a replica is slow or does not make progress. */

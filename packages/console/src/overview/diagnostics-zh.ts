@@ -155,6 +155,14 @@ export function inChinese({ amount = 0, kind, members = [] }: Diagnostic, status
       `${amount} 项工作执行失败，已被挂起`,
       "以管理员身份运行 WORK.LIST；排除原因后运行 WORK.RETRY，或运行 WORK.DROP",
     ],
+    "work-fatal": [
+      `提交 ${amount} 中的工作会导致副本退出，本副本不应用该提交`,
+      "启动缺席的成员，集群会自行继续；否则运行 quorate explain，查看 quorate skip 命令及其风险",
+    ],
+    "work-skipped": [
+      "集群最近跳过了一项会导致副本退出的工作",
+      "在审计日志的 WORK.SKIPPED 条目中查看用户和命令；用 quorate skip --report 的输出报告缺陷",
+    ],
     "feed-stopped": [
       `${amount} 个变更流已停止，不再记录变更`,
       "在“变更流”页面或用 FEED.INFO 查看原因；排除原因后运行 FEED.RESTART，或运行 FEED.DROP",

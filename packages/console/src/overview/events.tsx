@@ -54,6 +54,8 @@ function describe(event: ClusterEvent, replica: string): readonly [colour: strin
       return ["warn", t(`${event.name} became unreachable.`, `${event.name} 失联。`)];
     case "member-up":
       return ["good", t(`${event.name} returned.`, `${event.name} 已恢复。`)];
+    case "work-skipped":
+      return ["bad", t(`The cluster skipped the fatal work ${event.name}.`, `集群跳过了致命的工作 ${event.name}。`)];
     case "level":
       return ["soft", t(`The feature level rose to ${event.level}.`, `功能级别升至 ${event.level}。`)];
     case "epoch": {

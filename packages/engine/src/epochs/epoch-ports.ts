@@ -1,9 +1,10 @@
 // The ports of one epoch's runtime. They turn author indexes into member numbers, and rounds into those of the shared block log.
 
-import type { Epoch, EpochMember, Millis, Round } from "@quorate/core";
+import type { Epoch, EpochMember, Millis, Round, Skips } from "@quorate/core";
 import type { EngineCommit } from "../order/commit.ts";
 import type { BlockLog, Crypto, Links, LogRecord, Loop, StateMachine, Ticket } from "../ports.ts";
 import { FOREIGN_RECORD } from "../record-kinds.ts";
+import type { SkipAgreement } from "../skips/agreement.ts";
 import type { Keys, SupervisedMachine } from "../supervisor-interface.ts";
 import type { EpochCommit, EpochPoint, History } from "./history.ts";
 
@@ -88,7 +89,11 @@ export function cryptoOf({ members }: Epoch, self: EpochMember, keys: Keys): Cry
  * Converts a commit of the engine to an `EpochCommit`, which names authors by their permanent member numbers instead of their
  * positions in the committee. The result has no references to blocks of the DAG, so it does not keep them in memory.
  */
-export function commitOf<T extends Ticket>({ epoch, members }: Epoch, commit: EngineCommit): EpochCommit<T> {
+export function commitOf<T extends Ticket>(
+  { epoch, members }: Epoch,
+  commit: EngineCommit,
+  skips: Skips,
+): EpochCommit<T> {
   const blocks = commit.blocks.map(({ aheadMs, author, commands, payload, round, tickets, time }) => ({
     author: members[author]!.number,
     round,
@@ -98,7 +103,8 @@ export function commitOf<T extends Ticket>({ epoch, members }: Epoch, commit: En
     payload,
     tickets: tickets as readonly T[] | undefined,
   }));
-  return { epoch, index: commit.index, time: commit.time, digest: commit.digest, endsEpoch: commit.endsEpoch, blocks };
+  const { digest, endsEpoch, index, time } = commit;
+  return { epoch, index, time, digest, endsEpoch, skips, blocks };
 }
 
 /**
@@ -109,6 +115,7 @@ export function machineOf<T extends Ticket>(
   epoch: Epoch,
   machine: SupervisedMachine<T>,
   history: History<T>,
+  skips: SkipAgreement<T>,
   applied: (timeBefore: Millis, at: EpochPoint) => void,
 ): StateMachine<T> {
   return {
@@ -130,10 +137,17 @@ export function machineOf<T extends Ticket>(
     get isSealed() {
       return history.membership.epoch > epoch.epoch;
     },
+    get isHeld() {
+      return skips.isHeld;
+    },
+    get needsState() {
+      return skips.needsState;
+    },
+    mayApply: (commit) => skips.mayApply(commit, skips.skipsOf(commit.index)),
     apply(commit) {
       const made = commit as unknown as EngineCommit;
       const { time } = history;
-      const progress = history.apply(history.partial ?? commitOf(epoch, made));
+      const progress = history.apply(history.partial ?? commitOf(epoch, made, skips.skipsOf(made.index)));
       if (progress === "done") applied(time, { epoch: epoch.epoch, point: made.point });
       return progress;
     },

@@ -96,6 +96,8 @@ interface FollowerPorts<T extends Ticket> {
    */
   isBarred(source: MemberNumber): boolean;
   send(to: MemberNumber, frame: Frame): void;
+  /** Whether this replica may apply the commit, which it may not if work of that commit has ended it. */
+  mayApply(commit: EpochCommit<T>): boolean;
   /** Reports that the source has timed out, or has sent invalid data. */
   misbehaved(source: MemberNumber): void;
   verified(batch: Batch, epoch: number): void;
@@ -156,10 +158,12 @@ export class Follower<T extends Ticket> {
    * - No source has the next commit any more. In Byzantine mode, it suffices that one honest member lacks the commit. Otherwise a
    *   Byzantine source could keep the follower behind by supplying one old commit each time it is asked.
    * - The result of the next commit depended on how an earlier build counted work, which this build cannot reproduce.
+   * - The next commit has ended this replica, although an honest member has finished it.
    */
   get needsState(): boolean {
     if (this.index === 0 || (this.#queue[0]?.hasCounterDecided === true && this.#ports.history.lacksCounts))
       return true;
+    if (this.#queue[0]?.index === this.index + 1 && !this.#ports.mayApply(this.#queue[0])) return true;
     const { epoch } = this.#ports.epochs;
     if (epoch.fault.byzantine > 0 && stakeOf(epoch, [...this.#lacking]) > epoch.fault.byzantine) return true;
     if (this.#lacking.size === 0) return false;
@@ -221,7 +225,7 @@ export class Follower<T extends Ticket> {
     const endsAt = loop.now() + APPLY_MS_MAX;
     for (let commit = this.#queue[0]; commit !== undefined; commit = this.#queue[0]) {
       if (commit.index > history.index) {
-        if (commit.index > until && commit !== history.partial) return false;
+        if (commit !== history.partial && (commit.index > until || !this.#ports.mayApply(commit))) return false;
         if (history.lacksCounts && commit.hasCounterDecided !== false && commit !== history.partial) {
           // The attestation of a source is the voucher, so the follower fetches the commits of the own runtime again.
           if (commit.hasCounterDecided === undefined) this.stop();

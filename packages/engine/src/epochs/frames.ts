@@ -33,9 +33,19 @@ import {
   PROGRESS,
   READY,
   RELEASE,
+  SKIP_DECISION,
+  SKIP_STATUS,
   TARGET,
   TARGET_REQUEST,
 } from "../frame-kinds.ts";
+import {
+  readDecision,
+  readPromise,
+  type SkipDecision,
+  type SkipPromise,
+  writeDecision,
+  writePromise,
+} from "../skips/records.ts";
 import type { TransferStatus } from "../supervisor-interface.ts";
 
 /** A position in a snapshot: the offset `skip`, in bytes, into the first store entry whose key is `key` or sorts after it. */
@@ -183,6 +193,20 @@ export type Frame =
    * the replying replica limits its unacknowledged bytes. Parts of replies up to `SHORT_BYTES` are not acknowledged.
    */
   | { readonly kind: typeof CONFIRM; readonly size: number }
+  /**
+   * Tells another member whether fatal work keeps the sender from applying a commit (`skips/agreement.ts`). `applied` is the last
+   * commit of the sender's state. If `awaited` is not 0, the receiver sends its own status once it has applied that commit. The
+   * signature is that of the promise's proposal, or empty.
+   */
+  | {
+      readonly kind: typeof SKIP_STATUS;
+      readonly epoch: number;
+      readonly applied: CommitIndex;
+      readonly awaited: CommitIndex;
+      readonly promise: SkipPromise | undefined;
+      readonly signature: Uint8Array;
+    }
+  | { readonly kind: typeof SKIP_DECISION; readonly decision: SkipDecision }
   | ({ readonly kind: typeof ATTEST } & Question)
   | ({ readonly kind: typeof ATTESTATION; readonly signature: Uint8Array } & Question)
   /**
@@ -341,6 +365,15 @@ export function encodeFrame(frame: Frame): Uint8Array {
       for (const value of [TOPICS.indexOf(frame.topic), frame.first, frame.last]) writer.varint(value);
       if (frame.kind === ATTESTATION) writer.raw(frame.signature);
       break;
+    case SKIP_STATUS:
+      for (const value of [frame.epoch, frame.applied, frame.awaited]) writer.varint(value);
+      writer.flag(frame.promise !== undefined);
+      if (frame.promise !== undefined) writePromise(writer, frame.promise);
+      if (frame.promise?.proposal !== undefined) writer.raw(frame.signature);
+      break;
+    case SKIP_DECISION:
+      writeDecision(writer, frame.decision);
+      break;
     case READY:
       writer.sizedHex(frame.directory);
       writer.varint(frame.index);
@@ -482,6 +515,13 @@ function readFrame(reader: Reader): Frame | undefined {
       return { kind, topic: topic(), first: number(), last: number() };
     case ATTESTATION:
       return { kind, topic: topic(), first: number(), last: number(), signature: signature() };
+    case SKIP_STATUS: {
+      const facts = { epoch: number(), applied: number(), awaited: number() };
+      const promise = reader.flag() ? readPromise(reader) : undefined;
+      return { kind, ...facts, promise, signature: reader.take(promise?.proposal === undefined ? 0 : SIGNATURE_BYTES) };
+    }
+    case SKIP_DECISION:
+      return { kind, decision: readDecision(reader) };
     case READY:
       return {
         kind,

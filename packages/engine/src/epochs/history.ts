@@ -9,8 +9,11 @@ import {
   type Membership,
   type Millis,
   Reader,
+  readSkips,
+  type Skips,
   toHex,
   Writer,
+  writeSkips,
 } from "@quorate/core";
 import { readPoint, writePoint } from "../messages.ts";
 import type { CommitPoint } from "../order/commit.ts";
@@ -24,6 +27,7 @@ import type { Claim, Subject } from "./frames.ts";
  */
 export interface EpochCommit<T extends Ticket = Ticket> extends Commit<T> {
   readonly epoch: number;
+  readonly skips: Skips;
   /**
    * The digest of the state after this commit, as reported by the source that supplied the commit. Present only for the periodic
    * commits after which all replicas compute a digest.
@@ -292,13 +296,14 @@ function digestOfHashes(keys: Keys, hashes: readonly Uint8Array[]): Digest {
 }
 
 function encodeCommit({ commit, hasCounterDecided, stateDigest = "" }: Entry<Ticket>): Uint8Array {
-  const { blocks, digest, endsEpoch, epoch, index, time } = commit;
+  const { blocks, digest, endsEpoch, epoch, index, skips, time } = commit;
   const writer = new Writer(blocks.reduce((sum, { payload }) => sum + 48 + payload.length, 64));
   for (const value of [epoch, index, time, blocks.length]) writer.varint(value);
   writer.sizedHex(digest);
   writer.sizedHex(stateDigest);
   writer.flag(endsEpoch);
   writer.flag(hasCounterDecided);
+  writeSkips(writer, skips);
   for (const { aheadMs, author, commands, payload, round, time } of blocks) {
     for (const value of [author, round, time, aheadMs, commands]) writer.varint(value);
     writer.sized(payload);
@@ -324,7 +329,7 @@ export function decodeCommits<T extends Ticket>(
       reader.count(bytes.length, 6),
     ];
     const [digest, stateDigest, endsEpoch] = [reader.sizedHex(64), reader.sizedHex(64) || undefined, reader.flag()];
-    const hasCounterDecided = reader.flag();
+    const [hasCounterDecided, skips] = [reader.flag(), readSkips(reader)];
     const blocks = Array.from({ length: count }, () => ({
       author: reader.varint(),
       round: reader.varint(),
@@ -335,7 +340,7 @@ export function decodeCommits<T extends Ticket>(
       tickets: undefined,
     }));
     if (index !== at) return undefined;
-    commits.push({ epoch, index, time, digest, stateDigest, endsEpoch, hasCounterDecided, blocks });
+    commits.push({ epoch, index, time, digest, stateDigest, endsEpoch, hasCounterDecided, skips, blocks });
     hashes.push(keys.hash(bytes.subarray(start, reader.offset)));
   }
   reader.end();

@@ -9,6 +9,7 @@ import {
   type Epoch,
   type EpochCertificate,
   invariant,
+  type Skips,
 } from "@quorate/core";
 import { DEFAULT_TUNING, type Rules } from "../options.ts";
 import { decodeCheckpoint } from "../order/checkpoints.ts";
@@ -24,6 +25,8 @@ export interface ReplayOptions extends SupervisorStart {
   readonly hash: Crypto["hash"];
   /** The state machine to which the commits are applied. Its `apply` must never return `waiting`. */
   readonly machine: SupervisedMachine;
+  /** Returns the work that a commit leaves out. */
+  skipsOf(index: CommitIndex): Skips;
 }
 
 export interface Replayed {
@@ -61,7 +64,7 @@ export function replayLog(options: ReplayOptions): Replayed {
       [epoch, undecided] = [next, replayEpoch(options, records, next, certificate)];
   }
   const decided = machine.index;
-  for (const commit of undecided) applyWhole(machine, epoch, commit);
+  for (const commit of undecided) applyWhole(options, epoch, commit);
   const isLaterCheckpoint = ({ bytes }: LogRecord): boolean =>
     (decodeCheckpoint(bytes, epoch.members.length)?.point.index ?? 0) > decided;
   return {
@@ -77,11 +80,12 @@ export function replayLog(options: ReplayOptions): Replayed {
  * quorum has agreed on, and returns these commits without applying them.
  */
 function replayEpoch(
-  { hash, machine, rules }: ReplayOptions,
+  options: ReplayOptions,
   records: readonly LogRecord[],
   epoch: Epoch,
   before: EpochCertificate | undefined,
 ): readonly EngineCommit[] {
+  const { hash, machine, rules } = options;
   const port: StateMachine = {
     get index() {
       return machine.index;
@@ -90,7 +94,7 @@ function replayEpoch(
       return machine.membership.epoch > epoch.epoch;
     },
     nextDeadline: Number.POSITIVE_INFINITY,
-    apply: (commit) => applyWhole(machine, epoch, commit as EngineCommit),
+    apply: (commit) => applyWhole(options, epoch, commit as EngineCommit),
     digest: () => machine.digest(),
   };
   const origin = before && { index: epoch.start, time: before.time, digest: before.digest };
@@ -105,8 +109,8 @@ function replayEpoch(
   return undecided;
 }
 
-function applyWhole(machine: SupervisedMachine, epoch: Epoch, made: EngineCommit): "done" {
-  const commit = commitOf(epoch, made);
+function applyWhole({ machine, skipsOf }: ReplayOptions, epoch: Epoch, made: EngineCommit): "done" {
+  const commit = commitOf(epoch, made, skipsOf(made.index));
   for (let progress = machine.apply(commit); progress !== "done"; progress = machine.apply(commit))
     invariant(progress === "working", "the state machine of a replay waits");
   return "done";

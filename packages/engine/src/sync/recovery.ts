@@ -138,6 +138,16 @@ export class Recovery {
     return !this.#isBegunInLog && this.#blockLog.isDurable(this.#position);
   }
 
+  /**
+   * Whether the members that have answered this recovery are fewer than a read quorum. The member may then have promised, on its
+   * lost disk, not to apply some commit. Each answer follows the frames that tell it of such a commit (safety.md, rule 30).
+   */
+  get lacksAnswers(): boolean {
+    if (this.#state.kind !== "asking") return false;
+    const { stakes, thresholds } = this.#core.committee;
+    return [...this.#state.replies.keys()].reduce((sum, member) => sum + stakes[member]!, 0) < thresholds.readQuorum;
+  }
+
   /** Whether another member is recovering, and needs the cluster to make more rounds before it can make its first block. */
   get areRoundsRequested(): boolean {
     return this.#requests.size > 0;

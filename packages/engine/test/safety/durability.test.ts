@@ -1,6 +1,6 @@
 // Rules 15 and 17 of docs/safety.md: nothing counts before it is durable, and the block log deletes nothing that a restart needs.
 import { describe, expect, it } from "vitest";
-import { FETCH, RECOVERY_REQUEST, WANT } from "../../src/frame-kinds.ts";
+import { FETCH, RECOVERY, RECOVERY_REQUEST, WANT } from "../../src/frame-kinds.ts";
 import { decodeCheckpoint } from "../../src/order/checkpoints.ts";
 import { ScriptedCluster } from "./scripted-cluster.ts";
 
@@ -128,9 +128,16 @@ describe("the block log", () => {
 
   it("keeps the record of a recovery that has not ended", () => {
     const cluster = new ScriptedCluster({ rules: SHORT_LOG });
+    // The member applies commits only after these answers. They name blocks that never arrive, so the recovery does not end.
+    const answer = (): void => {
+      for (const member of cluster.others)
+        cluster.send(member, { kind: RECOVERY, round: 99, rounds: cluster.committee.members.map(() => 0) });
+    };
     cluster.restart("lost-disk");
+    answer();
     cluster.sendRounds(1, 30, TICK);
     cluster.restart("kill");
+    answer();
     cluster.runtime.stateDurable(cluster.machine.index);
     expect(cluster.records[0]!.position).toBeGreaterThan(1);
     cluster.restart("power-loss");

@@ -138,3 +138,13 @@ it("a member that gets an own block which its block log lacks begins a recovery"
   cluster.sendRounds(1, 5);
   expect([cluster.runtime.availability, cluster.ownRounds]).toEqual(["recovering", []]);
 });
+
+it("a member that has lost its disk applies no commit before a read quorum has answered", () => {
+  const cluster = new ScriptedCluster();
+  cluster.restart("lost-disk");
+  cluster.sendRounds(1, 5, { tick: true });
+  reply(cluster, 1, 5);
+  expect(cluster.machine.index).toBe(0);
+  reply(cluster, 2, 5);
+  expect(cluster.machine.index).toBeGreaterThan(0);
+});

@@ -57,6 +57,8 @@ const MESSAGES: Samples<messages.Message> = {
   REFUSAL: { round: 300 },
 };
 
+const proposal = { skips: [{ place: 200, isRest: false }], isForced: false };
+
 const FRAMES: Samples<frames.Frame> = {
   POSITION: { epoch: 200, isRunning: true },
   EPOCH_CERTIFICATE: { certificate: bytes },
@@ -97,6 +99,14 @@ const FRAMES: Samples<frames.Frame> = {
     },
   },
   CHOICE: { id: 200, last: 300 },
+  SKIP_STATUS: {
+    epoch: 1,
+    applied: 299,
+    awaited: 300,
+    promise: { index: 300, skips: [], place: 200, seen: 2, isSure: true, proposal },
+    signature,
+  },
+  SKIP_DECISION: { decision: { epoch: 1, index: 300, ...proposal, signatures: attested.signatures } },
 };
 
 const encodeAll = <Item>(samples: object, encode: (item: Item) => Uint8Array) =>

@@ -46,7 +46,7 @@ const WORDS = {
   backgroundSteps: "ERR the work exceeds the limit of {0} steps",
   tooMuchInnerWork: "ERR the votes or hooks that the command runs exceed the limits of a commit; split the command",
   capturedOutput: "ERR a change capture has written a key that a feed or another capture covers; drop that one first",
-  skipped: "ERR an operator skipped this work, because it stopped replicas",
+  skipped: "ERR the cluster has skipped this work, because it ended the replicas; it was not applied. Do not repeat it",
   moduleSuspended:
     "ERR the module '{0}' is suspended, because its hook has failed; an administrator must run WORK.LIST and WORK.RETRY",
   workNotDroppable: "ERR the work {0} of the kind '{1}' is not a deadline; retry it, or remove its index or feed",

@@ -152,6 +152,7 @@ function runDeadline(context: KernelContext, key: ByteString, kind: RegisteredDe
     database: tenant,
     tenant,
     payer: kind.runsCommands === true ? NO_MEMBER : undefined,
+    owner: kind.runsCommands === true ? deadline.owner : undefined,
     run() {
       deadlines.remove(deadline);
       const at = kind.payersOf === undefined ? 0 : billOneOf(context, kind.payersOf(context, deadline));

@@ -8,7 +8,9 @@ import {
   type Level,
   type MemberNumber,
   type Millis,
+  NO_SKIPS,
   printRejection,
+  type Skips,
 } from "@quorate/core";
 import { type Counter, spend, uncounted } from "@quorate/counters";
 import type { Guard } from "../access/guard.ts";
@@ -90,7 +92,9 @@ const FAILURE_STEPS = 30;
 /** The callbacks that report on running work. They are called on one replica only, and must not use the machine. */
 export interface WorkObserver {
   /** Called before each unit of work of a commit, except for units that run inside another one. */
-  begun?: ((name: string, kind: string) => void) | undefined;
+  begun?: ((place: number, kind: string) => void) | undefined;
+  /** Called after such a unit, unless it throws an error that ends the replica. */
+  ended?: (() => void) | undefined;
   /** Called when a unit of work has thrown an exception that is not a declared error. */
   defect?: ((name: string, kind: string, error: unknown) => void) | undefined;
   script?: ScriptObserver | undefined;
@@ -120,7 +124,6 @@ export interface RunnerOptions {
   readonly watching?: readonly BuiltInModule[];
   readonly stages: readonly Stage<Runner>[];
   readonly membershipOf: (context: KernelContext) => Membership;
-  readonly skipped?: ReadonlySet<string>;
   readonly observer?: WorkObserver;
 }
 
@@ -155,8 +158,8 @@ export class Runner implements Executor {
   readonly cluster: string;
   readonly level: Level;
   readonly isQuery: boolean;
-  /** The names of the units of work to skip. See `MachineOptions.skip`. */
-  readonly skipped: ReadonlySet<string>;
+  /** The work that the running commit leaves out. */
+  skips: Skips = NO_SKIPS;
   index: CommitIndex = 0;
   time: Millis = 0;
   innerReplyBytes = 0;
@@ -207,16 +210,7 @@ export class Runner implements Executor {
   #isInScript = false;
   #random: Random | undefined;
 
-  constructor({
-    commands,
-    parts,
-    isQuery = false,
-    watching = [],
-    stages,
-    membershipOf,
-    skipped = new Set(),
-    observer = {},
-  }: RunnerOptions) {
+  constructor({ commands, parts, isQuery = false, watching = [], stages, membershipOf, observer = {} }: RunnerOptions) {
     this.#parts = parts;
     this.isQuery = isQuery;
     this.cluster = parts.members.cluster.id;
@@ -244,7 +238,6 @@ export class Runner implements Executor {
     this.derivedIndexes = parts.derivedIndexes;
     this.garbage = parts.garbage;
     this.savepoints = parts.savepoints;
-    this.skipped = skipped;
     this.#observer = observer;
     parts.budget.onLong = () => observer.long?.();
     parts.budget.onCounterExceeded = (counter, isStopped) => observer.counterExceeded?.(counter, isStopped);
@@ -265,6 +258,7 @@ export class Runner implements Executor {
    */
   beginCommit(context: ApplyContext, aheadMs: Millis, countersDecide: boolean): void {
     this.#begin(context, aheadMs);
+    this.skips = context.skips ?? NO_SKIPS;
     this.commandCount = 0;
     this.replyBytesLeft = this.config.replyBytesPerCommit;
     this.budget.beginCommit(countersDecide);
@@ -346,6 +340,11 @@ export class Runner implements Executor {
     return `${this.index}/${this.#ordinal}`;
   }
 
+  /** The position of that unit in its commit. */
+  get place(): number {
+    return this.#ordinal;
+  }
+
   get workTenant(): number {
     return this.#outermost.tenant;
   }
@@ -365,6 +364,7 @@ export class Runner implements Executor {
     try {
       const outcome = this.#pipeline(work);
       copyStrings(outcome.reply);
+      if (this.#units === 1 && !this.isQuery) this.#observer.ended?.();
       return outcome;
     } finally {
       this.#units--;
@@ -386,7 +386,7 @@ export class Runner implements Executor {
         changeRecordBytes: this.derivedIndexes.changeRecordBytes + this.config.writtenBytesPerCommit,
       };
     this.derivedIndexes.transaction++;
-    this.#observer.begun?.(this.workName, this.workKind);
+    this.#observer.begun?.(this.#ordinal, this.workKind);
   }
 
   /**

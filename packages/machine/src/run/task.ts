@@ -33,6 +33,8 @@ export interface Terms extends Origin {
   readonly tenant: number;
   /** The member whose rate limit is charged for the work, in Byzantine mode. The work may change it while it runs. */
   payer: MemberNumber | undefined;
+  /** The id of the user that has stored the work, if it is a deadline that runs commands. */
+  readonly owner?: number | undefined;
   readonly budgetClass: BudgetClass;
   readonly limit: StepLimit;
 }

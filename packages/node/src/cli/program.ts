@@ -25,6 +25,7 @@ import { addMember } from "./member.ts";
 import { addPlan } from "./plan.ts";
 import { addRecover } from "./recover.ts";
 import { addCall, addExplain, addStatus } from "./remote-commands.ts";
+import { addSkip } from "./skip.ts";
 import { addStake } from "./stake.ts";
 import { addStart } from "./start.ts";
 import { addVote } from "./vote.ts";
@@ -88,6 +89,7 @@ export function createProgram(context: Context): Command {
     addArchive,
     addRestore,
     addRecover,
+    addSkip,
     addEncryption,
     addImport,
     addForward,

@@ -15,6 +15,7 @@ import { withoutSettings } from "./encryption.ts";
 import type { Member } from "./recover/examine.ts";
 import { claim, isClaimed, writeSuccessor } from "./recover/new-cluster.ts";
 import { printPlan } from "./recover/plan.ts";
+import { loadMemberConfig, skipArgument } from "./skip.ts";
 
 export function addRecover(program: Command, context: Context): void {
   const recover = program
@@ -46,9 +47,10 @@ Examples:
       .description(description)
       .option("--config <file>", `configuration of the survivor (QUORATE_CONFIG; default: ${CONFIG_FILE})`, text)
       .option("--with <file...>", "what recover plan --json has printed on the other survivors")
+      .option("--skip <work...>", "leave out work that ends this command, such as 1200/3")
       .option("--json", JSON_HELP);
   verb("plan", "name the newest survivor, and what may be lost; change nothing").action((options) =>
-    withMember(options.config, context, async (member) => {
+    withMember(options, context, async (member) => {
       const { examine } = await import("./recover/examine.ts");
       await examine(member, options.with ?? [], (plan) => {
         const lines = [...printPlan(plan), ...plan.risks.map((risk) => `needs --force: ${risk}`)];
@@ -60,7 +62,7 @@ Examples:
   verb("apply", "write the folder of a new cluster with the data of this survivor")
     .requiredOption("--dir <dir>", "where to write; must be new or empty", text)
     .option("--force", "proceed even if the plan names a risk")
-    .action((options) => withMember(options.config, context, (member) => apply(member, options, context)));
+    .action((options) => withMember(options, context, (member) => apply(member, options, context)));
 }
 
 interface ApplyOptions {
@@ -103,12 +105,12 @@ async function apply(member: Member, options: ApplyOptions, context: Context): P
  * directory.
  */
 async function withMember(
-  given: string | undefined,
+  { config: given, skip = [] }: { readonly config?: string; readonly skip?: readonly string[] },
   { env }: Context,
   use: (member: Member) => Promise<void>,
 ): Promise<void> {
-  const file = given ?? (env["QUORATE_CONFIG"] || (env["QUORATE_MEMBER"] ? undefined : CONFIG_FILE));
-  const loaded = await loadConfig({ file, env, flags: new Map(), directory: process.cwd() });
+  const skips = skip.map(skipArgument);
+  const loaded = await loadMemberConfig(given, env);
   const files = await readReplicaFiles(loaded);
   const { data } = loaded.config;
   if (!existsSync(data))
@@ -120,5 +122,5 @@ async function withMember(
   };
   const cipher = await readCipher(nodeFiles, { ...cluster, directory: data, encryptionKeys });
   const unlock = await nodeFiles.lock(data);
-  await use({ ...loaded, ...files, cipher }).finally(unlock);
+  await use({ ...loaded, ...files, cipher, skips }).finally(unlock);
 }

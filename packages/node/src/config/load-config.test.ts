@@ -76,7 +76,7 @@ describe("loadConfig", () => {
       durability: ["fsync", "os", "memory"],
       "snapshot.rate": ["4", "8", "16"],
       access: ["open", "users", "open"],
-      skip: ["1", "2,3", "4"],
+      "watchdog.limit": ["10", "20", "30"],
       "log.level": ["debug", "info", "warn"],
     };
     const usual = [

@@ -207,7 +207,7 @@ interface Parsed {
   readonly durability?: Durability;
   readonly peers: { readonly listen: Address; readonly addresses?: ReadonlyMap<string, Address> };
   readonly join?: ParsedJoin;
-  readonly skip?: readonly string[];
+  readonly watchdog?: { readonly limit?: number };
   readonly snapshot?: { readonly rate?: number };
   readonly minimum?: { readonly byzantine?: number };
   readonly unsafe?: { readonly heap?: boolean };
@@ -272,7 +272,7 @@ function assemble(
     },
     join,
     servers,
-    skip: parsed.skip ?? [],
+    watchdogMs: (parsed.watchdog?.limit ?? 45) * 1000,
     snapshotBytesPerSecond: (parsed.snapshot?.rate ?? 128) * 2 ** 20,
     byzantineMin: parsed.minimum?.byzantine ?? 0,
     allowsSmallHeap: parsed.unsafe?.heap ?? false,

@@ -75,6 +75,7 @@ describe("docs/reference/metrics.md", () => {
         polls: { panels: 0, open: 0, ended: { approved: 0 } },
         tenants: [{ name: "shop", keys: 1, bytes: 66 }],
         suspended: 0,
+        skips: { count: 0 },
         isUpgrading: false,
         isImporting: false,
         isOpenDespiteUsers: false,

@@ -31,7 +31,7 @@ export interface ReplicaConfig {
   readonly join: JoinConfig | undefined;
   /** The servers that are on, by the name of their service. */
   readonly servers: ReadonlyMap<string, ServerConfig>;
-  readonly skip: readonly string[];
+  readonly watchdogMs: number;
   readonly snapshotBytesPerSecond: number;
   readonly byzantineMin: number;
   readonly allowsSmallHeap: boolean;

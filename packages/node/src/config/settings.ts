@@ -2,7 +2,7 @@
 // does docs/reference/settings.md.
 
 import { isS3Endpoint, isS3Region, parseS3Url } from "@quorate/replica";
-import { addressSchema, commaList, listenSchema, MEMBER_ADDRESSES, type Setting } from "@quorate/server";
+import { addressSchema, listenSchema, MEMBER_ADDRESSES, type Setting } from "@quorate/server";
 import { z } from "zod";
 import { type NamedServer, SERVERS } from "../services/services.ts";
 import { JOIN_SETTINGS } from "./join-config.ts";
@@ -19,8 +19,6 @@ const ACCESS = ["open", "users"] as const;
 export function isMemberName(name: string): boolean {
   return NAME.test(name);
 }
-
-const SKIP_ERROR = "give a list of names from the log, such as 1200/3, or of commit numbers";
 
 export const SETTINGS: readonly Setting[] = [
   {
@@ -76,11 +74,12 @@ export const SETTINGS: readonly Setting[] = [
   ...JOIN_SETTINGS,
   ...SERVERS.flatMap(settingsOf),
   {
-    key: "skip",
-    help: "work to skip because it stops replicas: one unit, or all commands of a commit; the same for all members",
-    value: "COMMIT[/PLACE],…",
-    fromText: commaList,
-    schema: z.array(z.coerce.string().regex(/^[1-9]\d*(?:\/[1-9]\d*)?$/, { error: SKIP_ERROR }), { error: SKIP_ERROR }),
+    key: "watchdog.limit",
+    help: "seconds of CPU time after which a command or other unit of work ends the replica, so that the cluster can skip it",
+    value: "SECONDS",
+    fromText: Number,
+    schema: z.number({ error: "give a number of seconds" }).min(1, { error: "give 1 or more" }),
+    default: "45",
   },
   {
     key: "snapshot.rate",

@@ -40,7 +40,7 @@ export interface ReplicaOptions
       | "rebuild"
       | "logger"
       | "onStep"
-      | "skip"
+      | "watchdogMs"
       | "recorder"
       | "allowsSmallHeap"
       | "snapshotBytesPerSecond"

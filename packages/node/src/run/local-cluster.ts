@@ -110,7 +110,7 @@ export interface ChangeOptions {
   readonly force?: boolean;
 }
 
-export type StartOptions = Pick<ReplicaOptions, "rebuild" | "bootId" | "durability" | "skip">;
+export type StartOptions = Pick<ReplicaOptions, "rebuild" | "bootId" | "durability">;
 
 /** Creates and starts a cluster in this process. Resolves when all its replicas are ready for commands. */
 export async function createLocalCluster(options: LocalClusterOptions = {}): Promise<LocalCluster> {

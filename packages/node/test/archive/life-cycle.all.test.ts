@@ -19,6 +19,7 @@ import { expect, it } from "vitest";
 import { ledgerOf, Wallet } from "../../../../services/ledger/test/wallet.ts";
 import { EXIT } from "../../src/cli/base/exit-code.ts";
 import { run } from "../cli/run.ts";
+import { bundleDefectiveBuild, keepRestarting } from "../fatal-work/defects.ts";
 import { bundleNextBuild } from "../levels/bundle-next-build.ts";
 import { backupsBy, filesIn, logOf, madeBackups, restore, type State, stateOf } from "./archives.ts";
 
@@ -31,7 +32,12 @@ it("restores to random commits have the state of that commit, through the life o
   const keys = parseEncryptionKeys(`${second}\n${first}`);
   writeFileSync(keyFile, first, { mode: 0o600 });
   const flags = ["--backup-directory", folder];
-  const cluster = await startProcessCluster({ flags, encryptionFile: keyFile, ledger: ledgerOf([wallet]) });
+  const cluster = await startProcessCluster({
+    entry: await bundleDefectiveBuild(),
+    flags,
+    encryptionFile: keyFile,
+    ledger: ledgerOf([wallet]),
+  });
   const ask = async (replica: number, ...words: readonly string[]): Promise<string> => {
     const client = await RespClient.connect(cluster.redisPort(replica));
     return await client.run(...words).finally(() => client.close());
@@ -89,14 +95,17 @@ it("restores to random commits have the state of that commit, through the life o
 
   // The restarted members do not have the commits that the observer has missed, so the observer copies their state.
   await work();
-  const { index } = await stateOf(cluster.httpUrl(0), keys);
-  const skip = ["--skip", Array.from({ length: 200 }, (_, at) => index + 20 + at).join()];
-  await Promise.all([0, 1, 2].map((replica) => cluster.stop(replica)));
-  await Promise.all([0, 1, 2].map((replica) => cluster.start(replica, skip)));
-  await waitUntil(async () => (await ask(0, "INCR", "skips")).includes("skipped"), "a skipped command");
-  states.push(await stateOf(cluster.httpUrl(0), keys));
-  await waitUntil(async () => !(await ask(0, "INCR", "skips")).includes("skipped"), "the end of the skips");
-  await cluster.start(observer, skip);
+  const restarting = keepRestarting(cluster);
+  await ask(0, "SET", "defect:invariant", "now").catch(() => undefined);
+  await waitUntil(
+    () => Math.min(...restarting.restarts.slice(0, 3)) > 0 && cluster.serving.length === 3,
+    "the skip",
+    120_000,
+  );
+  restarting.stop();
+  expect(logOf(cluster, 0)).toContain("have agreed to leave out the work");
+  await work();
+  await cluster.start(observer);
   await madeBackups(cluster, observer, 2);
   expect(logOf(cluster, observer)).toContain("has copied the state of another member");
   await work();
@@ -120,7 +129,7 @@ it("restores to random commits have the state of that commit, through the life o
 
   // The killed member has flushed commits that it has not archived, or applies them again.
   await cluster.kill(1);
-  await cluster.start(1, skip);
+  await cluster.start(1);
   await work();
   await Promise.all(cluster.serving.map((replica) => cluster.stop(replica)));
 

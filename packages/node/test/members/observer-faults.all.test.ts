@@ -1,5 +1,6 @@
 // Observers with large replies, members that stop or lack space, and lost or differing data.
 import { rmSync } from "node:fs";
+import { defineModule } from "@quorate/machine";
 import { nodeFiles } from "@quorate/replica";
 import { call, tryCall } from "@quorate/server";
 import { waitUntil } from "@quorate/test-kit";
@@ -60,13 +61,15 @@ describe("an observer", () => {
   it("stops when its state differs from that of the members, stays stopped, and can be rebuilt", async () => {
     let aheadMs = 0;
     const clock = { monotonic: () => performance.now(), wall: () => Date.now() + aheadMs };
-    const cluster = await startCluster({ replicas: 1, clock });
+    let value = "v";
+    const modules = [defineModule({ name: "local", commands: { write: (state) => void state.set("k", value) } })];
+    const cluster = await startCluster({ replicas: 1, clock, modules });
     const [member, index] = [cluster.replica(0), await cluster.addObserver()];
     await cluster.stop(index);
-    const written = await tryCall(member, ["SET", "k", "v"]);
-    const { stopped } = await cluster.start(index, {
-      skip: [written.kind === "committed" ? String(written.index) : ""],
-    });
+    await call(member, "SET", "k", "v");
+    await call(member, "LOCAL.WRITE");
+    value = "other";
+    const { stopped } = await cluster.start(index);
     let failure: Error | undefined;
     void stopped.then((end) => (failure = end.failure));
     await waitUntil(async () => {

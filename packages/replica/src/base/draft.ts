@@ -1,6 +1,9 @@
 // Writes a file so that a crash leaves it complete or unchanged.
+import { renameSync, writeFileSync } from "node:fs";
 import { open, rename, rm } from "node:fs/promises";
 import { dirname } from "node:path";
+import { onDevice } from "./storage-error.ts";
+import { syncPath } from "./sync-path.ts";
 
 /** The suffix of the temporary file that `viaDraft` writes. A killed process can leave such a file behind. */
 export const DRAFT = ".draft";
@@ -21,4 +24,14 @@ export async function viaDraft<Result>(path: string, write: (draft: string) => P
   } finally {
     await rm(draft, { force: true });
   }
+}
+
+/** Replaces a small file atomically, without yielding. Only the owner can read it. It is durable when this function returns. */
+export function replaceDurably(path: string, content: string | Uint8Array): void {
+  onDevice(`write ${path}`, () => {
+    writeFileSync(path + DRAFT, content, { mode: 0o600 });
+    syncPath(path + DRAFT);
+    renameSync(path + DRAFT, path);
+    syncPath(dirname(path));
+  });
 }

@@ -15,11 +15,13 @@ import {
   type MemberNumber,
   type Millis,
   type Proof,
+  parseSkip,
   writeCommand,
 } from "@quorate/core";
 import {
   type Availability,
   createSupervisor,
+  type FatalWork,
   MachineAdapter,
   type SnapshotProblem,
   STALL_CHECK_MS,
@@ -47,6 +49,8 @@ import {
 import type { SegmentLog } from "../disk/log/block-log.ts";
 import type { CertificateFile } from "../disk/log/certificate-file.ts";
 import type { LmdbStore } from "../disk/state/index.ts";
+import type { Containment } from "../fatal-work/containment.ts";
+import type { SkipAnswer } from "../fatal-work/skip-request.ts";
 import {
   answerCertificates,
   type CertificateHolder,
@@ -101,7 +105,7 @@ export interface ConsensusOptions
   readonly engine: SupervisorOptions;
   /** Returns the number of bytes of disk space that a snapshot from another member may use. */
   readonly room: () => number;
-  readonly marker: string;
+  readonly containment: Containment;
   readonly keepLevel: (level: Level) => void;
 }
 
@@ -208,6 +212,7 @@ export class Consensus {
       links: transport,
       keys,
       keepCertificate: (certificate) => certificates.append(certificate),
+      skips: options.containment.ports(failed),
       execute: options.execute,
       accepted: options.onBlock,
       changed: () => this.#placeChanged(),
@@ -495,7 +500,9 @@ export class Consensus {
   }
 
   ready(): { readonly ready: boolean; readonly why: string } {
-    return readinessOf(this.#standing);
+    const { fatalWork } = this;
+    if (fatalWork === undefined || this.#isStopped) return readinessOf(this.#standing);
+    return { ready: false, why: `work of commit ${fatalWork.index} ends replicas; run quorate explain` };
   }
 
   waitingFor(): ExplainReport["waiting"] {
@@ -504,6 +511,21 @@ export class Consensus {
 
   get snapshotProblem(): SnapshotProblem | undefined {
     return this.#supervisor.snapshotProblem;
+  }
+
+  get fatalWork(): FatalWork | undefined {
+    return this.#supervisor.fatalWork;
+  }
+
+  #forceSkip(name: string): SkipAnswer {
+    const parsed = parseSkip(name);
+    let answer: SkipAnswer = "not-held";
+    if (parsed !== undefined)
+      this.#guard(() => {
+        answer = this.#supervisor.forceSkip(parsed.index, parsed.skip) ?? "signed";
+      });
+    this.#options.logger.warn({ work: name, answer }, "an operator has asked to skip work");
+    return answer;
   }
 
   stall(): Stall {
@@ -540,7 +562,6 @@ export class Consensus {
     this.#supervisor.stop();
     this.#pending.resubmissions.refuse("stopping");
     this.#reads.stop();
-    this.#hooks.close();
     this.#begun();
   }
 
@@ -555,12 +576,13 @@ export class Consensus {
   }
 
   /**
-   * Checks whether commits have stalled, and whether this replica's state has permanently diverged from that of the others. Runs
-   * every second.
+   * Checks whether commits have stalled, and whether this replica's state has permanently diverged from that of the others. Also
+   * answers `quorate skip`. Runs every second.
    */
   #check(): void {
     if (this.#reads.waitedMs >= STALL_CHECK_MS) this.#stallWatch.expectCommit();
     this.#guard(() => this.#stallWatch.run());
+    this.#options.containment.answerRequest((name) => this.#forceSkip(name));
     this.#options.observer.stalled(this.#stallWatch.waitedMs);
     const divergence = this.#supervisor.availability === "diverged" ? this.#supervisor.status().divergence : undefined;
     if (divergence?.isFinal === true) this.fail(new DivergenceError(divergence, this.#supervisor.epoch));

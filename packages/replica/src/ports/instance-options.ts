@@ -1,10 +1,11 @@
 // What one run of a replica needs.
 
-import type { CommitIndex } from "@quorate/core";
+import type { CommitIndex, Millis } from "@quorate/core";
 import type { SupervisorPorts } from "@quorate/engine";
 import type { SpacePressure } from "@quorate/server";
 import type { CommitRecorder } from "../backup/archive/recorder.ts";
 import type { Clock } from "../base/clock.ts";
+import type { EncryptionKeys } from "../crypto/encryption-key.ts";
 import type { Durability } from "../disk/log/data-directory.ts";
 import type { Files } from "../disk/log/files.ts";
 import type { StateOptions } from "../disk/state/open-state.ts";
@@ -30,6 +31,10 @@ export interface InstanceOptions extends StateOptions {
   readonly distrust: Distrust | undefined;
   readonly snapshotBytesPerSecond: number | undefined;
   readonly byzantineMin: number | undefined;
+  /** See `ReplicaOptions.watchdogMs`. */
+  readonly watchdogMs: Millis | undefined;
+  /** Returns the keys for encryption at rest, as they are after the last rotation. */
+  readonly currentKeys: () => EncryptionKeys | undefined;
   /** Called after the directory is locked against other processes, and before its data is read. */
   readonly onLocked: () => Promise<void>;
   /** Called after the data directory is opened, and before the state is opened. */

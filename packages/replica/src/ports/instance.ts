@@ -12,6 +12,7 @@ import { type OpenedState, openState } from "../disk/state/open-state.ts";
 import { Scrubber } from "../disk/state/scrubber.ts";
 import { StateTrial } from "../disk/state/state-trial.ts";
 import { removeSuperseded } from "../disk/state/stopped-states.ts";
+import { Containment } from "../fatal-work/containment.ts";
 import { Consensus } from "./consensus.ts";
 import { distrustAfter, UnusableData } from "./distrust.ts";
 import type { InstanceOptions } from "./instance-options.ts";
@@ -64,6 +65,7 @@ async function open(options: InstanceOptions): Promise<Instance> {
   });
   let state: OpenedState | undefined;
   let consensus: Consensus | undefined;
+  let containment: Containment | undefined;
   const trial = new StateTrial(data.statePath);
   let isOpen = false;
   let corruption: Error | undefined;
@@ -87,7 +89,8 @@ async function open(options: InstanceOptions): Promise<Instance> {
     }
     options.onStep("log");
     state = await openState(data, trial, { ...options, onFailure }, (index) => consensus?.flushed(index));
-    const { consensusOptions, start } = await prepareConsensus(options, data, state);
+    containment = new Containment(options, data);
+    const { consensusOptions, start } = await prepareConsensus(options, data, state, containment);
     options.onStep("records");
     const { store } = state;
     options.recorder?.opened(state.machine, data.start.kind === "amnesia" || data.hasLostState);
@@ -97,10 +100,10 @@ async function open(options: InstanceOptions): Promise<Instance> {
     options.onStep("replay");
     if (corruption !== undefined) throw new UnusableData(distrustAfter(corruption));
     isOpen = true;
-    return new OpenInstance(data, trial, state, consensus);
+    return new OpenInstance(data, trial, state, consensus, containment);
   } catch (error) {
     // The first error is the cause of any later one.
-    await closeParts(consensus, trial, state?.store, data).catch(() => undefined);
+    await closeParts(consensus, containment, trial, state?.store, data).catch(() => undefined);
     throw deviceError(`open the data directory ${directory}`, error);
   }
 }
@@ -111,12 +114,19 @@ async function open(options: InstanceOptions): Promise<Instance> {
  */
 async function closeParts(
   consensus: Consensus | undefined,
+  containment: Containment | undefined,
   trial: StateTrial,
   store: OpenedState["store"] | undefined,
   data: DataDirectory,
 ): Promise<void> {
   const errors: unknown[] = [];
-  for (const close of [() => consensus?.stop(), () => trial.end(), () => store?.close(), () => data.close()]) {
+  for (const close of [
+    () => consensus?.stop(),
+    () => containment?.close(),
+    () => trial.end(),
+    () => store?.close(),
+    () => data.close(),
+  ]) {
     try {
       await close();
     } catch (error) {
@@ -131,11 +141,19 @@ class OpenInstance implements Instance {
   readonly store: OpenedState["store"];
   readonly machine: OpenedState["machine"];
   readonly consensus: Consensus;
+  readonly #containment: Containment;
   readonly #trial: StateTrial;
   readonly #scrubber: Scrubber;
   #ending: Promise<void> | undefined;
 
-  constructor(data: DataDirectory, trial: StateTrial, { machine, store }: OpenedState, consensus: Consensus) {
+  constructor(
+    data: DataDirectory,
+    trial: StateTrial,
+    { machine, store }: OpenedState,
+    consensus: Consensus,
+    containment: Containment,
+  ) {
+    this.#containment = containment;
     this.data = data;
     this.store = store;
     this.machine = machine;
@@ -151,13 +169,13 @@ class OpenInstance implements Instance {
 
   end(): Promise<void> {
     this.#scrubber.stop();
-    this.#ending ??= closeParts(this.consensus, this.#trial, this.store, this.data);
+    this.#ending ??= closeParts(this.consensus, this.#containment, this.#trial, this.store, this.data);
     return this.#ending;
   }
 
   abandon(): Promise<void> {
     this.#scrubber.stop();
-    this.#ending ??= Promise.all([this.consensus.stop(), this.store.abandon()]).then(() => undefined);
+    this.#ending ??= Promise.all([this.consensus.stop(), this.store.abandon()]).then(() => this.#containment.close());
     return this.#ending;
   }
 }

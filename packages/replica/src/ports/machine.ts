@@ -1,14 +1,14 @@
 // The replica's hooks for the engine's `MachineAdapter`: the file of the state, failed work, the log and metrics.
 import { type CommitIndex, type Level, LevelError } from "@quorate/core";
 import type { MachineHooks, ReplyTicket } from "@quorate/engine";
-import { type Machine, piecesFrom, type Reply } from "@quorate/machine";
+import { DEFAULT_CONFIG, type Machine, piecesFrom, type Reply, StoreFailure } from "@quorate/machine";
 import type { Logger } from "@quorate/server";
 import type { CommitRecorder } from "../backup/archive/recorder.ts";
 import type { Clock } from "../base/clock.ts";
 import { StorageError } from "../base/storage-error.ts";
 import type { LmdbStore } from "../disk/state/index.ts";
+import type { Containment } from "../fatal-work/containment.ts";
 import type { ReplicaObserver } from "../telemetry/observer.ts";
-import { StartMarker } from "./start-marker.ts";
 
 export type CommandTicket = ReplyTicket<Reply>;
 
@@ -26,11 +26,7 @@ export interface MachineOptions {
   readonly logger: Logger;
   readonly clock: Clock;
   readonly observer: Pick<ReplicaObserver, "committed" | "costRaised" | "counterExceeded">;
-  /**
-   * The path of a marker file that names the commit or the unit of work that is being applied while the block log is replayed at
-   * startup. If the process dies during the replay, the file remains, and tells the next start which work was running.
-   */
-  readonly marker: string;
+  readonly containment: Containment;
   /** Called after each commit, and after a restore. */
   readonly applied: (index: CommitIndex) => void;
   /** Makes the state durable immediately. */
@@ -41,27 +37,19 @@ export interface MachineOptions {
 const WAITING_BYTES_MAX = 24 * 1024 * 1024;
 /**
  * The size of the state's unflushed changes above which later commits wait for a flush, while the replica starts. It is higher
- * than the usual limit, `WAITING_BYTES_MAX`, so that the replica applies all commits since its last flush before startup ends. If
- * one of these commits crashes the replica, the next start can then tell which one it was, because only during startup does the
- * replica record the commit that it is applying. Only a replica that has lost its state, and rebuilds it from commits, reaches
+ * than the usual limit, `WAITING_BYTES_MAX`, so that the replica applies all commits since its last flush before startup ends.
+ * Only a replica that has lost its state, and rebuilds it from commits, reaches
  * this limit.
  */
 const STARTING_BYTES_MAX = 4 * WAITING_BYTES_MAX;
 
 export interface ReplicaHooks extends MachineHooks<Reply> {
-  /**
-   * Called when the block log has been replayed at startup. Removes the marker file (`MachineOptions.marker`), which would tell
-   * the next start that the process died during the replay.
-   */
+  /** Called when the block log has been replayed at startup. */
   started(): void;
-  close(): void;
 }
 
 export function machineHooks(options: MachineOptions): ReplicaHooks {
-  const { applied, clock, flush, keepLevel, logger, machine, observer, recorder, room, store } = options;
-  const marker = new StartMarker(options.marker);
-  const suspect = marker.found === undefined ? undefined : reportLastStart(marker.found, logger);
-  const markWork = (name: string, kind: string): void => marker.write(`${name} ${kind}`);
+  const { applied, clock, containment, flush, keepLevel, logger, machine, observer, recorder, room, store } = options;
   machine.observer.defect = (work, kind, cause) =>
     logger.error({ work, kind, cause }, "a unit of work threw an exception, and was undone");
   machine.observer.counterExceeded = (counter, isStopped) => {
@@ -88,19 +76,13 @@ export function machineHooks(options: MachineOptions): ReplicaHooks {
     if (machine.level > level) keepLevel((level = machine.level));
   };
   return {
+    mark: containment.mark,
     started() {
       isStarting = false;
-      machine.observer.begun = undefined;
-      marker.remove();
     },
-    close: () => marker.close(),
     now: clock.monotonic,
     isFull: () => store.overlayBytes > (isStarting ? STARTING_BYTES_MAX : WAITING_BYTES_MAX),
-    begin(index) {
-      if (isStarting) marker.write(String(index));
-      // Writing the marker for each unit of work is slow, so do that only in the commit during which the last start died.
-      machine.observer.begun = isStarting && index === suspect ? markWork : undefined;
-    },
+    begin: () => containment.watchdog?.scale(machine.stepsPerCommand / DEFAULT_CONFIG.stepsPerCommand),
     // The log has the blocks of the commit, and the store syncs the log before it flushes.
     applied(commit, replies) {
       noteLevel();
@@ -113,14 +95,13 @@ export function machineHooks(options: MachineOptions): ReplicaHooks {
       applied(index);
     },
     failed(commit, error) {
-      // The operator must not skip a commit because of an old build, or a fault of this disk.
-      if (error instanceof LevelError) {
-        keepLevel(error.level);
-        marker.remove();
-      } else if (!(error instanceof StorageError)) {
-        const { kind, name, tenant } = machine.lastWork;
-        logger.error({ commit, work: name, kind, database: tenant }, "this commit cannot be applied");
-      }
+      if (error instanceof LevelError) keepLevel(error.level);
+      // No work must be skipped because of an old build, or a fault of this disk. But the stack can overflow inside the store.
+      if (error instanceof LevelError || (error instanceof StoreFailure && !(error.cause instanceof RangeError)))
+        return false;
+      const { kind, name, tenant } = machine.lastWork;
+      logger.error({ commit, work: name, kind, database: tenant }, "this commit cannot be applied");
+      return true;
     },
     flush,
     leftover() {
@@ -158,24 +139,4 @@ export function machineHooks(options: MachineOptions): ReplicaHooks {
       else logger.warn({ index, cause }, "cannot restore the state of another member");
     },
   };
-}
-
-/**
- * Logs the commit or the unit of work during which the previous process died while it replayed its block log. `marker` is the
- * text that this process left in its marker file. Returns the index of that commit.
- */
-function reportLastStart(marker: string, logger: Logger): CommitIndex {
-  const [work = "", kind] = marker.split(" ");
-  const commit = Number.parseInt(work, 10);
-  if (kind === undefined)
-    logger.error(
-      { commit },
-      "the previous run stopped while it applied this commit; if that repeats, the next start names the unit of work",
-    );
-  else
-    logger.error(
-      { commit, work, kind },
-      "the previous run stopped while it ran this unit of work; if that repeats, skip the work",
-    );
-  return commit;
 }

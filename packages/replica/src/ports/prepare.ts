@@ -1,6 +1,5 @@
 // Reads the log, and connects the ports of `@quorate/engine` with the log, the state and the links of the replica.
 import { randomInt } from "node:crypto";
-import { join } from "node:path";
 import { ConfigurationError, decodeEpochCertificate, type Genesis } from "@quorate/core";
 import {
   DEFAULT_RULES,
@@ -14,6 +13,7 @@ import { type DataDirectory, DEFAULT_LOG_TUNING } from "../disk/log/data-directo
 import { keepLevel } from "../disk/log/level-file.ts";
 import { nodeFiles } from "../disk/log/node-files.ts";
 import type { OpenedState } from "../disk/state/open-state.ts";
+import type { Containment } from "../fatal-work/containment.ts";
 import type { ConsensusOptions } from "./consensus.ts";
 import { UnusableData } from "./distrust.ts";
 import { DivergenceError, describeDivergence } from "./divergence.ts";
@@ -27,6 +27,7 @@ export async function prepareConsensus(
   options: InstanceOptions,
   data: DataDirectory,
   { machine, store }: OpenedState,
+  containment: Containment,
 ): Promise<{ readonly consensusOptions: ConsensusOptions; readonly start: SupervisorStart }> {
   const { cluster, directory, files = nodeFiles, genesis } = options;
   const certificates = data.certificates.found;
@@ -47,13 +48,13 @@ export async function prepareConsensus(
     });
   const consensusOptions: ConsensusOptions = {
     ...options,
-    marker: join(directory, "applying"),
     keepLevel: (level) => keepLevel(directory, level),
     machine,
     store,
     blockLog: data.blockLog,
     transport: options.createTransport(randomInt(1, 2 ** 31)),
     certificates: data.certificates,
+    containment,
     engine: {
       cluster: cluster.id,
       first: cluster.first,

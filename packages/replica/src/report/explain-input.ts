@@ -1,6 +1,6 @@
 // The facts from which `explain` derives its diagnostics.
 import type { ExplainReport, StatusReport } from "@quorate/client/api";
-import type { SnapshotProblem } from "@quorate/engine";
+import type { FatalWork, SnapshotProblem } from "@quorate/engine";
 import type { Stall } from "../ports/status.ts";
 
 /**
@@ -15,6 +15,9 @@ export interface ExplainInput {
   readonly waiting?: ExplainReport["waiting"];
   readonly stall?: Stall | undefined;
   readonly snapshotProblem?: SnapshotProblem | undefined;
+  readonly fatalWork?: FatalWork | undefined;
+  /** The last work that the cluster has skipped, and the time since then. */
+  readonly lastSkip?: { readonly name: string; readonly agoMs: number } | undefined;
   /** Why the replica cannot serve linearizable operations. */
   readonly notReadyBecause?: string;
   /** Names of the members that recover from a lost disk. */

@@ -5,6 +5,7 @@
 import type { Diagnostic, ExplainReport, StatusReport } from "@quorate/client/api";
 import { findInLearners, findInSpares, findOutsideEpoch, findSuccessor } from "./explain-change.ts";
 import { findInEncryption } from "./explain-encryption.ts";
+import { findFatalWork, findSkippedWork } from "./explain-fatal-work.ts";
 import type { ExplainInput } from "./explain-input.ts";
 import { findInLevel } from "./explain-level.ts";
 import { findInMembers } from "./explain-members.ts";
@@ -31,6 +32,9 @@ function find(input: ExplainInput): Diagnostic[] {
   const successor = findSuccessor(input);
   // The other diagnostics would advise to start the old members, and so a second history.
   if (successor?.severity === "critical") return [successor, ...explainSpace(input)];
+  const fatal = findFatalWork(input);
+  // The other diagnostics would describe a recovery that is not under way.
+  if (fatal !== undefined) return [fatal, ...findInSnapshot(input), ...explainSpace(input)];
   return [...(successor === undefined ? [] : [successor]), ...findInSnapshot(input), ...findInOwnCluster(input)];
 }
 
@@ -40,7 +44,7 @@ function findInOwnCluster(input: ExplainInput): Diagnostic[] {
   const outside = findOutsideEpoch(input);
   if (outside !== undefined) return [outside, ...explainSpace(input)];
   const inCluster = [findInReplica, findInStall, findInMembers, findInLearners, findInSpares, findInLevel];
-  return [...inCluster, findInUsers, findInWork, findInFeeds].flatMap((findIn) => findIn(input));
+  return [...inCluster, findInUsers, findInWork, findSkippedWork, findInFeeds].flatMap((findIn) => findIn(input));
 }
 
 /**

@@ -1,7 +1,9 @@
 // Records the events in the cluster since this replica started, by comparing its successive statuses.
 import type { ClusterEvent, StatusReport } from "@quorate/client/api";
+import type { Stats } from "@quorate/machine";
 
 const EVENTS_MAX = 200;
+const SKIP_AGE_MS_MAX = 3_600_000;
 /**
  * The time after a start during which a member or a quorum that was never reachable does not count as lost, because links need a
  * moment to come up.
@@ -23,6 +25,8 @@ export class Events {
    */
   #known: { readonly epoch: number; readonly level: number; readonly names: readonly string[] } | undefined;
 
+  #lastSkip: string | undefined;
+
   constructor(startedAt: number) {
     this.#events.push({ time: startedAt, kind: "started" });
   }
@@ -36,6 +40,16 @@ export class Events {
     if (status.role === "member") this.#observeLinks(status, time);
     if (status.ready || this.#known !== undefined) this.#observeChanges(status, time);
     this.#events.splice(0, this.#events.length - EVENTS_MAX);
+  }
+
+  /**
+   * Records the last skip in the state, if it is new. A skip follows a restart, so it counts even if this process has not seen it
+   * happen, unless it is older than `SKIP_AGE_MS_MAX`.
+   */
+  observeSkip(last: Stats["skips"]["last"], time: number): void {
+    if (last === undefined || last.name === this.#lastSkip) return;
+    this.#lastSkip = last.name;
+    if (time - last.time < SKIP_AGE_MS_MAX) this.#events.push({ time, kind: "work-skipped", name: last.name });
   }
 
   #observeLinks({ members, quorum, replica }: StatusReport, time: number): void {

@@ -97,7 +97,9 @@ export class Figures {
     const cpu = cpuTime();
     const sources = this.#sources!;
     const [time, status] = [Date.now(), sources.status()];
+    const stats = sources.stats();
     this.#events.observe(status, time);
+    this.#events.observeSkip(stats?.skips.last, time);
     this.#samples.push({
       time,
       writes: rate(this.#writes.count, seconds),
@@ -113,7 +115,7 @@ export class Figures {
       cpu: rate((cpu - this.#cpuMicroseconds) / 1e6, seconds),
       memoryBytes: process.memoryUsage.rss(),
       logBytes: status.storage.logBytes,
-      keys: sources.stats()?.keys ?? null,
+      keys: stats?.keys ?? null,
     });
     if (this.#samples.length > SAMPLES_MAX) this.#samples.shift();
     for (const durations of [this.#writes, this.#reads, this.#syncs]) durations.clear();

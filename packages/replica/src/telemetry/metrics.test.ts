@@ -49,6 +49,7 @@ function metrics() {
       polls: { panels: 1, open: 4, ended: { expired: 5 } },
       tenants: [{ name: "shop", keys: 1, bytes: 66 }],
       suspended: 0,
+      skips: { count: 0 },
       isUpgrading: false,
       isImporting: false,
       isOpenDespiteUsers: false,

@@ -61,6 +61,11 @@ export function addStateMetrics({ counterOf, gauge }: Instruments, stats: () => 
     "Units of work that have failed, and wait for an administrator.",
     ({ suspended }) => suspended,
   );
+  total(
+    "work_skipped_total",
+    "Skips of work that has ended the replicas, since the cluster began.",
+    ({ skips }) => skips.count,
+  );
   count("indexes", "Search indexes of all databases.", ({ derivedIndexes }) => derivedIndexes.count);
   count("index_bytes", "Size of the search indexes.", ({ derivedIndexes }) => derivedIndexes.bytes);
   count("feeds", "Feeds of all databases.", ({ captures = [] }) => captures.length);

@@ -23,11 +23,15 @@ import {
   PAGE,
   PIECE,
   POSITION,
+  SKIP_DECISION,
+  SKIP_STATUS,
+  skipStatement,
   statementOf,
   TARGET,
   TARGET_REQUEST,
 } from "@quorate/engine/internals";
 import { createMachine, MemoryStore } from "@quorate/machine";
+import type { Rng } from "../rng.ts";
 import type { Replica } from "../world/replica.ts";
 import { CLUSTER } from "../world/toy-crypto.ts";
 import type { Coalition } from "./adversary.ts";
@@ -51,7 +55,7 @@ export function tamperWith(bytes: Uint8Array, attacker: Attacker): Uint8Array | 
   if (isProof && coalition.does("withhold", 0.5)) return undefined;
   if (coalition.does("forge", 0.5) || coalition.does("false-snapshot", 0.5))
     return encodeFrame(forged(frame, attacker));
-  return coalition.does("misreport", 0.2) ? encodeFrame(misreported(frame)) : bytes;
+  return coalition.does("misreport", 0.2) ? encodeFrame(misreported(frame, coalition.rng)) : bytes;
 }
 
 /**
@@ -164,6 +168,23 @@ function forged(frame: Frame, { coalition, epoch, keys }: Attacker): Frame {
       const signatures = new Map([...certificate.signatures].slice(1));
       return { ...frame, certificate: encodeEpochCertificate({ ...certificate, signatures }) };
     }
+    case SKIP_STATUS: {
+      // The member alone forces a skip of the commit before.
+      const decision = {
+        epoch: frame.epoch,
+        index: frame.applied,
+        skips: [{ place: 1, isRest: true }],
+        isForced: true,
+      };
+      const signature = keys.sign(own.publicKey, skipStatement(CLUSTER, frame.epoch, frame.applied, decision));
+      return { kind: SKIP_DECISION, decision: { ...decision, signatures: new Map([[own.number, signature]]) } };
+    }
+    case SKIP_DECISION: {
+      // True signatures under a decision that differs in one field.
+      const { index, isForced, skips } = frame.decision;
+      const changes = [{ index: index - 1 }, { isForced: !isForced }, { skips: [...skips, ...skips] }];
+      return { ...frame, decision: { ...frame.decision, ...coalition.rng.pick(changes) } };
+    }
     case OFFER:
       return {
         ...frame,
@@ -184,7 +205,13 @@ function forged(frame: Frame, { coalition, epoch, keys }: Attacker): Frame {
   }
 }
 
-function misreported(frame: Frame): Frame {
+function misreported(frame: Frame, rng: Rng): Frame {
+  if (frame.kind === SKIP_STATUS && frame.promise !== undefined) {
+    const { index, place, skips } = frame.promise;
+    const proposal = frame.promise.proposal && { skips: [...skips, { place: 1, isRest: true }], isForced: true };
+    const change = rng.pick([{ place: place + 1 }, { seen: 9 }, { isSure: false }, { index: index + 1 }, { proposal }]);
+    return { ...frame, applied: rng.pick([frame.applied, index]), promise: { ...frame.promise, ...change } };
+  }
   if (frame.kind === POSITION) return { ...frame, isRunning: true };
   return frame.kind === NO_OFFER ? { ...frame, isGone: !frame.isGone } : frame;
 }

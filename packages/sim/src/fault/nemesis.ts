@@ -260,7 +260,7 @@ export class Nemesis {
         this.#releaseAfterRounds(replica, fault);
         return verb;
       case "crash-at":
-        replica.crashAtAction(fault.action, () => this.#restart(replica, fault.restartMs));
+        replica.crashAtAction(fault.action, () => this.restart(replica, fault.restartMs));
         return verb;
       case "fill":
         disk.isFull = true;
@@ -299,10 +299,11 @@ export class Nemesis {
 
   #crash(replica: Replica, restartMs: Millis, how?: Parameters<Replica["crash"]>[0]): void {
     replica.crash(how);
-    this.#restart(replica, restartMs);
+    this.restart(replica, restartMs);
   }
 
-  #restart(replica: Replica, restartMs: Millis): void {
+  /** Starts a replica after a delay, unless the scenario keeps it down. */
+  restart(replica: Replica, restartMs: Millis): void {
     this.#world.events.after(restartMs, () => this.#start(replica));
   }
 

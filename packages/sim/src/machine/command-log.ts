@@ -14,7 +14,7 @@ import { POSTPONED, packReply, RESUME, type Reply } from "@quorate/machine";
 import type { CommandName } from "../checkers/types.ts";
 import { type CommandEffect, commandName } from "../workload/workload.ts";
 import type { AppliedCommit } from "../world/state.ts";
-import { errorCode, isRejection, replyValue } from "./words.ts";
+import { isRefusedForGood, isRejection, replyValue } from "./words.ts";
 
 /** A command that took effect. */
 export interface LoggedCommand {
@@ -114,7 +114,7 @@ export class CommandLog {
     }
     if (isRejected) {
       this.late += isLate ? 1 : 0;
-      if (errorCode(reply) === "REJECTED") this.#rejected.add(name);
+      if (isRefusedForGood(reply)) this.#rejected.add(name);
       return { command: name, fresh: false };
     }
     // A server repeats a blocking command until the command finds something.

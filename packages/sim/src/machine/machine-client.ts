@@ -11,7 +11,7 @@ import type { Rng } from "../rng.ts";
 import { type Request, type RequestResult, RequestSender } from "../workload/request-sender.ts";
 import { commandName, type WorkloadHost } from "../workload/workload.ts";
 import { WALL_EPOCH_MS } from "../world/clock.ts";
-import { errorCode, isRejection, replyValue, type Words, wordsOf } from "./words.ts";
+import { errorCode, isRefusedForGood, isRejection, isSkipped, replyValue, type Words, wordsOf } from "./words.ts";
 
 export type Result =
   | { readonly kind: "reply"; readonly reply: Reply }
@@ -253,7 +253,7 @@ export class MachineClient {
     if (answer.kind === "failed") return { kind: echoed ? "unknown" : "failed" };
     const { others, reply } = answer;
     if (!isRejection(reply, inSession)) return { kind: "reply", reply };
-    if (errorCode(reply) === "REJECTED") return { kind: "failed" };
+    if (isRefusedForGood(reply)) return { kind: "failed" };
     // The session has ended: this attempt and later ones are not applied, but an earlier one may have been.
     this.#session = undefined;
     return { kind: others > 0 || echoed ? "unknown" : "failed" };
@@ -268,8 +268,8 @@ export class MachineClient {
     if (result.kind !== "reply" || result.reply.kind !== "array") return { kind: "unknown" };
     const [state, reply] = result.reply.items;
     this.#context.count(`resolved as ${replyValue(state)}`);
-    const isApplied = replyValue(state) === "applied" && reply !== undefined;
-    if (!isApplied && replyValue(state) !== "rejected") return { kind: "unknown" };
+    const isApplied = replyValue(state) === "applied" && reply !== undefined && !isSkipped(reply);
+    if (replyValue(state) !== "applied" && replyValue(state) !== "rejected") return { kind: "unknown" };
     const confirmed = isApplied ? "acknowledged" : "refused";
     this.#host.confirmed({ command: `${id}/${sequence}`, result: confirmed, session: true });
     return isApplied ? { kind: "reply", reply } : { kind: "failed" };

@@ -26,8 +26,15 @@ export function errorCode(reply: Reply): string | undefined {
  */
 export function isRejection(reply: Reply, inSession: boolean): boolean {
   const code = errorCode(reply);
-  return code === "REJECTED" || (inSession && (code === "NOSESSION" || code === "STALE"));
+  return isRefusedForGood(reply) || (inSession && (code === "NOSESSION" || code === "STALE"));
 }
+
+/** Returns whether the cluster has skipped the command, because work of its commit has ended the replicas. */
+export const isSkipped = (reply: Reply): boolean =>
+  reply.kind === "error" && reply.text.startsWith("ERR the cluster has skipped");
+
+/** Returns whether the reply says that no repetition of the command in its session will be applied either. */
+export const isRefusedForGood = (reply: Reply): boolean => errorCode(reply) === "REJECTED" || isSkipped(reply);
 
 /** Converts a reply to a JSON value. Bulk strings that contain an integer become numbers. */
 export function replyValue(reply: Reply | undefined): Value {

@@ -19,6 +19,7 @@ import type { AppliedCommit } from "../world/state.ts";
 import { Causes } from "./causes.ts";
 import { Chains } from "./chains.ts";
 import { EventCounts } from "./event-counts.ts";
+import { SkipChecks } from "./skip-checks.ts";
 import { TransferChecks } from "./transfer-checks.ts";
 
 /** A replica that stopped because of an error. */
@@ -56,6 +57,7 @@ export class RunRecorder implements ReplicaObserver {
    */
   readonly #epochs = new Map<number, { readonly epoch: Epoch; readonly chains: Chains }>();
   readonly transfers: TransferChecks;
+  readonly #skips = new SkipChecks((text) => void this.violations.add(text));
   /**
    * The checker that verifies the rules in docs/safety.md whenever an honest replica writes or sends something. A violation does
    * not end the run, so that the other checkers can still show what it leads to.
@@ -100,6 +102,7 @@ export class RunRecorder implements ReplicaObserver {
     const { machine, self } = replica;
     const { digest, index } = commit;
     this.transfers.committed(replica);
+    this.#skips.committed(replica);
     const state = index % this.#digestCommits === 0 ? { stateDigest: machine.digest } : {};
     this.#logs[self]!.push({ kind: "commit", index, digest, ...state });
     const appliedAt = this.#appliedAt[self]!;
@@ -117,6 +120,10 @@ export class RunRecorder implements ReplicaObserver {
     this.highest = index;
     this.onCommit(commit);
     if (effects.length > 0) this.#effects.set(index, effects);
+  }
+
+  paused(index: CommitIndex, place: number): void {
+    this.#skips.paused(index, place);
   }
 
   restored(replica: Replica, index: CommitIndex, stateDigest: Digest): void {
@@ -139,6 +146,7 @@ export class RunRecorder implements ReplicaObserver {
     if (event === "member-retired" || event === "member-became-spare") this.causes.left(replica);
     const { member } = facts;
     this.transfers.traced(self, event, facts);
+    this.#skips.traced(self, event, facts, this.highest);
     if (event === "epoch-ended") this.#noteEpoch(runtime!.epoch);
     if (!this.#byzantine.includes(member as AuthorIndex)) {
       if (event === "frame-malformed") this.violations.add(`the honest member ${member} sent a malformed frame`);

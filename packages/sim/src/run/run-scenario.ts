@@ -98,7 +98,7 @@ function statsOf(run: ScenarioRun): RunStats {
     faults: sortedCounts(run.nemesis.applied),
     adversaries: sortedCounts(world.coalition.acts),
     traceEvents: sortedCounts(recorder.traceEvents.counts),
-    counts: run.clients.counts,
+    counts: { ...run.clients.counts, ...(run.abandoned !== undefined && { [`ended early: ${run.abandoned}`]: 1 }) },
   };
 }
 
@@ -135,7 +135,7 @@ export function checkRun(run: ScenarioRun): {
   });
   addVerdict("safety", "memory", checkMemory({ samples: recorder.samples, bounds: memoryBounds(run) }));
   // Without agreement, progress means nothing.
-  if (violations.length === 0) {
+  if (violations.length === 0 && run.abandoned === undefined) {
     addVerdict("no-progress", "liveness", liveness(run));
     for (const text of run.probes?.violations ?? [])
       violations.push({ kind: "no-progress", text: `progress: ${text}` });

@@ -54,6 +54,8 @@ export class ScenarioRun implements WorkloadHost {
    * if the scenario sets no `ending.progressMs`.
    */
   probes: ProgressProbes | undefined;
+  /** Why the script has ended the run before the cluster was quiet, if it has. Progress is then not checked. */
+  abandoned: string | undefined;
   #open = true;
   #isPaused = false;
   #mustAnswer = false;
@@ -86,6 +88,7 @@ export class ScenarioRun implements WorkloadHost {
       noticeMs,
       disk,
       adversaries,
+      survivesFatalWork: scenario.survivesFatalWork,
       createMachine: (...args) => uses.createMachine(...args),
       observer: this.recorder,
       ...(sink === undefined ? {} : { sink }),
@@ -174,6 +177,12 @@ export class ScenarioRun implements WorkloadHost {
     return this.replicas.filter(({ self }) => !this.nemesis.isGone(self));
   }
 
+  /** Ends the run, because the cluster may rightly not continue. */
+  abandon(why: string): void {
+    this.world.trace.line("!", () => `the run ends: ${why}`);
+    this.abandoned ??= why;
+  }
+
   /** Records a named measurement for the scenario's check. */
   note(name: string, value: number): void {
     this.notes.set(name, value);
@@ -212,6 +221,7 @@ export class ScenarioRun implements WorkloadHost {
     events.runUntil(this.#clientsAt + least);
     const isLong = (): boolean =>
       (this.#round >= rounds && this.recorder.highest >= commits && this.operations >= operations) ||
+      this.abandoned !== undefined ||
       this.recorder.failures.length + this.recorder.violations.size > 0;
     // Stop waiting if the rounds stall, because a member that stays away may leave the others without a quorum.
     events.runUntil(this.#clientsAt + most, () => isLong() || this.now > this.#roundAt + least);
@@ -223,7 +233,7 @@ export class ScenarioRun implements WorkloadHost {
     // Requests to a Byzantine member end only when the client gives up.
     const { attempts, timeoutMs } = this.scenario.workload;
     const patience = this.scenario.adversaries.members.length === 0 ? 0 : attempts * timeoutMs;
-    events.runUntil(this.now + boundMs + patience, () => this.#isQuiet());
+    events.runUntil(this.now + boundMs + patience, () => this.abandoned !== undefined || this.#isQuiet());
     this.#quietAt = this.#isQuiet() || this.#settleObservers() ? this.now : undefined;
     this.#sample();
   }

@@ -1,5 +1,6 @@
 // All named scenarios. If a random scenario finds a bug, add it here with explicit faults.
 
+import { FATAL_WORK, randomFatalScenario } from "./fatal-work.ts";
 import { ATTACKS } from "./named/attacks.ts";
 import { BYZANTINE } from "./named/byzantine.ts";
 import { CERTIFICATES } from "./named/certificates.ts";
@@ -59,6 +60,7 @@ export const SCENARIOS: readonly Scenario[] = [
   hastyChanges,
   unseatedMemberAnswers,
   ...UPGRADES,
+  ...FATAL_WORK,
   ...OBSERVERS,
   ...RECEIPTS,
   ...BYZANTINE,
@@ -107,6 +109,7 @@ export const RANDOM_SCENARIOS: readonly RandomKind[] = [
     create: randomForgeryScenario,
   },
   { name: "upgrade", about: "the same while replicas change between two builds", create: randomUpgradeScenario },
+  { name: "fatal", about: "the same with commands and timers that end replicas", create: randomFatalScenario },
 ];
 
 export function findScenario(name: string, seed: number | string, options: RandomOptions = {}): Scenario | undefined {

@@ -40,6 +40,8 @@ export interface Scenario {
    * perform a few basic operations.
    */
   readonly uses?: Workload;
+  /** See `WorldOptions.survivesFatalWork`. */
+  readonly survivesFatalWork?: boolean;
   readonly faults: readonly TimedFault[];
   readonly ending: Ending;
   readonly adversaries: Adversaries;

@@ -47,6 +47,10 @@ export class Disk implements BlockLog {
   restoring: Uint8Array[] = [];
   /** The encoded epoch certificates that the replica has stored on this simulated disk. */
   certificates: Uint8Array[] = [];
+  /** The replica's durable promises and decisions about skipped work. */
+  skips: Uint8Array[] = [];
+  /** The last mark of the running work. It is not synced, so a loss of power destroys it. */
+  mark: Float64Array | undefined;
   /** The id of the block log on this disk. It changes when the disk is replaced. */
   directory = "";
   #directories = 0;
@@ -213,6 +217,8 @@ export class Disk implements BlockLog {
     this.#reads = 0;
     this.records = [];
     this.certificates = [];
+    this.skips = [];
+    this.mark = undefined;
     this.renewDirectory();
     this.loseState();
     this.#forgotten = 0;

@@ -6,24 +6,30 @@ import {
   type CommitIndex,
   type Digest,
   type Epoch,
+  InvariantError,
   invariant,
   LEVEL_MAX,
   type Level,
   LevelError,
   type Millis,
   type Proof,
+  type Skip,
 } from "@quorate/core";
 import {
   type Channel,
   createSupervisor,
   type LogRecord,
+  MARK,
+  MARK_NUMBERS,
   type MachineAdapter,
   type Rules,
+  type SkipPorts,
   type Supervisor,
   type SupervisorPorts,
   type TraceEvent,
   type TraceFacts,
   type Tuning,
+  WorkMark,
 } from "@quorate/engine";
 import { byteString, bytesOf, type Cluster, type Machine, packReply, type Reply, unpackReply } from "@quorate/machine";
 import type { Rng } from "../rng.ts";
@@ -46,6 +52,8 @@ export type StartKind = "new" | "restart" | "lost-disk";
 export interface ReplicaObserver {
   started(replica: Replica, how: StartKind): void;
   committed(replica: Replica, commit: AppliedCommit): void;
+  /** Called when a commit pauses after the unit of work at `place`, so that stale reads can see its results so far. */
+  paused(index: CommitIndex, place: number): void;
   /** Called when a snapshot from another member has replaced the replica's own state. */
   restored(replica: Replica, index: CommitIndex, digest: Digest): void;
   /** Called when the machine has rejected a snapshot from another member. */
@@ -93,6 +101,7 @@ export interface ReplicaOptions {
   readonly trace: Trace;
   readonly wire: Wire;
   readonly createMachine: (cluster: Cluster, levelMax: Level, rng?: Rng) => Machine;
+  readonly survivesFatalWork?: boolean | undefined;
   readonly observer: Partial<ReplicaObserver>;
 }
 
@@ -107,6 +116,16 @@ class Crash extends Error {
 
   constructor(crashed: () => void) {
     super("the process crashes");
+    this.crashed = crashed;
+  }
+}
+
+/** The error with which a planted defect ends the simulated process. The state machine does not turn it into a reply. */
+class FatalDefect extends InvariantError {
+  readonly crashed: () => void;
+
+  constructor(crashed: () => void) {
+    super("a planted defect ends the process");
     this.crashed = crashed;
   }
 }
@@ -176,6 +195,8 @@ export class Replica implements Endpoint {
   #busyUntil: Millis = 0;
   #crashIn = Number.POSITIVE_INFINITY;
   #afterCrash: () => void = () => undefined;
+  /** Whether the process is dying without a chance to record why. */
+  #isDying = false;
 
   constructor(options: ReplicaOptions) {
     this.self = options.self;
@@ -223,13 +244,14 @@ export class Replica implements Endpoint {
     if (disk.state !== undefined) this.machine.restore(disk.state.pieces, disk.state);
     this.#server = this.#createServer();
     const how = disk.isLost ? "lost-disk" : this.#hasRun ? "restart" : "new";
+    const skips = this.#options.survivesFatalWork === true ? this.#skipPorts(how === "new") : undefined;
     this.#hasRun = true;
     trace.add(EVENT.start, self, disk.records.length, this.index);
     trace.line(self, () => `starts (${how}) with ${disk.records.length} records and the state of commit ${this.index}`);
     observer.started?.(this, how);
     this.#enter(() => {
       const options = { cluster: cluster.id, first: cluster.first, directory: disk.directory, rules, tuning };
-      this.#runtime = createSupervisor<Reply>(options, this.#ports());
+      this.#runtime = createSupervisor<Reply>(options, this.#ports(skips));
       this.#runtime.start({ records: disk.records.slice(), certificates: disk.certificates.slice() });
     });
     wire.connect();
@@ -240,6 +262,7 @@ export class Replica implements Endpoint {
    * failure.
    */
   crash({ silently = false }: { readonly silently?: boolean } = {}): void {
+    if (silently) this.disk.mark = undefined;
     if (!this.isUp) return;
     const { disk, observer, self, trace, wire } = this.#options;
     this.#stop();
@@ -254,6 +277,22 @@ export class Replica implements Endpoint {
   crashAtAction(k: number, then: () => void = () => undefined): void {
     this.#crashIn = k;
     this.#afterCrash = then;
+  }
+
+  /**
+   * Ends the process from inside a unit of work: with an error that the process can record, or like a full heap, without one. `then`
+   * is called afterwards.
+   */
+  failAtWork(how: "error" | "death", then: () => void): never {
+    this.#isDying = how === "death";
+    throw new FatalDefect(then);
+  }
+
+  /** Asks the member to sign a skip, as `quorate skip` does. Returns whether it has signed. */
+  forceSkip(index: CommitIndex, skip: Skip): boolean {
+    let isSigned = false;
+    this.#enter(() => void (isSigned = this.#runtime!.forceSkip(index, skip) === undefined));
+    return isSigned;
   }
 
   /**
@@ -373,11 +412,35 @@ export class Replica implements Endpoint {
     return disk.records.length > 0 || disk.state === undefined;
   }
 
-  #ports(): SupervisorPorts<CommandTicket> {
+  #skipPorts(isNew: boolean): SkipPorts {
+    const { disk, events } = this.#options;
+    const numbers = disk.mark?.slice() ?? new Float64Array(MARK_NUMBERS);
+    if (isNew) numbers[MARK.isKnown] = 1;
+    this.#isDying = false;
+    return {
+      mark: new WorkMark(numbers, () => void (disk.mark = this.#isDying ? disk.mark : numbers.slice())),
+      records: disk.skips.slice(),
+      keep: (record) => {
+        this.#act();
+        disk.skips.push(record);
+        this.#act();
+      },
+      held: () => undefined,
+      discardState: () => {
+        throw new Crash(() => {
+          disk.loseState();
+          events.after(0, () => this.start());
+        });
+      },
+    };
+  }
+
+  #ports(skips: SkipPorts | undefined): SupervisorPorts<CommandTicket> {
     const { clock, disk, events, observer, rng, self, trace, wire } = this.#options;
     const later = this.#later;
     return {
       keys: toyKeys(this.publicKeys),
+      skips,
       keepCertificate: (certificate) => {
         this.#act();
         disk.certificates.push(certificate);
@@ -432,8 +495,10 @@ export class Replica implements Endpoint {
         },
         flush: () => undefined,
       },
-      machine: this.#withRestoresOnDisk(
+      machine: this.#observed(
         adaptMachine(this.machine, {
+          mark: skips?.mark,
+          failed: (error) => error instanceof FatalDefect,
           refused: (cause) => observer.refused?.(this, cause),
           leftover: () => disk.leftover(),
           isFull: () => this.#isFull(),
@@ -466,8 +531,16 @@ export class Replica implements Endpoint {
     };
   }
 
-  #withRestoresOnDisk(adapter: MachineAdapter<Reply>): MachineAdapter<Reply> {
-    const begin = adapter.restore.bind(adapter);
+  /** Makes the adapter report its pauses, and keep the pieces of a snapshot on the disk. */
+  #observed(adapter: MachineAdapter<Reply>): MachineAdapter<Reply> {
+    const [apply, begin] = [adapter.apply.bind(adapter), adapter.restore.bind(adapter)];
+    if (this.#options.survivesFatalWork === true)
+      adapter.apply = (commit) => {
+        const progress = apply(commit);
+        if (progress === "working")
+          this.#options.observer.paused?.(commit.index, Number(this.machine.lastWork.name.split("/")[1]));
+        return progress;
+      };
     adapter.restore = () => {
       const { abort, finish, write } = begin();
       const written: Uint8Array[] = [];
@@ -621,7 +694,7 @@ export class Replica implements Endpoint {
   #end(error: unknown): void {
     const isFull = error instanceof Error && error.name === "DiskFullError";
     this.crash();
-    if (error instanceof Crash) error.crashed();
+    if (error instanceof Crash || error instanceof FatalDefect) error.crashed();
     else if (error instanceof LevelError) {
       // The operator installs the newer build.
       this.levelMax = error.level;

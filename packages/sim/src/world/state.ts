@@ -7,6 +7,7 @@ import {
   type StateSnapshot,
   type Ticket,
   WORK_MS_MAX,
+  type WorkMark,
 } from "@quorate/engine";
 import type { Machine, Reply } from "@quorate/machine";
 
@@ -41,6 +42,9 @@ export interface StateObserver {
   leftover(): StateSnapshot | undefined;
   flush(): void;
   isFull(): boolean;
+  /** Returns whether the work of a commit has caused this error. */
+  failed(error: unknown): boolean;
+  readonly mark: WorkMark | undefined;
 }
 
 const groupOf = ({ aheadMs, author, payload, round, time }: CommittedBlock): AppliedBlock => ({
@@ -56,6 +60,8 @@ export function adaptMachine(machine: Machine, observer: Partial<StateObserver>)
   let workMs = 0;
   let stepMs = 0;
   return new MachineAdapter<Reply>(machine, {
+    mark: observer.mark,
+    failed: (_, error) => observer.failed?.(error) === true,
     now: () => (workMs += stepMs),
     begin(index) {
       stepMs = index % 3 === 0 ? WORK_MS_MAX / 2 : 0;

@@ -47,6 +47,8 @@ export interface WorldOptions {
   readonly noticeMs?: readonly [Millis, Millis];
   readonly disk?: DiskModel;
   readonly adversaries?: Adversaries;
+  /** Whether the replicas keep the mark and the promises with which they survive work that ends them. Default: false. */
+  readonly survivesFatalWork?: boolean | undefined;
   readonly createMachine?: (cluster: Cluster, levelMax: Level, rng?: Rng) => Machine;
   /** Callbacks that receive the actions of the honest replicas. */
   readonly observer?: Partial<ReplicaObserver>;
@@ -134,7 +136,7 @@ export class World {
 
   #createReplica(
     self: AuthorIndex,
-    { createMachine = newMachine, disk = FAST_DISK, operators, rules, tuning }: WorldOptions,
+    { createMachine = newMachine, disk = FAST_DISK, operators, rules, survivesFatalWork, tuning }: WorldOptions,
     observer: Partial<ReplicaObserver>,
     wire: Wire,
   ): Replica {
@@ -151,6 +153,7 @@ export class World {
       trace,
       wire,
       createMachine,
+      survivesFatalWork,
       observer,
     });
   }

@@ -14,8 +14,9 @@ import { VERBATIM } from "../../base/error-words.ts";
 import { sized, Unpacker, varint } from "../../base/packing.ts";
 import type { ErrorReply } from "../../base/reply.ts";
 import { presentObservers, type Roster } from "../../cluster/members.ts";
+import { NO_MEMBER } from "../../cluster/rate-limits.ts";
 import type { KernelContext, TableEntry, Watcher } from "../../run/kernel-context.ts";
-import type { Via } from "../../run/task.ts";
+import type { Terms, Via } from "../../run/task.ts";
 import { type Attempt, attemptIn, attemptOf, coversRefused, REFUSAL_WINDOW_MS, REFUSALS_MAX } from "./attempts.ts";
 import { isAdministration, isOfReplicas, shownArguments, trailOf } from "./audited-commands.ts";
 import { type AuditRule, compileRules, type KeyTest, packRules, RULES_KEY, unpackRules } from "./rules.ts";
@@ -128,6 +129,17 @@ export class Audit implements Watcher {
    */
   noteReport(user: ByteString, database: number, attempt: Attempt): void {
     this.#noteRefusal({ ...this.#cause, user: shownWord(user), via: "server" }, database, attempt, "NOPERM");
+  }
+
+  /** Records a decision of the cluster itself. `user`, `author` and `database` say whose work it concerns. */
+  noteOfCluster(
+    event: string,
+    args: Arguments,
+    user: string = SYSTEM,
+    { author = NO_MEMBER, database = 0 }: Partial<Terms> = {},
+  ): void {
+    const cause = { ...CLUSTER, user: shownWord(utf8(userNameOf(user))), member: this.#nameOf(author) };
+    append(this.#context, "admin", this.#fields(cause, database, event, args, "ok"));
   }
 
   save(): () => void {

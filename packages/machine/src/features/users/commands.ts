@@ -30,7 +30,7 @@ import {
  * Throws if no user is left that can sign in and administer users. Call it after a change of a user; the error then undoes that
  * change. `versions` are the changed user before and after the change.
  */
-function checkAdministered(context: KernelContext, ...versions: readonly (StoredUser | undefined)[]): void {
+export function checkAdministered(context: KernelContext, ...versions: readonly (StoredUser | undefined)[]): void {
   const { commands, config } = context;
   // Reading all users takes long. Only the first user, or one that administers before or after the change, can matter.
   const matters = versions.some((user) => user !== undefined && mayChangeUsers(user, commands));

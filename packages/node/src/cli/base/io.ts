@@ -18,6 +18,8 @@ export interface Host {
   readonly self: readonly string[];
   /** Whether standard input is a terminal. */
   readonly interactive: boolean;
+  /** Whether the command is the only task of its process. It is not in tests that run commands in their own process. */
+  readonly isOwnProcess?: boolean;
   /** Adds a listener and returns a function that removes it. */
   on(event: HostEvent, listener: () => void): () => void;
   /** Sends a message to the parent process, if it listens. */

@@ -1,6 +1,6 @@
 // Collects the facts of a plan: the data on this machine, the reports of other survivors, and the members that still run.
 import { readFile } from "node:fs/promises";
-import { createCommittee, type EpochMember, genesisHash } from "@quorate/core";
+import { type CommitIndex, createCommittee, type EpochMember, genesisHash, type Skip } from "@quorate/core";
 import { presentObservers } from "@quorate/machine";
 import { type Cipher, createNodeCrypto, nodeFiles, successorOf } from "@quorate/replica";
 import { isAnswering, openSurvivor, type Survivor } from "@quorate/replica/open";
@@ -14,6 +14,8 @@ import { makePlan, type Plan, SHARED_PLAN, type SurvivorReport } from "./plan.ts
 /** The configuration, files and cipher of the stopped member on this host. */
 export interface Member extends LoadedConfig, ReplicaFiles {
   readonly cipher: Cipher | undefined;
+  /** The work that the operator leaves out. */
+  readonly skips: readonly { readonly index: CommitIndex; readonly skip: Skip }[];
 }
 
 const ANSWER_MS = 3_000;
@@ -27,12 +29,12 @@ export async function examine(
   reports: readonly string[],
   use: (plan: Plan, survivor: Survivor) => Promise<void> | void,
 ): Promise<void> {
-  const { cipher, config, genesis } = member;
+  const { cipher, config, genesis, skips } = member;
   const others = await Promise.all(reports.map((path) => readReport(path, genesis.clusterId)));
   const hash = genesisHash(genesis, createNodeCrypto({ publicKeys: [] }));
-  const { data: directory, skip } = config;
+  const directory = config.data;
   const modules = await allModules(genesis);
-  const survivor = await openSurvivor({ directory, genesis, genesisHash: hash, modules, skip, cipher });
+  const survivor = await openSurvivor({ directory, genesis, genesisHash: hash, modules, skips, cipher });
   try {
     const { decided, epoch, isCurrent, isDiverged, machine, problems, undecided } = survivor;
     const members = await Promise.all(

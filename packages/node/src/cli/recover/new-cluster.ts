@@ -37,7 +37,7 @@ import type { Member } from "./examine.ts";
  * The settings that `quorate recover` does not copy from the old configuration to that of the new cluster. They no longer apply:
  * the new cluster has its own files, peers and backup, runs in crash mode, and numbers its commits from 1.
  */
-const OLD_SETTINGS = ["genesis", "key", "data", "peers.addresses", "skip", "minimum.byzantine", "join.restore"];
+const OLD_SETTINGS = ["genesis", "key", "data", "peers.addresses", "minimum.byzantine", "join.restore"];
 
 export async function isClaimed({ config }: Member, directory: string): Promise<boolean> {
   return (await successorOf(nodeFiles, config.data)) === directory;

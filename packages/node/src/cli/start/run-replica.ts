@@ -81,7 +81,9 @@ export async function runReplica({ onOpen, reload, ...options }: RunOptions, io:
   const steps = new StartSteps();
   steps.end("program");
   const recorder = config.backup && recorderFor(config.backup);
-  const opening = openReplica({ ...options, logger, faults, recorder, onStep: steps.end });
+  // The watchdog kills the process, so it needs one that belongs to this replica.
+  const watchdogMs = io.host?.isOwnProcess === true ? config.watchdogMs : undefined;
+  const opening = openReplica({ ...options, logger, faults, recorder, watchdogMs, onStep: steps.end });
   let endWatch: (() => void) | undefined;
   const watch = (replica: DeployedReplica, { servers }: ReplicaConfig, certificates: ReplicaFiles["tls"]): void => {
     endWatch?.();
@@ -176,6 +178,7 @@ interface OpenOptions extends ReplicaOptions {
   readonly faults?: LocalFaults | undefined;
   readonly recorder?: CommitRecorder | undefined;
   readonly onStep?: (step: StartStep) => void;
+  readonly watchdogMs?: number | undefined;
 }
 
 /** Opens a replica as its configuration says. */
@@ -188,8 +191,9 @@ export function openReplica({
   rebuild,
   recorder,
   secretServer,
+  watchdogMs,
 }: OpenOptions): Promise<DeployedReplica> {
-  const { access, data, durability, member, peers, skip } = config;
+  const { access, data, durability, member, peers } = config;
   const servers = Object.fromEntries(
     [...config.servers].map(([name, { listen, settings }]) => [
       name,
@@ -208,7 +212,7 @@ export function openReplica({
     durability,
     encryptionKeys: files.encryptionKeys,
     rebuild,
-    skip,
+    watchdogMs,
     recorder,
     allowsSmallHeap: config.allowsSmallHeap,
     snapshotBytesPerSecond: config.snapshotBytesPerSecond,

@@ -3,7 +3,7 @@
 // The first line has the name of the file and the hash of the previous file. So a reader detects a file that was renamed, moved or
 // replaced. The hashes cover the plain content, so a file can move to another key.
 import { createHash } from "node:crypto";
-import { type CommitIndex, type Digest, type Millis, Reader, Writer } from "@quorate/core";
+import { type CommitIndex, type Digest, type Millis, Reader, readSkips, Writer, writeSkips } from "@quorate/core";
 import { type Commit, type CommittedBlock, isPayload } from "@quorate/engine";
 import type { Reply } from "@quorate/machine";
 import { listOf } from "@quorate/server";
@@ -20,11 +20,10 @@ const FORMAT = "quorate-archive-1";
 export const WAITING_BYTES_MAX: number = 128 * 1024 * 1024;
 const FILE_BYTES_MAX = WAITING_BYTES_MAX + 1024 * 1024;
 const DIGEST_BYTES_MAX = 64;
-const WORK_NAME_BYTES_MAX = 64;
 /** The number of other bytes that the buffer of an encoded commit may have. */
 const SHARED_BYTES_MAX = 1024;
 
-export interface ArchivedCommit extends Omit<Commit, "blocks">, Decisions {
+export interface ArchivedCommit extends Omit<Commit, "blocks" | "skips">, Decisions {
   /** The Unix time by which a restore selects the commit. See `CommitRecorder`. */
   readonly unixTime: Millis;
   readonly blocks: readonly Pick<CommittedBlock, "aheadMs" | "author" | "commands" | "payload" | "time">[];
@@ -75,15 +74,14 @@ export function failedPositions(replies: readonly (readonly Reply[])[]): readonl
 }
 
 export function encodeCommit(commit: ArchivedCommit): Uint8Array {
-  const { blocks, failed, skipped } = commit;
+  const { blocks, failed, skips } = commit;
   const writer = new Writer(blocks.reduce((sum, { payload }) => sum + 24 + payload.length, 96 + 3 * failed.length));
   for (const value of [commit.index, commit.time, commit.unixTime]) writer.varint(value);
   writer.sizedHex(commit.digest);
   writer.sizedHex(commit.stateDigest ?? "");
   writer.flag(commit.endsEpoch);
   writer.flag(commit.hasCounterDecided);
-  writer.varint(skipped.length);
-  for (const name of skipped) writer.sized(Buffer.from(name));
+  writeSkips(writer, skips);
   writer.varint(failed.length);
   for (const position of failed) writer.varint(position);
   writer.varint(blocks.length);
@@ -111,7 +109,7 @@ export function decodeCommits(bytes: Uint8Array, after: CommitIndex): readonly A
       stateDigest: reader.sizedHex(DIGEST_BYTES_MAX) || undefined,
       endsEpoch: reader.flag(),
       hasCounterDecided: reader.flag(),
-      skipped: readList(1, () => Buffer.from(reader.sized(WORK_NAME_BYTES_MAX)).toString()),
+      skips: readSkips(reader),
       failed: readList(1, () => reader.varint()),
       blocks: readList(5, () => ({
         author: reader.varint(),

@@ -37,7 +37,7 @@ async function start(place: BackupPlace, { index = 10, newest, skewMs = 0, time 
   const machine = { index, level: 1, time, counterDecidedAt: 0, digest: "aa" };
   const clock = vi.spyOn(Date, "now").mockImplementation(() => time + skewMs);
   const [recorder, stop] = [new CommitRecorder(1), new AbortController()];
-  recorder.attach({ genesis: "{}", modules: [], skip: [], keys: () => undefined, digest: () => machine.digest });
+  recorder.attach({ genesis: "{}", modules: [], keys: () => undefined, digest: () => machine.digest });
   recorder.opened(machine as Machine, false);
   const replica = { genesis: { clusterId: "c" }, ready: () => ({ ready: true }), unixTime: () => time };
   const writer = new ArchiveWriter({

@@ -2,12 +2,12 @@
 //
 // There are two such facts: the units of work that were skipped, and whether a counter has stopped a unit or raised its cost. Only
 // this file knows where they come from, and which builds can reproduce them.
-import { type CommitIndex, LEVEL_MAX } from "@quorate/core";
+import { type CommitIndex, LEVEL_MAX, NO_SKIPS, type Skips } from "@quorate/core";
+import type { Commit } from "@quorate/engine";
 import type { Machine } from "@quorate/machine";
 
 export interface Decisions {
-  /** The skipped work of the commit, in the form of `MachineOptions.skip`. */
-  readonly skipped: readonly string[];
+  readonly skips: Skips;
   readonly hasCounterDecided: boolean;
 }
 
@@ -17,13 +17,12 @@ export interface Decisions {
  */
 export const COUNTS: string = String(LEVEL_MAX);
 
-/** Returns the decisions of the commit that `machine` has just finished. `skip` is the setting with which the machine runs. */
+/** Returns the decisions of the commit that `machine` has just finished. */
 export function decisionsOf(
-  { counterDecidedAt, index }: Pick<Machine, "counterDecidedAt" | "index">,
-  skip: readonly string[],
+  { index, skips = NO_SKIPS }: Commit,
+  { counterDecidedAt }: Pick<Machine, "counterDecidedAt">,
 ): Decisions {
-  const isOfCommit = (name: string): boolean => Number.parseInt(name, 10) === index;
-  return { skipped: skip.filter(isOfCommit), hasCounterDecided: counterDecidedAt === index };
+  return { skips, hasCounterDecided: counterDecidedAt === index };
 }
 
 /**

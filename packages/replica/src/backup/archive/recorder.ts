@@ -33,7 +33,6 @@ interface RecordedReplica {
   /** The text of the genesis file. */
   readonly genesis: string;
   readonly modules: readonly string[];
-  readonly skip: readonly string[];
   keys(): EncryptionKeys | undefined;
   /** Returns the digest of the state, or undefined during a commit and while the state is closed. */
   digest(): Digest | undefined;
@@ -106,8 +105,8 @@ export class CommitRecorder {
 
   applied(commit: Commit, replies: readonly (readonly Reply[])[], machine: Machine): void {
     const { blocks, digest, endsEpoch, index, time } = commit;
-    const { hasCounterDecided, skipped } = decisionsOf(machine, this.replica.skip);
-    const hasSkips = skipped.length > 0;
+    const { hasCounterDecided, skips } = decisionsOf(commit, machine);
+    const hasSkips = skips.length > 0;
     // The machine has just flushed for the periodic digest and for a counter's decision, so the digest costs little.
     const hasDigest = isDigestDue(this.#logTime, time) || hasCounterDecided || hasSkips;
     const [stated, before] = [unixTimeOf(commit), this.#unixTime ?? 0];
@@ -122,7 +121,7 @@ export class CommitRecorder {
       stateDigest: hasDigest ? machine.digest : undefined,
       endsEpoch,
       hasCounterDecided,
-      skipped,
+      skips,
       failed: failedPositions(replies),
       blocks,
     });

@@ -126,7 +126,7 @@ class Replay {
   readonly #store: LmdbStore;
   readonly #cluster: Cluster;
   readonly #options: ReplayOptions;
-  #machine: Machine;
+  readonly #machine: Machine;
   /** The last commit whose digest was compared. */
   #compared: Moment;
   #commands = 0;
@@ -162,22 +162,17 @@ class Replay {
   }
 
   #apply(commit: ArchivedCommit, file: CheckedFile): void {
-    const { blocks, digest: chainDigest, endsEpoch, index, skipped, time } = commit;
+    const { blocks, digest: chainDigest, endsEpoch, index, skips, time } = commit;
     const { counts, version } = file.head;
     if (!canReproduce(commit, counts, this.#machine))
       throw needsVersion(`commit ${index}`, version, "the counters of that build have limited a command in it");
     if (time < this.#machine.time) throw unusable(file.path, `log time goes back in commit ${index}`);
-    if (skipped.length > 0) {
-      // A machine gets its list of skipped work when it opens.
-      this.#machine.flush();
-      this.#machine = machineOf(this.#store, { ...this.#cluster, skip: skipped });
-    }
     const groups = blocks.map(({ aheadMs, author, payload, time: timestamp }) => {
       return { author, timestamp, aheadMs, payload: commandsOf(payload) };
     });
     let failed: readonly number[];
     try {
-      failed = failedPositions(this.#machine.apply({ index, time, chainDigest, endsEpoch }, groups).replies);
+      failed = failedPositions(this.#machine.apply({ index, time, chainDigest, endsEpoch, skips }, groups).replies);
     } catch (error) {
       if (!(error instanceof LevelError)) throw error;
       throw needsVersion(`commit ${index}`, version, `it raises the feature level to ${error.level}`);

@@ -193,7 +193,7 @@ export class ArchiveWriter {
       if (event.index > last) this.#interrupt("the replica stopped before it had archived its last commits");
     } else if (event.index === last + 1) this.#add(event);
     else if (event.index > last) this.#interrupt("the replica has not applied all commits");
-    // A start applies archived commits again, with the same times, and with the same results unless work is now skipped.
+    // A start applies archived commits again, with the same times, and with the same results unless an operator has forced a skip.
     else if (event.time > this.#end!.last.time) this.#interrupt("the cluster has started again from an earlier state");
     else if (event.hasSkips) this.#interrupt("the replica has skipped work of an archived commit");
   }

@@ -99,6 +99,8 @@ export interface DataDirectory {
   readonly incarnation: number;
   /** The id of the current block log. A replica that has lost its log starts a new one with a new id. */
   readonly id: string;
+  /** An id that differs after each boot of the machine. */
+  readonly bootId: string;
   readonly certificates: CertificateFile;
   readonly statePath: string;
   /**
@@ -247,6 +249,7 @@ async function open(
     blockLog: durability === "memory" ? undefined : blockLog,
     incarnation: meta.incarnation,
     id: meta.id,
+    bootId,
     certificates,
     statePath,
     hasLostState: start.kind === "restart" && (names.includes(asideName) || !names.includes(stateName)),

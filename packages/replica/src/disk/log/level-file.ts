@@ -1,10 +1,10 @@
 // The file `level`: the highest feature level that the replica has seen in its cluster. It is missing until the first raise. It is
 // durable before any data of that level, so an older build can refuse the directory before it opens anything else.
-import { existsSync, readFileSync, renameSync, writeFileSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { checkLevel, type Level } from "@quorate/core";
-import { deviceError } from "../../base/storage-error.ts";
-import { syncPath } from "../../base/sync-path.ts";
+import { replaceDurably } from "../../base/draft.ts";
+import { onDevice } from "../../base/storage-error.ts";
 
 const NAME = "level";
 
@@ -18,15 +18,7 @@ export function checkLevelFile(directory: string): void {
 
 export function keepLevel(directory: string, level: Level): void {
   const path = join(directory, NAME);
-  try {
-    if (readLevel(directory) >= level) return;
-    writeFileSync(`${path}.tmp`, `${level}\n`, { mode: 0o600 });
-    syncPath(`${path}.tmp`);
-    renameSync(`${path}.tmp`, path);
-    syncPath(directory);
-  } catch (cause) {
-    throw deviceError(`write ${path}`, cause);
-  }
+  if (onDevice(`read ${path}`, () => readLevel(directory)) < level) replaceDurably(path, `${level}\n`);
 }
 
 function readLevel(directory: string): Level {

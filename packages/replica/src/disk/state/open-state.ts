@@ -45,8 +45,6 @@ export interface StateOptions {
   readonly keys: { owns(publicKey: Uint8Array): boolean };
   readonly encryptionKeys: EncryptionKeys | undefined;
   readonly initialState: string | undefined;
-  /** The units of work to skip because they crash the process. See `ReplicaOptions.skip`. */
-  readonly skip: readonly string[] | undefined;
   readonly modules: readonly Module[];
   readonly logger: Logger;
   readonly onStep: (step: "state" | "verify") => void;
@@ -100,7 +98,6 @@ export async function openState(
       ...digesters,
       modules,
       cacheBytes,
-      skip: options.skip,
       digestsCounts,
     });
     options.onStep("state");

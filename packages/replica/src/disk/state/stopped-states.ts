@@ -14,7 +14,6 @@ export interface Cluster {
   readonly genesisHash: Uint8Array;
   /** The modules of the state machine. They are needed only to apply commits. */
   readonly modules?: readonly Module[];
-  readonly skip?: readonly string[] | undefined;
   /** The cipher of the data directory, if it is encrypted. */
   readonly cipher?: Cipher | undefined;
 }
@@ -78,9 +77,9 @@ export async function openStopped(path: string, cluster: Cluster): Promise<Opene
 }
 
 export function machineOf(store: Store, cluster: Cluster): Machine {
-  const { genesis, modules = [], skip } = cluster;
+  const { genesis, modules = [] } = cluster;
   const config = configOf(genesis.limits);
-  return createMachine({ store, config, cluster: clusterOf(cluster), ...digestersOf(genesis), modules, skip });
+  return createMachine({ store, config, cluster: clusterOf(cluster), ...digestersOf(genesis), modules });
 }
 
 /**

@@ -1,0 +1,104 @@
+// Leaves out the work that the members have agreed to skip, because it ends replicas (docs/decisions/0043). A skipped command gets an
+// error, which its session keeps. Other skipped work is suspended. A user whose work is skipped twice within a day is disabled.
+//
+//   c commit     the skips of that commit
+//   l            the number of skips so far, and the log time and the name of the last one
+//   u id         the log time of the last skip of that user's work
+import {
+  type CommitIndex,
+  type Millis,
+  NO_SKIPS,
+  printSkip,
+  Reader,
+  readSkips,
+  type Skip,
+  type Skips,
+  Writer,
+  writeSkips,
+} from "@quorate/core";
+import { SYSTEM } from "../../access/principals.ts";
+import type { StoredUser } from "../../access/users.ts";
+import { byteString, bytesOf, utf8 } from "../../base/byte-string.ts";
+import { errors } from "../../base/errors.ts";
+import { readU48, Unpacker, u48, varint } from "../../base/packing.ts";
+import type { KernelContext } from "../../run/kernel-context.ts";
+import type { RecordKind } from "../../run/module.ts";
+import type { Runner } from "../../run/runner.ts";
+import { refusal, type Stage, type Work } from "../../run/work.ts";
+import { auditOf } from "../audit/audit.ts";
+import { checkAdministered } from "../users/commands.ts";
+
+export interface SkipStats {
+  /** The number of skips since the cluster began. */
+  readonly count: number;
+  readonly last?: { readonly name: string; readonly time: Millis };
+}
+
+const SKIPS: RecordKind = { name: "kernel.skips" };
+const LAST_KEY = "l";
+/** A second skip within this much log time disables the user. */
+const REPEAT_MS = 24 * 3_600_000;
+
+export const skip: Stage<Runner> = (work, context, next) => {
+  const { place, skips } = context;
+  if (skips.length === 0 || !context.isOutermost) return next(work);
+  const own = skips.find((each) => !each.isRest && each.place === place);
+  if (own !== undefined) reportUnit(context, work, own);
+  const isRefused = work.logged !== undefined && skips.some((each) => each.isRest && each.place <= place);
+  return own !== undefined || isRefused ? refusal(errors.skipped.reply()) : next(work);
+};
+
+/** Audits a skipped unit, and counts it against its user. Each part is a unit of work, so that it is undone if it fails. */
+function reportUnit(context: Runner, work: Work, skipped: Skip): void {
+  const { index, time, users } = context;
+  const run = (task: () => void): void => void context.runTask({ kind: "skip", database: 0, run: task });
+  context.savepoints.mark();
+  let user: StoredUser | undefined;
+  let isRepeated = false;
+  run(() => {
+    user = userOf(context, work);
+    const args = [printSkip(index, skipped), work.command?.entry?.name ?? work.kind];
+    auditOf(context).noteOfCluster("WORK.SKIPPED", args, user?.name ?? SYSTEM, work);
+    if (user === undefined) return;
+    const [records, key] = [context.records(SKIPS), `u${u48(user.id)}`];
+    const before = records.peek(key);
+    isRepeated = before !== undefined && time - readU48(before, 0) < REPEAT_MS;
+    records.put(key, u48(time));
+  });
+  if (isRepeated && user?.enabled === true)
+    run(() => {
+      users.write({ ...user!, enabled: false });
+      checkAdministered(context, user);
+      auditOf(context).noteOfCluster("USER.DISABLED", [user!.name], SYSTEM, work);
+    });
+}
+
+/** Returns the user that has sent a command, or that owns a timer or other stored work. */
+function userOf({ config, users }: KernelContext, { owner, user }: Work): StoredUser | undefined {
+  if (owner === undefined) return user === SYSTEM ? undefined : users.read(utf8(user));
+  return users.list(config.usersMax).find(({ id }) => id === owner);
+}
+
+/** Writes the skips of the running commit to the state. Call it after all work of the commit, if it has skips. */
+export function keepSkips(context: Runner): void {
+  const { index, skips, time } = context;
+  const [records, writer] = [context.records(SKIPS), new Writer(16)];
+  context.savepoints.mark();
+  for (const each of skips) if (each.isRest) auditOf(context).noteOfCluster("WORK.SKIPPED", [printSkip(index, each)]);
+  writeSkips(writer, skips);
+  records.put(`c${u48(index)}`, byteString(writer.finish()));
+  const count = skipStats(context).count + skips.length;
+  records.put(LAST_KEY, varint(count) + varint(time) + printSkip(index, skips.at(-1)!));
+}
+
+export function skipsOf(context: KernelContext, index: CommitIndex): Skips {
+  const record = context.records(SKIPS).peek(`c${u48(index)}`);
+  return record === undefined ? NO_SKIPS : readSkips(new Reader(bytesOf(record)));
+}
+
+export function skipStats(context: KernelContext): SkipStats {
+  const record = context.records(SKIPS).peek(LAST_KEY);
+  if (record === undefined) return { count: 0 };
+  const from = new Unpacker(record);
+  return { count: from.varint(), last: { time: from.varint(), name: from.rest() } };
+}

@@ -1,0 +1,103 @@
+// A thread that ends the process if the work of a commit runs far beyond its limits. It first writes the unit of work into the mark,
+// so that the members can skip that unit after the restart.
+//
+// It counts the CPU time of the process, so a replica that is frozen, starved or waiting for its disk does not trigger it. A wrong
+// alarm costs a restart, and is safe: it leads to a skip only if no member has finished the work.
+import { Worker } from "node:worker_threads";
+import type { Millis } from "@quorate/core";
+import { MARK, MARK_NUMBERS } from "@quorate/engine";
+import type { Logger } from "@quorate/server";
+import type { MarkFile } from "./mark-file.ts";
+
+export interface WatchdogOptions {
+  /** The CPU time that one unit of work may take with the default step limit. A higher step limit raises it in proportion. */
+  readonly unitMs: Millis;
+  /** The name of this replica, for the line that the watchdog logs. */
+  readonly member: string;
+}
+
+/** How many times the limit of one unit all units of a commit may take together. */
+const UNITS_PER_COMMIT = 4;
+const SAMPLE_MS = 250;
+/** How long a single step may delay a stop after SIGTERM, before the watchdog ends the process. */
+const STOP_MS = 5000;
+
+/**
+ * The program of the thread. It is a text, because the thread must start quickly, and from any bundle.
+ *
+ * Node.js runs signal handlers on the main thread, which a stalled commit blocks. Only an internal module lets another thread
+ * listen. Without that module, a stalled replica ends at the limit of its work instead.
+ */
+const PROGRAM = `
+const { openSync, writeSync } = require("node:fs");
+const { MARK, bytes, limit, member, numberCount, path } = require("node:worker_threads").workerData;
+const mark = new Float64Array(bytes.buffer, 0, numberCount);
+const cpuMs = () => { const { system, user } = process.cpuUsage(); return (system + user) / 1000; };
+let last = { at: performance.now(), cpuMs: cpuMs(), commit: 0, step: 0 };
+let [stepMs, commitMs, stopMs, isStopping] = [0, 0, 0, false];
+try {
+  require("internal/process/signal").startListeningIfSignal("SIGTERM");
+  process.on("SIGTERM", () => { isStopping = true; });
+} catch {}
+
+function end(isFatal, msg) {
+  const copy = bytes.slice();
+  const numbers = new Float64Array(copy.buffer, 0, numberCount);
+  const [commit, place] = [numbers[MARK.running], numbers[MARK.place]];
+  if (commit !== last.commit || numbers[MARK.step] === 0) return;
+  numbers[isFatal ? MARK.suspect : MARK.running] = isFatal ? commit : 0;
+  try {
+    const facts = { commit, work: commit + "/" + place, cpuMs: Math.round(Math.max(stepMs, commitMs)) };
+    // The main thread may have finished the commit meanwhile, and the copy must not say that it has released less.
+    for (const at of [MARK.suspect, MARK.running, MARK.place]) if (isFatal || at === MARK.running)
+      writeSync(openSync(path, "r+"), copy, 8 * at, 8, 8 * at);
+    writeSync(2, JSON.stringify({ level: "error", time: new Date().toISOString(), member, ...facts, msg }) + "\\n");
+  } catch {}
+  process.kill(process.pid, "SIGKILL");
+  // The first process of a container cannot kill itself.
+  const session = new (require("node:inspector").Session)();
+  session.connectToMainThread();
+  session.post("Runtime.evaluate", { expression: "process.reallyExit(1)" });
+}
+
+setInterval(() => {
+  const now = { at: performance.now(), cpuMs: cpuMs(), commit: mark[MARK.running], step: mark[MARK.step] };
+  const usedMs = Math.min(now.at - last.at, now.cpuMs - last.cpuMs);
+  const isSameStep = now.step !== 0 && now.step === last.step;
+  stepMs = isSameStep ? stepMs + usedMs : 0;
+  stopMs = isSameStep && isStopping ? stopMs + ${SAMPLE_MS} : 0;
+  if (now.commit !== last.commit) commitMs = 0;
+  else if (now.step !== 0 && mark[MARK.place] !== 0) commitMs += usedMs;
+  last = now;
+  if (stepMs > limit[0] || commitMs > ${UNITS_PER_COMMIT} * limit[0])
+    end(true, "this unit of work runs far beyond its limits; ending the process, so that the members can skip it");
+  else if (stopMs >= ${STOP_MS}) end(false, "a unit of work keeps the replica from stopping; ending the process");
+}, ${SAMPLE_MS});
+`;
+
+export class Watchdog {
+  readonly #unitMs: Millis;
+  readonly #limit = new Float64Array(new SharedArrayBuffer(Float64Array.BYTES_PER_ELEMENT));
+  readonly #worker: Worker;
+
+  constructor({ bytes, path }: MarkFile, { member, unitMs }: WatchdogOptions, logger: Logger) {
+    this.#unitMs = this.#limit[0] = unitMs;
+    this.#worker = new Worker(PROGRAM, {
+      eval: true,
+      execArgv: ["--expose-internals"],
+      env: {},
+      workerData: { MARK, bytes, limit: this.#limit, member, numberCount: MARK_NUMBERS, path },
+    });
+    this.#worker.on("error", (cause) => logger.error({ cause }, "the watchdog has failed; restart the replica"));
+    this.#worker.unref();
+  }
+
+  /** Sets how many times the default step limit a command may use. */
+  scale(factor: number): void {
+    this.#limit[0] = this.#unitMs * Math.max(1, factor);
+  }
+
+  async stop(): Promise<void> {
+    await this.#worker.terminate();
+  }
+}

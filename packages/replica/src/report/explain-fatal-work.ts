@@ -1,0 +1,50 @@
+// The diagnostics of work that ends replicas: a commit that this replica may not apply, and a recent skip.
+import type { Diagnostic } from "@quorate/client/api";
+import type { ExplainInput } from "./explain-input.ts";
+import { printDuration } from "./print-duration.ts";
+
+/** How long `explain` mentions a skip. */
+const SKIP_SHOWN_MS = 24 * 3_600_000;
+const REPORT = "report the defect with the output of quorate skip --report";
+
+export function findFatalWork({ fatalWork, status }: ExplainInput): Diagnostic | undefined {
+  if (fatalWork === undefined) return undefined;
+  const { finished, index, isCopying, isForced, name, silent, unsure } = fatalWork;
+  const names = (numbers: readonly number[]): readonly string[] =>
+    status.members.filter(({ number }) => numbers.includes(number)).map((member) => member.name);
+  const base = { kind: "work-fatal", severity: "critical", amount: index } as const;
+  const fatal = `the work ${name} ends replicas, so ${status.replica.name} does not apply commit ${index}`;
+  if (isCopying)
+    return { ...base, what: `${fatal}; it copies the state of a member that has finished`, todo: `wait; ${REPORT}` };
+  const awaited = names([...silent, ...unsure, ...finished]);
+  const reasons = [
+    ...names(silent).map((member) => `${member} has not promised to skip it`),
+    ...names(unsure).map((member) => `${member} cannot know whether it had finished that commit`),
+    ...names(finished).map((member) => `only ${member} says that it has finished that commit`),
+  ];
+  const where =
+    status.cluster.fault.byzantine > 0 ? "on the machines of a quorum of the members" : "on the machine of one member";
+  const start = silent.length > 0 ? `start ${names(silent).join(", ")}, and the cluster continues by itself; or ` : "";
+  const risk = `if ${awaited.length > 0 ? awaited.join(" or ") : "a member"} has applied commit ${index}, its replies since then may be false, and the writes of the skipped work are lost`;
+  return {
+    ...base,
+    members: awaited,
+    what: [fatal, ...reasons, ...(isForced ? ["this member has signed a forced skip"] : [])].join("; "),
+    rule: "work is skipped by itself only if all members promise that they have released nothing of it",
+    todo: `${start}run quorate skip ${name} --config FILE ${where}; ${risk}`,
+  };
+}
+
+export function findSkippedWork({ lastSkip }: ExplainInput): readonly Diagnostic[] {
+  if (lastSkip === undefined || lastSkip.agoMs >= SKIP_SHOWN_MS) return [];
+  return [
+    {
+      kind: "work-skipped",
+      severity: "note",
+      forMs: lastSkip.agoMs,
+      what: `the cluster skipped the work ${lastSkip.name} ${printDuration(lastSkip.agoMs)} ago, because it ended the replicas`,
+      rule: "a skipped command is not applied, and other skipped work is suspended; a second skip within a day disables the user",
+      todo: `find the user and the command under WORK.SKIPPED in the audit log; ${REPORT}`,
+    },
+  ];
+}
