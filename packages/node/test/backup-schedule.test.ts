@@ -55,7 +55,7 @@ it("a gap in the archive starts no backup if the directory lacks the space for i
   const errors: unknown[] = [];
   const logger = { ...SILENT, error: (facts: unknown) => void errors.push(facts) };
   const recorder = recorderFor(options)!;
-  recorder.attach({ genesis: "", modules: [], skip: [], keys: () => undefined, digest: () => undefined });
+  recorder.attach({ genesis: "", modules: [], keys: () => undefined, digest: () => undefined });
   const tools = { instruments: createMetrics().instruments, logger, recorder };
   const { close } = scheduleBackups(cluster.replica(0), options, tools);
   await waitUntil(() => errors.length > 0).finally(() => close(0));
