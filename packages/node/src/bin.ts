@@ -1,12 +1,8 @@
 #!/usr/bin/env node
 // The `quorate` command: connects `cli/` to the process.
 import { fileURLToPath } from "node:url";
-import { setFlagsFromString } from "node:v8";
 import type { HostEvent } from "./cli/base/io.ts";
 import { runCommand } from "./cli/program.ts";
-
-// Few young objects survive in a replica, so collecting them on several threads takes more CPU time than it saves.
-setFlagsFromString("--no-parallel-scavenge");
 
 // A reader may close the pipe early, as in `quorate plan | head -1`.
 for (const stream of [process.stdout, process.stderr]) {

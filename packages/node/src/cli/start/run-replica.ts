@@ -1,5 +1,6 @@
 // Runs a replica until a signal stops it. If the process that started this one ends, the replica stops too.
 import { dirname, join } from "node:path";
+import { setFlagsFromString } from "node:v8";
 import type { FaultBounds } from "@quorate/core";
 import {
   type CommitRecorder,
@@ -115,6 +116,9 @@ export async function runReplica({ onOpen, reload, ...options }: RunOptions, io:
     const poll = setInterval(() => {
       if (!replica.ready().ready) return;
       clearInterval(poll);
+      // Few young objects survive in a replica, so collecting them on several threads takes more CPU time than it saves. The flag
+      // is set this late, because V8 rejects all cached code after a change of its flags, even that of Node.js itself.
+      if (io.host?.isOwnProcess === true) setFlagsFromString("--no-parallel-scavenge");
       steps.end("catchUp");
       logger.info({ commit: replica.appliedIndex, ...steps.take() }, "ready");
       const { epoch, fault } = replica.epoch;
