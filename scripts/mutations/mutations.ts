@@ -647,8 +647,16 @@ export const MUTATIONS: readonly Mutation[] = [
     rule: 30,
     name: "promise-lost-with-disk",
     file: `${ENGINE}/skips/agreement.ts`,
-    from: "if (status.promise !== undefined) this.promiseAgain(status.promise.index);",
+    from: "    this.promiseAgain(from, status.reports);\n",
     to: "",
+    test: "packages/sim/test/named.test.ts",
+  },
+  {
+    rule: 30,
+    name: "promise-lost-with-link",
+    file: `${ENGINE}/skips/agreement.ts`,
+    from: "    this.#exchanges.delete(peer);\n",
+    to: "    this.#exchanges.delete(peer);\n    this.#heard.delete(peer);\n",
     test: "packages/sim/test/named.test.ts",
   },
   {

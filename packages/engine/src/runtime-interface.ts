@@ -168,7 +168,7 @@ export interface Runtime<T extends Ticket = Ticket> {
    */
   restored(point: CommitPoint, keepers: readonly AuthorIndex[], keptMs: Millis): void;
   /** Schedules an iteration. Call it when the results of the state machine's `isHeld`, `needsState` or `mayApply` may have changed. */
-  wake(): void;
+  wake(isSkipDecided: boolean): void;
   /** Reports that the state is durable up to this commit. The block log may then delete older records. */
   stateDurable(index: CommitIndex): void;
   status(): RuntimeStatus;

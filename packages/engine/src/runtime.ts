@@ -340,7 +340,9 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
     this.#schedule();
   }
 
-  wake(): void {
+  wake(isSkipDecided: boolean): void {
+    // Those digests may be of states that the skip overrules.
+    if (isSkipDecided) this.#comparison.forgetEarly();
     this.#schedule();
   }
 

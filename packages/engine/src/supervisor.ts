@@ -359,7 +359,7 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
     if (!this.#isActive) return;
     // The snapshot may include the work that the decision leaves out.
     if (isDecided) this.#stopTransfer();
-    this.#running?.runtime.wake();
+    this.#running?.runtime.wake(isDecided);
     this.#schedule();
   }
 

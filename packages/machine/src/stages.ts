@@ -3,7 +3,7 @@
 import { parts } from "./features/parts/stage.ts";
 import { admission } from "./features/replies/admission-stage.ts";
 import { replay } from "./features/replies/replay.ts";
-import { skip } from "./features/work/skips.ts";
+import { repeatedSkip, skip } from "./features/work/skips.ts";
 import type { Runner } from "./run/runner.ts";
 import { afterLimit } from "./run/stages/after-limit.ts";
 import { rateLimit } from "./run/stages/rate-limit.ts";
@@ -13,6 +13,7 @@ import { watch } from "./run/stages/watch.ts";
 import type { Stage } from "./run/work.ts";
 
 export const STAGES: readonly Stage<Runner>[] = [
+  repeatedSkip,
   rateLimit,
   replyBudget,
   admission,

@@ -49,6 +49,7 @@ const SAMPLE = [
   "fatal-after-power-loss",
   "lost-disk-after-skip-signature",
   "forced-skip",
+  "skip-promise-on-broken-link",
 ];
 
 const sample = SCENARIOS.filter(({ name }) => SAMPLE.includes(name));

@@ -69,6 +69,7 @@ export class EpochChain {
   readonly bounds: number[] = [];
   /** The start of each epoch, which is the last commit of the previous epoch. Indexed by epoch. */
   readonly #starts: CommitIndex[] = [];
+  readonly #first: Epoch;
   #signing: Signing | undefined;
   /**
    * The signatures that members have sent for the certificate that ends the current epoch, and that are not verified yet. A
@@ -79,7 +80,7 @@ export class EpochChain {
   constructor(cluster: string, first: Epoch, keys: Keys) {
     this.#cluster = cluster;
     this.#keys = keys;
-    this.epoch = this.distrusting = first;
+    this.epoch = this.distrusting = this.#first = first;
     this.committee = createCommittee(first);
     this.#enter(first);
   }
@@ -87,6 +88,11 @@ export class EpochChain {
   /** Returns the encoded certificates that end this epoch and later ones, at most `limit` of them. */
   from(epoch: number, limit: number = Number.POSITIVE_INFINITY): readonly Uint8Array[] {
     return this.#encoded.slice(epoch, epoch + limit);
+  }
+
+  /** Returns a known epoch by its number. */
+  at(epoch: number): Epoch {
+    return epoch === 0 ? this.#first : decodeEpochCertificate(this.#encoded[epoch - 1]!)!.next;
   }
 
   /** Returns the epoch that contains this commit, according to the known certificates. */

@@ -39,10 +39,10 @@ import {
   TARGET_REQUEST,
 } from "../frame-kinds.ts";
 import {
+  type PromiseReport,
   readDecision,
   readPromise,
   type SkipDecision,
-  type SkipPromise,
   writeDecision,
   writePromise,
 } from "../skips/records.ts";
@@ -195,16 +195,13 @@ export type Frame =
   | { readonly kind: typeof CONFIRM; readonly size: number }
   /**
    * Tells another member whether fatal work keeps the sender from applying a commit (`skips/agreement.ts`). `applied` is the last
-   * commit of the sender's state. If `awaited` is not 0, the receiver sends its own status once it has applied that commit. The
-   * signature is that of the promise's proposal, or empty.
+   * commit of the sender's state. The receiver sends its own status once it has applied the commit of a promise.
    */
   | {
       readonly kind: typeof SKIP_STATUS;
       readonly epoch: number;
       readonly applied: CommitIndex;
-      readonly awaited: CommitIndex;
-      readonly promise: SkipPromise | undefined;
-      readonly signature: Uint8Array;
+      readonly reports: readonly PromiseReport[];
     }
   | { readonly kind: typeof SKIP_DECISION; readonly decision: SkipDecision }
   | ({ readonly kind: typeof ATTEST } & Question)
@@ -366,10 +363,12 @@ export function encodeFrame(frame: Frame): Uint8Array {
       if (frame.kind === ATTESTATION) writer.raw(frame.signature);
       break;
     case SKIP_STATUS:
-      for (const value of [frame.epoch, frame.applied, frame.awaited]) writer.varint(value);
-      writer.flag(frame.promise !== undefined);
-      if (frame.promise !== undefined) writePromise(writer, frame.promise);
-      if (frame.promise?.proposal !== undefined) writer.raw(frame.signature);
+      for (const value of [frame.epoch, frame.applied, frame.reports.length]) writer.varint(value);
+      for (const { finishedStake, promise, signature } of frame.reports) {
+        writePromise(writer, promise);
+        writer.varint(finishedStake);
+        if (promise.proposal !== undefined) writer.raw(signature);
+      }
       break;
     case SKIP_DECISION:
       writeDecision(writer, frame.decision);
@@ -516,9 +515,11 @@ function readFrame(reader: Reader): Frame | undefined {
     case ATTESTATION:
       return { kind, topic: topic(), first: number(), last: number(), signature: signature() };
     case SKIP_STATUS: {
-      const facts = { epoch: number(), applied: number(), awaited: number() };
-      const promise = reader.flag() ? readPromise(reader) : undefined;
-      return { kind, ...facts, promise, signature: reader.take(promise?.proposal === undefined ? 0 : SIGNATURE_BYTES) };
+      const report = (): PromiseReport => {
+        const [promise, finishedStake] = [readPromise(reader), number()];
+        return { promise, finishedStake, signature: reader.take(promise.proposal === undefined ? 0 : SIGNATURE_BYTES) };
+      };
+      return { kind, epoch: number(), applied: number(), reports: Array.from({ length: reader.count(2, 1) }, report) };
     }
     case SKIP_DECISION:
       return { kind, decision: readDecision(reader) };

@@ -181,6 +181,11 @@ export class Comparison {
     for (const peer of this.#peers) Object.assign(peer, { agreedAt: 0, differsFrom: 0 });
   }
 
+  /** Discards the digests that the members have reported for commits that this replica has not applied yet. */
+  forgetEarly(): void {
+    for (const peer of this.#peers) peer.early = [];
+  }
+
   /** Takes a digest of the state if one is due at this commit. Call it after each commit is applied. */
   applied({ index, time }: Pick<Commit, "index" | "time">, now: Millis): void {
     const isInterval = isDigestDue(this.#logTime, time);

@@ -4,12 +4,14 @@
 //   failed ── restart ──► promised ── all members have promised ──► proposed ── all have signed ──► applies the commit again
 //                            ├── an operator forces a skip ───────► proposed ── a quorum has signed ──┘
 //                            └── an honest member has finished the commit ──► copies that member's state
+//   finished ── the others cannot copy the state, and an operator forces a skip ──► discards the state ──► proposed
 //
 // No step depends on a clock. A member proposes only after it has seen the promises of all members. So if it then loses its disk,
 // each member that answers its recovery tells it of the commit, and it promises again before it could apply that commit.
 import {
   type CommitIndex,
   compareSkips,
+  createCommittee,
   invariant,
   isSigned,
   type MemberNumber,
@@ -26,21 +28,32 @@ import { SKIP_DECISION, SKIP_STATUS } from "../frame-kinds.ts";
 import type { Commit, Read, Ticket } from "../ports.ts";
 import type { FatalWork, ForceRefusal, Keys, SkipPorts, SupervisedMachine } from "../supervisor-interface.ts";
 import type { TraceFacts, Tracer } from "../trace-events.ts";
-import { type Proposal, type SkipDecision, type SkipPromise, SkipRecords, skipStatement } from "./records.ts";
+import {
+  type PromiseReport,
+  type Proposal,
+  type SkipDecision,
+  type SkipPromise,
+  SkipRecords,
+  skipStatement,
+} from "./records.ts";
+import type { Failure, WorkMark } from "./work-mark.ts";
 
 /** The time after which a member repeats a failed read that would tell it which commits it may have released. */
 const CONFIRM_RETRY_MS = 100;
 /** The number of skips of one commit after which the members leave out all its remaining commands, to limit the restarts. */
 const SINGLE_SKIPS_MAX = 2;
+const ALL_COMMANDS: Skip = { place: 1, isRest: true };
 const NO_BYTES = new Uint8Array(0);
 
 type Status = FrameOf<typeof SKIP_STATUS>;
+/** A commit with certain skips. */
+type Work = Pick<SkipPromise, "index" | "skips">;
 
 /** What this replica and one peer have told each other on their current link. */
 interface Exchange {
   status: Status | undefined;
-  /** The peer's signature in `status`, once this replica has verified it. */
-  verified: Uint8Array | undefined;
+  /** Whether the signatures in `status` are valid, for those that this replica has verified. */
+  readonly verified: Map<PromiseReport, boolean>;
   /** The content of the last status that the peer was sent, as text. Empty if there was nothing to tell. */
   told: string;
   readonly sent: Set<SkipDecision>;
@@ -68,6 +81,8 @@ export class SkipAgreement<T extends Ticket> {
   readonly #ports: AgreementPorts<T>;
   readonly #records: SkipRecords;
   readonly #exchanges = new Map<MemberNumber, Exchange>();
+  /** The last promises that each member has reported during this member's recovery. They outlast the links, as the answers do. */
+  readonly #heard = new Map<MemberNumber, readonly PromiseReport[]>();
   /** The last commit that was passed to `SkipPorts.held`. */
   #reported: CommitIndex = 0;
   #isConfirming = false;
@@ -86,11 +101,21 @@ export class SkipAgreement<T extends Ticket> {
     if (host === undefined) return;
     const { mark } = host;
     const { failure } = mark;
-    // The previous process may have promised already, or may have got a decision since the commit began.
-    if (failure?.skips === this.skipsOf(failure?.index ?? 0).length && !this.#records.isHeld(failure.index))
-      this.#promise(failure.index, { place: failure.place, seen: mark.seen, isSure: mark.isUnreleased(failure.index) });
+    if (failure !== undefined) this.#promiseAfter(failure, mark);
     mark.resume(history.index);
     this.checkState();
+  }
+
+  #promiseAfter({ index, place, skips: count }: Failure, mark: WorkMark): void {
+    const decided = this.skipsOf(index);
+    // The previous process may have promised already, or may have got a decision since the commit began.
+    if (count < decided.length || (count === decided.length && this.#records.isHeld(index))) return;
+    // A follower can get skips without their decision. It then promises the highest skips of that length.
+    const skips = count === decided.length ? decided : Array.from({ length: count }, () => ALL_COMMANDS);
+    const isSure = skips === decided && mark.isUnreleased(index);
+    // An unsure promise leads to no signature by itself, so it ends with this process. The next start then tries the work again,
+    // which loses no write if, for example, the heap was only too small.
+    this.#promise({ index, skips, place, seen: mark.seen, isSure }, isSure);
   }
 
   skipsOf(index: CommitIndex): Skips {
@@ -113,8 +138,7 @@ export class SkipAgreement<T extends Ticket> {
 
   /** Whether this member may not apply its next commit, and can get a later state from an honest member that has finished it. */
   get needsState(): boolean {
-    const { epochs, history } = this.#ports;
-    return this.isHeld && this.#finishedStake(history.index + 1) > epochs.epoch.fault.byzantine;
+    return this.isHeld && this.#isHonestAmong(this.#finished(this.#ports.history.index + 1));
   }
 
   /**
@@ -122,14 +146,15 @@ export class SkipAgreement<T extends Ticket> {
    * decision would discard the copied state, and all members might then be without one.
    */
   get isBound(): boolean {
-    const promise = this.#pending;
-    if (promise?.proposal?.isForced !== true) return false;
-    return this.#finishedStake(promise.index) < this.#ports.epochs.committee.thresholds.quorum;
+    return this.#pending.some(
+      (promise) => promise.proposal?.isForced === true && this.#isStuck(promise, this.#finishedStake(promise.index)),
+    );
   }
 
   /** Whether a peer waits to hear that this replica has applied a commit. */
   get isAwaited(): boolean {
-    for (const { status } of this.#exchanges.values()) if (status !== undefined && status.awaited > 0) return true;
+    for (const { status } of this.#exchanges.values())
+      if (status !== undefined && status.reports.length > 0) return true;
     return false;
   }
 
@@ -139,22 +164,16 @@ export class SkipAgreement<T extends Ticket> {
   }
 
   get fatalWork(): FatalWork | undefined {
-    const promise = this.#pending;
+    const [promise] = this.#pending;
     if (promise === undefined) return undefined;
     const { epochs } = this.#ports;
     const promises = this.#promisesFor(promise);
     const numbers = epochs.epoch.members.map(({ number }) => number);
     const finished = this.#finished(promise.index);
-    const proposals = [...promises.values()].flatMap(
-      ({ proposal }) => proposal?.skips.slice(promise.skips.length) ?? [],
-    );
-    const place = [promise, ...promises.values()].find((each) => each.place > 0)?.place ?? 0;
-    const skip = proposals[0] ?? (isNew(promise.skips, place) ? { place, isRest: false } : { place: 1, isRest: true });
     return {
       index: promise.index,
-      name: printSkip(promise.index, skip),
-      isCopying:
-        epochs.self === undefined || (stakeOf(epochs.epoch, finished) > epochs.epoch.fault.byzantine && !this.isBound),
+      name: printSkip(promise.index, this.#skipToForce(promise)),
+      isCopying: epochs.self === undefined || (this.#isHonestAmong(finished) && !this.isBound),
       isForced: promise.proposal?.isForced === true,
       silent: numbers.filter((member) => !promises.has(member) && !finished.includes(member)),
       unsure: numbers.filter((member) => promises.get(member)?.isSure === false),
@@ -164,9 +183,16 @@ export class SkipAgreement<T extends Ticket> {
 
   /** Proposes a skip at the request of an operator. Returns the reason if this member cannot sign it. */
   force(index: CommitIndex, skip: Skip): ForceRefusal | undefined {
-    const promise = this.#pending;
-    if (promise?.index !== index || !this.#isMemberFor(index)) return "not-held";
-    return this.#force(promise, [...this.skipsOf(index), skip]);
+    const { history, machine } = this.#ports;
+    if (!this.#isMemberFor(index)) return "not-held";
+    const own = this.#pending.find((promise) => promise.index === index);
+    const skips = own?.skips ?? (index <= history.index ? machine.skipsOf(index) : undefined);
+    if (skips === undefined) return "not-held";
+    // The members must sign the same list, although only some of them may know the last decision.
+    const isSameWork = (list: Skips): boolean => compareSkips(list.slice(-1), [skip]) === 0;
+    const signed = this.#trusted({ index, skips }, ({ proposal }) => (proposal?.isForced ? proposal.skips : undefined));
+    const proposed = signed.findLast((list) => isSameWork(list) && compareSkips(list, skips) > 0) ?? [...skips, skip];
+    return own === undefined ? this.#overrule(index, skips, proposed) : this.#force(own, proposed);
   }
 
   linkDown(peer: MemberNumber): void {
@@ -175,9 +201,11 @@ export class SkipAgreement<T extends Ticket> {
 
   /** Handles the status of another member. The caller must have checked that the sender is a member of the newest epoch. */
   reported(from: MemberNumber, status: Status): void {
-    Object.assign(this.#exchangeWith(from), { status, verified: undefined });
+    const exchange = this.#exchangeWith(from);
+    exchange.status = status;
+    exchange.verified.clear();
     // This cannot wait for the next iteration, because the member's next frame may be its answer to a recovery.
-    if (status.promise !== undefined) this.promiseAgain(status.promise.index);
+    this.promiseAgain(from, status.reports);
     this.#ports.changed(false);
   }
 
@@ -185,24 +213,39 @@ export class SkipAgreement<T extends Ticket> {
    * Promises not to apply a commit if this member has lost its disk, and an honest member has promised that (safety.md, rule 30).
    * The lost disk may have had this member's promise, and other members may still have its signature.
    */
-  promiseAgain(index: CommitIndex): void {
-    const { epochs, history, host, isUnrecorded } = this.#ports;
-    if (host?.mark.isKnown !== false || !isUnrecorded() || index <= history.index || this.#records.isHeld(index))
-      return;
-    const others = [...this.#promisesFor({ index, skips: this.skipsOf(index) }).keys()];
-    if (stakeOf(epochs.epoch, others) > epochs.epoch.fault.byzantine)
-      this.#promise(index, { place: 0, seen: 0, isSure: false });
+  promiseAgain(from: MemberNumber, reports: readonly PromiseReport[]): void {
+    const { history, host, isUnrecorded } = this.#ports;
+    if (reports.length === 0 || host?.mark.isKnown !== false || !isUnrecorded()) return;
+    this.#heard.set(from, reports);
+    for (const { index } of reports.map(({ promise }) => promise)) {
+      const work = { index, skips: this.skipsOf(index) };
+      const others = [...this.#heard].filter(([, heard]) => heard.some(({ promise }) => excludes(promise, work)));
+      if (
+        index > history.index &&
+        !this.#records.isHeld(index) &&
+        this.#isHonestAmong(others.map(([member]) => member))
+      )
+        this.#promise({ ...work, place: 0, seen: 0, isSure: false }, true);
+    }
   }
 
   /** Handles a decision from any peer. Returns false if its signatures are not valid. */
   decided(decision: SkipDecision): boolean {
-    const { epochs, keys } = this.#ports;
-    const { epoch, index, skips } = decision;
-    // The keys of an earlier epoch may be stolen, and a false decision would discard the state.
-    if (epoch !== epochs.epoch.epoch || compareSkips(skips, this.skipsOf(index)) <= 0) return true;
-    const statement = skipStatement(this.#ports.cluster, epoch, index, decision);
-    if (!isSigned(epochs.epoch, this.#stakeFor(decision), statement, decision.signatures, keys.verify)) return false;
-    this.#decide(decision);
+    const { cluster, epochs, history, keys } = this.#ports;
+    const { epoch, index, isForced, signatures, skips } = decision;
+    const isCurrent = epoch === epochs.epoch.epoch;
+    // The keys of an earlier epoch may be stolen. So its decision is not kept, and only discards a state from before the end of that
+    // epoch, which the members do not need.
+    const matters = isCurrent
+      ? compareSkips(skips, this.skipsOf(index)) > 0
+      : isForced && epoch === epochs.epochOf(history.index + 1) && this.#isOverruledBy(decision);
+    if (!matters) return true;
+    const signers = epochs.at(epoch);
+    const stake = isForced ? createCommittee(signers).thresholds.quorum : this.stakeToSkip;
+    if (!isSigned(signers, stake, skipStatement(cluster, epoch, index, decision), signatures, keys.verify))
+      return false;
+    if (isCurrent) this.#decide(decision);
+    else this.#discardState(index);
     return true;
   }
 
@@ -211,22 +254,16 @@ export class SkipAgreement<T extends Ticket> {
    * Call it after a snapshot has replaced the state.
    */
   checkState(): void {
-    const { epochs, history, host, machine, trace } = this.#ports;
-    for (const { epoch, index, skips } of this.#records.decisions.values()) {
-      if (epoch !== epochs.epoch.epoch) continue;
-      const { partial } = history;
-      const applied =
-        index <= history.index ? machine.skipsOf(index) : partial?.index === index ? partial.skips : skips;
-      if (compareSkips(applied, skips) >= 0) continue;
-      trace("skip-overrules-state", { commit: index });
-      host?.discardState(index);
-      return;
-    }
+    const { epoch } = this.#ports.epochs.epoch;
+    const decision = [...this.#records.decisions.values()].find(
+      (each) => each.epoch === epoch && this.#isOverruledBy(each),
+    );
+    if (decision !== undefined) this.#discardState(decision.index);
   }
 
   /**
-   * Sends a peer the decisions of its epoch that it lacks, and this member's status if that has changed. Call it before the peer gets
-   * the certificate that ends its epoch, and before it gets any frame of the runtime.
+   * Sends a peer the decisions that it may lack, and this member's status if that has changed. Call it before the peer gets the
+   * certificate that ends its epoch, and before it gets any frame of the runtime.
    */
   inform(peer: MemberNumber, peerEpoch: number): void {
     const { epochs, history, keys, send } = this.#ports;
@@ -234,29 +271,34 @@ export class SkipAgreement<T extends Ticket> {
     if (decisions.size + promises.size + this.#exchanges.size === 0) return;
     const exchange = this.#exchangeWith(peer);
     for (const decision of decisions.values()) {
-      if (decision.epoch !== peerEpoch || exchange.sent.has(decision)) continue;
+      // The peer's state can be from an earlier epoch than its certificates.
+      const isNeeded = decision.epoch === peerEpoch || (decision.isForced && decision.epoch < peerEpoch);
+      if (!isNeeded || exchange.sent.has(decision)) continue;
       exchange.sent.add(decision);
       send(peer, { kind: SKIP_DECISION, decision });
     }
     const { epoch, self } = epochs;
     if (self === undefined || peerEpoch !== epoch.epoch || stakeOf(epoch, [peer]) === 0) return;
-    const promise = this.#pending;
-    const awaited = this.isHeld ? history.index + 1 : this.isBound ? promise!.index : 0;
-    const wanted = exchange.status?.awaited ?? 0;
-    const passed = wanted <= history.index ? wanted : 0;
-    const told = promise === undefined && passed === 0 ? "" : JSON.stringify([epoch.epoch, promise, awaited, passed]);
+    const own = this.#pending.map((promise) => ({ promise, finishedStake: this.#finishedStake(promise.index) }));
+    const passed = (exchange.status?.reports ?? [])
+      .map(({ promise }) => promise.index)
+      .filter((at) => at <= history.index);
+    const told = own.length + passed.length === 0 ? "" : JSON.stringify([epoch.epoch, own, passed, this.isHeld]);
     if (told === exchange.told) return;
     exchange.told = told;
-    const signature = promise?.proposal && keys.sign(self.publicKey, this.#statement(promise.index, promise.proposal));
-    const facts = { epoch: epoch.epoch, applied: history.index, awaited };
-    send(peer, { kind: SKIP_STATUS, ...facts, promise, signature: signature ?? NO_BYTES });
+    const signatureOf = ({ index, proposal }: SkipPromise): Uint8Array =>
+      proposal === undefined ? NO_BYTES : keys.sign(self.publicKey, this.#statement(index, proposal));
+    const reports = own.map((report) => ({ ...report, signature: signatureOf(report.promise) }));
+    send(peer, { kind: SKIP_STATUS, epoch: epoch.epoch, applied: history.index, reports });
   }
 
   run(now: Millis): void {
     this.#confirm(now);
-    if (this.#pending === undefined || !this.#isMemberFor(this.#pending.index)) return;
-    this.#propose(this.#pending);
-    this.#assemble(this.#pending);
+    for (const { index } of this.#pending) {
+      if (!this.#isMemberFor(index)) continue;
+      this.#propose(this.#records.promises.get(index)!);
+      this.#assemble(this.#records.promises.get(index)!);
+    }
   }
 
   /**
@@ -282,14 +324,45 @@ export class SkipAgreement<T extends Ticket> {
     });
   }
 
-  /** This replica's promise for the highest commit that it may not apply. Only that commit can still be undecided. */
-  get #pending(): SkipPromise | undefined {
-    let highest: SkipPromise | undefined;
-    for (const promise of this.#records.promises.values()) {
-      const isLater = promise.index > (highest?.index ?? this.#ports.history.index);
-      if (isLater && this.#records.isHeld(promise.index)) highest = promise;
-    }
-    return highest;
+  /**
+   * This replica's promises for the lowest and the highest commit that it may not apply. The lowest one stops it. They differ if it
+   * has failed again while it replayed its log, and the members may then be deciding on the highest one.
+   */
+  get #pending(): readonly SkipPromise[] {
+    const [records, { history }] = [this.#records, this.#ports];
+    if (records.promises.size === 0) return [];
+    return [...records.promises.values()]
+      .filter(({ index }) => index > history.index && records.isHeld(index))
+      .sort((one, other) => one.index - other.index)
+      .filter((_, position, all) => position === 0 || position === all.length - 1);
+  }
+
+  #isHonestAmong(members: readonly MemberNumber[]): boolean {
+    const { epoch } = this.#ports.epochs;
+    return stakeOf(epoch, members) > epoch.fault.byzantine;
+  }
+
+  /**
+   * Whether a member with this promise cannot rely on a snapshot, if members with `finishedStake` say that they have finished the
+   * commit. Only more than f honest stake is sure to attest one. A forced signature forbids a snapshot until a quorum has finished,
+   * because until then the remaining members could complete the decision.
+   */
+  #isStuck({ proposal }: SkipPromise, finishedStake: number): boolean {
+    const { committee, epoch } = this.#ports.epochs;
+    if (proposal?.isForced === true) return finishedStake < committee.thresholds.quorum;
+    return finishedStake <= 2 * epoch.fault.byzantine;
+  }
+
+  #isOverruledBy({ index, skips }: SkipDecision): boolean {
+    const { history, machine } = this.#ports;
+    const { partial } = history;
+    const applied = index <= history.index ? machine.skipsOf(index) : partial?.index === index ? partial.skips : skips;
+    return compareSkips(applied, skips) < 0;
+  }
+
+  #discardState(index: CommitIndex): void {
+    this.#ports.trace("skip-overrules-state", { commit: index });
+    this.#ports.host?.discardState(index);
   }
 
   #isMemberFor(index: CommitIndex): boolean {
@@ -298,7 +371,7 @@ export class SkipAgreement<T extends Ticket> {
   }
 
   #exchangeWith(peer: MemberNumber): Exchange {
-    const exchange = this.#exchanges.get(peer) ?? { status: undefined, verified: undefined, told: "", sent: new Set() };
+    const exchange = this.#exchanges.get(peer) ?? { status: undefined, verified: new Map(), told: "", sent: new Set() };
     this.#exchanges.set(peer, exchange);
     return exchange;
   }
@@ -309,15 +382,42 @@ export class SkipAgreement<T extends Ticket> {
     return [...this.#exchanges].flatMap(([peer, { status }]) => (status?.epoch === epoch ? [[peer, status]] : []));
   }
 
-  /** Returns the promises of the members, including this one, that exclude the commit `index` with these skips. */
-  #promisesFor({ index, skips }: Pick<SkipPromise, "index" | "skips">): ReadonlyMap<MemberNumber, SkipPromise> {
-    const { self } = this.#ports.epochs;
-    const own = self === undefined ? [] : [[self.number, { promise: this.#records.promises.get(index) }] as const];
-    const fits = (promise: SkipPromise | undefined): promise is SkipPromise =>
-      promise?.index === index && compareSkips(promise.proposal?.skips ?? promise.skips, skips) >= 0;
-    return new Map(
-      [...own, ...this.#statuses].flatMap(([member, { promise }]) => (fits(promise) ? [[member, promise]] : [])),
-    );
+  /** Returns the reports of the other members whose promises exclude this work, each with its member's last applied commit. */
+  #reportsFor(work: Work): readonly (PromiseReport & { member: MemberNumber; applied: CommitIndex })[] {
+    return this.#statuses.flatMap(([member, { applied, reports }]) => {
+      const report = reports.find(({ promise }) => excludes(promise, work));
+      return report === undefined ? [] : [{ ...report, member, applied }];
+    });
+  }
+
+  /** Returns the promises of the members, including this one, that exclude this work. */
+  #promisesFor(work: Work): ReadonlyMap<MemberNumber, SkipPromise> {
+    const [{ self }, own] = [this.#ports.epochs, this.#records.promises.get(work.index)];
+    const promises = new Map(this.#reportsFor(work).map(({ member, promise }) => [member, promise]));
+    return self !== undefined && own !== undefined && excludes(own, work) ? promises.set(self.number, own) : promises;
+  }
+
+  /** Returns the lists of skips that `listOf` finds in the promise of this member or of an honest one, in ascending order. */
+  #trusted(work: Work, listOf: (promise: SkipPromise) => Skips | undefined): readonly Skips[] {
+    const lists = [...this.#promisesFor(work)].flatMap(([member, promise]) => {
+      const list = listOf(promise);
+      return list === undefined ? [] : [{ member, list }];
+    });
+    const membersWith = (list: Skips): readonly MemberNumber[] =>
+      lists.filter((each) => compareSkips(each.list, list) === 0).map(({ member }) => member);
+    return lists
+      .filter(
+        ({ list, member }) => member === this.#ports.epochs.self?.number || this.#isHonestAmong(membersWith(list)),
+      )
+      .map(({ list }) => list)
+      .sort(compareSkips);
+  }
+
+  /** Returns the skip that an operator should force. A Byzantine member must not choose it, because it could name innocent work. */
+  #skipToForce(own: SkipPromise): Skip {
+    const failedAt = ({ place }: SkipPromise) => (isNew(own.skips, place) ? [{ place, isRest: false }] : undefined);
+    const list = this.#trusted(own, ({ proposal }) => proposal?.skips).at(-1) ?? this.#trusted(own, failedAt).at(-1);
+    return list?.at(-1) ?? failedAt(own)?.[0] ?? ALL_COMMANDS;
   }
 
   #finished(index: CommitIndex): readonly MemberNumber[] {
@@ -336,18 +436,22 @@ export class SkipAgreement<T extends Ticket> {
     return skipStatement(this.#ports.cluster, this.#ports.epochs.epoch.epoch, index, proposal);
   }
 
-  #promise(index: CommitIndex, facts: Pick<SkipPromise, "isSure" | "place" | "seen">): void {
-    this.#records.addPromise({ index, skips: this.skipsOf(index), ...facts, proposal: undefined });
-    this.#ports.trace("skip-promised", { commit: index, place: facts.place, sure: String(facts.isSure) });
+  #promise(promise: Omit<SkipPromise, "proposal">, isDurable: boolean): void {
+    const [records, whole] = [this.#records, { ...promise, proposal: undefined }];
+    if (isDurable) records.addPromise(whole);
+    else records.promises.set(promise.index, whole);
+    this.#ports.trace("skip-promised", { commit: promise.index, place: promise.place, sure: String(promise.isSure) });
   }
 
   /** Signs a proposal if all members have promised, or in crash mode if another member's operator has forced one. */
   #propose(own: SkipPromise): void {
     const { committee, epoch } = this.#ports.epochs;
+    // In Byzantine mode, each operator decides for their own member. And a signer may since have found a member that has finished.
+    for (const { finishedStake, promise } of epoch.fault.byzantine === 0 ? this.#reportsFor(own) : []) {
+      const isWanted = promise.proposal?.isForced === true && finishedStake === 0;
+      if (isWanted && this.#force(own, promise.proposal.skips) === undefined) return;
+    }
     const promises = this.#promisesFor(own);
-    // In Byzantine mode, each operator decides for their own member.
-    for (const { proposal } of epoch.fault.byzantine === 0 ? promises.values() : [])
-      if (proposal?.isForced === true && this.#force(this.#pending!, proposal.skips) === undefined) return;
     const sure = [...promises].filter(([, { isSure, skips }]) => isSure && compareSkips(skips, own.skips) === 0);
     const stake = (members: typeof sure): number =>
       stakeOf(
@@ -367,10 +471,29 @@ export class SkipAgreement<T extends Ticket> {
     const { committee, epoch } = epochs;
     const order = compareSkips(skips, own.proposal?.skips ?? skips);
     if (order === 0 && own.proposal?.isForced === true) return undefined;
-    if (order < 0 || skips.length <= own.skips.length || skips.length > SKIPS_MAX) return "signed-other";
-    if (isCopying() || this.#finishedStake(own.index) > epoch.fault.byzantine) return "finished";
+    if (order < 0 || compareSkips(skips, own.skips) <= 0 || skips.length > SKIPS_MAX) return "signed-other";
+    if (isCopying() || !this.#isStuck(own, this.#finishedStake(own.index))) return "finished";
     if (stakeOf(epoch, [...this.#promisesFor(own).keys()]) < committee.thresholds.quorum) return "no-quorum";
     this.#sign(own, { skips, isForced: true });
+    return undefined;
+  }
+
+  /**
+   * Signs a forced skip of a commit that this member has applied with the skips `applied`, and discards the state. It does so only
+   * if an honest member has the state before that commit, has heard of a member that has finished, and still cannot copy a state.
+   */
+  #overrule(index: CommitIndex, applied: Skips, skips: Skips): ForceRefusal | undefined {
+    const waiting = this.#reportsFor({ index, skips: applied }).filter(
+      (report) =>
+        report.applied === index - 1 && report.finishedStake > 0 && this.#isStuck(report.promise, report.finishedStake),
+    );
+    if (!this.#isHonestAmong(waiting.map(({ member }) => member))) return "not-held";
+    if (skips.length > SKIPS_MAX) return "signed-other";
+    this.#sign(
+      { index, skips: applied, place: 0, seen: 0, isSure: false, proposal: undefined },
+      { skips, isForced: true },
+    );
+    this.#discardState(index);
     return undefined;
   }
 
@@ -388,17 +511,18 @@ export class SkipAgreement<T extends Ticket> {
     if (proposal === undefined) return;
     const { epochs, keys } = this.#ports;
     const { epoch, self } = epochs;
-    const isSame = (promise: SkipPromise | undefined): boolean =>
-      promise?.index === index &&
+    const isSame = ({ promise }: PromiseReport): boolean =>
+      promise.index === index &&
       promise.proposal?.isForced === proposal.isForced &&
       compareSkips(promise.proposal.skips, proposal.skips) === 0;
     const statement = this.#statement(index, proposal);
     const signatures = new Map<MemberNumber, Uint8Array>();
-    for (const [member, { promise, signature }] of this.#statuses) {
-      if (!isSame(promise)) continue;
-      const [exchange, signer] = [this.#exchangeWith(member), epoch.members.find(({ number }) => number === member)!];
-      exchange.verified ??= keys.verify(signer.publicKey, statement, signature) ? signature : NO_BYTES;
-      if (exchange.verified !== NO_BYTES) signatures.set(member, signature);
+    for (const [member, { reports }] of this.#statuses) {
+      const [report, { verified }] = [reports.find(isSame), this.#exchangeWith(member)];
+      if (report === undefined) continue;
+      const { publicKey } = epoch.members.find(({ number }) => number === member)!;
+      if (!verified.has(report)) verified.set(report, keys.verify(publicKey, statement, report.signature));
+      if (verified.get(report) === true) signatures.set(member, report.signature);
     }
     if (stakeOf(epoch, [self!.number, ...signatures.keys()]) < this.#stakeFor(proposal)) return;
     signatures.set(self!.number, keys.sign(self!.publicKey, statement));
@@ -419,8 +543,13 @@ const factsOf = (index: CommitIndex, { isForced, skips }: Proposal): TraceFacts 
   forced: String(isForced),
 });
 
+/** Whether a promise forbids to apply this work. */
+const excludes = (promise: SkipPromise, { index, skips }: Work): boolean =>
+  promise.index === index && compareSkips(promise.proposal?.skips ?? promise.skips, skips) >= 0;
+
+/** Whether a skip of the unit at `place` can help. After a skip of all commands, it can again, because it then precedes all stages. */
 const isNew = (skips: Skips, place: number): boolean =>
-  place > 0 && !skips.some((skip) => !skip.isRest && skip.place === place);
+  place > 0 && !skips.slice(skips.findLastIndex(({ isRest }) => isRest) + 1).some((skip) => skip.place === place);
 
 /**
  * Returns the work to leave out next, or undefined if no skip can help. `place` is the unit that has ended a quorum, or 0 if there is

@@ -38,6 +38,15 @@ export interface SkipPromise {
   readonly proposal: Proposal | undefined;
 }
 
+/** A promise, as its member reports it to another one. */
+export interface PromiseReport {
+  readonly promise: SkipPromise;
+  /** The stake of the members that have told the sender that they have finished the commit. */
+  readonly finishedStake: number;
+  /** The sender's signature of the promise's proposal; empty if there is no proposal. */
+  readonly signature: Uint8Array;
+}
+
 /** The decision that the commit `index` leaves out this work. It has the signatures of the members of the commit's epoch. */
 export interface SkipDecision extends Proposal {
   readonly epoch: number;

@@ -102,9 +102,9 @@ const FRAMES: Samples<frames.Frame> = {
   SKIP_STATUS: {
     epoch: 1,
     applied: 299,
-    awaited: 300,
-    promise: { index: 300, skips: [], place: 200, seen: 2, isSure: true, proposal },
-    signature,
+    reports: [
+      { promise: { index: 300, skips: [], place: 200, seen: 2, isSure: true, proposal }, finishedStake: 1, signature },
+    ],
   },
   SKIP_DECISION: { decision: { epoch: 1, index: 300, ...proposal, signatures: attested.signatures } },
 };

@@ -67,6 +67,22 @@ describe("a commit with skips", () => {
     expect(world.as("mallory", "INCR n")).toBe("(integer) 1");
   });
 
+  it("refuses a command before all stages if a skip of all commands was not enough", () => {
+    const rest = { place: 1, isRest: true };
+    const replyOf = (skips: Skips) => applySkipping(new World(), skips, "nobody", ["INCR n"])[0];
+    // The stage that admits a command finds that this user does not exist.
+    expect(replyOf([unit(1), rest])).not.toMatch(SKIPPED);
+    expect(replyOf([unit(1), rest, unit(1)])).toMatch(SKIPPED);
+  });
+
+  it("blames no user for a ballot, and audits a place without work", () => {
+    const world = new World();
+    for (const _ of [1, 2]) applySkipping(world, [unit(1)], "eve", ["VOTE.CAST 1 eve yes"]);
+    expect(isOn(world, "eve")).toBe(true);
+    applySkipping(world, [unit(99)]);
+    expect(world.read("root", "AUDIT.READ", "admin", "0")).toMatch(/WORK\.SKIPPED.*\/99/);
+  });
+
   it("never disables the last administrator", () => {
     const world = new World();
     for (const _ of [1, 2, 3]) skipCommandOf(world, "root");

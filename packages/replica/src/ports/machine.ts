@@ -97,8 +97,9 @@ export function machineHooks(options: MachineOptions): ReplicaHooks {
     failed(commit, error) {
       if (error instanceof LevelError) keepLevel(error.level);
       // No work must be skipped because of an old build, or a fault of this disk. But the stack can overflow inside the store.
-      if (error instanceof LevelError || (error instanceof StoreFailure && !(error.cause instanceof RangeError)))
-        return false;
+      const isOfDisk =
+        error instanceof StorageError || (error instanceof StoreFailure && !(error.cause instanceof RangeError));
+      if (error instanceof LevelError || isOfDisk) return false;
       const { kind, name, tenant } = machine.lastWork;
       logger.error({ commit, work: name, kind, database: tenant }, "this commit cannot be applied");
       return true;

@@ -14,24 +14,31 @@ export function findFatalWork({ fatalWork, status }: ExplainInput): Diagnostic |
     status.members.filter(({ number }) => numbers.includes(number)).map((member) => member.name);
   const base = { kind: "work-fatal", severity: "critical", amount: index } as const;
   const fatal = `the work ${name} ends replicas, so ${status.replica.name} does not apply commit ${index}`;
-  if (isCopying)
-    return { ...base, what: `${fatal}; it copies the state of a member that has finished`, todo: `wait; ${REPORT}` };
+  const command = `run quorate skip ${name} --config FILE`;
+  const isByzantine = status.cluster.fault.byzantine > 0;
+  if (isCopying) {
+    // A Byzantine member can claim that it has finished, and then attest nothing.
+    const otherwise = isByzantine ? `; if no copy begins, ${command} on the machines of a quorum of the members` : "";
+    const what = `${fatal}; it copies the state of a member that has finished`;
+    return { ...base, what, todo: `wait${otherwise}; ${REPORT}` };
+  }
   const awaited = names([...silent, ...unsure, ...finished]);
   const reasons = [
     ...names(silent).map((member) => `${member} has not promised to skip it`),
     ...names(unsure).map((member) => `${member} cannot know whether it had finished that commit`),
     ...names(finished).map((member) => `only ${member} says that it has finished that commit`),
   ];
-  const where =
-    status.cluster.fault.byzantine > 0 ? "on the machines of a quorum of the members" : "on the machine of one member";
-  const start = silent.length > 0 ? `start ${names(silent).join(", ")}, and the cluster continues by itself; or ` : "";
+  const one = finished.length > 0 ? names(finished).join(" and of ") : "one member";
+  const where = isByzantine ? "on the machines of a quorum of the members" : `on the machine of ${one}`;
+  const start =
+    silent.length > 0 ? `start ${names(silent).join(", ")}, which is enough unless the machine has rebooted; or ` : "";
   const risk = `if ${awaited.length > 0 ? awaited.join(" or ") : "a member"} has applied commit ${index}, its replies since then may be false, and the writes of the skipped work are lost`;
   return {
     ...base,
     members: awaited,
     what: [fatal, ...reasons, ...(isForced ? ["this member has signed a forced skip"] : [])].join("; "),
     rule: "work is skipped by itself only if all members promise that they have released nothing of it",
-    todo: `${start}run quorate skip ${name} --config FILE ${where}; ${risk}`,
+    todo: `${start}${command} ${where}; ${risk}`,
   };
 }
 

@@ -206,11 +206,17 @@ function forged(frame: Frame, { coalition, epoch, keys }: Attacker): Frame {
 }
 
 function misreported(frame: Frame, rng: Rng): Frame {
-  if (frame.kind === SKIP_STATUS && frame.promise !== undefined) {
-    const { index, place, skips } = frame.promise;
-    const proposal = frame.promise.proposal && { skips: [...skips, { place: 1, isRest: true }], isForced: true };
+  if (frame.kind === SKIP_STATUS && frame.reports.length > 0) {
+    const { promise, signature } = frame.reports[0]!;
+    const { index, place, skips } = promise;
+    const skip = rng.pick([
+      { place: 1, isRest: true },
+      { place: place + 1, isRest: false },
+    ]);
+    const proposal = promise.proposal && { skips: [...skips, skip], isForced: true };
     const change = rng.pick([{ place: place + 1 }, { seen: 9 }, { isSure: false }, { index: index + 1 }, { proposal }]);
-    return { ...frame, applied: rng.pick([frame.applied, index]), promise: { ...frame.promise, ...change } };
+    const report = { promise: { ...promise, ...change }, finishedStake: rng.integer(3), signature };
+    return { ...frame, applied: rng.pick([frame.applied, index]), reports: rng.pick([[report], [report], []]) };
   }
   if (frame.kind === POSITION) return { ...frame, isRunning: true };
   return frame.kind === NO_OFFER ? { ...frame, isGone: !frame.isGone } : frame;

@@ -21,7 +21,7 @@ import { defineScenario, equalStakes, type Scenario } from "./scenario.ts";
 type Ending = "error" | "death";
 
 /** Decides whether the command `fatal.run ID` ends a replica now. */
-type Defect = (id: number, replica: Replica) => Ending | undefined;
+export type Defect = (id: number, replica: Replica) => Ending | undefined;
 
 const RESTART_MS: Millis = 30;
 const OPERATOR_MS: Millis = 250;
@@ -29,7 +29,7 @@ const OPERATOR_MS: Millis = 250;
 const DEFECTS_MAX = 3;
 
 /** The parts of a scenario whose replicas have the module `fatal`. */
-function withDefect(
+export function withDefect(
   defect: (run: ScenarioRun) => Defect,
   script: (run: ScenarioRun) => void,
   exercise?: ExerciseFactory,

@@ -1,6 +1,7 @@
 // All named scenarios. If a random scenario finds a bug, add it here with explicit faults.
 
 import { FATAL_WORK, randomFatalScenario } from "./fatal-work.ts";
+import { FATAL_WORK_REPAIRS } from "./fatal-work-repairs.ts";
 import { ATTACKS } from "./named/attacks.ts";
 import { BYZANTINE } from "./named/byzantine.ts";
 import { CERTIFICATES } from "./named/certificates.ts";
@@ -61,6 +62,7 @@ export const SCENARIOS: readonly Scenario[] = [
   unseatedMemberAnswers,
   ...UPGRADES,
   ...FATAL_WORK,
+  ...FATAL_WORK_REPAIRS,
   ...OBSERVERS,
   ...RECEIPTS,
   ...BYZANTINE,

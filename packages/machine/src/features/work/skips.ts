@@ -39,14 +39,28 @@ const LAST_KEY = "l";
 /** A second skip within this much log time disables the user. */
 const REPEAT_MS = 24 * 3_600_000;
 
+/** Refuses skipped work. It follows the stages that find the user and the session, so that the session keeps the error. */
 export const skip: Stage<Runner> = (work, context, next) => {
   const { place, skips } = context;
   if (skips.length === 0 || !context.isOutermost) return next(work);
   const own = skips.find((each) => !each.isRest && each.place === place);
   if (own !== undefined) reportUnit(context, work, own);
-  const isRefused = work.logged !== undefined && skips.some((each) => each.isRest && each.place <= place);
-  return own !== undefined || isRefused ? refusal(errors.skipped.reply()) : next(work);
+  const isRefused = own !== undefined || (work.logged !== undefined && isInRest(skips, place));
+  return isRefused ? refusal(errors.skipped.reply()) : next(work);
 };
+
+/**
+ * Refuses a command before all other stages, if it has ended the replicas although all commands were skipped. The defect is then in
+ * one of the stages before `skip`.
+ */
+export const repeatedSkip: Stage<Runner> = (work, context, next) => {
+  const { place, skips } = context;
+  if (skips.length < 2 || !context.isOutermost || work.logged === undefined) return next(work);
+  const last = skips.findLastIndex((each) => !each.isRest && each.place === place);
+  return isInRest(skips.slice(0, Math.max(0, last)), place) ? refusal(errors.skipped.reply()) : next(work);
+};
+
+const isInRest = (skips: Skips, place: number): boolean => skips.some((each) => each.isRest && each.place <= place);
 
 /** Audits a skipped unit, and counts it against its user. Each part is a unit of work, so that it is undone if it fails. */
 function reportUnit(context: Runner, work: Work, skipped: Skip): void {
@@ -59,7 +73,8 @@ function reportUnit(context: Runner, work: Work, skipped: Skip): void {
     user = userOf(context, work);
     const args = [printSkip(index, skipped), work.command?.entry?.name ?? work.kind];
     auditOf(context).noteOfCluster("WORK.SKIPPED", args, user?.name ?? SYSTEM, work);
-    if (user === undefined) return;
+    // The commands of a vote run inside the deciding ballot, but another user has chosen them.
+    if (user === undefined || work.command?.entry?.name.toUpperCase() === "VOTE.CAST") return;
     const [records, key] = [context.records(SKIPS), `u${u48(user.id)}`];
     const before = records.peek(key);
     isRepeated = before !== undefined && time - readU48(before, 0) < REPEAT_MS;
@@ -84,7 +99,8 @@ export function keepSkips(context: Runner): void {
   const { index, skips, time } = context;
   const [records, writer] = [context.records(SKIPS), new Writer(16)];
   context.savepoints.mark();
-  for (const each of skips) if (each.isRest) auditOf(context).noteOfCluster("WORK.SKIPPED", [printSkip(index, each)]);
+  for (const each of skips.filter(({ isRest, place }) => isRest || place > context.place))
+    auditOf(context).noteOfCluster("WORK.SKIPPED", [printSkip(index, each)]);
   writeSkips(writer, skips);
   records.put(`c${u48(index)}`, byteString(writer.finish()));
   const count = skipStats(context).count + skips.length;
