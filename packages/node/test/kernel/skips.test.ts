@@ -10,9 +10,9 @@ const DAY_MS = 24 * 3_600_000;
 const unit = (place: number): Skip => ({ place, isRest: false });
 
 /** Applies one commit with these skips, and returns its replies. */
-function applySkipping(world: World, skips: Skips, user = "", lines: readonly string[] = []): readonly string[] {
+function applySkipping(world: World, skips: Skips, user = "", lines: readonly string[] = [], fields = {}): readonly string[] {
   const [index, { time }] = [world.machine.index + 1, world];
-  const payload = lines.map((line) => encoded(line.split(" "), { user }));
+  const payload = lines.map((line) => encoded(line.split(" "), { user, ...fields }));
   const { replies } = world.machine.apply({ index, time, chainDigest: "", skips }, [
     { author: 0, timestamp: time, payload },
   ]);
@@ -69,8 +69,8 @@ describe("a commit with skips", () => {
 
   it("refuses a command before all stages if a skip of all commands was not enough", () => {
     const rest = { place: 1, isRest: true };
-    const replyOf = (skips: Skips) => applySkipping(new World(), skips, "nobody", ["INCR n"])[0];
-    // The stage that admits a command finds that this user does not exist.
+    const replyOf = (skips: Skips) => applySkipping(new World(), skips, "eve", ["INCR n"], { notAfter: 1 })[0];
+    // The stage that admits a command finds that this one is too late.
     expect(replyOf([unit(1), rest])).not.toMatch(SKIPPED);
     expect(replyOf([unit(1), rest, unit(1)])).toMatch(SKIPPED);
   });
