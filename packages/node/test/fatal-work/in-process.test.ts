@@ -3,6 +3,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { InvariantError } from "@quorate/core";
 import { bytesOf, defineModule, printReply } from "@quorate/machine";
+import { requestSkip } from "@quorate/replica";
 import { call, type Outcome, type RunningReplica, type Submission } from "@quorate/server";
 import { waitUntil } from "@quorate/test-kit";
 import { startCluster } from "@quorate/test-kit/cluster";
