@@ -148,7 +148,7 @@ export interface FatalWork {
 
 /**
  * Why a member does not sign a forced skip:
- * - `not-held`: it is no member, or no work of that commit has ended it. If it has finished the commit, no honest member is stuck.
+ * - `not-held`: it is no member, or no work of that commit has ended it.
  * - `finished`: enough members have finished the commit for a snapshot, or this member is copying one.
  * - `no-quorum`: the linked members that have promised are no quorum.
  * - `signed-other`: it has signed a skip that the new one may not replace.

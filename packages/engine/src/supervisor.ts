@@ -643,7 +643,7 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
         if (frame.epoch === this.epoch.epoch && role === "member") this.#skips.reported(from, frame);
         break;
       case SKIP_DECISION:
-        link.isIgnored = !this.#skips.decided(frame.decision);
+        link.isIgnored = !this.#skips.decided(frame.decision, role === "member");
         if (link.isIgnored) this.#trace("member-ignored", { member: from });
         break;
       case FOLLOW:

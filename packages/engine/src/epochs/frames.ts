@@ -364,9 +364,9 @@ export function encodeFrame(frame: Frame): Uint8Array {
       break;
     case SKIP_STATUS:
       for (const value of [frame.epoch, frame.applied, frame.reports.length]) writer.varint(value);
-      for (const { finishedStake, promise, signature } of frame.reports) {
+      for (const { isAsking, promise, signature } of frame.reports) {
         writePromise(writer, promise);
-        writer.varint(finishedStake);
+        writer.flag(isAsking);
         if (promise.proposal !== undefined) writer.raw(signature);
       }
       break;
@@ -516,8 +516,8 @@ function readFrame(reader: Reader): Frame | undefined {
       return { kind, topic: topic(), first: number(), last: number(), signature: signature() };
     case SKIP_STATUS: {
       const report = (): PromiseReport => {
-        const [promise, finishedStake] = [readPromise(reader), number()];
-        return { promise, finishedStake, signature: reader.take(promise.proposal === undefined ? 0 : SIGNATURE_BYTES) };
+        const [promise, isAsking] = [readPromise(reader), reader.flag()];
+        return { promise, isAsking, signature: reader.take(promise.proposal === undefined ? 0 : SIGNATURE_BYTES) };
       };
       return { kind, epoch: number(), applied: number(), reports: Array.from({ length: reader.count(2, 1) }, report) };
     }

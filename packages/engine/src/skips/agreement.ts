@@ -4,7 +4,6 @@
 //   failed ── restart ──► promised ── all members have promised ──► proposed ── all have signed ──► applies the commit again
 //                            ├── an operator forces a skip ───────► proposed ── a quorum has signed ──┘
 //                            └── an honest member has finished the commit ──► copies that member's state
-//   finished ── the others cannot copy the state, and an operator forces a skip ──► discards the state ──► proposed
 //
 // No step depends on a clock. A member proposes only after it has seen the promises of all members. So if it then loses its disk,
 // each member that answers its recovery tells it of the commit, and it promises again before it could apply that commit.
@@ -57,6 +56,11 @@ interface Exchange {
   /** The content of the last status that the peer was sent, as text. Empty if there was nothing to tell. */
   told: string;
   readonly sent: Set<SkipDecision>;
+  /**
+   * The commit whose forced skip the peer is asked to sign too; 0 if there is none. The request ends with the link, because a much
+   * later decision could overrule a long history.
+   */
+  asked: CommitIndex;
 }
 
 interface AgreementPorts<T extends Ticket> {
@@ -146,8 +150,9 @@ export class SkipAgreement<T extends Ticket> {
    * decision would discard the copied state, and all members might then be without one.
    */
   get isBound(): boolean {
+    const { quorum } = this.#ports.epochs.committee.thresholds;
     return this.#pending.some(
-      (promise) => promise.proposal?.isForced === true && this.#isStuck(promise, this.#finishedStake(promise.index)),
+      ({ index, proposal }) => proposal?.isForced === true && this.#finishedStake(index) < quorum,
     );
   }
 
@@ -183,16 +188,17 @@ export class SkipAgreement<T extends Ticket> {
 
   /** Proposes a skip at the request of an operator. Returns the reason if this member cannot sign it. */
   force(index: CommitIndex, skip: Skip): ForceRefusal | undefined {
-    const { history, machine } = this.#ports;
-    if (!this.#isMemberFor(index)) return "not-held";
     const own = this.#pending.find((promise) => promise.index === index);
-    const skips = own?.skips ?? (index <= history.index ? machine.skipsOf(index) : undefined);
-    if (skips === undefined) return "not-held";
+    if (own === undefined || !this.#isMemberFor(index)) return "not-held";
     // The members must sign the same list, although only some of them may know the last decision.
-    const isSameWork = (list: Skips): boolean => compareSkips(list.slice(-1), [skip]) === 0;
-    const signed = this.#trusted({ index, skips }, ({ proposal }) => (proposal?.isForced ? proposal.skips : undefined));
-    const proposed = signed.findLast((list) => isSameWork(list) && compareSkips(list, skips) > 0) ?? [...skips, skip];
-    return own === undefined ? this.#overrule(index, skips, proposed) : this.#force(own, proposed);
+    const signed = this.#trusted(own, ({ proposal }) => (proposal?.isForced ? proposal.skips : undefined));
+    const isSameWork = (list: Skips): boolean =>
+      compareSkips(list.slice(-1), [skip]) === 0 && compareSkips(list, own.skips) > 0;
+    const refusal = this.#force(own, signed.findLast(isSameWork) ?? [...own.skips, skip]);
+    if (refusal !== undefined) return refusal;
+    for (const exchange of this.#exchanges.values()) exchange.asked = index;
+    this.#ports.changed(false);
+    return undefined;
   }
 
   linkDown(peer: MemberNumber): void {
@@ -230,15 +236,16 @@ export class SkipAgreement<T extends Ticket> {
   }
 
   /** Handles a decision from any peer. Returns false if its signatures are not valid. */
-  decided(decision: SkipDecision): boolean {
+  decided(decision: SkipDecision, isFromMember: boolean): boolean {
     const { cluster, epochs, history, keys } = this.#ports;
     const { epoch, index, isForced, signatures, skips } = decision;
     const isCurrent = epoch === epochs.epoch.epoch;
-    // The keys of an earlier epoch may be stolen. So its decision is not kept, and only discards a state from before the end of that
-    // epoch, which the members do not need.
+    // The keys of an earlier epoch may be stolen. So its decision is not kept, and only discards a state that has begun that epoch
+    // and has not ended it. The members do not need such a state.
+    const isInEpoch = index > 0 && [index, history.index + 1].every((at) => epochs.epochOf(at) === epoch);
     const matters = isCurrent
       ? compareSkips(skips, this.skipsOf(index)) > 0
-      : isForced && epoch === epochs.epochOf(history.index + 1) && this.#isOverruledBy(decision);
+      : isFromMember && isForced && isInEpoch && this.#isOverruledBy(decision);
     if (!matters) return true;
     const signers = epochs.at(epoch);
     const stake = isForced ? createCommittee(signers).thresholds.quorum : this.stakeToSkip;
@@ -279,11 +286,11 @@ export class SkipAgreement<T extends Ticket> {
     }
     const { epoch, self } = epochs;
     if (self === undefined || peerEpoch !== epoch.epoch || stakeOf(epoch, [peer]) === 0) return;
-    const own = this.#pending.map((promise) => ({ promise, finishedStake: this.#finishedStake(promise.index) }));
+    const own = this.#pending.map((promise) => ({ promise, isAsking: exchange.asked === promise.index }));
     const passed = (exchange.status?.reports ?? [])
       .map(({ promise }) => promise.index)
       .filter((at) => at <= history.index);
-    const told = own.length + passed.length === 0 ? "" : JSON.stringify([epoch.epoch, own, passed, this.isHeld]);
+    const told = own.length + passed.length === 0 ? "" : JSON.stringify([epoch.epoch, own, passed]);
     if (told === exchange.told) return;
     exchange.told = told;
     const signatureOf = ({ index, proposal }: SkipPromise): Uint8Array =>
@@ -342,17 +349,6 @@ export class SkipAgreement<T extends Ticket> {
     return stakeOf(epoch, members) > epoch.fault.byzantine;
   }
 
-  /**
-   * Whether a member with this promise cannot rely on a snapshot, if members with `finishedStake` say that they have finished the
-   * commit. Only more than f honest stake is sure to attest one. A forced signature forbids a snapshot until a quorum has finished,
-   * because until then the remaining members could complete the decision.
-   */
-  #isStuck({ proposal }: SkipPromise, finishedStake: number): boolean {
-    const { committee, epoch } = this.#ports.epochs;
-    if (proposal?.isForced === true) return finishedStake < committee.thresholds.quorum;
-    return finishedStake <= 2 * epoch.fault.byzantine;
-  }
-
   #isOverruledBy({ index, skips }: SkipDecision): boolean {
     const { history, machine } = this.#ports;
     const { partial } = history;
@@ -371,7 +367,13 @@ export class SkipAgreement<T extends Ticket> {
   }
 
   #exchangeWith(peer: MemberNumber): Exchange {
-    const exchange = this.#exchanges.get(peer) ?? { status: undefined, verified: new Map(), told: "", sent: new Set() };
+    const exchange = this.#exchanges.get(peer) ?? {
+      status: undefined,
+      verified: new Map(),
+      told: "",
+      sent: new Set(),
+      asked: 0,
+    };
     this.#exchanges.set(peer, exchange);
     return exchange;
   }
@@ -382,11 +384,11 @@ export class SkipAgreement<T extends Ticket> {
     return [...this.#exchanges].flatMap(([peer, { status }]) => (status?.epoch === epoch ? [[peer, status]] : []));
   }
 
-  /** Returns the reports of the other members whose promises exclude this work, each with its member's last applied commit. */
-  #reportsFor(work: Work): readonly (PromiseReport & { member: MemberNumber; applied: CommitIndex })[] {
-    return this.#statuses.flatMap(([member, { applied, reports }]) => {
+  /** Returns the reports of the other members whose promises exclude this work. */
+  #reportsFor(work: Work): readonly (PromiseReport & { readonly member: MemberNumber })[] {
+    return this.#statuses.flatMap(([member, { reports }]) => {
       const report = reports.find(({ promise }) => excludes(promise, work));
-      return report === undefined ? [] : [{ ...report, member, applied }];
+      return report === undefined ? [] : [{ ...report, member }];
     });
   }
 
@@ -417,7 +419,9 @@ export class SkipAgreement<T extends Ticket> {
   #skipToForce(own: SkipPromise): Skip {
     const failedAt = ({ place }: SkipPromise) => (isNew(own.skips, place) ? [{ place, isRest: false }] : undefined);
     const list = this.#trusted(own, ({ proposal }) => proposal?.skips).at(-1) ?? this.#trusted(own, failedAt).at(-1);
-    return list?.at(-1) ?? failedAt(own)?.[0] ?? ALL_COMMANDS;
+    const skip = list?.at(-1);
+    // The place from which the members leave out all commands can come from a Byzantine member, and lie after the fatal work.
+    return skip === undefined || (skip.isRest && own.proposal?.isForced !== true) ? ALL_COMMANDS : skip;
   }
 
   #finished(index: CommitIndex): readonly MemberNumber[] {
@@ -446,11 +450,9 @@ export class SkipAgreement<T extends Ticket> {
   /** Signs a proposal if all members have promised, or in crash mode if another member's operator has forced one. */
   #propose(own: SkipPromise): void {
     const { committee, epoch } = this.#ports.epochs;
-    // In Byzantine mode, each operator decides for their own member. And a signer may since have found a member that has finished.
-    for (const { finishedStake, promise } of epoch.fault.byzantine === 0 ? this.#reportsFor(own) : []) {
-      const isWanted = promise.proposal?.isForced === true && finishedStake === 0;
-      if (isWanted && this.#force(own, promise.proposal.skips) === undefined) return;
-    }
+    // In Byzantine mode, each operator decides for their own member.
+    for (const { isAsking, promise } of epoch.fault.byzantine === 0 ? this.#reportsFor(own) : [])
+      if (isAsking && promise.proposal?.isForced && this.#force(own, promise.proposal.skips) === undefined) return;
     const promises = this.#promisesFor(own);
     const sure = [...promises].filter(([, { isSure, skips }]) => isSure && compareSkips(skips, own.skips) === 0);
     const stake = (members: typeof sure): number =>
@@ -470,30 +472,11 @@ export class SkipAgreement<T extends Ticket> {
     const { epochs, isCopying } = this.#ports;
     const { committee, epoch } = epochs;
     const order = compareSkips(skips, own.proposal?.skips ?? skips);
-    if (order === 0 && own.proposal?.isForced === true) return undefined;
     if (order < 0 || compareSkips(skips, own.skips) <= 0 || skips.length > SKIPS_MAX) return "signed-other";
-    if (isCopying() || !this.#isStuck(own, this.#finishedStake(own.index))) return "finished";
+    // Only more than f honest stake is sure to attest a snapshot.
+    if (isCopying() || this.#finishedStake(own.index) > 2 * epoch.fault.byzantine) return "finished";
     if (stakeOf(epoch, [...this.#promisesFor(own).keys()]) < committee.thresholds.quorum) return "no-quorum";
-    this.#sign(own, { skips, isForced: true });
-    return undefined;
-  }
-
-  /**
-   * Signs a forced skip of a commit that this member has applied with the skips `applied`, and discards the state. It does so only
-   * if an honest member has the state before that commit, has heard of a member that has finished, and still cannot copy a state.
-   */
-  #overrule(index: CommitIndex, applied: Skips, skips: Skips): ForceRefusal | undefined {
-    const waiting = this.#reportsFor({ index, skips: applied }).filter(
-      (report) =>
-        report.applied === index - 1 && report.finishedStake > 0 && this.#isStuck(report.promise, report.finishedStake),
-    );
-    if (!this.#isHonestAmong(waiting.map(({ member }) => member))) return "not-held";
-    if (skips.length > SKIPS_MAX) return "signed-other";
-    this.#sign(
-      { index, skips: applied, place: 0, seen: 0, isSure: false, proposal: undefined },
-      { skips, isForced: true },
-    );
-    this.#discardState(index);
+    if (order > 0 || own.proposal?.isForced !== true) this.#sign(own, { skips, isForced: true });
     return undefined;
   }
 

@@ -41,8 +41,8 @@ export interface SkipPromise {
 /** A promise, as its member reports it to another one. */
 export interface PromiseReport {
   readonly promise: SkipPromise;
-  /** The stake of the members that have told the sender that they have finished the commit. */
-  readonly finishedStake: number;
+  /** Whether the sender's operator has just forced the proposal. In crash mode, the receiver then signs it too. */
+  readonly isAsking: boolean;
   /** The sender's signature of the promise's proposal; empty if there is no proposal. */
   readonly signature: Uint8Array;
 }

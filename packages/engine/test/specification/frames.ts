@@ -103,7 +103,7 @@ const FRAMES: Samples<frames.Frame> = {
     epoch: 1,
     applied: 299,
     reports: [
-      { promise: { index: 300, skips: [], place: 200, seen: 2, isSure: true, proposal }, finishedStake: 1, signature },
+      { promise: { index: 300, skips: [], place: 200, seen: 2, isSure: true, proposal }, isAsking: true, signature },
     ],
   },
   SKIP_DECISION: { decision: { epoch: 1, index: 300, ...proposal, signatures: attested.signatures } },

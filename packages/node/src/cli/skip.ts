@@ -12,9 +12,8 @@ import { RemoteError } from "./base/remote.ts";
 
 const PROBLEMS: Readonly<Record<Exclude<SkipAnswer, "signed">, string>> = {
   "not-held": "this member does not wait for that commit; quorate explain names the work, if there is any",
-  finished: "another member has finished that commit, and this one copies its state; wait for that",
-  "no-quorum":
-    "too few members have promised to skip it; start a quorum, or run this first on a member that has finished; see docs/fatal-work.md",
+  finished: "another member has finished that commit, so the work stands; see quorate explain",
+  "no-quorum": "too few members have promised to skip it; start a quorum, or see docs/recover.md",
   "signed-other": "this member has signed another skip of that commit; give the one that quorate explain names",
 };
 
@@ -32,7 +31,7 @@ export function addSkip(program: Command, context: Context): void {
 The cluster skips such work by itself if all members run. Use this command only if quorate explain names it, on the
 machine of a running member. In Byzantine mode, the operators of a quorum must each run it on their own member.
 
-A member that has applied the commit discards its state, at once or when it returns, and its replies may have been false.
+If a missing member has applied the commit, it discards its state when it returns, and its replies may have been false.
 See docs/fatal-work.md.
 
 Exit codes:

@@ -63,7 +63,7 @@ it("a replica does not skip by itself after a reboot, and refuses a corrupt file
     what: expect.stringContaining("r1 cannot know"),
   });
   expect(await write(replica, "SET a 1")).toBe("refused");
-  expect(await requestSkip(cluster.directoryOf(0), "1")).toBe("signed");
+  expect(await requestSkip(cluster.directoryOf(0), String(replica.appliedIndex + 1))).toBe("signed");
   await cluster.stop(0);
 
   const path = join(cluster.directoryOf(0), "skips");

@@ -10,7 +10,13 @@ const DAY_MS = 24 * 3_600_000;
 const unit = (place: number): Skip => ({ place, isRest: false });
 
 /** Applies one commit with these skips, and returns its replies. */
-function applySkipping(world: World, skips: Skips, user = "", lines: readonly string[] = [], fields = {}): readonly string[] {
+function applySkipping(
+  world: World,
+  skips: Skips,
+  user = "",
+  lines: readonly string[] = [],
+  fields = {},
+): readonly string[] {
   const [index, { time }] = [world.machine.index + 1, world];
   const payload = lines.map((line) => encoded(line.split(" "), { user, ...fields }));
   const { replies } = world.machine.apply({ index, time, chainDigest: "", skips }, [

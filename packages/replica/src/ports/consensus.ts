@@ -233,11 +233,11 @@ export class Consensus {
       this.#begun = resolve;
     });
     this.#setPeers();
+    // An arrow function would keep `start` in memory, and with it all records of the log.
+    this.#checking = setInterval(this.#check.bind(this), STALL_CHECK_MS).unref();
     this.#guard(() => this.#supervisor.start(start));
     // A follower without links schedules no iteration.
     this.#loop.defer(() => undefined);
-    // An arrow function would keep `start` in memory, and with it all records of the log.
-    this.#checking = setInterval(this.#check.bind(this), STALL_CHECK_MS).unref();
     await this.#options.transport.open(this.#linkEvents());
     await begun;
     this.#hooks.started();

@@ -22,14 +22,21 @@ export function findFatalWork({ fatalWork, status }: ExplainInput): Diagnostic |
     const what = `${fatal}; it copies the state of a member that has finished`;
     return { ...base, what, todo: `wait${otherwise}; ${REPORT}` };
   }
+  if (isForced && finished.length > 0 && !isByzantine)
+    return {
+      ...base,
+      members: names(silent),
+      what: `${fatal}; it has signed a forced skip, and then found that ${names(finished).join(" and ")} has finished that commit`,
+      rule: "a member that has signed a forced skip copies no state until a quorum has finished the commit",
+      todo: `start the missing members, if necessary with empty data directories; remove none; otherwise see docs/recover.md`,
+    };
   const awaited = names([...silent, ...unsure, ...finished]);
   const reasons = [
     ...names(silent).map((member) => `${member} has not promised to skip it`),
     ...names(unsure).map((member) => `${member} cannot know whether it had finished that commit`),
     ...names(finished).map((member) => `only ${member} says that it has finished that commit`),
   ];
-  const one = finished.length > 0 ? names(finished).join(" and of ") : "one member";
-  const where = isByzantine ? "on the machines of a quorum of the members" : `on the machine of ${one}`;
+  const where = isByzantine ? "on the machines of a quorum of the members" : "on the machine of one member";
   const start =
     silent.length > 0 ? `start ${names(silent).join(", ")}, which is enough unless the machine has rebooted; or ` : "";
   const risk = `if ${awaited.length > 0 ? awaited.join(" or ") : "a member"} has applied commit ${index}, its replies since then may be false, and the writes of the skipped work are lost`;

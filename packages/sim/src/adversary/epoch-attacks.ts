@@ -215,7 +215,7 @@ function misreported(frame: Frame, rng: Rng): Frame {
     ]);
     const proposal = promise.proposal && { skips: [...skips, skip], isForced: true };
     const change = rng.pick([{ place: place + 1 }, { seen: 9 }, { isSure: false }, { index: index + 1 }, { proposal }]);
-    const report = { promise: { ...promise, ...change }, finishedStake: rng.integer(3), signature };
+    const report = { promise: { ...promise, ...change }, isAsking: true, signature };
     return { ...frame, applied: rng.pick([frame.applied, index]), reports: rng.pick([[report], [report], []]) };
   }
   if (frame.kind === POSITION) return { ...frame, isRunning: true };

@@ -131,51 +131,30 @@ const falseName = repair(
   },
 );
 
-const withheld = repair(
-  "withheld-skip-decision",
-  "two members sign a forced skip, and a Byzantine member gives the third one another decision: that one discards its state",
-  { ...BYZANTINE, skipped: 1, defect: () => always, check: (run) => expectEvents(run, "skip-overrules-state", 2, 2) },
-  (run, [first, second, third]) => {
-    let decision: Frame | undefined;
-    tamper(run, (frame, from) => {
-      if (from === LIAR && frame.kind === SKIP_DECISION) decision ??= frame;
-      return from !== LIAR || isBarePromise(frame) ? frame : undefined;
-    });
-    submitFatal(run, 1);
-    run.after(1_000, () => {
-      const commit = String(first.runtime!.fatalWork!.index);
-      force([first, second], commit);
-      third.receive(LIAR, encodeFrame(decision!));
-      run.after(500, () => {
-        for (const member of [2, LIAR]) run.recorder.forgetLog(member);
-        force([third], commit);
-      });
-    });
-  },
-);
-
-/** A scenario in which the second member has signed a forced skip, the third has died before it heard that, and the first returns. */
-function loneSignature(
-  name: string,
-  about: string,
-  skipped: number,
-  then: (run: ScenarioRun, replicas: Replicas) => void,
-): Scenario {
-  const check = (run: ScenarioRun) => expectEvents(run, "skip-overrules-state", skipped, skipped);
-  return repair(name, about, { skipped, defect: () => exceptOnFirst, check }, (run, replicas) => {
-    const [, second, third] = replicas;
+const loneSignature = repair(
+  "lone-skip-signature",
+  "a forced skip has one signature, and a member that has finished returns: the third member signs nothing, and the work stands",
+  { skipped: 0, defect: () => exceptOnFirst, check: (run) => expectEvents(run, "skip-proposed", 1, 1) },
+  (run, [, second, third]) => {
+    const restartBoth = (): void => {
+      cut(run, [0], [1, 2]);
+      second.crash();
+      for (const replica of [second, third]) replica.start();
+      run.after(600, () => cut(run));
+    };
     const sign = (): void => {
       third.crash();
       force([second], workOf(second));
       cut(run);
-      run.after(1_200, () => then(run, replicas));
+      run.after(1_000, keepWriting(run, [0]));
+      run.after(1_200, restartBoth);
     };
     submitFatal(run, 0, () => {
       run.after(20, () => cut(run, [0], [1, 2]));
       run.after(600, sign);
     });
-  });
-}
+  },
+);
 
 const failedReplay = repair(
   "fatal-only-in-replay",
@@ -262,26 +241,7 @@ const earlyCertificate = repair(
 export const FATAL_WORK_REPAIRS: readonly Scenario[] = [
   brokenLink,
   falseName,
-  withheld,
-  loneSignature(
-    "lone-skip-signature-outvoted",
-    "a forced skip has one signature, and a member that has finished returns: the third member copies its state, and signs nothing",
-    0,
-    (run, [, , third]) => {
-      run.after(200, keepWriting(run, [0]));
-      run.after(250, () => third.start());
-    },
-  ),
-  loneSignature(
-    "lone-skip-signature-completed",
-    "a forced skip has one signature, and a member that has finished returns: its operator signs too",
-    1,
-    (run, [first, second, third]) => {
-      run.recorder.forgetLog(0);
-      force([first], workOf(second));
-      run.after(1_000, () => third.start());
-    },
-  ),
+  loneSignature,
   failedReplay,
   twoCommits,
   earlyCertificate,

@@ -70,11 +70,13 @@ export function withDefect(
   };
 }
 
-/** Returns the running members that wait for a commit that they may not apply, and that no honest member can supply. */
+/** Returns the running members that wait for a commit that they may not apply, and that cannot rely on a snapshot. */
 function stuckMembers(run: ScenarioRun): readonly (readonly [Replica, FatalWork])[] {
   return run.replicas.flatMap((replica) => {
     const work = replica.isPaused ? undefined : replica.runtime?.fatalWork;
-    return work === undefined || work.isCopying ? [] : [[replica, work] as const];
+    if (work === undefined || (work.isCopying && replica.runtime!.role !== "member")) return [];
+    // A Byzantine member can say that it has finished, and then attest no snapshot.
+    return work.isCopying && isSupplied(run, replica, work.index) ? [] : [[replica, work] as const];
   });
 }
 
@@ -98,23 +100,25 @@ function operate(run: ScenarioRun, rng: Rng, doomed: Set<CommitIndex>): void {
   let [waitedMs, patienceMs] = [0, 0];
   const check = (): void => {
     run.after(OPERATOR_MS, check);
-    const work = stuckMembers(run).toSorted(([, one], [, other]) => other.index - one.index)[0]?.[1];
+    const [replica, work] = stuckMembers(run).toSorted(([, one], [, other]) => one.index - other.index)[0] ?? [];
     if (work === undefined) [waitedMs, patienceMs] = [0, rng.pick([500, 3000, 3000])];
     if (work === undefined || (waitedMs += OPERATOR_MS) < patienceMs) return;
     if (run.recorder.highest >= work.index) {
-      if (run.now > run.healedAt + patienceMs && !isSupplied(run, work.index))
+      if (run.now > run.healedAt + patienceMs && !isSupplied(run, replica!, work.index))
         run.abandon("a forced skip would lose writes");
     } else if (run.replicas.every(({ isUp, machine }) => !isUp || !machine.isApplying)) {
       doomed.add(work.index);
-      forceSkip(run, work.name);
+      // As docs/fatal-work.md advises, the operators give only the commit if the members name different work.
+      const differ = stuckMembers(run).some(([, { index, name }]) => index === work.index && name !== work.name);
+      forceSkip(run, differ ? String(work.index) : work.name);
     }
   };
   check();
 }
 
 /** Whether honest members with more than f stake, which will keep running, have a state that includes the commit or can get one. */
-function isSupplied(run: ScenarioRun, index: CommitIndex): boolean {
-  const { fault, members } = stuckMembers(run)[0]![0].runtime!.epoch;
+function isSupplied(run: ScenarioRun, { runtime }: Replica, index: CommitIndex): boolean {
+  const { fault, members } = runtime!.epoch;
   const hasFinished = (number: AuthorIndex): boolean =>
     run.remaining().some((replica) => replica.self === number && replica.index >= index);
   return members.reduce((sum, { number, stake }) => sum + (hasFinished(number) ? stake : 0), 0) > fault.byzantine;
