@@ -101,9 +101,9 @@ export async function digestsOf(genesis: Genesis, directory: string): Promise<re
   return [digest, empty.digest];
 }
 
-/** Copies a data directory with each file gzipped, because most of its bytes are zeros. */
+/** Copies the durable files of a data directory, each gzipped, because most of its bytes are zeros. */
 export function pack(directory: string, to: string): void {
-  copy(directory, /(?<!lock\.mdb)$/, (path, bytes) => [join(to, `${path}.gz`), gzipSync(bytes, { level: 9 })]);
+  copy(directory, /(?<!lock\.mdb|applying)$/, (path, bytes) => [join(to, `${path}.gz`), gzipSync(bytes, { level: 9 })]);
 }
 
 export function unpack(folder: string, to: string): void {

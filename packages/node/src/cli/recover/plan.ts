@@ -110,7 +110,7 @@ export function printPlan(plan: Plan): readonly string[] {
     `newest survivor: ${newest}`,
     `kept: all commits up to ${commit}${undecided === 0 ? "" : `, and the undecided commands (${undecided}), which may have been acknowledged`}`,
     `may be lost: writes after commit ${commit} (${printTime(time)})${others}`,
-    ...survivors.flatMap(({ name, problems }) => problems.map((problem) => `not readable on ${name}: ${problem}`)),
+    ...survivors.flatMap(({ name, problems }) => problems.map((problem) => `problem on ${name}: ${problem}`)),
     ...survivors.flatMap(({ isDiverged, name }) => (isDiverged ? `diverged: ${name}` : [])),
     ...(unread === ""
       ? []
