@@ -10,6 +10,7 @@ export {
 export { Block, DIGEST_BYTES, isProposal } from "./dag/block.ts";
 export { commandsOf, isPayload } from "./dag/payload.ts";
 export { type Replayed, replayLog } from "./epochs/replay.ts";
+export { SkipRecords } from "./epochs/skip-records.ts";
 export { BLOCK_KIND, FRONTIER, HEADS, RECOVERY, SIGNATURE } from "./frame-kinds.ts";
 export { MachineAdapter, type MachineHooks, type ReplyTicket, WORK_MS_MAX } from "./machine-adapter.ts";
 export { decodeMessage, encodeMessage, type Message } from "./messages.ts";
@@ -44,7 +45,6 @@ export type {
 } from "./ports.ts";
 export { createRuntime } from "./runtime.ts";
 export type { Availability, MemberStatus, Runtime, RuntimeStatus, Start } from "./runtime-interface.ts";
-export { SkipRecords } from "./skips/records.ts";
 export { MARK, MARK_NUMBERS, WorkMark } from "./skips/work-mark.ts";
 export { STALL_CHECK_MS, STALL_MS, StallWatch } from "./stall-watch.ts";
 export { createSupervisor } from "./supervisor.ts";

@@ -48,6 +48,7 @@ export { Handover } from "./epochs/handover.ts";
 export { Health } from "./epochs/health.ts";
 export { decodeCommits, encodePoint, pointOf } from "./epochs/history.ts";
 export { Prover } from "./epochs/prover.ts";
+export { skipStatement } from "./epochs/skip-records.ts";
 export { Source } from "./epochs/source.ts";
 export {
   ATTEST,
@@ -95,7 +96,6 @@ export { OwnBlocks } from "./propose/own-blocks.ts";
 export * from "./record-kinds.ts";
 export { EngineRuntime } from "./runtime.ts";
 export { SkipAgreement } from "./skips/agreement.ts";
-export { skipStatement } from "./skips/records.ts";
 export { EpochSupervisor } from "./supervisor.ts";
 export { Answers } from "./sync/answers.ts";
 export { CatchUp } from "./sync/catch-up.ts";

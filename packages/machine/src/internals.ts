@@ -5,6 +5,7 @@ export { countRecord } from "./accounts/records.ts";
 export { UsageTable } from "./accounts/usage.ts";
 export { errorWords } from "./base/error-words.ts";
 export { META_KEY, SMALL_RECORD_BYTES } from "./base/layout.ts";
+export { BUILT_IN_MODULES } from "./built-in.ts";
 export { Levels } from "./cluster/levels.ts";
 export { UsedSignatures } from "./features/replies/signatures.ts";
 export type { Keyspace } from "./keys/keyspace.ts";

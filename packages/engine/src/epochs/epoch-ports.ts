@@ -1,12 +1,19 @@
 // The ports of one epoch's runtime. They turn author indexes into member numbers, and rounds into those of the shared block log.
 
-import type { Epoch, EpochMember, Millis, Round, Skips } from "@quorate/core";
+import type { CommitIndex, Epoch, EpochMember, Millis, Round, Skips } from "@quorate/core";
 import type { EngineCommit } from "../order/commit.ts";
-import type { BlockLog, Crypto, Links, LogRecord, Loop, StateMachine, Ticket } from "../ports.ts";
+import type { BlockLog, Commit, Crypto, Links, LogRecord, Loop, StateMachine, Ticket } from "../ports.ts";
 import { FOREIGN_RECORD } from "../record-kinds.ts";
-import type { SkipAgreement } from "../skips/agreement.ts";
 import type { Keys, SupervisedMachine } from "../supervisor-interface.ts";
 import type { EpochCommit, EpochPoint, History } from "./history.ts";
+
+/** What a runtime needs to know of the agreement on skips (`skips/agreement.ts`). */
+interface SkipGate {
+  readonly isHeld: boolean;
+  readonly needsState: boolean;
+  skipsOf(index: CommitIndex): Skips;
+  mayApply(commit: Commit, skips: Skips): boolean;
+}
 
 const EPOCH_ROUNDS = 2 ** 31;
 const FOREIGN = Uint8Array.of(FOREIGN_RECORD);
@@ -115,7 +122,7 @@ export function machineOf<T extends Ticket>(
   epoch: Epoch,
   machine: SupervisedMachine<T>,
   history: History<T>,
-  skips: SkipAgreement<T>,
+  skips: SkipGate,
   applied: (timeBefore: Millis, at: EpochPoint) => void,
 ): StateMachine<T> {
   return {

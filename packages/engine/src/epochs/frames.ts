@@ -38,6 +38,7 @@ import {
   TARGET,
   TARGET_REQUEST,
 } from "../frame-kinds.ts";
+import type { TransferStatus } from "../supervisor-interface.ts";
 import {
   type PromiseReport,
   readDecision,
@@ -45,8 +46,7 @@ import {
   type SkipDecision,
   writeDecision,
   writePromise,
-} from "../skips/records.ts";
-import type { TransferStatus } from "../supervisor-interface.ts";
+} from "./skip-records.ts";
 
 /** A position in a snapshot: the offset `skip`, in bytes, into the first store entry whose key is `key` or sorts after it. */
 export interface Place {

@@ -23,10 +23,6 @@ import {
 import { type EpochChain, stakeOf } from "../epochs/epoch-chain.ts";
 import type { Frame, FrameOf } from "../epochs/frames.ts";
 import type { History } from "../epochs/history.ts";
-import { SKIP_DECISION, SKIP_STATUS } from "../frame-kinds.ts";
-import type { Commit, Read, Ticket } from "../ports.ts";
-import type { FatalWork, ForceRefusal, Keys, SkipPorts, SupervisedMachine } from "../supervisor-interface.ts";
-import type { TraceFacts, Tracer } from "../trace-events.ts";
 import {
   type PromiseReport,
   type Proposal,
@@ -34,7 +30,11 @@ import {
   type SkipPromise,
   SkipRecords,
   skipStatement,
-} from "./records.ts";
+} from "../epochs/skip-records.ts";
+import { SKIP_DECISION, SKIP_STATUS } from "../frame-kinds.ts";
+import type { Commit, Read, Ticket } from "../ports.ts";
+import type { FatalWork, ForceRefusal, Keys, SkipPorts, SupervisedMachine } from "../supervisor-interface.ts";
+import type { TraceFacts, Tracer } from "../trace-events.ts";
 import type { Failure, WorkMark } from "./work-mark.ts";
 
 /** The time after which a member repeats a failed read that would tell it which commits it may have released. */

@@ -159,7 +159,7 @@ export class Runner implements Executor {
   readonly level: Level;
   readonly isQuery: boolean;
   /** The work that the running commit leaves out. */
-  skips: Skips = NO_SKIPS;
+  skips: Skips = [];
   index: CommitIndex = 0;
   time: Millis = 0;
   innerReplyBytes = 0;

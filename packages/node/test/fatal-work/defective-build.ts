@@ -3,8 +3,8 @@
 import { existsSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { invariant } from "@quorate/core";
+import { BUILT_IN_MODULES } from "@quorate/machine/internals";
 import { redisModule } from "@quorate/redis/module";
-import { BUILT_IN_MODULES } from "../../../machine/src/built-in.ts";
 
 const recurse = (depth: number): number => recurse(depth + 1) + 1;
 
