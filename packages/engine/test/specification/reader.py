@@ -437,13 +437,14 @@ FRAMES = dict(enumerate([
     "CONFIRM n", "TARGET_REQUEST n n n flag", "TARGET n n n n sized position flag sized", "NO_TARGET n",
     "PAGE_REQUEST n place n", "PAGE n list(chunk) flag", "CHUNK_REQUEST n place n", "CHUNKS n sized", "RELEASE n flag",
     "PROGRESS n place n n n n n list(ref)", "CHOICE n n",
-    "SKIP_STATUS n n n flag promise signature", "SKIP_DECISION n n proposal list(signer)",
+    "SKIP_STATUS n n list(report)", "SKIP_DECISION n n proposal list(signer)",
 ], start=16))
 TYPES = {
     "n": "varint", "rounds": "n n n", "ref": "n n", "credit": "flag n", "signer": "n signature",
     "point": "n ref n n n list(ref) credit credit credit flag", "signed_claim": "n n n sized sized list(signer)",
     "place": "sized n", "chunk": "n sized place",
     "skip": "n flag", "proposal": "list(skip) flag", "promise": "n n n list(skip) flag flag proposal",
+    "report": "promise flag signature",
 }
 
 

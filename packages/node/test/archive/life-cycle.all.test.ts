@@ -93,7 +93,6 @@ it("restores to random commits have the state of that commit, through the life o
   await work();
   await cluster.stop(observer);
 
-  // The restarted members do not have the commits that the observer has missed, so the observer copies their state.
   await work();
   const restarting = keepRestarting(cluster);
   await ask(0, "SET", "defect:invariant", "now").catch(() => undefined);
@@ -104,6 +103,10 @@ it("restores to random commits have the state of that commit, through the life o
   );
   restarting.stop();
   expect(logOf(cluster, 0)).toContain("have agreed to leave out the work");
+  await work();
+  // The restarted members do not have the commits that the observer has missed, so the observer copies their state.
+  await Promise.all([0, 1, 2].map((replica) => cluster.stop(replica)));
+  await Promise.all([0, 1, 2].map((replica) => cluster.start(replica)));
   await work();
   await cluster.start(observer);
   await madeBackups(cluster, observer, 2);

@@ -4,7 +4,7 @@ import { readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { connect } from "@quorate/client";
 import { makeEncryptionKey } from "@quorate/replica";
-import { atEnd, atScale, pause, RespClient, scaled, temporaryDirectory, waitUntil } from "@quorate/test-kit";
+import { atEnd, pause, RespClient, scaled, temporaryDirectory, waitUntil } from "@quorate/test-kit";
 import {
   type ProcessCluster,
   type ProcessClusterOptions,
@@ -94,6 +94,7 @@ const TRIGGERS = {
 };
 const DEFECTS = ["loop", "heap", "stack", "invariant"];
 const PLACES = ["command", "timer", "expiry"] as const;
+type Case = readonly [defect: string, place: (typeof PLACES)[number]];
 
 it.each([0, 1])(
   "replicas with f = %i skip work that ends them, after at most two restarts each",
@@ -102,15 +103,16 @@ it.each([0, 1])(
     const cluster = await startDefective({ replicas: 3 + byzantine, byzantine });
     const { restarts } = keepRestarting(cluster);
     // The two modes together have each defect and each place.
-    const cases = atScale("long")
-      ? DEFECTS.flatMap((defect) => PLACES.map((place) => [defect, place] as const))
-      : byzantine === 0
-        ? ([
+    const sample: readonly Case[] =
+      byzantine === 0
+        ? [
             ["loop", "timer"],
             ["heap", "command"],
             ["stack", "expiry"],
-          ] as const)
-        : ([["invariant", "command"]] as const);
+          ]
+        : [["invariant", "command"]];
+    const all = DEFECTS.flatMap((defect) => PLACES.map((place): Case => [defect, place]));
+    const cases = scaled({ small: sample, all: sample, long: all });
     for (const [count, [defect, place]] of cases.entries()) {
       const stopLoad = startLoad(cluster);
       restarts.fill(0);

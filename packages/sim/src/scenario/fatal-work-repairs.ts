@@ -15,7 +15,7 @@ const BYZANTINE = { stakes: equalStakes(4), fault: { crash: 0, byzantine: 1 } };
 const LATE_FLUSH = { disk: { syncMs: 0.3, syncTailMs: 0.05, flushEveryMs: 5_000 } };
 const EARLY_FLUSH = { disk: { syncMs: 0.3, syncTailMs: 0.05, flushEveryMs: 1 } };
 /** The member that lies about skips in Byzantine mode. */
-const LIAR = 3;
+const BYZANTINE_MEMBER = 3;
 
 const always: Defect = () => "error";
 const exceptOnFirst: Defect = (_, { self }) => (self === 0 ? undefined : "error");
@@ -56,7 +56,7 @@ function tamper(run: ScenarioRun, change: (frame: SkipFrame, from: AuthorIndex, 
   };
 }
 
-/** Whether a frame is a status without a signature. The liar sends only those, so that it alone can make the decision. */
+/** Whether a frame is a status without a signature. The Byzantine member sends only those, so that it alone can make the decision. */
 const isBarePromise = (frame: SkipFrame): boolean =>
   frame.kind === SKIP_STATUS && frame.reports.length > 0 && frame.reports[0]!.promise.proposal === undefined;
 
@@ -87,7 +87,7 @@ const brokenLink = repair(
   (run, [first, second, third]) => {
     let isWiped = false;
     tamper(run, (frame, from, to) =>
-      from !== LIAR || (isBarePromise(frame) && !(isWiped && to === 0)) ? frame : undefined,
+      from !== BYZANTINE_MEMBER || (isBarePromise(frame) && !(isWiped && to === 0)) ? frame : undefined,
     );
     submitFatal(run, 1);
     run.after(700, () => {
@@ -115,7 +115,7 @@ const falseName = repair(
     const proposal = { skips: [{ place: 1, isRest: false }], isForced: false };
     const signature = new Uint8Array(64);
     tamper(run, (frame, from) => {
-      if (from !== LIAR || frame.kind !== SKIP_STATUS) return frame;
+      if (from !== BYZANTINE_MEMBER || frame.kind !== SKIP_STATUS) return frame;
       const lie = { place: 3, isSure: false, proposal };
       return {
         ...frame,
