@@ -80,6 +80,7 @@ const brokenLink = repair(
   "a signer loses its disk, and the members that tell it of their promises are never linked with it at the same time",
   {
     ...BYZANTINE,
+    chaosMs: [6_500, 6_500],
     skipped: 1,
     defect: () => (_, replica) => (replica.disk.directory === "" ? "error" : undefined),
     check: (run) => expectNote(run, "waits", { least: 1 }),
@@ -95,15 +96,13 @@ const brokenLink = repair(
       cut(run, [0], [2]);
       run.nemesis.apply({ verb: "wipe", member: 0, restartMs: 10 });
     });
-    run.after(1_500, () => {
-      run.nemesis.apply({ verb: "partition", groups: [[0], [1]] });
-      run.after(300, () => cut(run, [0], [1]));
-    });
-    run.after(3_000, () => {
+    run.after(2_200, () => run.nemesis.apply({ verb: "partition", groups: [[0], [1]] }));
+    run.after(3_200, () => cut(run, [0], [1]));
+    run.after(5_000, () => {
       run.note("waits", Number(first.runtime?.fatalWork !== undefined));
       cut(run);
     });
-    run.after(3_800, () => force([first, second, third], workOf(second)));
+    run.after(6_000, () => force([first, second, third], workOf(second)));
   },
 );
 
