@@ -34,6 +34,8 @@ export class SkipChecks {
   }
 
   committed({ index, machine, runtime, self }: Replica): void {
+    // A replica can crash after it has stored a decision, and before it traces that. The comparison of the logs then checks rule 29.
+    if (this.#signed.size > 0) this.#checked.add(`${index} ${machine.skipsOf(index).length}`);
     const signed = this.#signed.get(`${self} ${index}`);
     // A follower's commits are attested, so an honest member has finished them.
     if (signed === undefined || runtime?.role !== "member" || machine.skipsOf(index).length >= signed) return;
