@@ -7,6 +7,7 @@ import { createRequire } from "node:module";
 import { dirname, join, posix, relative, sep } from "node:path";
 import { fileURLToPath } from "node:url";
 import { threadId } from "node:worker_threads";
+import { workspacesOf } from "./workspaces.mjs";
 
 const ROOT = join(dirname(fileURLToPath(import.meta.url)), "..");
 const TOOL = join(ROOT, "packages/instrument");
@@ -40,6 +41,10 @@ const INTERPRETERS =
  */
 const SHARED =
   /^packages\/machine\/src\/(index|base\/(arguments|byte-map|byte-string|command|database-names|glob|layout|pack-reply|packing|print-reply|random|reply|sha1))\.ts$/;
+
+/** Matches the files that are not counted, but set the prices, or decide when counted code runs. */
+const HOSTS = /^packages\/(core|counters|evm|instrument|machine)\/src\//;
+const COUNTS_FILE = "packages/machine/src/features/members/counts.ts";
 
 export const COPY = "?counted";
 
@@ -97,8 +102,24 @@ function loadTool() {
   return require(join(TOOL, ".run/tool.cjs"));
 }
 
+/**
+ * Returns the hash of all code that can change a count. Even a comment changes it. That is harmless, because replicas with different
+ * hashes only turn their counters off until they have the same one.
+ */
+function hashOfCounts() {
+  const sourcesOf = ({ folder }) =>
+    readdirSync(join(ROOT, folder, "src"), { recursive: true }).map((name) => join(ROOT, folder, "src", name));
+  const names = workspacesOf(ROOT)
+    .flatMap(sourcesOf)
+    .filter((path) => /(?<!\.test)\.ts$/.test(path) && (isCounted(path) || HOSTS.test(nameOf(path))))
+    .map(nameOf);
+  const textOf = (name) => readFileSync(join(ROOT, name), "utf8").replaceAll("\r", "");
+  return hashOf(...[...names.sort(), "scripts/counted.mjs", "package-lock.json"].map(textOf)).slice(0, 16);
+}
+
 export function countedCode(path) {
-  const [name, source] = [nameOf(path), readFileSync(path, "utf8")];
+  const [name, text] = [nameOf(path), readFileSync(path, "utf8")];
+  const source = name === COUNTS_FILE ? text.replace(/0{16}/, hashOfCounts()) : text;
   const compile = () => {
     const isShared = (specifier) => SHARED.test(posix.join(posix.dirname(name), specifier));
     const relativeSpecifierOf = (specifier) => (isShared(specifier) ? specifier + COPY : specifier);

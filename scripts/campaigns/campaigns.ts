@@ -151,7 +151,7 @@ export const forgeries: Campaign = {
 
 export const upgrade: Campaign = {
   about: "the same while replicas change between two builds, and the feature level rises",
-  to: 500,
+  to: 2_000,
   size: 25,
   run: (from, to) => runSeeds(from, to, (seed) => randomUpgradeScenario(seed, { rounds: 60 })),
   report: reportSeeds,

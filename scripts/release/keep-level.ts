@@ -1,11 +1,10 @@
 // Writes the files that the repository keeps for the highest feature level, unless a release already has that level.
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { LEVEL_MAX } from "@quorate/core";
 import { keepLevel } from "../../packages/node/test/levels/keep.ts";
 import { folderOf } from "../../packages/node/test/levels/kept.ts";
-import { COUNTS_FILE, hashOfCounts } from "./counts.ts";
 import { ROOT } from "./steps.ts";
 import { releasesOf } from "./versions.ts";
 
@@ -19,7 +18,6 @@ if (released !== undefined) {
 const scratch = mkdtempSync(join(tmpdir(), "quorate-level-"));
 try {
   await keepLevel(folderOf(LEVEL_MAX), scratch);
-  writeFileSync(join(folderOf(LEVEL_MAX), COUNTS_FILE), `${hashOfCounts(ROOT)}\n`);
   console.log(`wrote ${folderOf(LEVEL_MAX)}`);
 } finally {
   rmSync(scratch, { recursive: true, force: true });

@@ -5,7 +5,6 @@ import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { LEVEL_MAX } from "@quorate/core";
 import { folderOf } from "../../packages/node/test/levels/kept.ts";
-import { checkCounts } from "./counts.ts";
 import { outputOf, ROOT, runScript, step } from "./steps.ts";
 import { filesOfRelease, ReleaseError } from "./versions.ts";
 
@@ -21,7 +20,6 @@ runScript(() => {
   const files = filesOfRelease(ROOT, { version, date: new Date().toISOString().slice(0, 10), level: LEVEL_MAX });
   if (!existsSync(folderOf(LEVEL_MAX)))
     throw new ReleaseError(`level ${LEVEL_MAX} has no kept files; run npm run level:keep, and commit them`);
-  checkCounts(ROOT, folderOf(LEVEL_MAX));
   const before = [...files.keys()].map((path) => [path, readFileSync(join(ROOT, path), "utf8")] as const);
   // Ctrl-C also terminates the running step. This process ignores the signal, so that it can restore the files.
   process.on("SIGINT", () => {});

@@ -2,9 +2,7 @@
 import { cpSync, readFileSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
 import { LEVEL_MAX } from "@quorate/core";
-import { folderOf } from "../../packages/node/test/levels/kept.ts";
 import { workspacesOf } from "../workspaces.mjs";
-import { checkCounts } from "./counts.ts";
 import { outputOf, ROOT, runScript, step } from "./steps.ts";
 import { CHART, checkReleased, ReleaseError } from "./versions.ts";
 
@@ -36,11 +34,7 @@ runScript(() => {
   if (flag !== undefined && (!isPush || !tag?.startsWith("v") || others.length > 0))
     throw new ReleaseError("write npm run release:publish for a dry run, or npm run release:publish -- --push TAG");
   const version: string = tag?.slice(1) ?? JSON.parse(readFileSync(join(ROOT, "package.json"), "utf8")).version;
-  if (isPush) {
-    checkReleased(ROOT, version, LEVEL_MAX);
-    // The tag may be on a later commit than the one that was prepared.
-    checkCounts(ROOT, folderOf(LEVEL_MAX));
-  }
+  if (isPush) checkReleased(ROOT, version, LEVEL_MAX);
   const variable = (name: keyof typeof PLACEHOLDERS): string => {
     if (isPush && !process.env[name]) throw new ReleaseError(`${name} is missing; set it as CONTRIBUTING.md describes`);
     return process.env[name] || PLACEHOLDERS[name];

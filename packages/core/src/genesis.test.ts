@@ -6,6 +6,7 @@ import { DEFAULT_LIMITS } from "./limits.ts";
 const genesis: Genesis = {
   clusterId: "00112233445566778899aabbccddeeff",
   formatVersion: FORMAT_VERSION,
+  counts: "0123456789abcdef",
   level: 1,
   members: [1, 1, 2, 1].map((stake, index) => ({
     name: `zoë-${index}`,
@@ -26,6 +27,7 @@ describe("a genesis", () => {
       { ...genesis, clusterId: "11".repeat(16) },
       { ...genesis, formatVersion: 9 },
       { ...genesis, level: 2 },
+      { ...genesis, counts: "1".repeat(16) },
       { ...genesis, restoredAt: 1 },
       { ...genesis, users: [["ann", "ON"]] },
       { ...genesis, users: [["ann"], ["ON"]] },
@@ -45,12 +47,13 @@ describe("a genesis", () => {
   });
 
   it("has an encoding that does not depend on the order of the object's properties", () => {
-    const { limits, fault, members, level, formatVersion, clusterId } = genesis;
+    const { limits, fault, members, counts, level, formatVersion, clusterId } = genesis;
     const { allocatedBytesPerCommand, valueBytesMax, checkpointCommits, payloadBytesMax, weakDepth, gcDepth } = limits;
     const reordered: Genesis = {
       limits: { allocatedBytesPerCommand, valueBytesMax, checkpointCommits, payloadBytesMax, weakDepth, gcDepth },
       fault: { byzantine: fault.byzantine, crash: fault.crash },
       members,
+      counts,
       level,
       formatVersion,
       clusterId,

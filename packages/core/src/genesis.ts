@@ -6,7 +6,7 @@ import { Writer } from "./codec/writer.ts";
 import type { Member } from "./committee/committee.ts";
 import type { FaultBounds } from "./committee/quorum.ts";
 import { invariant } from "./invariant.ts";
-import type { Level } from "./level.ts";
+import type { Counts, Level } from "./level.ts";
 import type { Limits } from "./limits.ts";
 import type { Crypto } from "./ports.ts";
 
@@ -50,6 +50,8 @@ export interface Genesis {
   readonly formatVersion: number;
   /** The feature level that the cluster starts with. */
   readonly level: Level;
+  /** The counts of the build that has created the cluster. They are in force until the members report others. */
+  readonly counts: Counts;
   readonly members: readonly Member[];
   readonly fault: FaultBounds;
   /** The keys that approve membership changes in Byzantine mode. Without operators, the members of such a cluster never change. */
@@ -89,6 +91,7 @@ export function encodeGenesis(genesis: Genesis): Uint8Array {
   writer.hex(genesis.clusterId);
   writer.varint(genesis.formatVersion);
   writer.varint(genesis.level);
+  writer.hex(genesis.counts);
   writer.varint(genesis.members.length);
   for (const { name, stake, publicKey } of genesis.members) {
     writer.sized(encodeUtf8(name));

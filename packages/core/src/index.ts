@@ -118,7 +118,17 @@ export {
   type Round,
 } from "./ids.ts";
 export { InvariantError, invariant, unreachable } from "./invariant.ts";
-export { checkLevel, LEVEL_MAX, type Level, LevelError, type LevelSupport, supportStatement } from "./level.ts";
+export {
+  type Build,
+  type Counts,
+  checkLevel,
+  isCounts,
+  LEVEL_MAX,
+  type Level,
+  LevelError,
+  type LevelSupport,
+  supportStatement,
+} from "./level.ts";
 export {
   ALLOCATED_BYTES_MIN,
   allocationFor,

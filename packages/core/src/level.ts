@@ -6,9 +6,20 @@ export type Level = number;
 /** The highest feature level that this build supports. The build also supports all lower levels. */
 export const LEVEL_MAX: Level = 1;
 
-/** A replica's report of the highest feature level that its build supports. */
-export interface LevelSupport {
+/** A hash, in hex, of the code that decides how a build counts the work and the memory of commands. */
+export type Counts = string;
+
+export const isCounts = (text: string): boolean => /^[0-9a-f]{16}$/.test(text);
+
+/** The properties of a version of Quorate that the other replicas must know. */
+export interface Build {
+  /** The highest feature level that the build supports. */
   readonly level: Level;
+  readonly counts: Counts;
+}
+
+/** A replica's report of its build. */
+export interface LevelSupport extends Build {
   /**
    * The number of reports of its feature level that the replica has made, including this one. The signature covers the number, so
    * an old report cannot be replayed.
@@ -16,10 +27,11 @@ export interface LevelSupport {
   readonly count: number;
 }
 
-/** Returns the words that a replica signs to report the feature level that it supports. */
-export const supportStatement = (replica: number, { count, level }: LevelSupport): readonly string[] => [
+/** Returns the words that a replica signs to report its build. */
+export const supportStatement = (replica: number, { count, counts, level }: LevelSupport): readonly string[] => [
   "level",
   ...[replica, count, level].map(String),
+  counts,
 ];
 
 /** The error for a cluster or a backup whose feature level is higher than this build supports. */

@@ -63,6 +63,8 @@ export interface ApplyContext {
   readonly endsEpoch?: boolean;
   /** The work that this commit leaves out, because it has ended the replicas. Default: none. */
   readonly skips?: Skips | undefined;
+  /** Whether the counters must decide nothing in this commit, because other replicas have applied it without such a decision. */
+  readonly isUncounted?: boolean;
 }
 
 /** The interval, in log time, at which replicas under load compare the digests of their states. */

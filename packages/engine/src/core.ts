@@ -242,25 +242,30 @@ export class EpochCore {
   }
 
   /**
-   * Restarts the protocol from the commit point `point` with an empty DAG. Keeps this member's own blocks, because this replica
-   * may have the only copy.
+   * Restarts the protocol from the commit point `point` with a new DAG. Keeps the blocks of the block log, as a restart of the
+   * process would. This replica may have the only copy of an own block, or of a block for which it has voted and whose author has
+   * since lost its disk.
    */
   restore(point: CommitPoint): void {
     const { dag, blockManager, committer, self } = this;
     this.abandon();
     this.#commits.length = 0;
     this.backpressure.release();
-    const own = [...dag.blocksOf(self), ...blockManager.clear().filter(({ author }) => author === self)];
+    const known = [...this.committee.members.flatMap((_, author) => dag.blocksOf(author)), ...blockManager.clear()];
     committer.restore(point);
     dag.restart(committer.horizon);
-    const kept = own.filter(({ bytes, round }) => bytes !== undefined && round > committer.horizon);
-    if (kept.length > 0) this.trace("own-blocks-kept", { blocks: kept.length });
+    const kept = known
+      .filter(({ bytes, round }) => bytes !== undefined && round > committer.horizon)
+      .filter(({ author, position }) => author === self || position >= 0)
+      .sort((one, other) => one.round - other.round);
+    const own = kept.filter(({ author }) => author === self).length;
+    if (own > 0) this.trace("own-blocks-kept", { blocks: own });
     for (const { bytes, digest, position } of kept) {
       // The old object has the votes and parents of the old DAG.
       const block = new Block(bytes!, dag.members);
       block.digest = digest;
       block.position = position;
-      blockManager.offer(block, self);
+      blockManager.offer(block, block.author);
     }
   }
 
@@ -278,8 +283,8 @@ export class EpochCore {
    *
    * A block can vote for blocks of its own round, and other replicas may have committed a slot with such a vote. The author's
    * block of the next round must then reference the same blocks, because it would otherwise blame a slot for which its author has
-   * voted. For that, these blocks must be in the DAG. They usually are, but restoring a snapshot empties the DAG, and the member
-   * must then fetch them again.
+   * voted. For that, these blocks must be in the DAG. They usually are, but restoring a snapshot can drop their parents, and the
+   * member must then fetch those again.
    *
    * Also returns true if the member does not have its previous block. That happens only if the block lies below the horizon of a
    * checkpoint (rule 17), or after a lost disk, when the member skips the round that follows (rule 19).

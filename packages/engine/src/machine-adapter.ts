@@ -17,6 +17,7 @@ import {
   type Millis,
   type Skips,
 } from "@quorate/core";
+import { CounterRecord } from "./counter-record.ts";
 import { commandsOf } from "./dag/payload.ts";
 import type { Commit, Progress, StateRestore, StateSnapshot, Ticket } from "./ports.ts";
 import type { WorkMark } from "./skips/work-mark.ts";
@@ -49,7 +50,9 @@ interface Machine<Reply> {
   readonly chain: Chain;
   readonly membership: Membership;
   readonly time: Millis;
+  readonly isUpgrading: boolean;
   readonly lacksCounts: boolean;
+  readonly hasCounterDecided: boolean;
   readonly counterDecidedAt: CommitIndex;
   levelToReport(replica: MemberNumber): LevelSupport | undefined;
   levelOfEpoch(epoch: number): Level;
@@ -74,6 +77,8 @@ interface Restoration {
 export interface MachineHooks<Reply> {
   /** The mark in which the adapter records the running work. The supervisor's `SkipPorts` must have the same one. */
   readonly mark?: WorkMark | undefined;
+  /** Default: a record that ends with the process. */
+  readonly counterRecord?: CounterRecord | undefined;
   /**
    * Returns the monotonic time. The adapter reads it repeatedly while it applies a commit, to limit how long it blocks the event
    * loop.
@@ -117,12 +122,14 @@ interface PartialCommit<Reply> {
 export class MachineAdapter<Reply> implements SupervisedMachine<ReplyTicket<Reply>> {
   readonly #machine: Machine<Reply>;
   readonly #hooks: MachineHooks<Reply>;
+  readonly counterRecord: CounterRecord;
   nextDeadline: Millis;
   #current: PartialCommit<Reply> | undefined;
 
   constructor(machine: Machine<Reply>, hooks: MachineHooks<Reply>) {
     this.#machine = machine;
     this.#hooks = hooks;
+    this.counterRecord = hooks.counterRecord ?? new CounterRecord();
     this.nextDeadline = machine.nextDeadline ?? Number.POSITIVE_INFINITY;
     const { mark } = hooks;
     if (mark === undefined) return;
@@ -151,7 +158,8 @@ export class MachineAdapter<Reply> implements SupervisedMachine<ReplyTicket<Repl
   }
 
   get lacksCounts(): boolean {
-    return this.#machine.lacksCounts;
+    const machine = this.#machine;
+    return machine.lacksCounts || (machine.index < this.counterRecord.waiver.until && !machine.isUpgrading);
   }
 
   get counterDecidedAt(): CommitIndex {
@@ -191,7 +199,12 @@ export class MachineAdapter<Reply> implements SupervisedMachine<ReplyTicket<Repl
       aheadMs: block.aheadMs,
       payload: commandsOf(block.payload),
     }));
-    const steps = this.#machine.applyInSteps({ index, time, chainDigest: digest, endsEpoch, skips }, groups);
+    // The members may have waived their counters for a commit in which those of this follower would decide (rule 33).
+    const isUncounted = this.lacksCounts || commit.hasCounterDecided === false;
+    const steps = this.#machine.applyInSteps(
+      { index, time, chainDigest: digest, endsEpoch, skips, isUncounted },
+      groups,
+    );
     return { commit, steps, tookMs: 0 };
   }
 
@@ -203,6 +216,8 @@ export class MachineAdapter<Reply> implements SupervisedMachine<ReplyTicket<Repl
       const tookMs = hooks.now() - startedAt;
       if (done !== true && tookMs < msMax) continue;
       current.tookMs += tookMs;
+      // Rule 32 covers a pause too, because a stale read can then see the results so far.
+      if (this.#machine.hasCounterDecided) this.counterRecord.decided(current.commit.index);
       if (done !== true) {
         hooks.mark?.pause();
         return "working";
@@ -227,6 +242,9 @@ export class MachineAdapter<Reply> implements SupervisedMachine<ReplyTicket<Repl
   #finish({ commit, tookMs }: PartialCommit<Reply>, { nextDeadline, replies }: AppliedCommit<Reply>): void {
     this.#current = undefined;
     this.#hooks.mark?.reached(commit.index);
+    const { isApplied, until } = this.counterRecord.waiver;
+    // While the member lacks the counts, its waiver for the next commit records this, and saves a sync.
+    if (until === commit.index && !isApplied && !this.lacksCounts) this.counterRecord.waiverApplied();
     this.nextDeadline = nextDeadline ?? Number.POSITIVE_INFINITY;
     this.#hooks.applied?.(commit, replies);
     for (const [place, { author, round, tickets }] of commit.blocks.entries()) {

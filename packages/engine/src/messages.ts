@@ -117,6 +117,10 @@ export function encodeMessage(message: Message): Uint8Array {
       writer.varint(message.counters.appliedIndex);
       writer.varint(message.counters.counterDecidedAt);
       writer.flag(message.counters.lacksCounts);
+      writer.flag(message.counters.isUnsure);
+      writer.varint(message.counters.waiver.after);
+      writer.varint(message.counters.waiver.until);
+      writer.flag(message.counters.waiver.isApplied);
       writer.varint(message.digestIndex);
       writer.sizedHex(message.digest);
       break;
@@ -179,7 +183,13 @@ function readMessage(reader: Reader, members: number): Message | undefined {
         heldMs: readTime(reader),
         count: reader.varint(),
         majority: { wall: reader.varint(), count: reader.varint() },
-        counters: { appliedIndex: reader.varint(), counterDecidedAt: reader.varint(), lacksCounts: reader.flag() },
+        counters: {
+          appliedIndex: reader.varint(),
+          counterDecidedAt: reader.varint(),
+          lacksCounts: reader.flag(),
+          isUnsure: reader.flag(),
+          waiver: { after: reader.varint(), until: reader.varint(), isApplied: reader.flag() },
+        },
         digestIndex: reader.varint(),
         digest: reader.sizedHex(64),
       };

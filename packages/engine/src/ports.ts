@@ -3,6 +3,7 @@
 // Production, the simulator and tests implement these interfaces; the runtime is the same in all of them. No port may call
 // the runtime back from inside one of these methods, except where the method says so.
 import type { AuthorIndex, CommitIndex, Digest, Millis, Round, Skips } from "@quorate/core";
+import type { CounterRecord } from "./counter-record.ts";
 import type { Tracer } from "./trace-events.ts";
 
 /**
@@ -174,6 +175,8 @@ export interface Commit<T extends Ticket = Ticket> {
   readonly endsEpoch: boolean;
   /** The work that the commit leaves out, because it has ended the replicas. The graph does not decide that, so a runtime sets none. */
   readonly skips?: Skips;
+  /** Whether a counter has decided in this commit, as its source has attested. Undefined if this replica has derived the commit. */
+  readonly hasCounterDecided?: boolean;
   readonly blocks: readonly CommittedBlock<T>[];
 }
 
@@ -220,13 +223,15 @@ export interface StateMachine<T extends Ticket = Ticket> {
   /** Whether the state includes the last commit of the epoch. If so, the runtime discards later commits. */
   readonly isSealed?: boolean;
   /**
-   * Whether the cluster still runs at the feature level of an earlier build, whose counters of work and memory this build cannot
-   * reproduce. If so, this replica may apply the next commit only after another member has confirmed that these counters did not
-   * affect the commit's result (`order/vouchers.ts`).
+   * Whether this replica cannot count its next commit, because the counts of another build are in force, or because it has waived
+   * its counters. It then depends on the other members (`order/vouchers.ts`).
    */
   readonly lacksCounts?: boolean;
   /** The last commit in which the counters in counted code have stopped a unit of work or raised its cost; 0 if there is none. */
   readonly counterDecidedAt?: CommitIndex;
+  readonly counterRecord?: CounterRecord | undefined;
+  /** Whether the state lacks the id of this member's block log, as after a lost disk. */
+  readonly isUnrecorded?: boolean;
   /**
    * Whether the replica has promised not to apply the next commit, because work of that commit has ended it. The replica then
    * refuses clients (`skips/agreement.ts`).

@@ -90,6 +90,11 @@ const VOUCHER_POLL_MS = 25;
  * because waiting commits use memory.
  */
 const WAITING_COMMITS_MAX = 256;
+/**
+ * The number of rounds that one iteration makes for a recovering member or for a read. A member whose stake is a quorum needs no
+ * other block for a round. Without a limit, it would never read its sockets, and so never learn that the rounds suffice.
+ */
+const REQUESTED_ROUNDS_MAX = 4;
 /** At startup, the runtime derives and applies commits each time that it has loaded this many blocks from the block log. */
 const START_BATCH = 256;
 
@@ -190,7 +195,7 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
     this.#checkpoints = checkpoints;
     const readDone = () => this.#schedule();
     this.#answers = new Answers(core, ports, { budgets, bytesMax: tuning.bulkBytesMax, checkpoints, readDone }, send);
-    this.#vouchers = new Vouchers(committee, self, machine);
+    this.#vouchers = new Vouchers(committee, self, machine, trace);
     this.#comparison = new Comparison(core, { blockLog, machine }, () => this.#progress === "working");
     if (crypto === undefined) return;
     const signatures = new Signatures(committee.members.length, self, crypto, this.counters);
@@ -544,7 +549,8 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
     const time = this.#clock.time(this.#now, loop.wall());
     if (this.#core.own.isLogShort) this.#recovery.begin();
     this.#checkAvailability(time);
-    for (let isSynced = true; isSynced && this.#isRunning; ) {
+    for (let isSynced = true, syncs = 0; isSynced && this.#isRunning; syncs++) {
+      if (syncs === REQUESTED_ROUNDS_MAX) this.#core.wantRounds(false);
       this.#certifier?.certify(this.#now);
       this.#core.iterate(this.#now, time, this.#clock.aheadMs);
       this.#clock.committed(this.logTime, this.#now);
@@ -660,10 +666,10 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
         backpressure.release();
         break;
       }
-      if (isNew && !this.#vouchers.mayApply) {
+      if (isNew && !this.#vouchers.mayApply(this.#now)) {
         this.#progress = "waiting";
         this.#keepAliveAt = Math.min(this.#keepAliveAt, this.#now + VOUCHER_POLL_MS);
-        // This wait may end only with an own block, which reports the level of this member.
+        // This wait may end only with an own block, which reports the build of this member.
         backpressure.release();
         break;
       }
@@ -776,10 +782,11 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
       this.#ports.needChanged?.();
     }
     this.counters.fetches += this.#fetcher.fetches - fetches;
-    if (now >= this.#keepAliveAt) this.#sendKeepAlives();
+    if (now >= this.#keepAliveAt || this.#vouchers.hasNews) this.#sendKeepAlives();
   }
 
   #sendKeepAlives(): void {
+    this.#vouchers.hasNews = false;
     this.#keepAliveAt = this.#now + this.#options.tuning.keepAliveMs;
     for (const [member, isLinked] of this.#core.pacemaker.linked.entries()) if (isLinked) this.#sendHeads(member);
   }
@@ -870,7 +877,7 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
     else this.#quorumLostAt = Math.min(this.#quorumLostAt, this.#now);
     if (this.#quorumLostAt > this.#now) this.#patienceMs = QUORUM_PATIENCE_MS;
     // While commits wait for the state machine, more commands would only make them wait longer. Commits that wait for a voucher are
-    // the exception, because the report of this member's level ends their wait.
+    // the exception, because the report of this member's build ends their wait.
     const { isHeld, isSealed, lacksCounts } = this.#ports.machine;
     const isBusy = (this.#core.commits.length > 1 && lacksCounts !== true) || isSealed === true;
     this.#submissions.isHeld = this.#quorumLostAt <= this.#now || isBusy || this.#commandsAllowedAt > this.#now;
@@ -881,7 +888,8 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
       this.#schedule();
     }
     if (this.#comparison.divergence !== undefined) this.availability = "diverged";
-    else if (this.#recovery.isActive || this.#isRestoring || isHeld === true) this.availability = "recovering";
+    else if (this.#recovery.isActive || this.#isRestoring || isHeld === true || this.#vouchers.lacksDecision)
+      this.availability = "recovering";
     else if (this.#now >= this.#quorumLostAt + this.#patienceMs) this.availability = "no-quorum";
     else this.availability = this.#submissions.isOverloaded ? "overloaded" : "ready";
     const serves = this.availability === "ready" || this.availability === "overloaded";

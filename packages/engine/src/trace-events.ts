@@ -44,6 +44,7 @@ export type TraceEvent =
   | "skip-proposed"
   | "skip-decided"
   | "skip-overrules-state"
+  | "counts-lacking"
   | "frame-malformed"
   | "member-ignored"
   | "budget-exhausted";
@@ -110,6 +111,9 @@ export const TRACE_EVENTS: Readonly<Record<TraceEvent, TraceLine>> = {
   "skip-decided": warn("the members have agreed to leave out the work that ends the replicas"),
   "skip-overrules-state": warn(
     "an operator has skipped work that this replica has applied: discarding the state, whose replies may have been false",
+  ),
+  "counts-lacking": warn(
+    "this version cannot apply a commit of the previous one alone: start all members; if they run, start them with the previous version, and then upgrade one at a time",
   ),
   "frame-malformed": warn("a member sent a malformed frame"),
   "member-ignored": warn("a member sent an invalid signature: ignoring the member until the next start"),

@@ -160,6 +160,7 @@ export { REPORT_REFUSAL } from "./features/audit/audited-commands.ts";
 export { compileRules, type KeyTest } from "./features/audit/rules.ts";
 export { isLease } from "./features/locks/leases.ts";
 export { checkJoin } from "./features/members/commands.ts";
+export { COUNTS } from "./features/members/counts.ts";
 export { PART } from "./features/parts/commands.ts";
 export { PARTS_MAX } from "./features/parts/parts.ts";
 export { EXPIRED } from "./features/replies/replay.ts";

@@ -8,9 +8,11 @@
 import {
   type AppliedCommit,
   type ApplyContext,
+  type Build,
   type Chain,
   type CommandGroup,
   type CommitIndex,
+  type Counts,
   checkLevel,
   DEFAULT_LIMITS,
   type Digest,
@@ -37,16 +39,8 @@ import { errors } from "./base/errors.ts";
 import type { Reply } from "./base/reply.ts";
 import { runSteps } from "./base/steps.ts";
 import { BUILT_IN_MODULES, commandTable } from "./built-in.ts";
-import {
-  isUpgrading,
-  LEVELS_KEY,
-  type LevelRecord,
-  levelIn,
-  levelOfEpoch,
-  nextSupport,
-  supportOf,
-} from "./cluster/levels.ts";
-import type { Cluster, Roster } from "./cluster/members.ts";
+import { countsInForce, LEVELS_KEY, type LevelRecord, levelIn, levelOfEpoch, reportOf } from "./cluster/levels.ts";
+import { type Cluster, type Roster, UNNAMED_COUNTS } from "./cluster/members.ts";
 import { type AuditStats, auditStats } from "./features/audit/trails.ts";
 import { membershipOf } from "./features/members/selection.ts";
 import { Receipts } from "./features/receipts/receipts.ts";
@@ -105,6 +99,8 @@ export interface MachineOptions {
   readonly modules?: readonly Module[];
   /** The highest feature level that the machine supports, for simulations of other builds. Default: that of this build. */
   readonly levelMax?: Level;
+  /** The counts of this build. A replica passes `COUNTS`. Default: the counts with which the cluster has started. */
+  readonly counts?: Counts;
   /**
    * For tests: whether the digest also covers how much work and allocation the counted code has counted in each commit. If a
    * count differs between replicas, for example because it depends on a cache, the digests then differ immediately, and not only
@@ -181,7 +177,9 @@ export function createMachine(options: MachineOptions): Machine {
 
 export class Machine {
   readonly config: MachineConfig;
-  readonly levelMax: Level;
+  readonly build: Build;
+  /** The counts that are in force for the next commit, or for the one that is partly applied; undefined during an upgrade. */
+  countsInForce: Counts | undefined;
   readonly #options: MachineOptions;
   readonly #modules: readonly Module[];
   readonly #store: Store;
@@ -221,7 +219,10 @@ export class Machine {
     this.config = { ...DEFAULT_CONFIG, ...options.config };
     checkConfig(this.config);
     this.#modules = options.modules ?? [];
-    this.levelMax = options.levelMax ?? LEVEL_MAX;
+    this.build = {
+      level: options.levelMax ?? LEVEL_MAX,
+      counts: options.counts ?? options.cluster?.counts ?? UNNAMED_COUNTS,
+    };
     this.#store = options.store;
     this.#digesters = [options.digester ?? fastDigester, options.otherDigester ?? fastDigester];
     ({ index: this.#index, parts: this.#parts, runner: this.#runner, queries: this.#queries } = this.#open());
@@ -246,6 +247,7 @@ export class Machine {
       moduleOfDerivedIndex(commands, capture).captures!.onChange(runner, capture, change);
     derivedIndexes.onCaptureOverflow = (capture, change) =>
       moduleOfDerivedIndex(commands, capture).captures!.onOverflow(runner, capture, change);
+    this.countsInForce = countsInForce(parts.levels.sealed, parts.members.roster);
     return { index: this.#store.index, parts, runner, queries };
   }
 
@@ -310,19 +312,20 @@ export class Machine {
    * differently, so during an upgrade, those counters neither stop a unit of work nor raise its cost.
    */
   get isUpgrading(): boolean {
-    const { levels, members } = this.#parts;
-    return isUpgrading(levels.sealed, members.roster.members, members.isByzantine);
+    return this.countsInForce === undefined;
   }
 
   /**
-   * Whether the next commit follows the rules of an earlier build, whose counters of work and memory this build cannot reproduce.
-   * That is the case if the cluster's feature level is below this build's highest one, and no upgrade is in progress.
-   *
-   * This build applies such a commit without enforcing the limits of its counters. It gets the same result as the earlier build
-   * only if, on that build, no counter has stopped a unit of work of the commit or raised its cost.
+   * Whether the counts of another build are in force. This build then applies the next commit without its counters, which gives the
+   * right result only if the counters of the other build have decided nothing in it.
    */
   get lacksCounts(): boolean {
-    return this.level < this.levelMax && !this.isUpgrading;
+    return this.countsInForce !== undefined && this.countsInForce !== this.build.counts;
+  }
+
+  /** Whether a counter has decided in the commit that is partly applied, or else in the last commit. */
+  get hasCounterDecided(): boolean {
+    return this.isApplying ? this.#parts.budget.hasCounterDecided : this.counterDecidedAt === this.#index;
   }
 
   /**
@@ -333,13 +336,9 @@ export class Machine {
     return this.levels.counterDecidedAt;
   }
 
-  /**
-   * Returns the data that the member or observer `replica` must submit to tell the cluster the highest feature level that this
-   * build supports. Returns undefined if the state already records that level for the replica.
-   */
+  /** Returns the report of this build that the member or observer `replica` must submit, or undefined if the state has it. */
   levelToReport(replica: MemberNumber): LevelSupport | undefined {
-    const { levelMax, levels } = this;
-    return supportOf(levels, replica) === levelMax ? undefined : nextSupport(levels, replica, levelMax);
+    return reportOf(this.levels, replica, this.build, this.lacksCounts);
   }
 
   /**
@@ -350,7 +349,7 @@ export class Machine {
   }
 
   checkLevel(level: Level): void {
-    checkLevel(level, this.levelMax);
+    checkLevel(level, this.build.level);
   }
 
   /** The index of the last applied commit. The store can be behind it. */
@@ -504,8 +503,8 @@ export class Machine {
     // Flush before a digest is due, because reading the digest would write the changes without a pause.
     const isFlushDue = context.index % COMMITS_MAX === 0 || isDigestDue(parts.meta.time, context.time);
     parts.meta.time = context.time;
-    const wasUpgrading = this.isUpgrading;
-    runner.beginCommit(context, groups.at(-1)?.aheadMs ?? 0, !wasUpgrading && !this.lacksCounts);
+    const hasCounts = this.countsInForce === this.build.counts;
+    runner.beginCommit(context, groups.at(-1)?.aheadMs ?? 0, hasCounts && context.isUncounted !== true);
     if (context.index === 1) {
       createFirstOperators(runner);
       createFirstUsers(runner);
@@ -517,7 +516,8 @@ export class Machine {
     for (const watcher of runner.watchers.values()) watcher.endCommit();
     const { counts, hasCounterDecided } = parts.budget;
     if (hasCounterDecided) parts.levels.noteCounterDecision(context.index);
-    const level = parts.levels.seal();
+    const nextCounts = parts.levels.seal(parts.members.roster);
+    const { level } = parts.levels.sealed;
     // If this build lacks the new level, the commit stays incomplete: no query sees its state, and the store does not get it.
     const isRaised = level !== runner.level;
     if (isRaised) this.checkLevel(level);
@@ -528,12 +528,11 @@ export class Machine {
     // the state.
     const removesKey = parts.members.seal();
     const digester = removesKey ? parts.members.digesterOf(true) : parts.members.digesterAt(context.time);
-    const coversCounts = this.#options.digestsCounts === true && !wasUpgrading;
+    const coversCounts = this.#options.digestsCounts === true && !this.isUpgrading;
     parts.digests.add(context, replies, coversCounts ? `${counts.ticks} ${counts.bytes}` : "");
     const isChangingDigester = parts.digests.isMoving || parts.digests.digester !== digester;
-    // Such a commit must reach the store now, because after a restart with a newer build, the replica cannot apply it again by
-    // itself.
-    const needsCounts = hasCounterDecided || this.isUpgrading !== wasUpgrading;
+    // Such a commit should reach the disk soon, because another build cannot apply it again by itself.
+    const needsCounts = hasCounterDecided || nextCounts !== this.countsInForce;
     // Small flushes keep the commits short that follow a share of background work.
     const isFull = this.#hasGap ? parts.flusher.isFilling : parts.flusher.isFull;
     if (isFull || isFlushDue || isChangingDigester || isRaised || needsCounts)
@@ -544,6 +543,7 @@ export class Machine {
       this.#reopen();
     } else if ((isChangingDigester && parts.digests.move(context.index, digester)) || isRaised) this.#reopen();
     this.#index = context.index;
+    this.countsInForce = nextCounts;
     this.messages = parts.messages.splice(0);
     this.commandCount = runner.commandCount;
     this.isApplying = false;

@@ -466,7 +466,7 @@ describe("the byte rate limit", () => {
   it("lets only a few reports of a waiting member overtake", () => {
     const driver = new Members(SIGNED, { config });
     driver.by(EVIL, "eve", "SETRANGE k 900000 x");
-    const replies = driver.apply(new Array(100).fill(encoded(["LEVEL.SUPPORT", "2", "00".repeat(64)])));
+    const replies = driver.apply(new Array(100).fill(encoded(["LEVEL.SUPPORT", "2", "0".repeat(16), "00".repeat(64)])));
     expect(replies.filter((reply) => reply !== POSTPONED)).toHaveLength(8);
   });
 });

@@ -22,6 +22,7 @@ import {
 } from "../src/index.ts";
 import { Key, VoteDriver } from "./polls/fixtures.ts";
 
+const counts = "0".repeat(16);
 const [OLD, NEW] = [LEVEL_MAX, LEVEL_MAX + 1];
 const RAISE = `LEVEL.RAISE ${NEW}`;
 
@@ -45,7 +46,7 @@ const signatureOf = (key: number): string => toHex(new Uint8Array(64).fill(key))
 function report(driver: VoteDriver, level: number, ...authors: readonly number[]): VoteDriver {
   for (const author of authors) {
     driver.author = author;
-    expect(driver.cli(`LEVEL.SUPPORT ${level} ${signatureOf(author + 1)}`)).toBe("OK");
+    expect(driver.cli(`LEVEL.SUPPORT ${level} ${counts} ${signatureOf(author + 1)}`)).toBe("OK");
   }
   return driver;
 }
@@ -68,7 +69,7 @@ describe("a raise", () => {
   it("ignores a report without the signature of the block's author", () => {
     const driver = build(NEW);
     for (const signature of [signatureOf(2), "00", "zz".repeat(64)])
-      expect(driver.cli(`LEVEL.SUPPORT ${NEW} ${signature}`)).toContain("NOPERM");
+      expect(driver.cli(`LEVEL.SUPPORT ${NEW} ${counts} ${signature}`)).toContain("NOPERM");
     expect(driver.machine.levels.reports.size).toBe(0);
   });
 
@@ -79,8 +80,8 @@ describe("a raise", () => {
     const driver = build(NEW, { cluster });
     const sent: string[] = [];
     for (const level of [NEW, OLD, NEW, OLD]) {
-      const statement = memberStatement(cluster.id, supportStatement(0, { level, count: sent.length + 1 }));
-      sent.push(`LEVEL.SUPPORT ${level} ${toHex(sign(cluster.first.members[0]!.publicKey, statement))}`);
+      const statement = memberStatement(cluster.id, supportStatement(0, { level, counts, count: sent.length + 1 }));
+      sent.push(`LEVEL.SUPPORT ${level} ${counts} ${toHex(sign(cluster.first.members[0]!.publicKey, statement))}`);
       expect(driver.cli(sent.at(-1)!)).toBe("OK");
       for (const line of sent) expect(driver.cli(line)).toContain("NOPERM");
     }
@@ -100,9 +101,9 @@ describe("a raise", () => {
     driver.cli(`MEMBER.INVITE paris ${token} OBSERVER`);
     driver.cli(`MEMBER.JOIN paris ${key} paris:9001 ${signatureOf(9)} ${signatureOf(4)}`);
     for (const words of [`${signatureOf(3)} paris`, `${signatureOf(3)} r3`, signatureOf(4)])
-      expect(driver.cli(`LEVEL.SUPPORT ${NEW} ${words}`)).toContain("NOPERM");
-    expect(driver.cli(`LEVEL.SUPPORT ${OLD} ${signatureOf(4)} paris`)).toBe("OK");
-    expect(driver.machine.levelToReport(3)).toEqual({ level: NEW, count: 2 });
+      expect(driver.cli(`LEVEL.SUPPORT ${NEW} ${counts} ${words}`)).toContain("NOPERM");
+    expect(driver.cli(`LEVEL.SUPPORT ${OLD} ${counts} ${signatureOf(4)} paris`)).toBe("OK");
+    expect(driver.machine.levelToReport(3)).toEqual({ level: NEW, counts, count: 2 });
     expect(driver.cli(RAISE)).toBe("OK");
   });
 

@@ -92,6 +92,9 @@ import type { StartStep } from "./telemetry/start-steps.ts";
 import { LinkedPeers } from "./transport/peers.ts";
 import type { Transport } from "./transport/transport.ts";
 
+const OTHER_VERSION =
+  "its version has changed, and it waits for the other members; if that lasts although all of them run, start them with the previous version, and then upgrade one at a time";
+
 export interface ReplicaOptions {
   readonly genesis: Genesis;
   /** The name of this replica in the cluster. */
@@ -695,19 +698,16 @@ class OpenReplica implements OpenedReplica {
     if (this.#state !== "running") return { ready: false, why: "the replica is stopping" };
     if (this.#pressure === "hard") return { ready: false, why: "its disk is full" };
     const readiness = this.#instance?.consensus.ready() ?? { ready: false, why: "it is reading its data" };
-    if (this.role === "member" && this.#instance?.machine.lacksCounts === true) {
-      const awaited =
-        this.epoch.fault.byzantine > 0
-          ? "the operators have not opened the upgrade; run quorate level open"
-          : "no member with the earlier version has accepted its report yet";
-      return { ready: false, why: `its version is newer than the cluster's, and ${awaited}` };
-    }
+    const machine = this.#instance?.machine;
+    // In Byzantine mode, the first upgraded member lacks the counts until the second one reports. So its own report must suffice.
+    if (this.role === "member" && machine?.lacksCounts === true && machine.levelToReport(this.number!) !== undefined)
+      return { ready: false, why: OTHER_VERSION };
     if (!readiness.ready) return readiness;
     if (!this.#knowsUsers)
       return { ready: false, why: "it is asking the other members whether its state is up to date" };
     // After a rollback, the state still has this replica's higher level. Until the replica corrects it, a raise would succeed.
     const isReported = this.#instance!.machine.levelToReport(this.number!) === undefined;
-    if (!isReported) return { ready: false, why: "it is reporting the feature level of its version" };
+    if (!isReported) return { ready: false, why: "it is reporting its version to the cluster" };
     const missing = this.#firstLinks.missing(this.epoch, this.number);
     if (missing.length === 0) return readiness;
     return { ready: false, why: `it has no link to ${missing.join(", ")} yet, but other members have one` };

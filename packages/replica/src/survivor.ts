@@ -10,8 +10,17 @@ import {
   type Skip,
   type Skips,
 } from "@quorate/core";
-import { divergenceIn, type LogRecord, MachineAdapter, type Replayed, replayLog, SkipRecords } from "@quorate/engine";
-import type { Machine, Module } from "@quorate/machine";
+import {
+  CounterRecord,
+  divergenceIn,
+  isWaived,
+  type LogRecord,
+  MachineAdapter,
+  type Replayed,
+  replayLog,
+  SkipRecords,
+} from "@quorate/engine";
+import type { Machine, Module, Reply } from "@quorate/machine";
 import { StorageError } from "./base/storage-error.ts";
 import { sha256 } from "./crypto/node-crypto.ts";
 import { readCertificates } from "./disk/log/certificate-file.ts";
@@ -19,10 +28,10 @@ import { statePaths } from "./disk/log/data-directory.ts";
 import { checkLevelFile } from "./disk/log/level-file.ts";
 import { readMeta } from "./disk/log/meta.ts";
 import { nodeFiles } from "./disk/log/node-files.ts";
+import { RecordFile, type RecordFileName } from "./disk/log/record-file.ts";
 import { scanLog } from "./disk/log/scan.ts";
 import { clusterOf, type OpenedState } from "./disk/state/open-state.ts";
 import { type Cluster, openStopped, verifyStates } from "./disk/state/stopped-states.ts";
-import { SkipsFile } from "./fatal-work/skips-file.ts";
 import { rulesOf } from "./ports/prepare.ts";
 
 export interface SurvivorOptions extends Cluster {
@@ -109,8 +118,18 @@ export async function replayStopped(
   const { genesis, genesisHash } = options;
   const path = join(options.directory, `log-${incarnation}`);
   let applying: CommitIndex | undefined;
-  const adapter = new MachineAdapter(machine, {
+  const counterRecord = new CounterRecord(readRecords(options, "counters", problems)[0]);
+  const adapter: MachineAdapter<Reply> = new MachineAdapter(machine, {
+    counterRecord,
     now: () => 0,
+    begin(index) {
+      // The counters of a lost member may have refused a command of this commit (safety.md, rule 31).
+      if (adapter.lacksCounts && !isWaived(counterRecord.waiver, index))
+        throw new StorageError(
+          "version",
+          `commit ${index} of ${path} follows the limits of another version of Quorate; run this command with the version that the cluster had at that commit. Nothing has changed`,
+        );
+    },
     failed(index) {
       applying = index;
       return true;
@@ -150,16 +169,9 @@ export async function replayStopped(
  * Returns a function that gives the skips of a commit. If the replica has promised not to apply the commit, and knows no decision,
  * the function leaves out the work that has ended the replica. It adds each skip without a decision to `problems`.
  */
-function readSkips(
-  { directory, genesisHash, skips = [] }: SurvivorOptions,
-  problems: string[],
-): (index: CommitIndex) => Skips {
-  let records = new SkipRecords([]);
-  try {
-    records = new SkipRecords(new SkipsFile(directory, genesisHash).records);
-  } catch (error) {
-    noted(problems)(error);
-  }
+function readSkips(options: SurvivorOptions, problems: string[]): (index: CommitIndex) => Skips {
+  const { skips = [] } = options;
+  const records = new SkipRecords(readRecords(options, "skips", problems));
   return (index) => {
     const added = skips.flatMap((each) => (each.index === index ? [each.skip] : []));
     if (added.length === 0 && records.isHeld(index)) {
@@ -170,6 +182,18 @@ function readSkips(
       problems.push(`the work ${printSkip(index, skip)} is left out, although another member may have applied it`);
     return [...records.skipsOf(index), ...added];
   };
+}
+
+function readRecords(
+  { directory, genesisHash }: SurvivorOptions,
+  name: RecordFileName,
+  problems: string[],
+): readonly Uint8Array[] {
+  try {
+    return new RecordFile(directory, name, genesisHash).records;
+  } catch (error) {
+    return noted(problems)(error) ?? [];
+  }
 }
 
 /** Reads the records of a block log up to the first damage, which it adds to `problems`. */

@@ -13,7 +13,7 @@ export const LEVEL_CANARIES: readonly Canary[] = [
     name: "change-without-level",
     about: "the new build uses its new behaviour at the old level",
     scenario: rollingUpgrade,
-    broken: { uses: upgradeWorkload({ modulesOf: (levelMax) => [tallyOf(levelMax, LEVEL_MAX)] }) },
+    broken: { uses: upgradeWorkload({ modulesOf: (build) => [tallyOf(build, LEVEL_MAX)] }) },
     report: /agreement/,
   },
   {
@@ -23,7 +23,8 @@ export const LEVEL_CANARIES: readonly Canary[] = [
     broken: {
       uses: upgradeWorkload({
         countsDiffer: true,
-        prepare: (machine) => Object.defineProperty(machine, "counterDecidedAt", { value: 0 }),
+        prepare: (machine) =>
+          Object.defineProperties(machine, { counterDecidedAt: { value: 0 }, hasCounterDecided: { value: false } }),
       }),
     },
     report: /agreement/,
@@ -42,7 +43,7 @@ export const LEVEL_CANARIES: readonly Canary[] = [
     broken: {
       uses: upgradeWorkload({
         prepare(machine) {
-          if (machine.levelMax === LEVEL_MAX) machine.levelToReport = () => undefined;
+          if (machine.build.level === LEVEL_MAX) machine.levelToReport = () => undefined;
         },
       }),
     },
@@ -56,7 +57,7 @@ export const LEVEL_CANARIES: readonly Canary[] = [
     sabotage() {
       const { setReports } = Levels.prototype;
       return replace(Levels.prototype, "setReports", function (this: Levels, reports) {
-        const uncounted = [...reports].map(([replica, { level }]) => [replica, { level, count: 0 }] as const);
+        const uncounted = [...reports].map(([replica, report]) => [replica, { ...report, count: 0 }] as const);
         setReports.call(this, new Map(uncounted));
       });
     },

@@ -50,6 +50,10 @@ const SAMPLE = [
   "lost-disk-after-skip-signature",
   "forced-skip",
   "skip-promise-on-broken-link",
+  // The rules for upgrades.
+  "refused-then-patched",
+  "waived-then-rolled-back",
+  "waiver-lost-with-disk",
 ];
 
 const sample = SCENARIOS.filter(({ name }) => SAMPLE.includes(name));

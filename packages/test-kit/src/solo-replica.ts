@@ -151,6 +151,7 @@ class Solo implements SoloReplica {
     this.genesis = {
       clusterId: "00".repeat(16),
       formatVersion: FORMAT_VERSION,
+      counts: "0123456789abcdef",
       level: LEVEL_MAX,
       members: Array.from({ length: members }, (_, index) => ({
         name: index === 0 ? name : `solo-${index + 1}`,

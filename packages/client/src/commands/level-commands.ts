@@ -20,14 +20,6 @@ export class LevelCommands<V> extends Family<V> {
   }
 
   /**
-   * Starts an upgrade: from now on, members may run the software version with this feature level. In Byzantine mode, the
-   * operators must approve the command, so attach it to one of their votes instead of sending it directly.
-   */
-  openUpgrade(level: number): Command<void> {
-    return write(nothing, "LEVEL.OPEN", level);
-  }
-
-  /**
    * Raises the feature level of the cluster, which cannot be undone. The command is rejected until each member has reported
    * support for the level. In Byzantine mode, attach it to a vote of the operators.
    */

@@ -123,6 +123,7 @@ export function machineOf<T extends Ticket>(
   machine: SupervisedMachine<T>,
   history: History<T>,
   skips: SkipGate,
+  isUnrecorded: () => boolean,
   applied: (timeBefore: Millis, at: EpochPoint) => void,
 ): StateMachine<T> {
   return {
@@ -137,6 +138,10 @@ export function machineOf<T extends Ticket>(
     },
     get counterDecidedAt() {
       return machine.counterDecidedAt ?? 0;
+    },
+    counterRecord: machine.counterRecord,
+    get isUnrecorded() {
+      return isUnrecorded();
     },
     get bytesPerSecond() {
       return machine.bytesPerSecond;

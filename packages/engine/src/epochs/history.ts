@@ -33,12 +33,6 @@ export interface EpochCommit<T extends Ticket = Ticket> extends Commit<T> {
    * commits after which all replicas compute a digest.
    */
   readonly stateDigest?: Digest | undefined;
-  /**
-   * Whether the counters in counted code have affected the result of this commit, by stopping a command or by raising its cost.
-   * The value comes from the source that supplied the commit. Undefined for a commit that this replica has derived from blocks
-   * itself.
-   */
-  readonly hasCounterDecided?: boolean;
   readonly blocks: readonly (CommittedBlock<T> & { tickets: readonly T[] | undefined })[];
 }
 
@@ -146,11 +140,7 @@ export class History<T extends Ticket> {
     return this.#membership;
   }
 
-  /**
-   * Whether this build counts the work of commands differently from the earlier build whose behavior the cluster still follows,
-   * as during an upgrade. If so, this replica may apply the next commit only after another member has confirmed that the counting
-   * did not affect the commit's result (`order/vouchers.ts`).
-   */
+  /** See `StateMachine.lacksCounts`. */
   get lacksCounts(): boolean {
     return this.#machine.lacksCounts === true;
   }

@@ -1,5 +1,5 @@
 // The commands that replicas write by themselves: a learner has caught up, a member is dead, a member has a new block log, and a
-// member or an observer runs a build with another feature level.
+// member or an observer runs another build.
 import {
   type CommitIndex,
   type EpochMember,
@@ -160,15 +160,16 @@ export class Reports {
     );
   }
 
-  /**
-   * Submits LEVEL.SUPPORT, which records the highest feature level that this replica's build supports. Call it until the state
-   * has this level for the replica. After a downgrade to an older build, the new report replaces the earlier, higher one.
-   */
+  /** Submits LEVEL.SUPPORT, which records this replica's build. Call it until the state has that build for the replica. */
   recordLevel(self: EpochMember, report: LevelSupport, isObserver: boolean, now: Millis): void {
     this.wakeAt = now + POLL_MS;
     if (this.#isHeld(self.number, now)) return;
     const signature = this.#signed(self, supportStatement(self.number, report));
-    this.#write(self.number, ["LEVEL.SUPPORT", `${report.level}`, signature, ...(isObserver ? [self.name] : [])], now);
+    this.#write(
+      self.number,
+      ["LEVEL.SUPPORT", `${report.level}`, report.counts, signature, ...(isObserver ? [self.name] : [])],
+      now,
+    );
   }
 
   #signed({ publicKey }: EpochMember, words: readonly string[]): string {

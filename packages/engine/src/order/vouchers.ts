@@ -1,109 +1,136 @@
-// Lets a member with a newer build apply commits whose results may depend on the work counters of the earlier build
-// (docs/decisions/0038).
+// Lets a member apply commits while the counts of another build are in force (safety.md, rules 31 to 33).
 //
-// A counter *decides* if it stops a unit of work or raises its cost. The two builds count work differently, so the newer build
-// cannot know whether a counter has decided. It applies such a commit without counters, and only after another member has vouched
-// that no counter decided in it. If a counter did, it fetches a snapshot. So no replica ever has a state that rests on a guess,
-// and each member that has applied a commit can vouch for it.
+// A counter *decides* if it stops a unit of work or raises its cost. A member with other counts cannot know whether that happens in
+// a commit, and it never guesses. It has three ways past the commit:
+//
+// - An honest member *vouches* that it has applied the commit without a decision. The member applies it without counters.
+// - An honest member has applied a decision. The member fetches a snapshot.
+// - No member can count the commit, because all have changed their build. Each member then *waives* its counters for that commit,
+//   and applies it when all have done so. The waiver is durable, because the member may return to the earlier build.
 import type { AuthorIndex, CommitIndex, Committee, Millis } from "@quorate/core";
+import { CounterRecord, isWaived, type Waiver } from "../counter-record.ts";
 import type { StateMachine } from "../ports.ts";
+import type { Tracer } from "../trace-events.ts";
 
-/**
- * A member's report on which commits were affected by the work and memory counters in counted code. It is part of the member's
- * keep-alive message.
- *
- * Different builds count differently. So during an upgrade, a member with the newer build cannot tell whether the old build's
- * counters have stopped a command or raised its cost. It uses the other members' reports to decide: it applies an unaffected
- * commit itself, and fetches a snapshot to get past an affected one.
- */
+/** What a member says about its counters in each keep-alive. */
 export interface CounterReport {
-  /**
-   * The last commit that the member has applied. `counterDecidedAt` is the last commit in which the counters in counted code
-   * stopped a unit of work or raised its cost.
-   */
   readonly appliedIndex: CommitIndex;
+  /** The last commit in which a counter has decided, as far as the member knows. After a restart, it can exceed `appliedIndex`. */
   readonly counterDecidedAt: CommitIndex;
-  /**
-   * Whether the sender of this report is unable to check the limits of its next commit. That happens during an upgrade, if the
-   * commit must be applied with the work counters of an older build than the sender runs. The sender can then apply the commit
-   * only if the other members' reports show that those counters did not affect the result.
-   */
+  /** Whether the member cannot count its next commit. */
   readonly lacksCounts: boolean;
+  /** Whether the member may have forgotten a decision, because it has lost its disk. */
+  readonly isUnsure: boolean;
+  readonly waiver: Waiver;
 }
 
 /**
- * How long a member with a newer build waits before it asks for a snapshot. Such a member cannot reproduce a commit whose result
- * depended on the old build's work counters, so it needs a snapshot to get past that commit.
- *
- * During the wait, the member can put the report of its feature level into a block. Once that report is committed, the counters
- * no longer affect results, so one snapshot is enough. Without the wait, a client whose commands keep exceeding the counters'
- * limits could make the member copy one snapshot after another.
+ * How long a member waits before it asks for a snapshot. Meanwhile it can put the report of its build into a block. If that report
+ * turns the counters off, one snapshot is enough, even if a client keeps sending commands that exceed their limits.
  */
 const REPORT_MS = 1000;
+/** How long a member waits at one commit before it tells the operator. */
+const WARN_MS = 5000;
+
+const vouchesFor = ({ appliedIndex, counterDecidedAt, waiver }: CounterReport, index: CommitIndex): boolean =>
+  (appliedIndex >= index && counterDecidedAt < index) ||
+  (isWaived(waiver, index) && (index < waiver.until || waiver.isApplied));
+
+/** Whether the member's counters have not decided in the commit, and never will. */
+const abstains = (report: CounterReport, index: CommitIndex): boolean =>
+  vouchesFor(report, index) || isWaived(report.waiver, index);
+
+const canWaive = (report: CounterReport, index: CommitIndex): boolean =>
+  report.lacksCounts && !report.isUnsure && report.appliedIndex === index - 1 && report.counterDecidedAt < index;
 
 export class Vouchers {
   readonly #committee: Committee;
   readonly #self: AuthorIndex;
   readonly #machine: StateMachine;
-  /**
-   * For each member, its report of the last commit whose result depended on the work counters of counted code. The report comes
-   * from the member's newest keep-alive message on the current link.
-   */
+  readonly #record: CounterRecord;
+  readonly #trace: Tracer;
+  /** The newest report of each other member on its current link. */
   readonly #reports: (CounterReport | undefined)[];
-  /**
-   * The time since which this replica has been unable to apply its next commit, because the work counters of an older build may
-   * have affected that commit. `Infinity` if the replica is not stuck in this way. `REPORT_MS` after this time, it asks for a
-   * snapshot.
-   */
+  /** The end of each member's waiver. It outlasts the link, as the member's answer to a recovery does. */
+  readonly #waivedUntil: CommitIndex[];
+  /** The last commit at which this member has had to wait. */
+  #awaited: CommitIndex = 0;
+  #warnAt: Millis = Number.POSITIVE_INFINITY;
+  /** The time since which an honest member has a decision that this member cannot reproduce; otherwise `Infinity`. */
   #stuckAt: Millis = Number.POSITIVE_INFINITY;
   /** Whether the replica needs a snapshot, because it cannot apply its next commit. */
   needsState = false;
+  /** Whether other members may be waiting for this member's report. The runtime clears it when it sends the report. */
+  hasNews = false;
 
-  constructor(committee: Committee, self: AuthorIndex, machine: StateMachine) {
+  constructor(committee: Committee, self: AuthorIndex, machine: StateMachine, trace: Tracer) {
     this.#committee = committee;
     this.#self = self;
     this.#machine = machine;
+    this.#record = machine.counterRecord ?? new CounterRecord();
+    this.#trace = trace;
     this.#reports = committee.stakes.map(() => undefined);
+    this.#waivedUntil = committee.stakes.map(() => 0);
   }
 
   get own(): CounterReport {
-    const { counterDecidedAt = 0, index, lacksCounts = false } = this.#machine;
-    return { appliedIndex: index, counterDecidedAt, lacksCounts };
+    const { counterDecidedAt = 0, index, isUnrecorded = false, lacksCounts = false } = this.#machine;
+    const { decidedAt, waiver } = this.#record;
+    return {
+      appliedIndex: index,
+      counterDecidedAt: Math.max(counterDecidedAt, decidedAt),
+      lacksCounts,
+      isUnsure: isUnrecorded,
+      waiver,
+    };
+  }
+
+  /** Whether an earlier process has made a decision that the state lacks, and that this build cannot repeat. */
+  get lacksDecision(): boolean {
+    return this.#record.decidedAt > this.#machine.index && this.#machine.lacksCounts === true;
   }
 
   reported(member: AuthorIndex, report: CounterReport | undefined): void {
     this.#reports[member] = report;
+    if (report === undefined || this.#machine.isUnrecorded !== true) return;
+    // The lost disk may have had a waiver on which a member has relied. All other members then have that waiver too (rule 33).
+    const ends = this.#waivedUntil;
+    ends[member] = report.waiver.until;
+    const until = Math.max(0, ...ends.filter((end) => this.#isHonest((other) => ends[other]! >= end)));
+    this.#record.waive({ after: until, until, isApplied: false });
   }
 
-  /**
-   * Whether the state machine may apply its next commit. It can be false only during an upgrade, while this replica runs a newer
-   * build that counts the work of commands differently from the older build.
-   *
-   * A commit is "affected" if the older build's work counters stopped a unit of work in it, or raised a cost. This replica cannot
-   * reproduce an affected commit, and must copy a snapshot instead. It also cannot tell by itself whether a commit is affected.
-   * So it applies the next commit only in two cases:
-   *
-   * - An honest member has applied the commit, and reports that it was not affected.
-   * - All members have the newer build, and none reports that the commit was affected. Then no client has a reply that depends on
-   *   the older counters. A member that had sent such a reply would report it even after a restart, because a replica makes its
-   *   state durable after an affected commit.
-   */
-  get mayApply(): boolean {
-    const { index, lacksCounts } = this.#machine;
-    if (lacksCounts !== true) return true;
-    const isUndecided = ({ counterDecidedAt }: CounterReport): boolean => counterDecidedAt <= index;
-    if (this.#isHonest((report) => report.appliedIndex > index && isUndecided(report))) return true;
-    return this.#reports.every(
-      (report, member) => member === this.#self || (report?.lacksCounts === true && isUndecided(report)),
-    );
+  /** Whether the state machine may apply its next commit. Waives the counters for that commit if all members can do so. */
+  mayApply(now: Millis): boolean {
+    if (this.#machine.lacksCounts !== true) return true;
+    const index = this.#machine.index + 1;
+    const { own } = this;
+    if (vouchesFor(own, index) || this.#isHonestReport((report) => vouchesFor(report, index))) return true;
+    // A member does not waive before all can, so that a return to the earlier build ends the wait.
+    if (own.waiver.until < index && this.#all((report) => abstains(report, index) || canWaive(report, index))) {
+      this.#record.waive({ after: own.counterDecidedAt, until: index, isApplied: false });
+      this.hasNews = true;
+    }
+    if (this.#all((report) => abstains(report, index))) return true;
+    if (this.#awaited !== index) {
+      this.#awaited = index;
+      this.#warnAt = now + WARN_MS;
+      this.hasNews = true;
+    }
+    return false;
   }
 
   run(now: Millis): void {
     const { index, lacksCounts } = this.#machine;
     const isStuck =
-      lacksCounts === true && !this.mayApply && this.#isHonest(({ counterDecidedAt }) => counterDecidedAt > index);
+      lacksCounts === true &&
+      !this.#isHonestReport((report) => vouchesFor(report, index + 1)) &&
+      this.#isHonestReport(({ appliedIndex }) => appliedIndex > index);
     this.#stuckAt = isStuck ? Math.min(this.#stuckAt, now) : Number.POSITIVE_INFINITY;
     this.needsState = now >= this.#stuckAt + REPORT_MS;
+    if (now < this.#warnAt || this.#awaited <= index || isStuck) return;
+    this.#warnAt = Number.POSITIVE_INFINITY;
+    this.#trace("counts-lacking", { commit: this.#awaited });
   }
 
   /** Clears the need for a snapshot. Call it after a snapshot has replaced the state. */
@@ -112,15 +139,17 @@ export class Vouchers {
     this.needsState = false;
   }
 
-  /**
-   * Whether the members whose keep-alive reports on the work counters (`CounterReport`) satisfy `fits` have enough stake to
-   * include an honest member.
-   */
-  #isHonest(fits: (report: CounterReport) => boolean): boolean {
+  #all(fits: (report: CounterReport) => boolean): boolean {
+    return this.#reports.with(this.#self, this.own).every((report) => report !== undefined && fits(report));
+  }
+
+  #isHonestReport(fits: (report: CounterReport) => boolean): boolean {
+    return this.#isHonest((member) => this.#reports[member] !== undefined && fits(this.#reports[member]));
+  }
+
+  /** Whether the members that satisfy `fits` have enough stake to include an honest member. */
+  #isHonest(fits: (member: AuthorIndex) => boolean): boolean {
     const { fault, stakes } = this.#committee;
-    return (
-      this.#reports.reduce((stake, report, member) => stake + (report && fits(report) ? stakes[member]! : 0), 0) >
-      fault.byzantine
-    );
+    return stakes.reduce((sum, stake, member) => sum + (fits(member) ? stake : 0), 0) > fault.byzantine;
   }
 }

@@ -93,26 +93,45 @@ describe("a member", () => {
     expect(cluster.ownBlocks[0]).toMatchObject({ round: 4, previous: 3, recovered: false });
   });
 
-  it("accepts its own blocks after a snapshot only after their parents", () => {
-    const cluster = new ScriptedCluster();
-    cluster.sendRounds(1, 3);
+  it("keeps a block for which it has voted when a snapshot replaces its state", () => {
+    const cluster = new ScriptedCluster({ stakes: [1, 1, 1, 1, 1] });
+    cluster.sendBlock(4, 1);
     cluster.runtime.restored(cluster.runtime.statePoint!, [], 0);
+    expect(cluster.head(4)).toBe(1);
+  });
+
+  // Without memory for blocks, a commit releases those of the decided rounds, and a snapshot then drops them.
+  const tuning = { blockBytesMax: 0 };
+
+  it("accepts its own blocks after a snapshot only after their parents", () => {
+    const cluster = new ScriptedCluster({ tuning });
+    const point = cluster.runtime.statePoint!;
+    cluster.sendRounds(1, 2);
+    cluster.sendRounds(3, 3, { tick: true });
+    cluster.runtime.restored(point, [], 0);
     cluster.run();
     expect(cluster.head(0)).toBe(1);
     cluster.sendRounds(1, 2);
-    expect(cluster.head(0)).toBe(3);
+    expect(cluster.head(0)).toBeGreaterThanOrEqual(3);
   });
 
   it("makes no block after a snapshot until it has the blocks for which its last block has voted", () => {
-    const cluster = new ScriptedCluster({ stakes: [1, 1, 1, 1, 1] });
+    const cluster = new ScriptedCluster({ stakes: [1, 1, 1, 1, 1], tuning });
+    const [point, parents] = [cluster.runtime.statePoint!, [1, 2, 3]];
+    const sendRounds = (last: number): void => {
+      for (let round = 1; round <= last; round++)
+        for (const author of parents)
+          cluster.sendBlock(author, round, round === 1 ? {} : { parents, tick: round === 3 });
+    };
     cluster.sendBlock(4, 1);
-    expect(cluster.membersIn(cluster.ownBlocks[0]!.sameRoundVotes)).toEqual([0, 4]);
-    // Like each snapshot, this one empties the DAG.
-    cluster.runtime.restored(cluster.runtime.statePoint!, [], 0);
-    for (const author of [1, 2, 3]) cluster.sendBlock(author, 1);
+    sendRounds(8);
+    cluster.sendBlock(4, 9, { parents, previous: 1 });
+    expect(cluster.membersIn(cluster.ownBlocks.at(-1)!.sameRoundVotes)).toEqual([0, 4]);
+    cluster.runtime.restored(point, [], 0);
+    sendRounds(9);
     cluster.submit();
-    expect(cluster.ownRounds).toEqual([1]);
+    expect(cluster.ownRounds.at(-1)).toBe(9);
     cluster.sendBlock(4, 1);
-    expect(cluster.membersIn(cluster.ownBlocks[1]!.strongParents)).toEqual([0, 1, 2, 3, 4]);
+    expect(cluster.membersIn(cluster.ownBlocks.at(-1)!.strongParents)).toEqual([0, 1, 2, 3, 4]);
   });
 });

@@ -7,7 +7,7 @@ import { encodeSignatures, isFor } from "../../src/dag/certificate.ts";
 import { addMember, hasMember, type Mask, makeMask } from "../../src/dag/mask.ts";
 import { BLOCK_KIND, HEADS, SIGNATURE } from "../../src/frame-kinds.ts";
 import { decodeMessage, encodeMessage, type Message } from "../../src/messages.ts";
-import { DEFAULT_RULES, DEFAULT_TUNING, type Rules } from "../../src/options.ts";
+import { DEFAULT_RULES, DEFAULT_TUNING, type Rules, type Tuning } from "../../src/options.ts";
 import type { Commit, LogRecord, Ports, Progress } from "../../src/ports.ts";
 import { createRuntime } from "../../src/runtime.ts";
 import type { Runtime } from "../../src/runtime-interface.ts";
@@ -21,6 +21,7 @@ export interface Setup {
   /** Whether the cluster tolerates a Byzantine stake of 1. Otherwise it tolerates as much crashed stake as possible. */
   readonly byzantine?: boolean;
   readonly rules?: Partial<Rules>;
+  readonly tuning?: Partial<Tuning>;
 }
 
 /**
@@ -76,6 +77,7 @@ export class ScriptedCluster {
   /** Whether syncs of the disk stay pending until the test calls `finishSync`. */
   holdsSyncs = false;
   readonly #rules: Rules;
+  readonly #tuning: Tuning;
   readonly #digests = new Map<string, Uint8Array>();
   #sent: { readonly to: AuthorIndex; readonly frame: Uint8Array }[] = [];
   #deferred: (() => void)[] = [];
@@ -85,7 +87,7 @@ export class ScriptedCluster {
   #durable = 0;
   #now = 1;
 
-  constructor({ byzantine = false, rules = {}, stakes = byzantine ? [1, 1, 1, 1] : [1, 1, 1] }: Setup = {}) {
+  constructor({ byzantine = false, rules = {}, tuning, stakes = byzantine ? [1, 1, 1, 1] : [1, 1, 1] }: Setup = {}) {
     const total = stakes.reduce((sum, stake) => sum + stake);
     this.committee = createCommittee({
       members: stakes.map((stake, at) => ({ name: `m${at}`, stake, publicKey: new Uint8Array(0) })),
@@ -93,6 +95,7 @@ export class ScriptedCluster {
     });
     this.others = [...stakes.keys()].slice(1);
     this.#rules = { ...DEFAULT_RULES, ...rules };
+    this.#tuning = { ...DEFAULT_TUNING, ...tuning };
     this.#start(false);
   }
 
@@ -240,7 +243,7 @@ export class ScriptedCluster {
 
   #start(lostDisk: boolean): void {
     [this.#sent, this.#deferred, this.#timer, this.#sync] = [[], [], undefined, undefined];
-    const options = { committee: this.committee, self: 0, rules: this.#rules, tuning: DEFAULT_TUNING };
+    const options = { committee: this.committee, self: 0, rules: this.#rules, tuning: this.#tuning };
     this.runtime = createRuntime(options, this.#ports());
     this.runtime.start({ records: this.records.slice(), lostDisk });
     for (const member of this.others) this.runtime.linkUp(member);

@@ -52,6 +52,7 @@ export function recordRun(seed: number) {
     ...first,
     clusterId: "00".repeat(16),
     formatVersion: FORMAT_VERSION,
+    counts: "0123456789abcdef",
     level: LEVEL_MAX,
     limits,
   });

@@ -52,6 +52,7 @@ export class Signers {
     this.genesis = {
       clusterId: toHex(Uint8Array.from({ length: 16 }, () => rng.integer(256))),
       formatVersion: FORMAT_VERSION,
+      counts: "0123456789abcdef",
       level: 1,
       members,
       fault: { byzantine, crash: Math.max(0, defaultCrash(total, byzantine) - rng.pick([0, 0, 1])) },

@@ -1,25 +1,28 @@
-// The feature level of the cluster, and the levels that its members have reported. No key command reaches this record.
+// The feature level of the cluster, and the builds that its members have reported. No key command reaches this record.
 //
 // The record begins with the level in all versions, so that each build can tell whether it may read the rest of a state.
-import type { CommitIndex, EpochMember, Level, LevelSupport, MemberNumber } from "@quorate/core";
+import type { Build, CommitIndex, Counts, Epoch, EpochMember, Level, LevelSupport, MemberNumber } from "@quorate/core";
 import type { ByteString } from "../base/byte-string.ts";
-import { Unpacker, varint } from "../base/packing.ts";
+import { sized, Unpacker, varint } from "../base/packing.ts";
 import type { Batch } from "../store/batch.ts";
 
 export const LEVELS_KEY = "b";
 
+/**
+ * The counts that a replica reports while those of another build are in force. They can turn the counters off, but never come into
+ * force. Such a report may wait in the log until all members have returned to the earlier build, which must be able to continue.
+ */
+const OTHER_COUNTS: Counts = "f".repeat(16);
+
 export interface LevelRecord {
   readonly level: Level;
   /**
-   * The feature level that each member and observer last reported as supported. A replica that has never reported counts as
-   * supporting only the cluster's current feature level.
+   * The build that each member and observer has reported last. A replica that has never reported is taken to have the cluster's
+   * current feature level, and the counts of the next field.
    */
   readonly reports: ReadonlyMap<MemberNumber, LevelSupport>;
-  /**
-   * The feature level to which the operators have started an upgrade. That upgrade is in progress only while this value is above
-   * the current feature level.
-   */
-  readonly opened: Level;
+  /** The counts that are in force, or that were in force before the current upgrade. */
+  readonly counts: Counts;
   /**
    * The last commit in which the automatic counters of counted code, for work or for allocated memory, have stopped a unit of
    * work or raised its cost; 0 if there is none.
@@ -39,12 +42,27 @@ export const levelOfEpoch = ({ level, raise }: LevelRecord, epoch: number): Leve
 export const supportOf = ({ level, reports }: LevelRecord, member: MemberNumber): Level =>
   Math.max(level, reports.get(member)?.level ?? 0);
 
+const countsOf = ({ counts, reports }: LevelRecord, member: MemberNumber): Counts =>
+  reports.get(member)?.counts ?? counts;
+
 /**
- * Returns the report with which a replica announces that it supports the feature level `level`. Each replica numbers its reports.
- * This one has the next number, which is the only one that the state machine accepts.
+ * Returns the report with which a replica announces its build, or undefined if the record needs none. Each replica numbers its
+ * reports. This one has the next number, which is the only one that the state machine accepts.
  */
-export const nextSupport = ({ reports }: LevelRecord, replica: MemberNumber, level: Level): LevelSupport => ({
-  level,
+export function reportOf(
+  record: LevelRecord,
+  replica: MemberNumber,
+  build: Build,
+  lacksCounts: boolean,
+): LevelSupport | undefined {
+  const recorded = countsOf(record, replica);
+  const areCountsKnown = lacksCounts ? recorded !== record.counts : recorded === build.counts;
+  if (areCountsKnown && supportOf(record, replica) === build.level) return undefined;
+  return nextSupport(record, replica, lacksCounts ? { ...build, counts: OTHER_COUNTS } : build);
+}
+
+export const nextSupport = ({ reports }: LevelRecord, replica: MemberNumber, build: Build): LevelSupport => ({
+  ...build,
   count: (reports.get(replica)?.count ?? 0) + 1,
 });
 
@@ -53,17 +71,20 @@ export const commonLevel = (record: LevelRecord, members: readonly EpochMember[]
   Math.min(...members.map(({ number }) => supportOf(record, number)));
 
 /**
- * Whether an upgrade is in progress. During an upgrade, members may run different builds, whose counted code counts work
- * differently, so the limits of those counters are not enforced.
- *
- * An upgrade is in progress if the operators have started one. In crash mode, it also is if a member has reported support for a
- * higher feature level. In Byzantine mode such a report is not enough, because one member could switch the limits off with a
- * false report.
+ * Returns the counts whose counters decide (safety.md, rule 31): those from which at most f stake differs. If there are none, an
+ * upgrade is in progress, and no counter decides. So Byzantine members alone can neither begin an upgrade nor prolong one.
  */
-export function isUpgrading(record: LevelRecord, members: readonly EpochMember[], isByzantine: boolean): boolean {
-  if (record.opened > record.level) return true;
-  if (isByzantine || record.reports.size === 0) return false;
-  return members.some(({ number }) => supportOf(record, number) > record.level);
+export function countsInForce(record: LevelRecord, { fault, members }: Epoch): Counts | undefined {
+  if (record.reports.size === 0) return record.counts;
+  const needed = members.reduce((sum, { stake }) => sum + stake, 0) - fault.byzantine;
+  const stakes = new Map<Counts, number>();
+  for (const { number, stake } of members) {
+    const counts = countsOf(record, number);
+    const sum = (stakes.get(counts) ?? 0) + stake;
+    if (sum >= needed && counts !== OTHER_COUNTS) return counts;
+    stakes.set(counts, sum);
+  }
+  return undefined;
 }
 
 /**
@@ -75,7 +96,7 @@ export const levelIn = (record: ByteString | undefined): Level | undefined =>
 
 export class Levels {
   readonly #batch: Batch;
-  readonly #first: Level;
+  readonly #first: Build;
   #mayHaveChanged = false;
   /**
    * The cluster's feature level, and the highest level that each replica has reported to support, as they were after the last
@@ -83,7 +104,7 @@ export class Levels {
    */
   sealed: LevelRecord;
 
-  constructor(batch: Batch, first: Level) {
+  constructor(batch: Batch, first: Build) {
     this.#batch = batch;
     this.#first = first;
     this.sealed = this.record;
@@ -95,14 +116,15 @@ export class Levels {
    */
   get record(): LevelRecord {
     const record = this.#batch.peek(LEVELS_KEY);
-    if (record === undefined) return { level: this.#first, opened: 0, counterDecidedAt: 0, reports: new Map() };
+    if (record === undefined) return { ...this.#first, counterDecidedAt: 0, reports: new Map() };
     const from = new Unpacker(record);
-    const [level, opened, counterDecidedAt] = [from.varint(), from.varint(), from.varint()];
-    const readReport = () => [from.varint(), { level: from.varint(), count: from.varint() }] as const;
+    const [level, counts, counterDecidedAt] = [from.varint(), from.sized() || this.#first.counts, from.varint()];
+    const readReport = () =>
+      [from.varint(), { level: from.varint(), count: from.varint(), counts: from.sized() }] as const;
     const reports = new Map(Array.from({ length: from.varint() }, readReport));
     return from.done
-      ? { level, opened, counterDecidedAt, reports }
-      : { level, opened, counterDecidedAt, reports, raise: { epoch: from.varint(), from: from.varint() } };
+      ? { level, counts, counterDecidedAt, reports }
+      : { level, counts, counterDecidedAt, reports, raise: { epoch: from.varint(), from: from.varint() } };
   }
 
   /** Returns the members that have not reported support for this feature level. */
@@ -119,10 +141,6 @@ export class Levels {
     this.#write({ ...this.record, counterDecidedAt: commit });
   }
 
-  open(level: Level): void {
-    this.#write({ ...this.record, opened: level });
-  }
-
   /**
    * Raises the cluster's feature level to `level`. `epoch` is the current epoch. The level that the cluster had when this epoch
    * began stays recorded, so that `levelOfEpoch` can still return it.
@@ -132,20 +150,23 @@ export class Levels {
     this.#write({ ...record, level, raise: { epoch, from: levelOfEpoch(record, epoch) } });
   }
 
-  #write({ counterDecidedAt, level, opened, raise, reports }: LevelRecord): void {
-    const numbers = [...reports].flatMap(([replica, report]) => [replica, report.level, report.count]);
-    if (raise !== undefined) numbers.push(raise.epoch, raise.from);
-    this.#batch.put(LEVELS_KEY, [level, opened, counterDecidedAt, reports.size, ...numbers].map(varint).join(""));
+  #write({ counterDecidedAt, counts, level, raise, reports }: LevelRecord): void {
+    // The counts of the genesis are left out, so that two builds can compare their digests after the same commands.
+    let record = varint(level) + sized(counts === this.#first.counts ? "" : counts);
+    record += varint(counterDecidedAt) + varint(reports.size);
+    for (const [replica, report] of reports)
+      record += varint(replica) + varint(report.level) + varint(report.count) + sized(report.counts);
+    if (raise !== undefined) record += varint(raise.epoch) + varint(raise.from);
+    this.#batch.put(LEVELS_KEY, record);
     this.#mayHaveChanged = true;
   }
 
-  /**
-   * Updates `sealed`, the feature levels as of the last complete commit. Call it at the end of each commit. Returns the feature
-   * level with which the next commit runs.
-   */
-  seal(): Level {
+  /** Updates `sealed` at the end of a commit. Returns the counts that are in force for the next commit, which belongs to `epoch`. */
+  seal(epoch: Epoch): Counts | undefined {
     if (this.#mayHaveChanged) this.sealed = this.record;
+    const counts = countsInForce(this.sealed, epoch);
+    if (counts !== undefined && counts !== this.sealed.counts) this.#write((this.sealed = { ...this.sealed, counts }));
     this.#mayHaveChanged = false;
-    return this.sealed.level;
+    return counts;
   }
 }

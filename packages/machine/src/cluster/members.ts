@@ -9,6 +9,7 @@
 import {
   type CommitIndex,
   type Composition,
+  type Counts,
   type Epoch,
   type FirstUsers,
   firstEpoch,
@@ -44,9 +45,14 @@ export interface Cluster {
   readonly restoredAt?: number | undefined;
   /** The feature level with which the cluster starts. Default: the highest level that this build supports. */
   readonly level?: Level;
+  /** The counts with which the cluster starts. Default: `UNNAMED_COUNTS`. */
+  readonly counts?: Counts;
   /** Checks an Ed25519 signature. All replicas must get the same result. */
   verify(publicKey: Uint8Array, message: Uint8Array, signature: Uint8Array): boolean;
 }
+
+/** The counts of a cluster and of its machines if they name none, because they all run in one process. */
+export const UNNAMED_COUNTS: Counts = "0".repeat(16);
 
 export const SOLO_CLUSTER: Cluster = {
   id: "",

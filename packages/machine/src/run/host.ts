@@ -246,10 +246,7 @@ export interface Membership {
    * begin now.
    */
   prepareByzantineMode(): boolean;
-  /**
-   * Raises the feature level. If a member does not support that level yet, it only marks an upgrade to that level as in progress,
-   * as `LEVEL.OPEN` does.
-   */
+  /** Raises the feature level, unless a member does not support that level yet. */
   raiseLevel(level: Level): void;
 }
 

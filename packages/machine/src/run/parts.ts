@@ -16,7 +16,7 @@ import type { Message } from "../base/command.ts";
 import type { MachineConfig } from "../base/config.ts";
 import { META_KEY } from "../base/layout.ts";
 import { Levels } from "../cluster/levels.ts";
-import { type Cluster, Members, SOLO_CLUSTER } from "../cluster/members.ts";
+import { type Cluster, Members, SOLO_CLUSTER, UNNAMED_COUNTS } from "../cluster/members.ts";
 import { RateLimits } from "../cluster/rate-limits.ts";
 import { ChangeLog } from "../keys/change-log.ts";
 import { Databases } from "../keys/databases.ts";
@@ -117,7 +117,7 @@ export function partsOver(
   const accounts = { ...base, suspensions, deadlines, usage, tenants };
 
   const members = new Members(batch, cluster);
-  const levels = new Levels(batch, cluster.level ?? LEVEL_MAX);
+  const levels = new Levels(batch, { level: cluster.level ?? LEVEL_MAX, counts: cluster.counts ?? UNNAMED_COUNTS });
   const rateLimits = new RateLimits({ batch, config, members, meta });
 
   const users = new Users(batch);

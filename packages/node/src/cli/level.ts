@@ -24,7 +24,7 @@ export function addLevel(program: Command, context: Context): void {
       `
 Upgrade the members one at a time, and the spares and the observers, then raise the level. Until then, all replicas behave
 as the earlier version does, and can return to that version. A raise cannot be undone.
-In Byzantine mode, open the upgrade before the first member gets the new version. See docs/upgrades.md.
+A version with the same level needs no raise. See docs/upgrades.md.
 
 Exit codes:
   ${EXIT.ok} done; ${EXIT.failed} refused, and nothing changed; ${EXIT.unavailable} no quorum, and nothing changed;
@@ -32,7 +32,7 @@ Exit codes:
 
 --json prints one object:
   show:  { current, possible, build, members: [{ name, level }], observers: [{ name, level }] }
-  open, raise: { level }, in Byzantine mode also { vote }
+  raise: { level }, in Byzantine mode also { vote }
 
 Examples:
   quorate level
@@ -46,16 +46,6 @@ Examples:
       const status = bodyOf<StatusReport>(await new Remote(options, context.env).get("/v1/status"));
       context.stdout(`${options.json ? JSON.stringify(status.level) : printLevel(status, commandName(context.env))}\n`);
     });
-  withRemoteOptions(
-    level.command("open").description("allow members to run a newer version; Byzantine mode needs this first"),
-  )
-    .argument(
-      "[level]",
-      "the level of that version (default: the next one); the current level closes the upgrade",
-      wholeNumber(1, 1_000_000),
-    )
-    .option("--json", JSON_HELP)
-    .action((wanted, options) => open(wanted, options, context));
   withRemoteOptions(level.command("raise").description("raise the level; earlier versions cannot run afterwards"))
     .argument("[level]", "the new level (default: the highest that all members support)", wholeNumber(1, 1_000_000))
     .option("--force", "raise the level even if a member is down, or an observer lacks the level")
@@ -119,18 +109,6 @@ async function administer(
   const request = { words: isByzantine ? operatorsVote(title, words) : words };
   const { reply } = bodyOf<{ readonly reply: number }>(await remote.post("/v1/commands", request));
   return isByzantine ? reply : undefined;
-}
-
-async function open(wanted: number | undefined, options: Options, context: Context): Promise<void> {
-  const remote = new Remote(options, context.env);
-  const status = bodyOf<StatusReport>(await remote.get("/v1/status"));
-  const { current } = status.level;
-  const level = wanted ?? current + 1;
-  const title = level > current ? `open the upgrade to feature level ${level}` : "close the upgrade";
-  const vote = await administer(remote, status, title, ["LEVEL.OPEN", String(level)]);
-  const done = level > current ? `The upgrade to level ${level} is open.` : "No upgrade is open.";
-  const text = vote === undefined ? done : printVote(vote, commandName(context.env));
-  context.stdout(`${options.json ? JSON.stringify({ level: current, vote }) : text}\n`);
 }
 
 async function raise(wanted: number | undefined, options: Options, context: Context): Promise<void> {

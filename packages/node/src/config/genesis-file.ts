@@ -12,12 +12,13 @@ import {
   firstEpoch,
   fromHex,
   type Genesis,
+  isCounts,
   isWeakKey,
   LEVEL_MAX,
   type Limits,
   toHex,
 } from "@quorate/core";
-import { checkFirstUsers } from "@quorate/machine";
+import { COUNTS, checkFirstUsers } from "@quorate/machine";
 import type { BackupFacts } from "@quorate/replica";
 import { z } from "zod";
 import { checkServices, SERVICES } from "../services/services.ts";
@@ -58,6 +59,7 @@ export function newGenesis(
     clusterId: toHex(randomBytes(16)),
     formatVersion: FORMAT_VERSION,
     level: backup?.level ?? LEVEL_MAX,
+    counts: COUNTS,
     members,
     fault,
     ...(operators === undefined ? {} : { operators }),
@@ -105,6 +107,7 @@ const SCHEMA = z.strictObject({
   clusterId: z.string().regex(/^[0-9a-f]{32}$/, { error: "give 16 bytes as hex" }),
   formatVersion: WHOLE,
   level: z.int({ error: "give a whole number" }).min(1, { error: "give a level from 1" }),
+  counts: z.string().refine(isCounts, { error: "give 8 bytes as hex" }),
   fault: z.strictObject({ crash: WHOLE, byzantine: WHOLE }),
   operators: z.strictObject({ keys: z.array(z.string()), threshold: WHOLE }).optional(),
   limits: LIMITS,

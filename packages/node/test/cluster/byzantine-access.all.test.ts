@@ -135,7 +135,7 @@ it("a repeated sign-in writes nothing, a password counts only at its member, and
 
   for (const command of [commandOf("shop", "SET a 1"), commandOf("", "PART p 0 1 x"), commandOf("", "RESUME")])
     expect(forwardingRefusal(cluster.replica(0), command)).toMatch(/observers forward only/);
-  for (const command of [commandOf("app", "SET a 1"), commandOf("", "LEVEL.SUPPORT 2 00 edge")])
+  for (const command of [commandOf("app", "SET a 1"), commandOf("", "LEVEL.SUPPORT 2 0123456789abcdef 00 edge")])
     expect(forwardingRefusal(cluster.replica(0), command)).toBeUndefined();
   expect(await tryCall(cluster.replica(0), ["SET", "a", "1"])).toMatchObject({ error: { code: "NOPERM" } });
   expect(await tryCall(cluster.replica(0), ["SET", "a", "1"], { user: "shop" })).toMatchObject({ value: "OK" });

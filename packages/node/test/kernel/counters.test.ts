@@ -135,12 +135,12 @@ describe("a script at the byte limit", () => {
   });
 
   it("succeeds on all replicas during an upgrade, but not as a query", () => {
-    const replicas = new Replicas({ config: steps });
+    const replicas = new Replicas({ config: steps, cluster: clusterOf(3) });
     const words = wordsOf(2 * ALLOCATED_BYTES);
-    expect(replicas.run("LEVEL.OPEN", String(LEVEL_MAX + 1))).toBe("OK");
+    expect(replicas.run(...reportOf(0, "1"))).toBe("OK");
     expect(replicas.run(...words)).toBe(`(integer) ${2 * ALLOCATED_BYTES}`);
     expect(replicas.first.query(words.with(0, "EVAL_RO"))).toMatchObject({ id: "ERR kernel.commandAllocation" });
-    expect(replicas.run("LEVEL.OPEN", String(LEVEL_MAX))).toBe("OK");
+    expect(replicas.run(...reportOf(0, "0"))).toBe("OK");
     expect(replicas.run(...words)).toMatch(BYTES);
   });
 
@@ -179,14 +179,23 @@ it("a short script counts as large if its compiled form is large", () => {
   expect(new Driver().run("EVAL", source, "0")).toMatchObject({ id: "ERR kernel.commandScriptBytes" });
 });
 
-it("one report of a member opens an upgrade only in crash mode", () => {
-  const areOpen = [clusterOf(3), clusterOf(4, 1)].map((cluster) => {
-    const driver = new Driver({ cluster });
-    expect(driver.cli(`LEVEL.SUPPORT ${LEVEL_MAX + 1} ${"01".repeat(64)}`)).toBe("OK");
-    return driver.machine.isUpgrading;
+/** Returns the command with which a member reports counts that consist of one digit. A test cluster begins with zeros. */
+function reportOf(member: number, digit: string): string[] {
+  return ["LEVEL.SUPPORT", `${LEVEL_MAX}`, digit.repeat(16), `0${member + 1}`.repeat(64)];
+}
+
+it.each([
+  { byzantine: 0, digits: "1111", inForce: "---1" },
+  { byzantine: 1, digits: "1111", inForce: "0-11" },
+  { byzantine: 1, digits: "2111", inForce: "0--1" },
+])("with f = $byzantine, the reports $digits put the counts $inForce in force", ({ byzantine, digits, inForce }) => {
+  const driver = new Driver({ cluster: clusterOf(4, byzantine) });
+  const seen = [...digits].map((digit, member) => {
+    driver.author = member;
+    expect(printReply(driver.run(...reportOf(member, digit)))).toBe("OK");
+    return driver.machine.countsInForce?.[0] ?? "-";
   });
-  expect(areOpen).toEqual([true, false]);
-  expect(new Driver({ cluster: clusterOf(4, 1) }).cli(`LEVEL.OPEN ${LEVEL_MAX + 1}`)).toContain("only a vote");
+  expect(seen.join("")).toBe(inForce);
 });
 
 it("a transaction of the ledger pays for each item that the library decodes", () => {

@@ -1,4 +1,4 @@
-// Bundles next-build.ts with a `LEVEL_MAX` that is higher by one.
+// Bundles next-build.ts with a `LEVEL_MAX` that is higher by one, or patch-build.ts. Both get other counts.
 import { readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -21,17 +21,23 @@ const higherLevel: Plugin = {
     })),
 };
 
+const otherCounts: Plugin = {
+  name: "other-counts",
+  setup: (build) =>
+    build.onLoad({ filter: /members\/counts\.ts$/ }, () => ({ contents: 'export const COUNTS = "0123456789abcdef";' })),
+};
+
 /**
- * Bundles a `quorate` program whose highest feature level is one above this build's, and returns its path. The bundle is removed
+ * Bundles the `quorate` program of an imagined release, and returns its path. The bundle is removed
  * when the current test ends, or at `endScope` outside of a test.
  */
-export async function bundleNextBuild(): Promise<string> {
-  const folder = join(root, "packages/node/.run", `next-${process.pid}`);
+export async function bundleNextBuild(kind: "next" | "patch" = "next"): Promise<string> {
+  const folder = join(root, "packages/node/.run", `${kind}-${process.pid}`);
   atEnd(() => rmSync(folder, { recursive: true, force: true }));
   const outfile = join(folder, "bin.mjs");
-  await inOnePiece(root, "packages/node/test/levels/next-build.ts", {
+  await inOnePiece(root, `packages/node/test/levels/${kind}-build.ts`, {
     outfile,
-    plugins: [...bundleOptions().plugins!, higherLevel],
+    plugins: [otherCounts, ...bundleOptions().plugins!, ...(kind === "next" ? [higherLevel] : [])],
   });
   return outfile;
 }

@@ -92,7 +92,7 @@ export function repliesOf(replica: RunningReplica, lines: readonly string[]): Fa
  */
 export async function digestsOf(genesis: Genesis, directory: string): Promise<readonly [string, string]> {
   const hash = genesisHash(genesis, createNodeCrypto({ publicKeys: [] }));
-  const options = { genesis, genesisHash: hash, directory, modules: await allModules(genesis) };
+  const options = { genesis, genesisHash: hash, directory, counts: genesis.counts, modules: await allModules(genesis) };
   const { machine, store } = await openSurvivor(options);
   const { digest } = machine;
   await store.close();

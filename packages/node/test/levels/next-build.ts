@@ -4,10 +4,9 @@
 // - `GET` has the option `LENGTH`.
 // - The command `GREET` exists.
 //
-// At all levels it counts differently: a script that begins with `--more` allocates 128 MiB more.
+// At all levels it counts like patch-build.ts.
 
 import { LEVEL_MAX } from "@quorate/core";
-import { allocate } from "@quorate/counters";
 import { bulk, type CommandDefinition, type CommandFamily, integer, simple } from "@quorate/machine";
 import { redisModule } from "@quorate/redis/module";
 
@@ -38,12 +37,5 @@ const commands: readonly CommandDefinition[] = [
   { ...ping, name: "GREET", since: LEVEL_MAX, arity: 2, run: (_, [name]) => bulk(`hello ${name}`) },
 ];
 
-const script = before.get("EVAL")!;
-const { run } = script;
-script.run = (context, args) => {
-  if (args[0]!.startsWith("--more")) allocate(128 * 2 ** 20);
-  return run(context, args);
-};
-
 (redisModule.families as CommandFamily[]).push({ name: "next", title: "Next", commands });
-await import("../../src/bin.ts");
+await import("./patch-build.ts");

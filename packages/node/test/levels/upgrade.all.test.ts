@@ -9,12 +9,10 @@ import { promisify } from "node:util";
 import { connect } from "@quorate/client";
 import { LEVEL_MAX } from "@quorate/core";
 import { atEnd, RespClient, temporaryDirectory, waitUntil, yieldToStarts } from "@quorate/test-kit";
-import { Driver } from "@quorate/test-kit/driver";
 import { type ProcessCluster, startProcessCluster } from "@quorate/test-kit/process-cluster";
 import { beforeAll, expect, it } from "vitest";
 import { consoleExamples, outputPattern } from "../cli/console-examples.ts";
 import { run } from "../cli/run.ts";
-import { stateHashesOf } from "../cluster/state-hashes.ts";
 import { bundleNextBuild } from "./bundle-next-build.ts";
 
 const root = fileURLToPath(new URL("../../../..", import.meta.url));
@@ -151,51 +149,6 @@ it("a cluster is upgraded, rolled back and raised under load, and no client sees
   expect(await ask(cluster, 1, "GET rounds")).toEqual([`"${rounds}"`]);
 });
 
-/** A long list of results stays charged, so each pass of this script makes about 1 kB of garbage. */
-const garbageScript = (passes: number): string[] => [
-  "EVAL",
-  "--more\nredis.call('INCR', 'done') local s = ('x'):rep(40) for i = 1, ARGV[1] do s:byte(1, -1) end",
-  "0",
-  String(passes),
-];
-
-it("an upgrade to a build with other counts, and its rollback, keep the states equal beside commands at the limit", async () => {
-  // A command may allocate 192 MiB, so only the next build would stop one that makes 140 MiB of garbage.
-  const cluster = await startProcessCluster({ nodeFlags: ["--max-old-space-size=512"] });
-  const small = new Driver({ config: { allocatedBytesPerCommand: 2 ** 20 } });
-  let passesPerMib = 0;
-  while (small.run(...garbageScript(passesPerMib + 50)).kind !== "error") passesPerMib += 50;
-  const client = await RespClient.connect(cluster.redisPort(2));
-  atEnd(() => client.close());
-  const succeeds = async (mib: number): Promise<boolean> =>
-    !(await client.run(...garbageScript(mib * passesPerMib))).startsWith("-");
-  const outcomes: boolean[] = [];
-  const attempt = async (): Promise<readonly boolean[]> => {
-    outcomes.push(await succeeds(140), await succeeds(225));
-    return outcomes.slice(-2);
-  };
-  const step = async (replica: number, entry: string | undefined, whileDown: readonly boolean[]): Promise<void> => {
-    await cluster.stop(replica);
-    expect(await attempt()).toEqual(whileDown);
-    await cluster.start(replica, [], entry);
-  };
-
-  await step(0, next, [true, false]);
-  await step(0, undefined, [true, true]);
-  await step(1, next, [true, false]);
-  await step(0, next, [true, true]);
-  await install(cluster, 2, next);
-  expect((await run("level", "raise", "--url", cluster.httpUrl(2))).code).toBe(0);
-  for (const replica of [0, 1, 2]) {
-    expect(await ask(cluster, replica, "GET done")).toEqual([`"${outcomes.filter(Boolean).length}"`]);
-    expect(readFileSync(join(cluster.directoryOf(replica), "log.jsonl"), "utf8")).not.toMatch(/"level":"error"/);
-  }
-  await waitUntil(async () => new Set(await stateHashesOf(cluster)).size === 1, "equal states of all replicas");
-  const raised = await RespClient.connect(cluster.redisPort(1));
-  atEnd(() => raised.close());
-  expect(await raised.run(...garbageScript(190 * passesPerMib))).toContain("allocates more than");
-});
-
 it("the earlier build stops at a raise that it has missed, and refuses to join, restore and recover", async () => {
   const cluster = await startProcessCluster();
   const [url, directory] = [cluster.httpUrl(0), temporaryDirectory("upgrade")];
@@ -242,25 +195,14 @@ it("an upgraded observer is ready before the raise, and one of the earlier build
   expect(await ask(cluster, observer, "SET k v")).toEqual(["STORED"]);
 });
 
-it("in Byzantine mode, clients get equal answers of both builds, and votes of the operators open the upgrade and raise the level", async () => {
+it("in Byzantine mode, clients get equal answers of both builds, and a vote of the operators raises the level", async () => {
   const cluster = await startProcessCluster({ replicas: 4 });
   const urls = [0, 1, 2, 3].map((replica) => cluster.httpUrl(replica));
   const keyFile = join(temporaryDirectory("operator"), "key.pem");
   const key = (await run("key", "make", keyFile)).stdout.trim();
   const enter = async () => (await ask(cluster, 0, `MEMBER.FAULTS 0 1 OPERATORS MAJORITY ${key}`))[0] === ":1";
   await waitUntil(enter, "Byzantine mode", 60_000);
-  const approve = async (...verb: readonly string[]): Promise<void> => {
-    const vote = /vote cast (\d+) yes/.exec((await run("level", ...verb, "--url", urls[3]!)).stdout)![1]!;
-    const { stdout } = await run("vote", "cast", vote, "yes", "--key", keyFile, "--url", urls.slice(1).join());
-    expect(stdout).toContain("approved");
-  };
-  await cluster.stop(0);
-  const started = cluster.start(0, [], next);
-  const whyNot = () => fetch(`${urls[0]}/readyz`).then((response) => response.text(), String);
-  await expect.poll(whyNot).toContain("run quorate level open");
-  await approve("open");
-  await started;
-  await install(cluster, 1, next);
+  for (const replica of [0, 1]) await install(cluster, replica, next);
   const client = await connect(urls, { byzantine: 1 });
   atEnd(() => client.close());
   expect(await client.command("SET", "k", "v")).toBe("OK");

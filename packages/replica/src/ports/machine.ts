@@ -58,7 +58,7 @@ export function machineHooks(options: MachineOptions): ReplicaHooks {
     const { kind, name: work } = machine.lastWork;
     logger.warn(
       { work, kind, counter },
-      "a unit of work exceeds a limit that does not apply during an upgrade; raise the level soon",
+      "a unit of work exceeds a limit that does not apply during an upgrade; install the same version on all members soon",
     );
   };
   const underpriced = new Set<string>();
@@ -77,6 +77,7 @@ export function machineHooks(options: MachineOptions): ReplicaHooks {
   };
   return {
     mark: containment.mark,
+    counterRecord: containment.counterRecord,
     started() {
       isStarting = false;
     },

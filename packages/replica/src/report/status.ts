@@ -125,7 +125,7 @@ function isSpare({ instance, place }: StatusOptions, replica: number | undefined
 function levelReport({ genesis, instance, place: { epoch } }: StatusOptions): StatusReport["level"] {
   const record = instance?.machine.levels ?? {
     level: genesis.level,
-    opened: 0,
+    counts: genesis.counts,
     counterDecidedAt: 0,
     reports: new Map(),
   };

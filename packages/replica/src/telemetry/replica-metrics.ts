@@ -51,7 +51,7 @@ export function addStateMetrics({ counterOf, gauge }: Instruments, stats: () => 
   total("key_misses_total", "Keys that reads of this replica have not found.", ({ keyCounts }) => keyCounts.misses);
   count(
     "upgrade_open",
-    "1 while an upgrade is open. Commands are then limited only by their declared steps.",
+    "1 while the members run different versions, so that the counters are off. Commands are then limited only by their declared steps.",
     ({ isUpgrading }) => Number(isUpgrading),
   );
   count("leases", "Locks, semaphores and elections that are held or waited for.", ({ leases }) => leases);

@@ -1,5 +1,5 @@
 // The workload of the machine: clients run exercises on it, and all results are checked. Custom modules and exercises can be added.
-import { LEVEL_MAX, type Level } from "@quorate/core";
+import type { Build } from "@quorate/core";
 import {
   byteString,
   createMachine,
@@ -16,6 +16,7 @@ import { checkDurability, checkRepetitions } from "../checkers/log-checkers.ts";
 import { checkSerializable } from "../checkers/serializable.ts";
 import { pairOperations } from "../history/operation.ts";
 import type { CommandEffect, FinishedRun, Workload, WorkloadHost } from "../workload/workload.ts";
+import { FIRST_BUILD } from "../world/builds.ts";
 import type { Replica } from "../world/replica.ts";
 import type { AppliedCommit } from "../world/state.ts";
 import { CommandLog } from "./command-log.ts";
@@ -43,8 +44,8 @@ export interface MachineWorkloadOptions {
   readonly exercises?: readonly WeightedExercise[];
   /** The modules to load in addition to the Redis module. */
   readonly modules?: readonly Module[];
-  /** Returns further modules for a simulated replica that runs a Quorate version whose highest feature level is `levelMax`. */
-  readonly modulesOf?: (levelMax: Level) => readonly Module[];
+  /** Returns further modules for a simulated replica that runs this build. */
+  readonly modulesOf?: (build: Build) => readonly Module[];
   readonly config?: Partial<MachineConfig>;
   readonly digester?: Digester;
   readonly otherDigester?: Digester;
@@ -65,14 +66,14 @@ const DIGEST_COMMITS = 16;
 export function machineWorkload(options: MachineWorkloadOptions = {}): Workload {
   return {
     digestCommits: options.activity === undefined ? 1 : DIGEST_COMMITS,
-    createMachine(cluster, levelMax = LEVEL_MAX, rng = undefined) {
+    createMachine(cluster, build = undefined, rng = undefined) {
       const { activity, config, digester, modules = [], modulesOf, otherDigester, prepare } = options;
       const settings = {
         store: new MemoryStore(),
         ...(cluster === undefined ? {} : { cluster }),
         ...(config === undefined ? {} : { config }),
-        modules: [redisModule, ...modules, ...(modulesOf?.(levelMax) ?? [])],
-        levelMax,
+        modules: [redisModule, ...modules, ...(modulesOf?.(build ?? FIRST_BUILD) ?? [])],
+        ...(build === undefined ? {} : { levelMax: build.level, counts: build.counts }),
         digestsCounts: options.countsDiffer !== true,
         ...(digester === undefined ? {} : { digester }),
         ...(otherDigester === undefined ? {} : { otherDigester }),

@@ -16,7 +16,7 @@ import {
   type Round,
   toHex,
 } from "@quorate/core";
-import { DIGEST_BYTES, type LogRecord } from "@quorate/engine";
+import { CounterRecord, DIGEST_BYTES, type LogRecord } from "@quorate/engine";
 import {
   BLOCK_KIND,
   Block,
@@ -104,6 +104,8 @@ export class Causes {
    */
   readonly #started = new Set<string>();
   readonly #truncations = new Map<MemberNumber, number>();
+  /** For each commit that a replica has finished, whether a counter has decided in it. */
+  readonly #decisions = new Map<CommitIndex, boolean>();
 
   constructor(byzantine: readonly MemberNumber[]) {
     this.#byzantine = byzantine;
@@ -200,6 +202,22 @@ export class Causes {
   answeredRead(replica: Replica, highest: CommitIndex): void {
     if (replica.index < highest)
       this.#fail(replica, 21, `answers a read after commit ${replica.index}, but it began after commit ${highest}`);
+  }
+
+  /** Checks the rules of counters when results of the commit `index` become visible, at its end or at a pause. */
+  released(replica: Replica, index: CommitIndex): void {
+    const { hasCounterDecided, isApplying } = replica.machine;
+    if (hasCounterDecided) {
+      const { decidedAt, waiver } = new CounterRecord(replica.disk.counters);
+      if (decidedAt < index)
+        this.#fail(replica, 32, `releases a counter's decision in commit ${index} before it is durable`);
+      if (waiver.until >= index || this.#decisions.get(index) === false)
+        this.#fail(replica, 33, `lets a counter decide in commit ${index}, for which the counters are waived`);
+    }
+    if (isApplying) return;
+    if (!hasCounterDecided && this.#decisions.get(index) === true)
+      this.#fail(replica, 31, `applies commit ${index} without the decision of a counter`);
+    this.#decisions.set(index, hasCounterDecided);
   }
 
   #checkAppended(replica: Replica, epoch: Epoch, bytes: Uint8Array): void {

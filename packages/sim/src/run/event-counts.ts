@@ -27,7 +27,7 @@ export const RUN_EVENTS: readonly RunEvent[] = [...(Object.keys(TRACE_EVENTS) as
 type Runs = "named" | "members" | "transfers" | "random";
 
 function runsOf(event: RunEvent): Runs {
-  if (event === "epoch-too-weak" || event === "snapshot-unavailable" || event.startsWith("skip-")) return "named";
+  if (/^(epoch-too-weak|snapshot-unavailable|counts-lacking|skip-)/.test(event)) return "named";
   if (/^(follower-state-discarded|snapshot-(refused|source-lost|abandoned))$/.test(event)) return "transfers";
   return /^(end-|epoch-|follower-|member-retired)/.test(event) ? "members" : "random";
 }

@@ -103,6 +103,7 @@ export class RunRecorder implements ReplicaObserver {
     const { digest, index } = commit;
     this.transfers.committed(replica);
     this.#skips.committed(replica);
+    this.causes.released(replica, index);
     const state = index % this.#digestCommits === 0 ? { stateDigest: machine.digest } : {};
     this.#logs[self]!.push({ kind: "commit", index, digest, ...state });
     const appliedAt = this.#appliedAt[self]!;
@@ -122,8 +123,10 @@ export class RunRecorder implements ReplicaObserver {
     if (effects.length > 0) this.#effects.set(index, effects);
   }
 
-  paused(index: CommitIndex, place: number): void {
-    this.#skips.paused(index, place);
+  paused(replica: Replica): void {
+    const { index, lastWork } = replica.machine;
+    this.#skips.paused(index + 1, Number(lastWork.name.split("/")[1]));
+    this.causes.released(replica, index + 1);
   }
 
   restored(replica: Replica, index: CommitIndex, stateDigest: Digest): void {

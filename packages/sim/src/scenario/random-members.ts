@@ -55,12 +55,16 @@ export function randomMemberScenario(seed: number | string, options: RandomOptio
   });
   const epochRounds = rng.chance(0.5) ? {} : { epochRounds: Math.ceil(rounds / rng.pick([2, 5, 20])) };
   const isEpochLong = (epochRounds.epochRounds ?? PROBED_ROUNDS_MIN) >= PROBED_ROUNDS_MIN;
+  // With a slow state disk, commits wait across the end of an epoch.
+  const flushing = rng.fork("flushes");
+  const slow = flushing.chance(0.25) && { unflushedMax: flushing.pick([2, 8]), flushMs: flushing.pick([20, 100]) };
   const shift = rng.fork("ending").pick([0, 1, SPARES]);
   return {
     ...cluster,
     name: "members",
     about: "everything is drawn from the seed, and the members change",
     spares: SPARES,
+    disk: { ...cluster.disk, ...slow },
     delays: delays.kind === "places" ? { ...delays, places: placesOf(delays.places, replicas) } : delays,
     rules: { ...cluster.rules, ...epochRounds },
     tuning: {
@@ -79,15 +83,17 @@ export function randomMemberScenario(seed: number | string, options: RandomOptio
 }
 
 /**
- * Returns a random crash or disk loss, to be injected when a replica reaches a trace event. The member numbers of such a fault
+ * Returns a random crash, or a loss of power, a state or a disk, to be injected when a replica reaches a trace event. The member numbers of such a fault
  * are counted from that replica. The fault usually names member 0, and so hits that replica itself.
  */
 function blow(replicas: number, restartMsMax: number, rng: Rng): Fault {
   const member = rng.chance(0.7) ? 0 : rng.integer(replicas);
   const restartMs = Math.round(rng.next() * restartMsMax);
-  return rng.chance(0.3)
-    ? { verb: "wipe", member, restartMs }
-    : { verb: "crash-at", member, action: 1 + rng.integer(12), restartMs };
+  const draw = rng.next();
+  if (draw < 0.3) return { verb: "wipe", member, restartMs };
+  if (draw < 0.4) return { verb: "corrupt", member, restartMs };
+  if (draw < 0.55) return { verb: "blackout", restartMs };
+  return { verb: "crash-at", member, action: 1 + rng.integer(12), restartMs };
 }
 
 function placesOf(places: readonly number[], replicas: number): readonly number[] {

@@ -28,6 +28,7 @@ import { SIGNATURE_COSTS } from "./named/signature-costs.ts";
 import { STALLS } from "./named/stalls.ts";
 import { STOLEN_KEYS } from "./named/stolen-keys.ts";
 import { TRANSITIONS } from "./named/transitions.ts";
+import { PATCHES } from "./patches.ts";
 import { randomForgeryScenario } from "./random-forgeries.ts";
 import { randomMemberScenario } from "./random-members.ts";
 import { randomOutageScenario } from "./random-outages.ts";
@@ -61,6 +62,7 @@ export const SCENARIOS: readonly Scenario[] = [
   hastyChanges,
   unseatedMemberAnswers,
   ...UPGRADES,
+  ...PATCHES,
   ...FATAL_WORK,
   ...FATAL_WORK_REPAIRS,
   ...OBSERVERS,

@@ -1,5 +1,5 @@
 // Rolling upgrades: replicas of two builds run together, some return to the old build, and a raise is tried all the time.
-import { decodeCommand, decodeUtf8, isRejection, LEVEL_MAX, type Level } from "@quorate/core";
+import { type Build, decodeCommand, decodeUtf8, isRejection, LEVEL_MAX, type Level } from "@quorate/core";
 import { supportOf } from "@quorate/machine";
 import { lists, registers } from "../machine/exercises/data.ts";
 import { levels, limits, NEXT_LEVEL, tallyOf } from "../machine/exercises/levels.ts";
@@ -7,6 +7,7 @@ import { type MachineWorkloadOptions, machineWorkload } from "../machine/machine
 import { createRng } from "../rng.ts";
 import type { ScenarioRun } from "../run/scenario-run.ts";
 import type { Workload } from "../workload/workload.ts";
+import { FIRST_BUILD, NEXT_BUILD, PATCH_BUILD } from "../world/builds.ts";
 import type { Replica } from "../world/replica.ts";
 import { expectNote, expectThat, when } from "./named/expect.ts";
 import { randomMemberScenario } from "./random-members.ts";
@@ -16,43 +17,57 @@ import { defineScenario, type Scenario, type Violation } from "./scenario.ts";
 const RAISE = ["LEVEL.RAISE", NEXT_LEVEL];
 const RAISE_EVERY_MS = 25;
 const REPLAY_EVERY_MS = 50;
+const CURE_AFTER_MS = 4_000;
+const BUILDS = [FIRST_BUILD, PATCH_BUILD, NEXT_BUILD];
 
 export function upgradeWorkload(options: MachineWorkloadOptions = {}): Workload {
   const exercises = [registers, lists, levels, levels, ...(options.countsDiffer === true ? [limits] : [])].map(
     (of) => ({ of, weight: 1 }),
   );
-  return machineWorkload({ exercises, modulesOf: (levelMax) => [tallyOf(levelMax)], ...options });
+  return machineWorkload({ exercises, modulesOf: (build) => [tallyOf(build)], ...options });
 }
 
-/**
- * Installs the Quorate version whose highest feature level is `levelMax` on a simulated replica, and restarts the replica. A
- * replica that is down gets that version for its next start.
- */
-function install(run: ScenarioRun, replica: Replica, levelMax: Level): void {
-  run.world.trace.line("!", () => `replica ${replica.self} gets the build of level ${levelMax}`);
-  if (levelMax === NEXT_LEVEL) run.note(`upgraded ${replica.self}`, 1);
-  replica.levelMax = levelMax;
+/** Installs a build on a simulated replica, and restarts the replica. A replica that is down gets it for its next start. */
+export function install(run: ScenarioRun, replica: Replica, build: Build): void {
+  run.world.trace.line("!", () => `replica ${replica.self} gets the build ${build.counts[0]} of level ${build.level}`);
+  if (build === NEXT_BUILD) run.note(`upgraded ${replica.self}`, 1);
+  replica.build = build;
   if (!replica.isUp) return;
   replica.crash();
   replica.start();
 }
 
-/**
- * Installs the Quorate version with the feature level `levelMax` on a replica, as in a rolling upgrade of one replica at a time.
- * A rollback to the old version happens immediately.
- *
- * An upgrade waits until every other upgraded replica is up and can apply commits on its own. A replica cannot do that while its
- * next commit may depend on how the old version counted the work of commands (see `Machine.lacksCounts`).
- */
-function installInTurn(run: ScenarioRun, replica: Replica, levelMax: Level): void {
-  const isWaiting = (other: Replica): boolean =>
-    other !== replica &&
-    other.levelMax === NEXT_LEVEL &&
-    !run.nemesis.isGone(other.self) &&
-    (!other.isUp || other.machine.lacksCounts);
-  const isTurn = (): boolean => !run.world.replicas.some(isWaiting);
-  if (levelMax === LEVEL_MAX || isTurn()) install(run, replica, levelMax);
-  else when(run, isTurn, () => run.open && install(run, replica, levelMax));
+/** Stops all replicas before it starts one with the build. After a clean stop, the disk has the whole state and the whole log. */
+export function installTogether(run: ScenarioRun, build: Build, isClean = false): void {
+  const running = run.world.replicas.filter(({ isUp }) => isUp);
+  for (const replica of running) {
+    const { disk, machine } = replica;
+    const { keepsUnsynced } = disk;
+    if (isClean && machine.index > 0 && !machine.isApplying && !disk.isFull) disk.write(machine.snapshot());
+    disk.keepsUnsynced ||= isClean;
+    replica.crash();
+    disk.keepsUnsynced = keepsUnsynced;
+  }
+  for (const replica of run.world.replicas) install(run, replica, build);
+  for (const replica of running) replica.start();
+}
+
+export const isReady = ({ machine, runtime, self }: Replica): boolean =>
+  runtime?.availability === "ready" && machine.levelToReport(self) === undefined;
+
+/** Follows docs/upgrades.md for a replica that keeps waiting for the other members: installs the build whose counts it lacks. */
+function keepCuring(run: ScenarioRun): void {
+  for (const replica of run.world.replicas) {
+    const { index, lacksCounts } = replica.machine;
+    const cure = (): void => {
+      const { machine } = replica;
+      const isWaiting = !isReady(replica) || replica.runtime!.status().commitIndex > index;
+      if (replica.isUp && machine.lacksCounts && machine.index === index && isWaiting)
+        install(run, replica, BUILDS.find(({ counts }) => counts === machine.countsInForce)!);
+    };
+    if (lacksCounts) run.after(CURE_AFTER_MS, cure);
+  }
+  run.after(CURE_AFTER_MS, () => keepCuring(run));
 }
 
 const isRaised = ({ replicas }: ScenarioRun): boolean => replicas.some(({ machine }) => machine.level === NEXT_LEVEL);
@@ -123,23 +138,38 @@ const expectRaise = (run: ScenarioRun): readonly Violation[] =>
 
 export function randomUpgradeScenario(seed: number | string, options: RandomOptions = {}): Scenario {
   const rng = createRng(seed).fork("upgrade");
-  const cluster = (rng.chance(0.4) ? randomMemberScenario : randomScenario)(seed, { byzantine: 0, ...options });
-  const { chaosMs, spares, stakes } = cluster;
+  const byzantine = options.byzantine ?? Number(options.replicas === undefined && rng.chance(1 / 3));
+  // No rule of upgrades needs a large cluster, and one such run takes as long as twenty small ones.
+  const least = 3 * byzantine + 2 * (options.crash ?? 0) + 1;
+  const size = { replicas: Math.max(least, rng.pick([3, 3, 4, 5, 6])), byzantine };
+  const cluster = (rng.chance(0.4) ? randomMemberScenario : randomScenario)(seed, { ...size, ...options });
+  const { chaosMs, ending, spares, stakes } = cluster;
+  const target = rng.pick([PATCH_BUILD, NEXT_BUILD]);
   // The last install of each replica is an upgrade. A rollback can come after the raise.
-  const installs = Array.from({ length: stakes.length + spares }, () =>
-    Array.from({ length: rng.pick([1, 1, 3]) }, () => Math.round(rng.next() * chaosMs[0] * 0.8)).sort((a, b) => a - b),
-  );
+  const drawInstalls = () =>
+    Array.from({ length: rng.pick([1, 1, 3]) }, () => Math.round(rng.next() * chaosMs[0] * 0.8))
+      .sort((a, b) => a - b)
+      .map((at, step) => ({ at, build: step % 2 === 0 ? target : FIRST_BUILD, isClean: rng.chance(0.5) }));
+  const together = rng.chance(0.4) ? drawInstalls() : [];
+  const singly = Array.from({ length: together.length > 0 ? 0 : stakes.length + spares }, drawInstalls);
+  // With all the usual faults, a member is nearly always missing, and the members would rarely waive their counters.
+  const isCalm = rng.chance(0.5);
   return {
     ...cluster,
     name: "upgrade",
     about: "everything is drawn from the seed, and the replicas change between two builds",
     uses: upgradeWorkload({ countsDiffer: rng.chance(0.7) }),
+    faults: cluster.faults.filter(({ fault }) => !isCalm || fault.verb === "change" || rng.chance(0.2)),
+    ending: isCalm
+      ? { fates: [] }
+      : { ...ending, progressMs: ending.progressMs && ending.progressMs + 4 * CURE_AFTER_MS },
     script(run) {
-      for (const [member, times] of installs.entries())
-        for (const [step, at] of times.entries())
-          run.after(at, () => installInTurn(run, run.world.replicas[member]!, step % 2 === 0 ? NEXT_LEVEL : LEVEL_MAX));
-      keepRaising(run);
+      for (const { at, build, isClean } of together) run.after(at, () => installTogether(run, build, isClean));
+      for (const [member, installs] of singly.entries())
+        for (const { at, build } of installs) run.after(at, () => install(run, run.world.replicas[member]!, build));
+      if (target === NEXT_BUILD && byzantine === 0) keepRaising(run);
       keepReplaying(run);
+      keepCuring(run);
     },
     check: expectTrueReports,
   };
@@ -155,13 +185,13 @@ const rollingUpgrade = defineScenario({
     const [a, b, c] = run.replicas as readonly [Replica, Replica, Replica];
     keepRaising(run);
     keepReplaying(run);
-    run.after(200, () => install(run, b, NEXT_LEVEL));
-    run.after(400, () => install(run, c, NEXT_LEVEL));
-    run.after(700, () => install(run, c, LEVEL_MAX));
-    run.after(1_000, () => install(run, a, NEXT_LEVEL));
+    run.after(200, () => install(run, b, NEXT_BUILD));
+    run.after(400, () => install(run, c, NEXT_BUILD));
+    run.after(700, () => install(run, c, FIRST_BUILD));
+    run.after(1_000, () => install(run, a, NEXT_BUILD));
     run.after(1_400, () => {
       run.note("report after the rollback", reportOf(run, c.self));
-      install(run, c, NEXT_LEVEL);
+      install(run, c, NEXT_BUILD);
     });
   },
   check: (run) => [
@@ -177,18 +207,18 @@ const rollbackDuringRaise = defineScenario({
   uses: upgradeWorkload(),
   script(run) {
     const last = run.replicas.at(-1)!;
-    for (const { self } of run.replicas) run.after(100 * self, () => install(run, run.replicas[self]!, NEXT_LEVEL));
+    for (const { self } of run.replicas) run.after(100 * self, () => install(run, run.replicas[self]!, NEXT_BUILD));
     const isReported = (): boolean => run.replicas.every(({ self }) => reportOf(run, self) === NEXT_LEVEL);
     when(run, isReported, () => {
       last.crash();
-      install(run, last, LEVEL_MAX);
+      install(run, last, FIRST_BUILD);
       keepRaising(run);
       run.after(400, () => last.start());
     });
   },
   check: (run) => [
     ...expectRaise(run),
-    ...expectThat(run.replicas.at(-1)!.levelMax === NEXT_LEVEL, "no-progress", "the old build has not stopped"),
+    ...expectThat(run.replicas.at(-1)!.build === NEXT_BUILD, "no-progress", "the old build has not stopped"),
   ],
 });
 
@@ -198,26 +228,26 @@ const otherCounts = defineScenario({
   uses: upgradeWorkload({ countsDiffer: true }),
   script(run) {
     const [a, b, c] = run.replicas as readonly [Replica, Replica, Replica];
-    const installLater = (replica: Replica, levelMax: Level): void => {
+    const installLater = (replica: Replica, build: Build): void => {
       replica.crash();
-      install(run, replica, levelMax);
+      install(run, replica, build);
       run.after(300, () => replica.start());
     };
     const steps = [
-      [a, NEXT_LEVEL],
-      [a, LEVEL_MAX],
-      [b, NEXT_LEVEL],
-      [c, NEXT_LEVEL],
-      [a, NEXT_LEVEL],
+      [a, NEXT_BUILD],
+      [a, FIRST_BUILD],
+      [b, NEXT_BUILD],
+      [c, NEXT_BUILD],
+      [a, NEXT_BUILD],
     ] as const;
     const take = (step: number): void => {
-      const [replica, levelMax] = steps[step]!;
-      installLater(replica, levelMax);
-      const isReady = (): boolean =>
-        replica.isUp &&
-        replica.runtime!.availability === "ready" &&
-        replica.machine.levelToReport(replica.self) === undefined;
-      when(run, isReady, () => (step + 1 < steps.length ? take(step + 1) : keepRaising(run)));
+      const [replica, build] = steps[step]!;
+      installLater(replica, build);
+      when(
+        run,
+        () => isReady(replica),
+        () => (step + 1 < steps.length ? take(step + 1) : keepRaising(run)),
+      );
     };
     run.after(100, () => take(0));
   },
@@ -239,11 +269,11 @@ const observersUpgrade = defineScenario({
   script(run) {
     const [feeder, fed] = run.replicas.slice(-2) as [Replica, Replica];
     keepReplaying(run);
-    run.after(500, () => [feeder, fed].map((observer) => install(run, observer, NEXT_LEVEL)));
+    run.after(500, () => [feeder, fed].map((observer) => install(run, observer, NEXT_BUILD)));
     when(
       run,
       () => reportOf(run, feeder.self) === NEXT_LEVEL,
-      () => install(run, feeder, LEVEL_MAX),
+      () => install(run, feeder, FIRST_BUILD),
     );
   },
   check: expectTrueReports,

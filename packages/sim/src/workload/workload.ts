@@ -1,6 +1,6 @@
 // The interfaces between a run and its clients. Clients take time and randomness only from the run, so that a run with the same
 // seed repeats exactly.
-import { type Command, decodeUtf8, type Level, type Millis } from "@quorate/core";
+import { type Build, type Command, decodeUtf8, type Millis } from "@quorate/core";
 import type { Cluster, Machine } from "@quorate/machine";
 import type { CommandName, CommandResult, Verdict } from "../checkers/types.ts";
 import type { HistoryRecorder } from "../history/recorder.ts";
@@ -57,7 +57,7 @@ export interface Workload {
   /** The number of commits between two comparisons of the replicas' states. Each comparison flushes them. Default: 1. */
   readonly digestCommits?: number;
   /** Returns a new, empty machine. Each start of a replica creates one, with random numbers of its own. */
-  createMachine(cluster?: Cluster, levelMax?: Level, rng?: Rng): Machine;
+  createMachine(cluster?: Cluster, build?: Build, rng?: Rng): Machine;
   /** Creates the clients of a run. */
   open(host: WorkloadHost): MachineClients;
 }

@@ -3,13 +3,12 @@
 // disk.
 import {
   type AuthorIndex,
+  type Build,
   type CommitIndex,
   type Digest,
   type Epoch,
   InvariantError,
   invariant,
-  LEVEL_MAX,
-  type Level,
   LevelError,
   type Millis,
   type Proof,
@@ -17,6 +16,7 @@ import {
 } from "@quorate/core";
 import {
   type Channel,
+  CounterRecord,
   createSupervisor,
   type LogRecord,
   MARK,
@@ -33,6 +33,7 @@ import {
 } from "@quorate/engine";
 import { byteString, bytesOf, type Cluster, type Machine, packReply, type Reply, unpackReply } from "@quorate/machine";
 import type { Rng } from "../rng.ts";
+import { FIRST_BUILD, NEXT_BUILD } from "./builds.ts";
 import type { Clock } from "./clock.ts";
 import type { Disk } from "./disk.ts";
 import type { Events } from "./events.ts";
@@ -52,8 +53,8 @@ export type StartKind = "new" | "restart" | "lost-disk";
 export interface ReplicaObserver {
   started(replica: Replica, how: StartKind): void;
   committed(replica: Replica, commit: AppliedCommit): void;
-  /** Called when a commit pauses after the unit of work at `place`, so that stale reads can see its results so far. */
-  paused(index: CommitIndex, place: number): void;
+  /** Called when a commit pauses, so that stale reads can see its results so far. */
+  paused(replica: Replica): void;
   /** Called when a snapshot from another member has replaced the replica's own state. */
   restored(replica: Replica, index: CommitIndex, digest: Digest): void;
   /** Called when the machine has rejected a snapshot from another member. */
@@ -100,7 +101,7 @@ export interface ReplicaOptions {
   readonly rng: Rng;
   readonly trace: Trace;
   readonly wire: Wire;
-  readonly createMachine: (cluster: Cluster, levelMax: Level, rng?: Rng) => Machine;
+  readonly createMachine: (cluster: Cluster, build: Build, rng?: Rng) => Machine;
   readonly survivesFatalWork?: boolean | undefined;
   readonly observer: Partial<ReplicaObserver>;
 }
@@ -181,8 +182,8 @@ export class Replica implements Endpoint {
   #refusals = 0;
   /** The commit index at which the state machine last had to wait for a flush before it could apply more commits. */
   #fullAt: CommitIndex | undefined;
-  /** The highest feature level of the build that the replica uses at its next start. */
-  levelMax: Level = LEVEL_MAX;
+  /** The build that the replica uses at its next start. */
+  build: Build = FIRST_BUILD;
   /** The settings for the next start. */
   tuning: Tuning;
   /**
@@ -205,7 +206,7 @@ export class Replica implements Endpoint {
     this.#options = options;
     this.tuning = options.tuning;
     this.publicKeys = [toyKey(options.self, 0)];
-    this.machine = options.createMachine(options.cluster, this.levelMax);
+    this.machine = options.createMachine(options.cluster, this.build);
     this.#server = this.#createServer();
   }
 
@@ -239,8 +240,8 @@ export class Replica implements Endpoint {
     this.#generation += 1;
     this.#state = "running";
     // An older build refuses this state, so the operator installs the newer one.
-    this.levelMax = Math.max(this.levelMax, disk.state?.level ?? 0);
-    this.machine = createMachine(cluster, this.levelMax, rng.fork(`machine ${this.#generation}`));
+    if ((disk.state?.level ?? 0) > this.build.level) this.build = NEXT_BUILD;
+    this.machine = createMachine(cluster, this.build, rng.fork(`machine ${this.#generation}`));
     if (disk.state !== undefined) this.machine.restore(disk.state.pieces, disk.state);
     this.#server = this.#createServer();
     const how = disk.isLost ? "lost-disk" : this.#hasRun ? "restart" : "new";
@@ -498,6 +499,11 @@ export class Replica implements Endpoint {
       machine: this.#observed(
         adaptMachine(this.machine, {
           mark: skips?.mark,
+          counterRecord: new CounterRecord(disk.counters, (record) => {
+            this.#act();
+            disk.counters = record;
+            this.#act();
+          }),
           failed: (error) => error instanceof FatalDefect,
           refused: (cause) => observer.refused?.(this, cause),
           leftover: () => disk.leftover(),
@@ -534,13 +540,11 @@ export class Replica implements Endpoint {
   /** Makes the adapter report its pauses, and keep the pieces of a snapshot on the disk. */
   #observed(adapter: MachineAdapter<Reply>): MachineAdapter<Reply> {
     const [apply, begin] = [adapter.apply.bind(adapter), adapter.restore.bind(adapter)];
-    if (this.#options.survivesFatalWork === true)
-      adapter.apply = (commit) => {
-        const progress = apply(commit);
-        if (progress === "working")
-          this.#options.observer.paused?.(commit.index, Number(this.machine.lastWork.name.split("/")[1]));
-        return progress;
-      };
+    adapter.apply = (commit) => {
+      const progress = apply(commit);
+      if (progress === "working") this.#options.observer.paused?.(this);
+      return progress;
+    };
     adapter.restore = () => {
       const { abort, finish, write } = begin();
       const written: Uint8Array[] = [];
@@ -697,7 +701,7 @@ export class Replica implements Endpoint {
     if (error instanceof Crash || error instanceof FatalDefect) error.crashed();
     else if (error instanceof LevelError) {
       // The operator installs the newer build.
-      this.levelMax = error.level;
+      this.build = NEXT_BUILD;
       this.start();
     } else if (!isFull) this.#options.observer.failed?.(this, error);
   }

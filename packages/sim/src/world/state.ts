@@ -2,6 +2,7 @@
 import type { CommandGroup, CommitIndex, Digest, Millis, Round } from "@quorate/core";
 import {
   type CommittedBlock,
+  type CounterRecord,
   commandsOf,
   MachineAdapter,
   type StateSnapshot,
@@ -44,6 +45,7 @@ export interface StateObserver {
   isFull(): boolean;
   /** Returns whether the work of a commit has caused this error. */
   failed(error: unknown): boolean;
+  readonly counterRecord: CounterRecord;
   readonly mark: WorkMark | undefined;
 }
 
@@ -60,6 +62,7 @@ export function adaptMachine(machine: Machine, observer: Partial<StateObserver>)
   let workMs = 0;
   let stepMs = 0;
   return new MachineAdapter<Reply>(machine, {
+    counterRecord: observer.counterRecord,
     mark: observer.mark,
     failed: (_, error) => observer.failed?.(error) === true,
     now: () => (workMs += stepMs),

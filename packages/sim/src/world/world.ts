@@ -1,11 +1,10 @@
 // The simulated world: virtual time, a network, and one replica for each member. Everything follows from the options and the seed.
 import {
   type AuthorIndex,
+  type Build,
   type Committee,
   type Epoch,
   firstEpoch,
-  LEVEL_MAX,
-  type Level,
   type Millis,
   type Operators,
 } from "@quorate/core";
@@ -15,6 +14,7 @@ import { redisModule } from "@quorate/redis/module";
 import { type Behaviour, Coalition } from "../adversary/adversary.ts";
 import { ByzantineMember, falsify } from "../adversary/byzantine-member.ts";
 import { createRng, type Rng } from "../rng.ts";
+import { FIRST_BUILD } from "./builds.ts";
 import { Clock } from "./clock.ts";
 import { type DelayModel, LAN } from "./delays.ts";
 import { Disk, type DiskModel, FAST_DISK } from "./disk.ts";
@@ -49,7 +49,7 @@ export interface WorldOptions {
   readonly adversaries?: Adversaries;
   /** Whether the replicas keep the mark and the promises with which they survive work that ends them. Default: false. */
   readonly survivesFatalWork?: boolean | undefined;
-  readonly createMachine?: (cluster: Cluster, levelMax: Level, rng?: Rng) => Machine;
+  readonly createMachine?: (cluster: Cluster, build: Build, rng?: Rng) => Machine;
   /** Callbacks that receive the actions of the honest replicas. */
   readonly observer?: Partial<ReplicaObserver>;
   /** Receives the lines of the trace. */
@@ -119,9 +119,7 @@ export class World {
     const own = {
       ...options,
       tuning: { ...options.tuning, ...options.adversaries?.tuning },
-      createMachine: lies
-        ? (cluster: Cluster, levelMax: Level) => falsify(createMachine(cluster, levelMax))
-        : createMachine,
+      createMachine: lies ? (cluster: Cluster, build: Build) => falsify(createMachine(cluster, build)) : createMachine,
     };
     return new ByzantineMember({
       coalition,
@@ -143,7 +141,7 @@ export class World {
     const { events, first, trace } = this;
     return new Replica({
       self,
-      cluster: { id: CLUSTER, first, level: LEVEL_MAX, operators, verify: toyKeys([]).verify },
+      cluster: { id: CLUSTER, first, ...FIRST_BUILD, operators, verify: toyKeys([]).verify },
       rules: { ...DEFAULT_RULES, ...rules },
       tuning: { ...DEFAULT_TUNING, ...tuning },
       clock: new Clock(() => events.now),

@@ -1,6 +1,6 @@
 // Commands for the feature level. Their replies never depend on the build that runs them.
 
-import { fromHex, memberStatement, OPERATORS_PANEL, SIGNATURE_BYTES, supportStatement } from "@quorate/core";
+import { fromHex, isCounts, memberStatement, OPERATORS_PANEL, SIGNATURE_BYTES, supportStatement } from "@quorate/core";
 import { SIGNATURE_STEPS } from "../../accounts/budget.ts";
 import { rangedInteger } from "../../base/arguments.ts";
 import { utf8 } from "../../base/byte-string.ts";
@@ -18,7 +18,7 @@ const WORDS = {
   levelEpochEnds: "ERR the members change in this commit; raise the level with a later command",
   levelLearner: "ERR '{0}' is joining, and cannot report its level yet; wait for it, or end it with MEMBER.CANCEL",
   levelNeedsVote:
-    "NOPERM in Byzantine mode, only a vote of the operators can open an upgrade or raise the level; attach the command to a vote of the panel '{0}'",
+    "NOPERM in Byzantine mode, only a vote of the operators can raise the level; attach the command to a vote of the panel '{0}'",
   levelSignature: "NOPERM only a member or an observer can report its level, with a new signature of its own",
 } as const;
 
@@ -44,23 +44,14 @@ function raise(context: KernelContext, [word]: Arguments): Reply {
   return OK;
 }
 
-function open(context: KernelContext, [word]: Arguments): Reply {
-  const { isByzantine, levels } = context;
-  if (isByzantine && !context.access.isApprovedBy(OPERATORS_PANEL)) throw errors.levelNeedsVote(OPERATORS_PANEL);
-  const [level, present] = [rangedInteger(word!, 1, LEVEL_LIMIT), levels.record.level];
-  if (level < present) throw errors.levelLower(present);
-  levels.open(level);
-  return OK;
-}
-
 /**
- * Runs LEVEL.SUPPORT, which records the highest feature level that a member or observer supports. That replica must sign the
+ * Runs LEVEL.SUPPORT, which records the feature level and the counts of a member's or observer's build. That replica must sign the
  * command. It is not enough that the command comes from the replica, because the replica also submits the commands of its
  * clients. A client could then report false support, and the cluster could be raised to a level that no member can run.
  */
 function support({ author, budget, levels, members }: KernelContext, args: Arguments): Reply {
-  const [word, signature = "", observer, ...rest] = args;
-  if (rest.length > 0) throw syntaxError();
+  const [word, counts = "", signature = "", observer, ...rest] = args;
+  if (rest.length > 0 || !isCounts(counts)) throw syntaxError();
   const level = rangedInteger(word!, 1, LEVEL_LIMIT);
   const [{ cluster, roster }, { record }] = [members, levels];
   const observers = presentObservers(roster);
@@ -71,7 +62,7 @@ function support({ author, budget, levels, members }: KernelContext, args: Argum
   budget.step(SIGNATURE_STEPS + record.reports.size);
   if (!signer || signature.length !== 2 * SIGNATURE_BYTES || !/^[0-9a-f]+$/.test(signature))
     throw errors.levelSignature();
-  const report = nextSupport(record, signer.number, level);
+  const report = nextSupport(record, signer.number, { level, counts });
   const statement = memberStatement(cluster.id, supportStatement(signer.number, report));
   if (!cluster.verify(signer.publicKey, statement, fromHex(signature))) throw errors.levelSignature();
   // A member that has become a spare can return, and must then continue its count.
@@ -120,17 +111,6 @@ export const levelCommands: BuiltInFamily = {
       run: get,
     },
     {
-      name: "LEVEL.OPEN",
-      arity: 2,
-      flags: FLAGS,
-      keys: NO_KEYS,
-      summary:
-        "Opens an upgrade to a feature level: until the raise, the counters of the build stop no command, because two versions count differently. The current level closes the upgrade. In crash mode, the report of the first upgraded member has the same effect.",
-      syntax: "LEVEL.OPEN level",
-      examples: [{ run: "LEVEL.OPEN 1", reply: "OK" }],
-      run: open,
-    },
-    {
       name: "LEVEL.RAISE",
       arity: 2,
       flags: FLAGS,
@@ -146,14 +126,14 @@ export const levelCommands: BuiltInFamily = {
     },
     {
       name: "LEVEL.SUPPORT",
-      arity: -3,
+      arity: -4,
       flags: [...FLAGS, "no-multi", "overtakes"],
       keys: NO_KEYS,
       summary:
-        "Records the highest level of the member that writes and signs the command, or of the observer that signs it. A replica sends it by itself after an upgrade or a rollback. Each signature counts once.",
+        "Records the highest level and the hash of the counts of the member that writes and signs the command, or of the observer that signs it. A replica sends it by itself after an upgrade or a rollback. Each signature counts once.",
       isInternal: true,
-      syntax: "LEVEL.SUPPORT level signature [observer]",
-      examples: [{ run: "LEVEL.SUPPORT 2 00", reply: `(error) ${WORDS.levelSignature}` }],
+      syntax: "LEVEL.SUPPORT level counts signature [observer]",
+      examples: [{ run: "LEVEL.SUPPORT 2 0123456789abcdef 00", reply: `(error) ${WORDS.levelSignature}` }],
       run: support,
     },
   ],

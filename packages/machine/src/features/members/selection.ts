@@ -37,9 +37,7 @@ export const membershipOf = (context: KernelContext): Membership => ({
   prepareByzantineMode: () => mayEnterByzantineMode(context) && prepareDigester(context, true),
   raiseLevel(level) {
     const [{ levels }, { epoch, members }] = [context, context.members.roster];
-    const { opened } = levels.record;
     if (level > context.level && levels.lacking(members, level).length === 0) levels.raise(level, epoch);
-    else if (level !== opened && Math.max(level, opened) > context.level) levels.open(level);
   },
 });
 

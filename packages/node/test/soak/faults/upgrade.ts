@@ -13,8 +13,6 @@ const NEXT = LEVEL_MAX + 1;
 export const upgrade: Fault = async (soak) => {
   const { journal, replicas, rng } = soak;
   replicas.entry = await bundleNextBuild();
-  // In crash mode, the report of the first upgraded member opens the upgrade.
-  if (replicas.mode === "byzantine") await replicas.change(["LEVEL.OPEN", String(NEXT)]);
   // On a slow machine, a later restart of the lasting replica would empty its caches just before the first measurement.
   for (const index of [LASTING, ...rng.shuffle(disposable(soak))]) {
     journal.note(`upgrade ${nameOf(index)}`);

@@ -23,7 +23,7 @@ const DIGEST_BYTES_MAX = 64;
 /** The number of other bytes that the buffer of an encoded commit may have. */
 const SHARED_BYTES_MAX = 1024;
 
-export interface ArchivedCommit extends Omit<Commit, "blocks" | "skips">, Decisions {
+export interface ArchivedCommit extends Omit<Commit, "blocks" | keyof Decisions>, Decisions {
   /** The Unix time by which a restore selects the commit. See `CommitRecorder`. */
   readonly unixTime: Millis;
   readonly blocks: readonly Pick<CommittedBlock, "aheadMs" | "author" | "commands" | "payload" | "time">[];

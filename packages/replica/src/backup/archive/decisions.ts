@@ -2,7 +2,7 @@
 //
 // There are two such facts: the units of work that were skipped, and whether a counter has stopped a unit or raised its cost. Only
 // this file knows where they come from, and which builds can reproduce them.
-import { type CommitIndex, LEVEL_MAX, NO_SKIPS, type Skips } from "@quorate/core";
+import { type CommitIndex, NO_SKIPS, type Skips } from "@quorate/core";
 import type { Commit } from "@quorate/engine";
 import type { Machine } from "@quorate/machine";
 
@@ -10,12 +10,6 @@ export interface Decisions {
   readonly skips: Skips;
   readonly hasCounterDecided: boolean;
 }
-
-/**
- * Identifies how this build counts the work of commands. Each release that counts differently has a higher `LEVEL_MAX`, which
- * `npm run release` checks.
- */
-export const COUNTS: string = String(LEVEL_MAX);
 
 /** Returns the decisions of the commit that `machine` has just finished. */
 export function decisionsOf(
@@ -25,16 +19,9 @@ export function decisionsOf(
   return { skips, hasCounterDecided: counterDecidedAt === index };
 }
 
-/**
- * Whether this build can reproduce a commit that a build with the counts `counts` has applied. If the counts differ, it could
- * apply a command that a counter has refused.
- */
-export function canReproduce(
-  { hasCounterDecided }: Decisions,
-  counts: string,
-  { lacksCounts }: Pick<Machine, "lacksCounts">,
-): boolean {
-  return !hasCounterDecided || (counts === COUNTS && !lacksCounts);
+/** Whether this build can reproduce the next commit. With other counts, it could apply a command that a counter has refused. */
+export function canReproduce({ hasCounterDecided }: Decisions, { lacksCounts }: Pick<Machine, "lacksCounts">): boolean {
+  return !hasCounterDecided || !lacksCounts;
 }
 
 /** Whether the counters have decided in the replayed commit `index` exactly if they decided in the archived one. */

@@ -4,11 +4,11 @@
 // commits until each writer has found the end of its archive.
 import { type CommitIndex, type Digest, isDigestDue, type Millis } from "@quorate/core";
 import type { Commit } from "@quorate/engine";
-import type { Machine, Reply } from "@quorate/machine";
+import { COUNTS, type Machine, type Reply } from "@quorate/machine";
 import type { EncryptionKeys } from "../../crypto/encryption-key.ts";
 import type { Moment } from "../names.ts";
 import { encodeCommit, failedPositions, WAITING_BYTES_MAX } from "./archive-file.ts";
-import { COUNTS, decisionsOf } from "./decisions.ts";
+import { decisionsOf } from "./decisions.ts";
 
 export interface RecordedCommit extends Moment {
   readonly kind: "commit";

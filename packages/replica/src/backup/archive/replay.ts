@@ -9,7 +9,7 @@ import { pipeline } from "node:stream/promises";
 import { setImmediate } from "node:timers/promises";
 import { type Digest, type Genesis, genesisHash, LevelError } from "@quorate/core";
 import { commandsOf } from "@quorate/engine";
-import { type Machine, type Module, SnapshotError } from "@quorate/machine";
+import { COUNTS, type Machine, type Module, SnapshotError } from "@quorate/machine";
 import { deviceError, REPEAT, StorageError } from "../../base/storage-error.ts";
 import { Cipher } from "../../crypto/cipher.ts";
 import { type EncryptionKeys, KEY_BYTES } from "../../crypto/encryption-key.ts";
@@ -21,7 +21,7 @@ import { backupPieces, checkBackup, openBackup } from "../backup-file.ts";
 import type { Moment } from "../names.ts";
 import { type ArchivedCommit, failedPositions, unusable } from "./archive-file.ts";
 import { adviceFor, compare, type Plan, type Until } from "./catalog.ts";
-import { COUNTS, canReproduce, hasReproduced } from "./decisions.ts";
+import { canReproduce, hasReproduced } from "./decisions.ts";
 import { type CheckedFile, readChain } from "./reader.ts";
 
 interface ReplayOptions {
@@ -163,8 +163,8 @@ class Replay {
 
   #apply(commit: ArchivedCommit, file: CheckedFile): void {
     const { blocks, digest: chainDigest, endsEpoch, index, skips, time } = commit;
-    const { counts, version } = file.head;
-    if (!canReproduce(commit, counts, this.#machine))
+    const { version } = file.head;
+    if (!canReproduce(commit, this.#machine))
       throw needsVersion(`commit ${index}`, version, "the counters of that build have limited a command in it");
     if (time < this.#machine.time) throw unusable(file.path, `log time goes back in commit ${index}`);
     const groups = blocks.map(({ aheadMs, author, payload, time: timestamp }) => {
@@ -172,7 +172,8 @@ class Replay {
     });
     let failed: readonly number[];
     try {
-      failed = failedPositions(this.#machine.apply({ index, time, chainDigest, endsEpoch, skips }, groups).replies);
+      const context = { index, time, chainDigest, endsEpoch, skips, isUncounted: !commit.hasCounterDecided };
+      failed = failedPositions(this.#machine.apply(context, groups).replies);
     } catch (error) {
       if (!(error instanceof LevelError)) throw error;
       throw needsVersion(`commit ${index}`, version, `it raises the feature level to ${error.level}`);

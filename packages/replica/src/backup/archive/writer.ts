@@ -7,6 +7,7 @@
 // backup while the new one is being written, and even if it fails.
 import { setTimeout as pause } from "node:timers/promises";
 import type { CommitIndex, Digest, Millis } from "@quorate/core";
+import { COUNTS } from "@quorate/machine";
 import type { Logger, RunningReplica } from "@quorate/server";
 import { DEFAULT_LOG_TUNING } from "../../disk/log/data-directory.ts";
 import { readVersion } from "../../report/version.ts";
@@ -15,7 +16,6 @@ import { archiveNameOf, type FileName, type Moment, printFileName } from "../nam
 import { S3Error } from "../s3/location.ts";
 import { encodeFile, type FileHead, readFile, WAITING_BYTES_MAX } from "./archive-file.ts";
 import { listFiles } from "./catalog.ts";
-import { COUNTS } from "./decisions.ts";
 import type { CommitRecorder, Recorded, RecordedCommit } from "./recorder.ts";
 
 /** The age from which a file ends with the next commit that has a digest. Under load, such a commit comes every two seconds. */

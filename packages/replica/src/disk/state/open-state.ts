@@ -10,6 +10,7 @@ import { cacheBytesFor, firstEpoch, toHex } from "@quorate/core";
 import type { Module } from "@quorate/machine";
 import {
   type Cluster,
+  COUNTS,
   configOf,
   createMachine,
   cryptographicDigester,
@@ -98,6 +99,7 @@ export async function openState(
       ...digesters,
       modules,
       cacheBytes,
+      counts: COUNTS,
       digestsCounts,
     });
     options.onStep("state");
@@ -124,13 +126,14 @@ async function encrypt(
 }
 
 export function clusterOf({ genesis, genesisHash }: Pick<StateOptions, "genesis" | "genesisHash">): Cluster {
-  const { level, operators, restoredAt, users } = genesis;
+  const { counts, level, operators, restoredAt, users } = genesis;
   return {
     id: toHex(genesisHash),
     first: firstEpoch(genesis),
     operators,
     users,
     level,
+    counts,
     restoredAt,
     verify: verifySignature,
   };

@@ -1,8 +1,8 @@
 // The states in a data directory that no replica has open. Each recovery begins a new state, so the newest one can be empty while
 // an earlier one is the last copy of the data.
 import { rm } from "node:fs/promises";
-import { type CommitIndex, type Genesis, LevelError } from "@quorate/core";
-import { configOf, createMachine, type Machine, type Module, type Store } from "@quorate/machine";
+import { type CommitIndex, type Counts, type Genesis, LevelError } from "@quorate/core";
+import { COUNTS, configOf, createMachine, type Machine, type Module, type Store } from "@quorate/machine";
 import { CorruptState, StorageError, stateError } from "../../base/storage-error.ts";
 import type { Cipher } from "../../crypto/cipher.ts";
 import { LmdbStore } from "./lmdb-store.ts";
@@ -14,6 +14,8 @@ export interface Cluster {
   readonly genesisHash: Uint8Array;
   /** The modules of the state machine. They are needed only to apply commits. */
   readonly modules?: readonly Module[];
+  /** For tests that apply the log of an earlier build with the counters of this one. Default: the counts of this build. */
+  readonly counts?: Counts;
   /** The cipher of the data directory, if it is encrypted. */
   readonly cipher?: Cipher | undefined;
 }
@@ -77,9 +79,9 @@ export async function openStopped(path: string, cluster: Cluster): Promise<Opene
 }
 
 export function machineOf(store: Store, cluster: Cluster): Machine {
-  const { genesis, modules = [] } = cluster;
+  const { counts = COUNTS, genesis, modules = [] } = cluster;
   const config = configOf(genesis.limits);
-  return createMachine({ store, config, cluster: clusterOf(cluster), ...digestersOf(genesis), modules });
+  return createMachine({ store, config, cluster: clusterOf(cluster), ...digestersOf(genesis), modules, counts });
 }
 
 /**

@@ -1,13 +1,14 @@
 // A module in two builds. At the next feature level, `tally.add` has another reply and another record, and `tally.get` exists.
-// The builds also count differently: `tally.fill` allocates more in the next build, or less.
+// The builds also count differently: `tally.fill` allocates more in the later builds, or less.
 
-import { LEVEL_MAX, type Level } from "@quorate/core";
+import type { Build, Level } from "@quorate/core";
 import { allocate } from "@quorate/counters";
 import { DEFAULT_CONFIG, defineModule, type Json, type Module, type ModuleState } from "@quorate/machine";
+import { FIRST_BUILD, NEXT_BUILD } from "../../world/builds.ts";
 import type { Exercise, ExerciseContext } from "../exercise.ts";
 import { replyValue } from "../words.ts";
 
-export const NEXT_LEVEL: Level = LEVEL_MAX + 1;
+export const NEXT_LEVEL: Level = NEXT_BUILD.level;
 
 /**
  * The amount by which the test command `tally.fill` is asked to allocate more or less than the allocation limit of a command. It
@@ -26,14 +27,14 @@ function countIn(state: ModuleState): number {
  * simulated Quorate version. If it is at least `NEXT_LEVEL`, the result is the new version of the module. Once the cluster has
  * reached the level `since`, that version stores and returns its count in another format, and has an additional command.
  */
-export function tallyOf(levelMax: Level, since: Level = NEXT_LEVEL): Module {
+export function tallyOf({ counts, level: levelMax }: Build, since: Level = NEXT_LEVEL): Module {
   const add = (state: ModuleState, isNew: boolean): Json => {
     const count = countIn(state) + 1;
     state.set("count", isNew ? [count] : count);
     return isNew ? `count ${count}` : count;
   };
   const fill = (state: ModuleState, [bytes, extra]: readonly string[]): Json => {
-    allocate(Number(bytes) + (levelMax < NEXT_LEVEL ? 0 : Number(extra)));
+    allocate(Number(bytes) + (counts === FIRST_BUILD.counts ? 0 : Number(extra)));
     state.set("filled", state.get<number>("filled") === 1 ? 0 : 1);
     return "filled";
   };

@@ -33,7 +33,7 @@ const FLOOD_AT_MS = 1_000;
 const plain = machineWorkload({ exercises: [], config: { bytesPerSecond: 400_000, commandBytesMax: 16_384 } });
 const signedCommands: Workload = {
   ...plain,
-  createMachine: (cluster, levelMax) => plain.createMachine(cluster && { ...cluster, users: USERS }, levelMax),
+  createMachine: (cluster, build) => plain.createMachine(cluster && { ...cluster, users: USERS }, build),
 };
 
 const commandOf = (user: string, words: Words): Command => ({

@@ -428,7 +428,7 @@ describe("the contract", () => {
       driver.select();
       expect(driver.machine.level).toBe(1);
       driver.author = number;
-      driver.run("LEVEL.SUPPORT", "2", toHex(publicKey).slice(2).repeat(2));
+      driver.run("LEVEL.SUPPORT", "2", "0".repeat(16), toHex(publicKey).slice(2).repeat(2));
     }
     driver.select();
     const { machine } = driver;

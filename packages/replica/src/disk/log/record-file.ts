@@ -1,16 +1,21 @@
-// The file `skips`: this replica's promises about fatal work, and the members' decisions to skip it. It is missing until the first
-// record, and outlives the incarnations of the data directory. Each line is a record in hex, and the last line is a checksum.
+// A small file with facts that the replica has promised to remember:
+//
+// - `skips` has its promises about fatal work, and the members' decisions to skip that work.
+// - `counters` has its `CounterRecord`.
+//
+// Such a file is missing until its first record, and outlives the incarnations of the data directory. Each line is a record in hex,
+// and the last line is a checksum.
 import { existsSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { crc32 } from "node:zlib";
 import { fromHex, toHex } from "@quorate/core";
-import { replaceDurably } from "../base/draft.ts";
-import { onDevice, StorageError } from "../base/storage-error.ts";
+import { replaceDurably } from "../../base/draft.ts";
+import { onDevice, StorageError } from "../../base/storage-error.ts";
 
-const NAME = "skips";
+export type RecordFileName = "counters" | "skips";
 
-export class SkipsFile {
-  readonly records: Uint8Array[] = [];
+export class RecordFile {
+  records: readonly Uint8Array[] = [];
   readonly #path: string;
   readonly #seed: number;
 
@@ -18,8 +23,8 @@ export class SkipsFile {
    * Reads the file of a data directory. If it is corrupt, the replica may have forgotten a promise, and must start as after a lost
    * disk. So this throws, unless `isLogLost` says that the replica does so anyway.
    */
-  constructor(directory: string, genesisHash: Uint8Array, isLogLost = false) {
-    const path = (this.#path = join(directory, NAME));
+  constructor(directory: string, name: RecordFileName, genesisHash: Uint8Array, isLogLost = false) {
+    const path = (this.#path = join(directory, name));
     this.#seed = crc32(genesisHash);
     if (!existsSync(path)) return;
     const text = onDevice(`read ${path}`, () => readFileSync(path, "latin1"));
@@ -33,10 +38,10 @@ export class SkipsFile {
       );
   }
 
-  /** Adds a record, which is durable when this method returns. */
-  append(record: Uint8Array): void {
-    replaceDurably(this.#path, this.#textOf([...this.records, record].map(toHex)));
-    this.records.push(record);
+  /** Replaces the records, which are durable when this method returns. */
+  write(records: readonly Uint8Array[]): void {
+    replaceDurably(this.#path, this.#textOf(records.map(toHex)));
+    this.records = records;
   }
 
   #textOf(lines: readonly string[]): string {

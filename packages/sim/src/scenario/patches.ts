@@ -1,0 +1,119 @@
+// Patch releases: a build with the same feature level and other counts is installed and removed (safety.md, rules 31 to 33).
+import type { Build } from "@quorate/core";
+import type { LogRecord } from "@quorate/engine";
+import { byteString, DEFAULT_CONFIG } from "@quorate/machine";
+import { registers } from "../machine/exercises/data.ts";
+import type { ScenarioRun } from "../run/scenario-run.ts";
+import { DEFAULT_WORKLOAD } from "../workload/workload.ts";
+import { FIRST_BUILD, PATCH_BUILD } from "../world/builds.ts";
+import { FAST_DISK } from "../world/disk.ts";
+import { expectEvents, expectNote, when } from "./named/expect.ts";
+import { defineScenario, type Scenario } from "./scenario.ts";
+import { install, installTogether, isReady, upgradeWorkload } from "./upgrade.ts";
+
+/** A command that the counters of all builds stop. */
+const TOO_LARGE = ["tally.fill", DEFAULT_CONFIG.allocatedBytesPerCommand + 1, 0];
+const BYZANTINE = { stakes: [1, 1, 1, 1], fault: { crash: 0, byzantine: 1 } };
+const LIGHT_LOAD = { ...DEFAULT_WORKLOAD, clients: 2, thinkMs: 100 };
+/** The parts of a scenario in which only the script exceeds a limit, and a crash loses the last second of the state. */
+const SCRIPTED: Partial<Scenario> = {
+  uses: upgradeWorkload({ countsDiffer: true, exercises: [{ of: registers, weight: 1 }] }),
+  workload: LIGHT_LOAD,
+  disk: { ...FAST_DISK, flushEveryMs: 1_000 },
+};
+
+/** Waits until all replicas are ready with the counts of `build`, and notes whether the counters then stop a command. */
+function noteCounters(run: ScenarioRun, build: Build, name: string, then: () => void = () => undefined): void {
+  const isInForce = () => run.replicas.every((one) => isReady(one) && one.machine.countsInForce === build.counts);
+  when(run, isInForce, () =>
+    run.submit(0, [...TOO_LARGE, run.clients.unique()], ({ kind }) => {
+      run.note(name, Number(kind === "error"));
+      then();
+    }),
+  );
+}
+
+function roll(run: ScenarioRun, build: Build, then: () => void, member = 0): void {
+  const replica = run.replicas[member]!;
+  replica.crash();
+  install(run, replica, build);
+  run.after(200, () => replica.start());
+  when(
+    run,
+    () => isReady(replica),
+    () => (member + 1 < run.replicas.length ? roll(run, build, then, member + 1) : then()),
+  );
+}
+
+const rollingPatch = (name: string, parts: Partial<Scenario>): Scenario =>
+  defineScenario({
+    name,
+    about: "a patch is rolled in and out beside commands at the limit, and the counters return each time",
+    uses: upgradeWorkload({ countsDiffer: true }),
+    workload: LIGHT_LOAD,
+    chaosMs: [12_000, 12_000],
+    script(run) {
+      const rollBack = () => roll(run, FIRST_BUILD, () => noteCounters(run, FIRST_BUILD, "stopped after the rollback"));
+      roll(run, PATCH_BUILD, () => noteCounters(run, PATCH_BUILD, "stopped after the patch", rollBack));
+    },
+    check: (run) => ["patch", "rollback"].flatMap((step) => expectNote(run, `stopped after the ${step}`, { least: 1 })),
+    ...parts,
+  });
+
+const refusedThenPatched = defineScenario({
+  name: "refused-then-patched",
+  about:
+    "all members crash after a counter has stopped a command: the patch waits until the earlier build has run again",
+  ...SCRIPTED,
+  chaosMs: [10_000, 10_000],
+  script(run) {
+    run.submit(0, TOO_LARGE, () => installTogether(run, PATCH_BUILD));
+    run.after(6_000, () => installTogether(run, FIRST_BUILD));
+    run.after(8_000, () => installTogether(run, PATCH_BUILD));
+    run.after(8_001, () => noteCounters(run, PATCH_BUILD, "stopped"));
+  },
+  check: (run) => [...expectEvents(run, "counts-lacking", 3), ...expectNote(run, "stopped", { least: 1 })],
+});
+
+const waivedThenRolledBack = (name: string, losesDisk: boolean, parts: Partial<Scenario>): Scenario =>
+  defineScenario({
+    name,
+    about:
+      "the patch applies a command that the earlier build would have stopped, and all members return to that build",
+    ...SCRIPTED,
+    chaosMs: [4_000, 4_000],
+    script(run) {
+      const [first, second] = [run.replicas[0]!, run.replicas[1]!];
+      // The crash comes when the block with the command is durable, and no other member has it.
+      run.after(500, () => run.submit(0, TOO_LARGE));
+      const isWritten = ({ bytes }: LogRecord): boolean => byteString(bytes).includes("tally.fill");
+      when(
+        run,
+        () => first.disk.isSynced && first.disk.records.some(isWritten),
+        () => installTogether(run, PATCH_BUILD),
+      );
+      run.recorder.onCommit = ({ index, replies }) => {
+        if (!replies.flat().some((reply) => reply.kind === "bulk" && reply.value === "filled")) return;
+        run.note("applied without counters", Number(first.machine.countsInForce === FIRST_BUILD.counts));
+        when(
+          run,
+          () => run.replicas.every((one) => one.index >= index && !one.machine.lacksCounts),
+          () => {
+            installTogether(run, FIRST_BUILD);
+            if (losesDisk) run.nemesis.apply({ verb: "wipe", member: second.self, restartMs: 10 });
+            run.after(2_000, () => noteCounters(run, FIRST_BUILD, "stopped"));
+          },
+        );
+      };
+    },
+    check: (run) => ["applied without counters", "stopped"].flatMap((note) => expectNote(run, note, { least: 1 })),
+    ...parts,
+  });
+
+export const PATCHES: readonly Scenario[] = [
+  rollingPatch("rolling-patch", {}),
+  rollingPatch("byzantine-patch", BYZANTINE),
+  refusedThenPatched,
+  waivedThenRolledBack("waived-then-rolled-back", false, BYZANTINE),
+  waivedThenRolledBack("waiver-lost-with-disk", true, {}),
+];
