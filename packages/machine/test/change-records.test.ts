@@ -66,3 +66,23 @@ it("the reads of a capture count for eviction in the same commit, so a restart c
   });
   expect(digests[1]).toBe(digests[0]);
 });
+
+it("a restart does not change the transaction numbers of change records", () => {
+  const numbering: Module = {
+    ...mirror,
+    captures: {
+      ...mirror.captures!,
+      onChangeRecords: ({ keys }, _, [first]) => void keys.writeString("out", String(first!.transaction), "set"),
+    },
+  };
+  const states = [false, true].map((restarts) => {
+    const options = { store: new MemoryStore(), modules: [numbering] };
+    let driver = new Driver(options);
+    driver.cli("MIRROR");
+    driver.machine.flush();
+    if (restarts) driver = new Driver({ ...options, time: driver.time });
+    driver.cli("SET in:1 v");
+    return [driver.cli("GET out"), driver.machine.digest];
+  });
+  expect(states[1]).toEqual(states[0]);
+});

@@ -69,7 +69,7 @@ export interface CaptureChange extends Omit<Report, "edited"> {
 
 export interface ChangeRecord {
   readonly words: readonly ByteString[];
-  /** A number that is equal for all change records of one transaction. */
+  /** A number that is equal for all change records of one transaction. It is unique only within a commit. */
   readonly transaction: number;
   /**
    * The total size of the change records that the same feed, or other change capture, has emitted in this commit, including this
@@ -176,7 +176,7 @@ export class DerivedIndexes {
   onCaptureOverflow: DerivedIndexes["onCaptureChange"] = () => 0;
   /**
    * A counter that increases between transactions. Each recorded change of a key is tagged with it, so that the changes of one
-   * transaction can be grouped. Its value differs between replicas.
+   * transaction can be grouped. Modules can read it, so it starts at 0 in each commit and is equal on all replicas.
    */
   transaction = 0;
   /**

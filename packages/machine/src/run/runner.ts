@@ -260,6 +260,7 @@ export class Runner implements Executor {
     this.#begin(context, aheadMs);
     this.skips = context.skips ?? NO_SKIPS;
     this.commandCount = 0;
+    this.derivedIndexes.transaction = 0;
     this.replyBytesLeft = this.config.replyBytesPerCommit;
     this.budget.beginCommit(countersDecide);
     this.budget.countsGrowth = this.isByzantine;
