@@ -128,10 +128,14 @@ export class ImportWriter {
     const isOwn = ["VALUE", ownerName(partial), "=", this.#token];
     const claim: Step = () => ["SET", ownerName(partial), this.#token];
     const release: Step = () => ["DEL", partial, ownerName(partial)];
-    let [isPartial, mayExpire] = [false, false];
+    // An extra field keeps a hash whose first fields have all expired, so a missing key always means that parts are lost.
+    const pin: Step = () => ["HSET", partial, this.#token, ""];
+    const unpin: Step = () => ["HDEL", key, this.#token];
+    const rename: Step = () => ["RENAME", partial, key];
+    let [isPartial, isHash] = [false, false];
     const writePart = async (steps: readonly Step[]): Promise<void> => {
-      const isIntact = mayExpire ? isOwn : [...isOwn, "EXISTS", partial];
-      if (!isPartial) await this.#write([claim, remove, ...steps], partial);
+      const isIntact = [...isOwn, "EXISTS", partial];
+      if (!isPartial) await this.#write([claim, remove, ...(isHash ? [pin] : []), ...steps], partial);
       else if (!(await this.#write(steps, partial, isIntact))) throw new NotCopied(PARTIAL_LOST);
       isPartial = true;
     };
@@ -146,7 +150,7 @@ export class ImportWriter {
           await writePart(steps);
           [steps, bytes, count] = [[], 0, 0];
         }
-        mayExpire ||= words[0] === "HPEXPIREAT" || words[0] === "HDEL";
+        isHash ||= words[0] === "HSET";
         steps.push(step);
         count += words.length;
         bytes += size;
@@ -155,7 +159,7 @@ export class ImportWriter {
       if (steps.length === 0) throw new KeyGone();
       const { replace } = this.#options;
       if (isPartial) await writePart(steps);
-      const last = isPartial ? [() => ["RENAME", partial, key], release] : replace ? [remove, ...steps] : steps;
+      const last = isPartial ? [rename, ...(isHash ? [unpin] : []), release] : replace ? [remove, ...steps] : steps;
       if (await this.#write(last, key, [...(isPartial ? isOwn : []), ...(replace ? [] : ["MISSING", key])])) {
         counts.copied++;
         counts.bytes += total;

@@ -17,6 +17,7 @@ import {
   commandsIn,
   contentOf,
   expectEqual,
+  FAR,
   hasServers,
   SERVERS,
   type Side,
@@ -139,6 +140,29 @@ describe("quorate import of a file", () => {
     expect(counts).toMatchObject({ copied: 0, failed: 1 });
     expect(await cluster.client.run("KEYS", "[lq]*")).toBe("[]");
   });
+
+  it.each([
+    { event: "were evicted", expiry: FAR, failed: 1, fields: "[]" },
+    { event: "have expired", expiry: "1", failed: 0, fields: '["b" "c"]' },
+  ])(
+    "copies all live fields of a large hash or none if its first fields $event",
+    async ({ event, expiry, failed, fields }) => {
+      const cluster = await openCluster();
+      const target = { addresses: [{ host: "127.0.0.1", port: cluster.port }], tls: false, user: "", password: "" };
+      const counts = { total: 0, copied: 0, bytes: 0, kept: 0, gone: 0, failed: 0 };
+      const options = { target, match: undefined, replace: false, isDryRun: false, report() {} };
+      const value = "x".repeat(300_000);
+      async function* steps(): AsyncGenerator<Step> {
+        yield (key) => ["HSET", key, "a", value];
+        yield (key) => ["HPEXPIREAT", key, expiry, "FIELDS", "1", "a"];
+        yield (key) => ["HSET", key, "b", value];
+        if (event === "were evicted") await write(cluster, ["DEL", "quorate:import:0"]);
+        yield (key) => ["HSET", key, "c", value];
+      }
+      await withWriter(options, counts, (writer) => writer.copy("hash", steps(), 0));
+      expect([counts.failed, await cluster.client.run("HKEYS", "hash")]).toEqual([failed, fields]);
+    },
+  );
 
   it("writes nothing if the file is damaged, and says why", async () => {
     const cluster = await openCluster();
