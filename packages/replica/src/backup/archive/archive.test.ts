@@ -23,6 +23,8 @@ function newPlace(freeBytes = () => Number.POSITIVE_INFINITY): BackupPlace {
 }
 
 interface Start {
+  /** The number of Byzantine members that the cluster tolerates. */
+  readonly byzantine?: number;
   /** The last commit of the replica's state. */
   readonly index?: number;
   /** The backup whose archive the replica continues. */
@@ -33,8 +35,8 @@ interface Start {
   readonly skewMs?: number;
 }
 
-async function start(place: BackupPlace, { index = 10, newest, skewMs = 0, time = NOON }: Start = {}) {
-  const machine = { index, level: 1, time, counterDecidedAt: 0, digest: "aa" };
+async function start(place: BackupPlace, { byzantine = 0, index = 10, newest, skewMs = 0, time = NOON }: Start = {}) {
+  const machine = { index, level: 1, time, counterDecidedAt: 0, digest: "aa", membership: { fault: { byzantine } } };
   const clock = vi.spyOn(Date, "now").mockImplementation(() => time + skewMs);
   const [recorder, stop] = [new CommitRecorder(1), new AbortController()];
   recorder.attach({ genesis: "{}", modules: [], keys: () => undefined, digest: () => machine.digest });
@@ -55,6 +57,7 @@ async function start(place: BackupPlace, { index = 10, newest, skewMs = 0, time 
   });
   await writer.resume(newest);
   return {
+    machine,
     recorder,
     writer,
     backUp(name: string): void {
@@ -124,6 +127,23 @@ it("a block with a false aheadMs does not set the times back", async () => {
   recorder.applied(commit as unknown as Commit, [], { index: 12 } as Machine);
   expect(recorder.moment(0)).toEqual({ index: 12, time: NOON + MINUTE });
 });
+
+it("a block with a false aheadMs does not set the times back in the first commit after a start", async () => {
+  const { machine, recorder } = await start(newPlace(), { byzantine: 1 });
+  const blocks = [{ author: 0, time: NOON, aheadMs: HOUR, commands: 0, payload: Buffer.of() }];
+  const commit = { index: ++machine.index, time: NOON, digest: "bb", blocks };
+  recorder.applied(commit as unknown as Commit, [], machine as Machine);
+  expect(recorder.moment(0)).toEqual({ index: 11, time: NOON });
+});
+
+it.each([0, 1])(
+  "a commit has the time of the clocks after a start with log time ahead, if %i members may be Byzantine",
+  async (byzantine) => {
+    const { commitAt, recorder } = await start(newPlace(), { byzantine, time: NOON + HOUR });
+    commitAt(NOON);
+    expect(recorder.moment(0).time).toBe(NOON);
+  },
+);
 
 it("the archive continues after repeated commits, but not if the cluster starts again from an earlier state", async () => {
   const [place, newest] = [newPlace(), backupAt(12)];

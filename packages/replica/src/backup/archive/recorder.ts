@@ -109,7 +109,10 @@ export class CommitRecorder {
     const hasSkips = skips.length > 0;
     // The machine has just flushed for the periodic digest and for a counter's decision, so the digest costs little.
     const hasDigest = isDigestDue(this.#logTime, time) || hasCounterDecided || hasSkips;
-    const [stated, before] = [unixTimeOf(commit), this.#unixTime ?? 0];
+    const stated = unixTimeOf(commit);
+    // After a start, only the log time of the previous commit is known. Without that limit, a Byzantine member could date this commit
+    // and the next backup to 1970, and a restore to any earlier time would select that backup.
+    const before = this.#unixTime ?? (machine.membership.fault.byzantine > 0 ? this.#logTime : 0);
     // The own clock must confirm that the clocks were set back, because a Byzantine member can state any `aheadMs`.
     const isSetBack = before - Math.max(stated, Date.now()) > SET_BACK_MS;
     const unixTime = Math.max(stated, isSetBack ? 0 : before);
