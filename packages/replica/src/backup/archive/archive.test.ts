@@ -168,6 +168,27 @@ it("the archive continues after repeated commits, but not if the cluster starts 
   expect(await restoredCommit(place, at(NOON + HOUR + 1))).toBe(12);
 });
 
+it("two histories are noticed if different members have archived them", async () => {
+  const root = newPlace().below("c".repeat(32));
+  const archive = async (member: string, time: number, ...commits: readonly number[]): Promise<void> => {
+    await root.below(member).prepare();
+    const { backUp, commitAt, writer } = await start(
+      { ...root.below(member), freeBytes: newPlace().freeBytes },
+      { time },
+    );
+    backUp(backupAt(12));
+    commitAt(...commits);
+    await writer.close();
+  };
+  await archive("first", NOON, NOON + 1, NOON + 2);
+  // This member makes its backup while those commits are on their way.
+  await archive("second", NOON + 100);
+  expect(await restoredCommit(root)).toBe(12);
+  await archive("third", NOON + HOUR, NOON + 2 * HOUR);
+  await expect(restoredCommit(root)).rejects.toThrow("two histories");
+  expect(await restoredCommit(root, at(NOON + 2 * HOUR))).toBe(11);
+});
+
 it("an archive that starts again at its last commit can be read across that point", async () => {
   const place = newPlace();
   const first = await start(place);

@@ -185,20 +185,24 @@ function checkOccursOnce(chains: readonly Chain[], time: Millis): void {
   }
 }
 
+/** The time by which a backup of one replica can be later than a commit that it lacks, and that another replica has archived. */
+const IN_TRANSIT_MS = 60_000;
+
 /**
- * Throws if a replica has archived lower commits after higher ones. That happens if all members start again from old copies of
+ * Throws if the replicas have archived lower commits after higher ones. That happens if all members start again from old copies of
  * their folders. A commit number then does not say which history is meant, and the highest one need not be the newest.
  */
-function checkOneHistory(ranges: readonly Range[]): void {
+function checkOneHistory(ranges: readonly Range[], where: string): void {
   for (const earlier of ranges) {
     const later = ranges.find(
       ({ from, place, to }) =>
-        place === earlier.place && from.index < earlier.to.index && Math.min(from.time, to.time) > earlier.to.time,
+        from.index < earlier.to.index &&
+        Math.min(from.time, to.time) > earlier.to.time + (place === earlier.place ? 0 : IN_TRANSIT_MS),
     );
     if (later === undefined) continue;
     throw new ArchiveError(
       "usage",
-      `${earlier.place.locate()} has two histories: after ${printMoment(earlier.to)}, the cluster started again from an earlier state, and reached ${printMoment(later.to)}. Give --until a time; quorate archive ranges lists the times`,
+      `${where} has two histories: after ${printMoment(earlier.to)}, the cluster started again from an earlier state, and reached ${printMoment(later.to)}. Give --until a time; quorate archive ranges lists the times. If the clocks were set back instead, name a backup file and a commit`,
     );
   }
 }
@@ -225,7 +229,7 @@ export function planRestore(catalog: Catalog, wanted: Until | undefined): Plan {
     return { place: newestBare.place, backup: newestBare.entry, files: [], until: undefined, others: [] };
   const until = wanted ?? { kind: "commit", index: newest!.index };
   const covering = ranges.filter(({ from, to }) => compare(from, until) <= 0 && compare(to, until) >= 0);
-  if (until.kind === "commit") checkOneHistory(wanted === undefined ? ranges : covering);
+  if (until.kind === "commit") checkOneHistory(wanted === undefined ? ranges : covering, where);
   const plans = covering
     .map(({ files, place }) => {
       const first = files.findLastIndex((file) => file.backup !== undefined && compare(file, until) <= 0);
