@@ -4,6 +4,7 @@ export {
   ArchiveError,
   type Catalog,
   type Chain,
+  clusterOfPlace,
   compare as compareWithUntil,
   filesBetween,
   planRestore,

@@ -204,6 +204,16 @@ describe.each(["plain", "encrypted"] as const)("a %s archive", (kind) => {
     });
   });
 
+  it("is not replaced by a newer backup of another cluster that has no archive", async () => {
+    const { files, folder } = copyArchive();
+    cpSync(filesIn(foreign, ".backup")[0]!, join(dirname(dirname(files[0]!)), "quorate-2999-01-01T00-00-00Z.backup"));
+    expect(await restore([folder, ...keyFlags], keys)).toMatchObject({
+      code: EXIT.corruption,
+      stderr: expect.stringContaining("is in the folder of the cluster"),
+      written: [],
+    });
+  });
+
   it("is refused with the command for the archive of another member, even under a relative path", async () => {
     const { files, folder } = copyArchive();
     const [member, cwd] = [dirname(dirname(files[0]!)), process.cwd()];

@@ -6,6 +6,8 @@ import type { Genesis } from "@quorate/core";
 import type { Module } from "@quorate/machine";
 import {
   type Catalog,
+  checkBackup,
+  clusterOfPlace,
   deviceError,
   type EncryptionKeys,
   type Moment,
@@ -13,6 +15,7 @@ import {
   printMoment,
   REPEAT,
   replayArchive,
+  StorageError,
   type Until,
 } from "@quorate/replica";
 import { readGenesis } from "../../config/genesis-file.ts";
@@ -51,6 +54,13 @@ export async function rewind(
       throw deviceError(`write ${backup}`, error, REPEAT);
     });
   if (until === undefined) {
+    const { cluster } = (await checkBackup(backup, keys)).facts;
+    const owner = clusterOfPlace(place) ?? cluster;
+    if (owner !== cluster)
+      throw new StorageError(
+        "corruption",
+        `${source} belongs to the cluster ${cluster}, but is in the folder of the cluster ${owner}; move it away`,
+      );
     context.stderr("the backup has no archive, so later writes are missing\n");
     return backup;
   }

@@ -139,6 +139,10 @@ function rangeOf({ files: all, place }: Chain): readonly Range[] {
   return [{ place, files, from: files[0]!, to: files.at(-1)! }];
 }
 
+/** Returns the cluster id in the path of a replica's folder; undefined if the folder was moved out of its cluster's folder. */
+export const clusterOfPlace = (place: BackupPlace): string | undefined =>
+  /[/\\]([0-9a-f]{32})[/\\][^/\\]+[/\\]?$/.exec(place.locate())?.[1];
+
 /** Returns the folders below `root` that have scheduled backups or archives. Throws if they may be of several clusters. */
 async function replicaFolders(root: BackupPlace): Promise<readonly ListedPlace[]> {
   const listed = await listBelow(root);

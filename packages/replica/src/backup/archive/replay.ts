@@ -20,7 +20,7 @@ import { readVersion } from "../../report/version.ts";
 import { backupPieces, checkBackup, openBackup } from "../backup-file.ts";
 import type { Moment } from "../names.ts";
 import { type ArchivedCommit, failedPositions, unusable } from "./archive-file.ts";
-import { adviceFor, compare, type Plan, type Until } from "./catalog.ts";
+import { adviceFor, clusterOfPlace, compare, type Plan, type Until } from "./catalog.ts";
 import { canReproduce, hasReproduced } from "./decisions.ts";
 import { type CheckedFile, readChain } from "./reader.ts";
 
@@ -83,7 +83,7 @@ async function openReplay(first: CheckedFile, options: ReplayOptions): Promise<R
   const name = plan.place.locate(plan.backup.name);
   if (head.start === undefined || head.digest === undefined) throw unusable(path, "it does not describe a backup");
   // A backup and its archive fit each other even if both were copied from another cluster.
-  const owner = /[/\\]([0-9a-f]{32})[/\\][^/\\]+[/\\]?$/.exec(plan.place.locate())?.[1] ?? head.cluster;
+  const owner = clusterOfPlace(plan.place) ?? head.cluster;
   if (owner !== head.cluster)
     throw unusable(path, `it belongs to the cluster ${head.cluster}, but is in the folder of the cluster ${owner}`);
   const { facts, hash } = await checkBackup(backup, keys);
