@@ -92,6 +92,10 @@ export class Records implements StoreReader {
     this.#deadlineKinds = deadlineKinds;
   }
 
+  hasOptionsOf({ hasOwners, isForTenants }: RecordsName): boolean {
+    return hasOwners === this.#kind.hasOwners && isForTenants === this.#kind.isForTenants;
+  }
+
   get(key: ByteString): ByteString | undefined {
     const record = this.#parts.batch.get(this.#prefix + key);
     return record === undefined ? undefined : this.#valueOf(record);

@@ -480,7 +480,9 @@ export class Runner implements Executor {
   }
 
   records(kind: RecordsName): Records {
-    const { module, records } = this.#records.get(kind.name) ?? this.#openRecords(kind);
+    const known = this.#records.get(kind.name);
+    // If the options of the first use applied to later ones, the result would depend on the last restart.
+    const { module, records } = known?.records.hasOptionsOf(kind) === true ? known : this.#openRecords(kind);
     if (!this.isQuery && this.suspensions.has(SUBJECTS.module(module))) throw errors.moduleSuspended(module);
     this.modulesInUse.add(module);
     return records;
