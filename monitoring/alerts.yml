@@ -162,7 +162,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: The upgrade of {{ $labels.job }} has been open for two hours, and its commands have fewer limits
-          description: Run `quorate level`. Upgrade the other members and raise the level, or return to the earlier version.
+          description: Install the same version on all members. Start or remove a member that is down.
           repair: docs/upgrades.md#limits-during-an-upgrade
       - alert: QuorateNotMonitored
         expr: absent(up{job=~"quorate.*"})

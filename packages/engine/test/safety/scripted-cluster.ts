@@ -76,6 +76,8 @@ export class ScriptedCluster {
   records: LogRecord[] = [];
   /** Whether syncs of the disk stay pending until the test calls `finishSync`. */
   holdsSyncs = false;
+  /** The number of further syncs that complete before they return, as on a fast disk. */
+  instantSyncs = 0;
   readonly #rules: Rules;
   readonly #tuning: Tuning;
   readonly #digests = new Map<string, Uint8Array>();
@@ -271,6 +273,7 @@ export class ScriptedCluster {
             this.#durable = upTo;
             done();
           };
+          if (this.instantSyncs-- > 0) this.finishSync();
         },
         find: () => this.records[0]?.position,
         read: (from, _, done) =>

@@ -80,7 +80,7 @@ def read_genesis(data, has_cryptography):
     r = Reader(data)
     G = hashlib.sha256(b"quorate genesis 1\0" + data).digest()
     genesis = SimpleNamespace(G=G, has_cryptography=has_cryptography)
-    _cluster_id, version, genesis.level = r.bytes(16), r.varint(), r.varint()
+    _cluster_id, version, genesis.level, _counts = r.bytes(16), r.varint(), r.varint(), r.bytes(8)
     require(version == 8 and genesis.level == 1, f"unknown format version {version} or level {genesis.level}")
     entries = r.list(lambda: (r.sized(), r.varint(), r.sized()))
     members = [Member(number, stake, key, name) for number, (name, stake, key) in enumerate(entries)]
@@ -428,7 +428,7 @@ def verify_epoch_certificate(data, genesis, epoch):
 # Messages
 # The frames of the vectors are for three members. Kinds count from 2 and from 16, and n is a varint.
 FRAMES = dict(enumerate([
-    "HEADS rounds n n n n n n n n n flag n sized", "WANT rounds n n", "SYNC_DONE u8 n", "FETCH list(ref)", "FRONTIER_REQUEST n",
+    "HEADS rounds n n n n n n n n n flag flag n n flag n sized", "WANT rounds n n", "SYNC_DONE u8 n", "FETCH list(ref)", "FRONTIER_REQUEST n",
     "FRONTIER n n", "RECOVERY_REQUEST flag", "RECOVERY n rounds", "SIGNATURE sized sized", "REFUSAL n",
 ], start=2)) | dict(enumerate([
     "POSITION n flag", "EPOCH_CERTIFICATE sized", "EPOCH_SIGNATURE n signature", "FOLLOW n n n n flag",
