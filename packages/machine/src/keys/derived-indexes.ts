@@ -329,7 +329,10 @@ export class DerivedIndexes {
   keep({ id }: DerivedIndex, state: ByteString): void {
     const { budget, meta } = this.#parts;
     budget.step(KEEP_STEPS + (meta.derivedIndexes.size >>> 3) + (state.length >>> 6));
-    this.#update({ ...this.all.find((each) => each.id === id)!, state: copyOf(state) });
+    const capture = this.all.find((each) => each.id === id)!;
+    // The record of any other derived index has no state, so a restart would lose it.
+    if (!isCapture(capture)) throw new TypeError(`the index ${capture.name} is no change capture; use its records`);
+    this.#update({ ...capture, state: copyOf(state) });
   }
 
   /**

@@ -18,7 +18,7 @@ import { accessErrors } from "../base/access-errors.ts";
 import { type ByteString, copyOf } from "../base/byte-string.ts";
 import { Interruption } from "../base/command-error.ts";
 import { isReserved, isTenant, nameOfKey, tenantOf } from "../base/database-names.ts";
-import { wrongType } from "../base/errors.ts";
+import { errors, wrongType } from "../base/errors.ts";
 import type { KeyType } from "../base/key-types.ts";
 import {
   generationPrefix,
@@ -330,10 +330,13 @@ export class Keyspace {
    * that only the expiry has changed.
    */
   write(key: ByteString, now: Content, event: string, keepsContent = false, edited?: Collection): number {
+    const { type, expireAt, trees } = now;
+    // The record cannot hold any other number, so a replica with the key in its cache would see another expiry.
+    if (!(Number.isInteger(expireAt) && expireAt >= 0 && expireAt <= EXPIRE_AT_MAX))
+      throw errors.deadlineRange(EXPIRE_AT_MAX);
     const before = this.#headers.get(key);
     if (before === undefined) this.checkName(key);
     const revision = this.#log.record(event, this.#nameOf(key), before === undefined ? "created" : "changed");
-    const { type, expireAt, trees } = now;
     const body = this.#place(now.body, before?.body);
     this.#count(type, 1);
     if (before !== undefined) {
