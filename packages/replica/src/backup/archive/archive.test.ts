@@ -136,6 +136,14 @@ it("a block with a false aheadMs does not set the times back in the first commit
   expect(recorder.moment(0)).toEqual({ index: 11, time: NOON });
 });
 
+it("a block with a false aheadMs sets the times back only to the own clock when log time is ahead", async () => {
+  const { machine, recorder } = await start(newPlace(), { byzantine: 1, skewMs: -MINUTE });
+  const blocks = [{ author: 0, time: NOON, aheadMs: NOON, commands: 0, payload: Buffer.of() }];
+  const commit = { index: ++machine.index, time: NOON, digest: "bb", blocks };
+  recorder.applied(commit as unknown as Commit, [], machine as Machine);
+  expect(recorder.moment(0).time).toBeGreaterThan(NOON - 2 * MINUTE);
+});
+
 it.each([0, 1])(
   "a commit has the time of the clocks after a start with log time ahead, if %i members may be Byzantine",
   async (byzantine) => {

@@ -115,7 +115,9 @@ export class CommitRecorder {
     const before = this.#unixTime ?? (machine.membership.fault.byzantine > 0 ? this.#logTime : 0);
     // The own clock must confirm that the clocks were set back, because a Byzantine member can state any `aheadMs`.
     const isSetBack = before - Math.max(stated, Date.now()) > SET_BACK_MS;
-    const unixTime = Math.max(stated, isSetBack ? 0 : before);
+    // For the same reason, the own clock limits how far the time goes back.
+    const earliest = !isSetBack ? before : machine.membership.fault.byzantine > 0 ? Date.now() - SET_BACK_MS : 0;
+    const unixTime = Math.max(stated, earliest);
     const bytes = encodeCommit({
       index,
       time,
