@@ -15,6 +15,7 @@ import {
   makeCluster,
   type NewClusterOptions,
   type NewMember,
+  OPERATOR_KEY_FILE,
   printServers,
 } from "../config/new-cluster.ts";
 import { isMemberName } from "../config/settings.ts";
@@ -62,6 +63,9 @@ Files:
     key.pem             private key, mode 600: keep it secret
     data/               data directory; start never creates one, so that a lost disk is noticed
 
+  With --byzantine also, unless you give --operators or the ledger has stake:
+  DIR/${OPERATOR_KEY_FILE}      the key of the only operator, mode 600: it approves changes of the members and of the level
+
   With --secure also:
   DIR/admin.token       the secret of the administrator, mode 600; the genesis has only its hash
   DIR/admin.key         with --byzantine instead: the key of the administrator, mode 600; see docs/byzantine-access.md
@@ -77,6 +81,7 @@ Files:
   { clusterId, directory, members: [{ name, stake, config, peer, ${namesOf({}).join(", ")} }] }
   With --etcd, each member also has etcd.
   With --secure, it also has { admin, tokenFile, caFile }, with --byzantine keyFile instead of tokenFile.
+  If the command has created ${OPERATOR_KEY_FILE}, the object also has operatorKeyFile.
 
 Examples:
   quorate init --members a=10.0.0.1:9001,b=10.0.0.2:9001,c=10.0.0.3:9001 --dir cluster --secure
@@ -148,6 +153,7 @@ Examples:
 }
 
 async function checkOptions(options: ClusterOptions): Promise<void> {
+  operatorsOf(options);
   readMembers(options.members, (await secureOptions(options)) !== undefined, options, options.stakes);
   if (namesFolder(options.dir)) await checkEmpty(resolve(options.dir));
 }
@@ -173,7 +179,7 @@ function withClusterOptions<Args extends unknown[]>(command: Command<Args>) {
     .option("--byzantine <stake>", "stake that may be Byzantine", wholeStake, 0)
     .option(
       "--operators <key,...>",
-      "the keys whose vote administers; with --byzantine, only it changes the members",
+      `the keys whose vote administers the cluster (default with --byzantine: a new key, DIR/${OPERATOR_KEY_FILE})`,
       list(operatorKey),
     )
     .option("--operator-threshold <keys>", "how many of them must approve (default: a majority)", wholeNumber(1, 100))
@@ -200,7 +206,7 @@ async function createCluster(
   const members = readMembers(words, secure !== undefined, options, stakes);
   const crash = options.crash ?? defaultCrash(totalStake(members.map(({ stake }) => stake)), byzantine);
   const fault = { crash, byzantine };
-  const { clusterId } = await makeCluster({
+  const { clusterId, operators } = await makeCluster({
     directory,
     members,
     fault,
@@ -223,8 +229,9 @@ async function createCluster(
     ...(byzantine > 0 ? { keyFile: `${directory}/${ADMIN_KEY_FILE}` } : { tokenFile: `${directory}/${TOKEN_FILE}` }),
     caFile: `${directory}/${AUTHORITY_FILES}.crt`,
   };
+  const operatorKeyFile = operators && !options.operators ? `${directory}/${OPERATOR_KEY_FILE}` : undefined;
   if (json) {
-    context.stdout(`${JSON.stringify({ clusterId, directory, members: written, ...files })}\n`);
+    context.stdout(`${JSON.stringify({ clusterId, directory, members: written, ...files, operatorKeyFile })}\n`);
     return;
   }
   // `quorate local` sets the addresses itself, so it fits only members that already have those.
@@ -259,6 +266,7 @@ async function createCluster(
     "",
     ...start,
     ...(files === undefined ? [] : connectLines(members[0]!, directory, files)),
+    ...(operatorKeyFile === undefined ? [] : operatorLines(operatorKeyFile)),
     "",
   ];
   context.stdout(lines.join("\n"));
@@ -280,6 +288,11 @@ async function secureOptions({
 }
 
 const shellWord = (path: string): string => (/^[\w./-]+$/.test(path) ? path : `'${path.replaceAll("'", "'\\''")}'`);
+
+const operatorLines = (keyFile: string): readonly string[] => [
+  `The key of the only operator is ${keyFile}. It gives full control: keep it secret, and give it to no member.`,
+  "Keep a copy. Without this key, you can neither change the members nor raise the feature level.",
+];
 
 function connectLines(
   { name, peer: { host }, servers }: NewMember,

@@ -11,15 +11,9 @@ import { ADMIN_KEY_FILE } from "../config/credentials.ts";
 import { loadConfig } from "../config/load-config.ts";
 import { printServers } from "../config/new-cluster.ts";
 import { readReplicaFiles } from "../config/replica-files.ts";
-import { SERVERS, serversWith } from "../services/services.ts";
+import { hasStake, SERVERS, serversWith } from "../services/services.ts";
 import { type Context, commandName, type Io } from "./base/io.ts";
-import {
-  describeLedger,
-  hasStake,
-  servicesWithCandidates,
-  servicesWithLedger,
-  withChainId,
-} from "./base/ledger-option.ts";
+import { describeLedger, servicesWithCandidates, servicesWithLedger, withChainId } from "./base/ledger-option.ts";
 import { JSON_HELP, text, VALUE_MIB_HELP, valueMib, wholeNumber } from "./base/options.ts";
 import { columns } from "./base/text.ts";
 import {

@@ -16,6 +16,7 @@ import {
   type Genesis,
   genesisHash,
   heapBytesFor,
+  toHex,
 } from "@quorate/core";
 import {
   createDataDirectory,
@@ -33,7 +34,7 @@ import {
   writePrivateKey,
 } from "@quorate/replica";
 import { type Address, isLoopback, printAddress } from "@quorate/server";
-import { completeServices, SERVERS, type ServerFlags, serversWith } from "../services/services.ts";
+import { completeServices, hasStake, SERVERS, type ServerFlags, serversWith } from "../services/services.ts";
 import { AUTHORITY_FILES, makeCredentials, SERVER_FILES, type SecureOptions } from "./credentials.ts";
 import type { KeySource } from "./encryption-keys.ts";
 import { type BackupOfGenesis, newGenesis, printGenesis } from "./genesis-file.ts";
@@ -88,6 +89,7 @@ export interface NewClusterOptions {
    */
   readonly isLocal?: boolean;
   readonly fault: FaultBounds;
+  /** Default in Byzantine mode without stake: one new key, which is written to `OPERATOR_KEY_FILE`. */
   readonly operators?: Genesis["operators"];
   readonly durability: Durability;
   /** Size of the largest value; default: that of the backup, or 8 MiB. */
@@ -150,16 +152,19 @@ async function writeCluster(options: NewClusterOptions): Promise<Genesis> {
   const services = await completeServices(options.services, initialMembers);
   const credentials = options.secure && (await makeCredentials(options.secure, options.fault.byzantine > 0));
   const users = credentials ? [...credentials.users, ...(options.users ?? [])] : options.users;
-  const genesis = newGenesis(
-    { ...committee, operators: options.operators, limits, heapBytes, services, users },
-    options.backup,
-  );
+  // In Byzantine mode, only the operators or the owner of a ledger with stake can raise the feature level, and a running cluster
+  // cannot add either of them.
+  const needsOperator = fault.byzantine > 0 && options.operators === undefined && !hasStake({ services });
+  const operator = needsOperator ? makeKeyPair() : undefined;
+  const operators = operator ? { keys: [toHex(operator.publicKey)], threshold: 1 } : options.operators;
+  const genesis = newGenesis({ ...committee, operators, limits, heapBytes, services, users }, options.backup);
   syncWithParents([directory], REPEAT);
   await claim(directory, keyed[0]!.name);
   try {
     for (const member of keyed) await writeMember(member, genesis, options);
     for (const { name, peer } of keyed) await credentials?.writeMember(join(directory, name), peer.host);
     await credentials?.write(directory);
+    if (operator) await writePrivateKey(join(directory, OPERATOR_KEY_FILE), operator.privateKey);
     syncPath(directory);
     await writeWholeFile(join(directory, GENESIS_FILE), printGenesis(genesis));
   } catch (error) {
@@ -196,6 +201,7 @@ async function claim(directory: string, name: string): Promise<void> {
 
 export const GENESIS_FILE = "genesis.json";
 export const KEY_FILE = "key.pem";
+export const OPERATOR_KEY_FILE = "operator.key";
 export const CONFIG_FILE = "quorate.yaml";
 /** The name of the backup file with which a restored cluster starts. It is in the same folder as the genesis. */
 export const INITIAL_STATE_FILE = "initial-state";

@@ -2,7 +2,7 @@
 import { ConfigurationError, type Genesis, SERVICES_BYTES_MAX } from "@quorate/core";
 import { etcdService } from "@quorate/etcd";
 import { httpService } from "@quorate/http";
-import { ledgerService } from "@quorate/ledger";
+import { type LedgerGenesis, ledgerService } from "@quorate/ledger";
 import type { Module } from "@quorate/machine";
 import { redisService } from "@quorate/redis";
 import { searchService } from "@quorate/search";
@@ -47,6 +47,9 @@ export interface AdditionalModules {
 export const EXAMPLE_GENESIS: Pick<Genesis, "services"> = {
   services: Object.fromEntries(SERVICES.flatMap(({ name, genesis }) => (genesis ? [[name, genesis.example]] : []))),
 };
+
+export const hasStake = ({ services }: Pick<Genesis, "services">): boolean =>
+  (services?.["ledger"] as LedgerGenesis | undefined)?.stake !== undefined;
 
 /**
  * Throws a `ConfigurationError` if the data that a genesis has for its services are invalid or too large, or belong to an unknown

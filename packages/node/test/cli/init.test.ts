@@ -5,6 +5,7 @@ import { createNodeCrypto, openBackup } from "@quorate/replica";
 import { openDataDirectory } from "@quorate/replica/internals";
 import { temporaryDirectory } from "@quorate/test-kit";
 import { describe, expect, it } from "vitest";
+import { openLocalCluster } from "../../src/cli/local/cluster-files.ts";
 import { loadConfig } from "../../src/config/load-config.ts";
 import { readReplicaFiles } from "../../src/config/replica-files.ts";
 import { run } from "./run.ts";
@@ -20,6 +21,20 @@ const load = (dir: string, name: string, flags: Record<string, string> = {}) =>
   });
 
 const THREE = "a=10.0.0.1:9001,b=10.0.0.2:9001,c=c.example:9005";
+
+/** Writes the backup of a cluster with values of up to 32 MiB, and returns its path. */
+function writeBackup(): string {
+  const path = join(fresh(), "backup");
+  const snapshot = {
+    index: 1,
+    level: LEVEL_MAX,
+    pieces: [Uint8Array.of(1)],
+    close() {},
+  } as unknown as MachineSnapshot;
+  const old = { clusterId: "c", limits: { ...DEFAULT_LIMITS, valueBytesMax: 32 * 2 ** 20 } };
+  writeFileSync(path, Buffer.concat([...openBackup(snapshot, { lacksKeyAdministrator: false }, old).bytes]));
+  return path;
+}
 
 describe("quorate init", () => {
   it("removes no file of another init that writes to the same directory", async () => {
@@ -45,15 +60,7 @@ describe("quorate init", () => {
 
   it("restore keeps the size of the largest value, unless --value-mib gives another one", async () => {
     const root = fresh();
-    const path = join(root, "backup");
-    const snapshot = {
-      index: 1,
-      level: LEVEL_MAX,
-      pieces: [Uint8Array.of(1)],
-      close() {},
-    } as unknown as MachineSnapshot;
-    const old = { clusterId: "c", limits: { ...DEFAULT_LIMITS, valueBytesMax: 32 * 2 ** 20 } };
-    writeFileSync(path, Buffer.concat([...openBackup(snapshot, { lacksKeyAdministrator: false }, old).bytes]));
+    const path = writeBackup();
     const mibAfter = async (name: string, ...flags: readonly string[]): Promise<number> => {
       await run("restore", path, "--members", THREE, "--dir", join(root, name), ...flags);
       return (await readReplicaFiles(await load(join(root, name), "a"))).genesis.limits.valueBytesMax / 2 ** 20;
@@ -196,5 +203,50 @@ describe("readReplicaFiles refuses", () => {
     await expect(attempt({ ...genesis, limits: { ...genesis.limits, gcDepth: 0 } })).rejects.toThrow(/gcDepth/);
     writeFileSync(path, "{");
     await expect(readReplicaFiles(await load(dir, "a"))).rejects.toThrow(/invalid JSON/);
+  });
+});
+
+describe("the operators of a new cluster", () => {
+  const MEMBERS = ["--members", `${THREE},d=10.0.0.4:9001`];
+  const KEY = "ab".repeat(32);
+  const operatorsIn = (dir: string) => JSON.parse(readFileSync(join(dir, "genesis.json"), "utf8")).operators;
+
+  async function expectOperator(dir: string, name: string): Promise<void> {
+    expect(statSync(join(dir, name)).mode & 0o777).toBe(0o600);
+    const key = (await run("key", "make", join(dir, name))).stdout.trim().replace("key:", "");
+    expect(operatorsIn(dir)).toEqual({ keys: [key], threshold: 1 });
+  }
+
+  it.each(["init", "init --secure --json", "restore --json", "restore --secure"])(
+    "are one new key after %s in Byzantine mode",
+    async (line) => {
+      const [dir, backup] = [fresh(), line.startsWith("restore") ? [writeBackup()] : []];
+      const { stdout } = await run(...line.split(" "), ...backup, ...MEMBERS, "--byzantine", "1", "--dir", dir);
+      expect(stdout).toContain(join(dir, "operator.key"));
+      await expectOperator(dir, "operator.key");
+    },
+  );
+
+  it.each([
+    ["operator.key", false],
+    ["admin.key", true],
+  ])("are the key %s in a local cluster in Byzantine mode", async (name, admin) => {
+    const { directory } = await openLocalCluster({ directory: fresh(), replicas: 4, byzantine: 1, admin });
+    await expectOperator(directory, name);
+  });
+
+  it.each([
+    ["in crash mode", [], undefined],
+    ["with --operators", ["--byzantine", "1", "--operators", KEY], { keys: [KEY], threshold: 1 }],
+  ])("get no new key %s", async (_, flags, operators) => {
+    const dir = fresh();
+    const { stdout } = await run("init", ...MEMBERS, "--dir", dir, ...flags);
+    expect(operatorsIn(dir)).toEqual(operators);
+    expect([stdout, ...readdirSync(dir)].join()).not.toContain("operator.key");
+  });
+
+  it("must be named if they have a threshold", async () => {
+    const result = await run("init", ...MEMBERS, "--dir", fresh(), "--byzantine", "1", "--operator-threshold", "2");
+    expect(result).toMatchObject({ code: 2, stderr: expect.stringContaining("needs --operators") });
   });
 });

@@ -54,9 +54,6 @@ export function withChainId(services: Genesis["services"], chainId: number | und
   return { ledger: { ...(services["ledger"] as object), chainId } };
 }
 
-export const hasStake = ({ services }: Genesis): boolean =>
-  (services?.["ledger"] as LedgerGenesis | undefined)?.stake !== undefined;
-
 /**
  * Returns the lines about the ledger that `quorate local` prints at its start. `urls` are the URLs of the replicas' HTTP servers.
  */

@@ -2,6 +2,7 @@
 import { InvalidArgumentError } from "@commander-js/extra-typings";
 import { DEFAULT_LIMITS, type Operators, VALUE_BYTES_MAX } from "@quorate/core";
 import { parseAddress } from "@quorate/server";
+import { UsageError } from "./exit-code.ts";
 
 export const JSON_HELP = "print JSON to standard output";
 export const METRICS_HELP = "serve /metrics for Prometheus here";
@@ -55,6 +56,8 @@ export function operatorsOf({
   readonly operators?: readonly string[] | undefined;
   readonly operatorThreshold?: number | undefined;
 }): Operators | undefined {
+  if (keys === undefined && operatorThreshold !== undefined)
+    throw new UsageError("--operator-threshold needs --operators; name their keys");
   return keys && { keys, threshold: operatorThreshold ?? Math.floor(keys.length / 2) + 1 };
 }
 
