@@ -127,6 +127,7 @@ export {
   type Level,
   LevelError,
   type LevelSupport,
+  lowestLevel,
   supportStatement,
 } from "./level.ts";
 export {

@@ -3,8 +3,11 @@
 
 export type Level = number;
 
-/** The highest feature level that this build supports. The build also supports all lower levels. */
+/** The highest feature level that this build supports. */
 export const LEVEL_MAX: Level = 1;
+
+/** Returns the lowest feature level that a build runs: the one before its highest. It still reads the records of all levels. */
+export const lowestLevel = (levelMax: Level = LEVEL_MAX): Level => Math.max(1, levelMax - 1);
 
 /** A hash, in hex, of the code that decides how a build counts the work and the memory of commands. */
 export type Counts = string;
@@ -34,7 +37,7 @@ export const supportStatement = (replica: number, { count, counts, level }: Leve
   counts,
 ];
 
-/** The error for a cluster or a backup whose feature level is higher than this build supports. */
+/** The error for a cluster or a backup whose feature level this build does not support. */
 export class LevelError extends Error {
   override readonly name: string = "LevelError";
   readonly code: "version" = "version";
@@ -42,7 +45,9 @@ export class LevelError extends Error {
 
   constructor(level: Level, levelMax: Level) {
     super(
-      `the cluster has feature level ${level}, but this version of Quorate supports only up to level ${levelMax}; install a newer version`,
+      level < levelMax
+        ? `the state has feature level ${level}, but this version of Quorate needs at least level ${lowestLevel(levelMax)}; first raise the level with a version whose highest level is ${level + 1}, or restore a backup`
+        : `the cluster has feature level ${level}, but this version of Quorate supports only up to level ${levelMax}; install a newer version`,
     );
     this.level = level;
   }

@@ -21,7 +21,9 @@ import {
   isDigestDue,
   LEVEL_MAX,
   type Level,
+  LevelError,
   type LevelSupport,
+  lowestLevel,
   type MachineSnapshot,
   type MemberNumber,
   type Millis,
@@ -233,6 +235,8 @@ export class Machine {
     const { cacheBytes = CACHE_BYTES, cluster } = this.#options;
     const level = levelIn(this.#store.get(LEVELS_KEY)) ?? cluster?.level ?? LEVEL_MAX;
     this.checkLevel(level);
+    // An empty state has the level of the genesis, however old that is, until a snapshot replaces it.
+    if (this.#store.index > 0) this.#checkLowestLevel(level);
     const commands = commandTable(this.#modules, level);
     const parts = openParts(this.#store, new Digests(this.#store, this.#digesters), this.config, cacheBytes, cluster);
     const shared = { commands, membershipOf, stages: STAGES, observer: this.observer };
@@ -249,6 +253,10 @@ export class Machine {
       moduleOfDerivedIndex(commands, capture).captures!.onOverflow(runner, capture, change);
     this.countsInForce = countsInForce(parts.levels.sealed, parts.members.roster);
     return { index: this.#store.index, parts, runner, queries };
+  }
+
+  #checkLowestLevel(level: Level): void {
+    if (level < lowestLevel(this.levelMax)) throw new LevelError(level, this.levelMax);
   }
 
   #reopen(): void {
@@ -499,6 +507,7 @@ export class Machine {
     const runner = this.#runner;
     invariant(context.time >= parts.meta.time, "log time went back");
     invariant(!this.isApplying, "a commit follows one that is not complete");
+    if (context.index === 1) this.#checkLowestLevel(runner.level);
     this.isApplying = true;
     // Flush before a digest is due, because reading the digest would write the changes without a pause.
     const isFlushDue = context.index % COMMITS_MAX === 0 || isDigestDue(parts.meta.time, context.time);

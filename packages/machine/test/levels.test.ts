@@ -148,11 +148,12 @@ describe("a raise", () => {
   });
 
   it("counts for the engine from the next epoch on, also after a restart and after a second raise", () => {
-    const driver = report(build(NEW + 1), NEW + 1, 0, 1, 2);
+    let driver = report(build(NEW), NEW, 0, 1, 2);
     const levelsOf = ({ machine }: VoteDriver) => [0, 1].map((epoch) => machine.levelOfEpoch(epoch));
     expect(levelsOf(driver)).toEqual([OLD, OLD]);
     driver.cli(RAISE);
     expect(levelsOf(driver)).toEqual([OLD, NEW]);
+    driver = report(build(NEW + 1, { store: driver.store }), NEW + 1, 0, 1, 2);
     driver.cli(`LEVEL.RAISE ${NEW + 1}`);
     report(driver, NEW + 1, 0).cli("MEMBER.SET r1 ADDRESS r1:9001");
     expect(driver.machine.membership.epoch).toBe(1);

@@ -111,6 +111,7 @@ needs space for about four times the backup. quorate archive finds the time or t
 
 The new cluster has the keys, users, locks, sessions, ledger and feature level of the backup, and new members and keys of
 members. Its folder of each member also contains the backup, which the member reads at its first start.
+If this version no longer supports the level of the backup, the cluster gets the lowest supported level.
 Without --value-mib, the largest value has the same size as in the old cluster.
 With --secure, the new administrator replaces a user of the same name in the backup. Add --authority with the
 folder of the old cluster, so that clients keep their ca.crt and their certificates.

@@ -16,6 +16,7 @@ import {
   isWeakKey,
   LEVEL_MAX,
   type Limits,
+  lowestLevel,
   toHex,
 } from "@quorate/core";
 import { COUNTS, checkFirstUsers } from "@quorate/machine";
@@ -58,7 +59,7 @@ export function newGenesis(
   const genesis: Genesis = {
     clusterId: toHex(randomBytes(16)),
     formatVersion: FORMAT_VERSION,
-    level: backup?.level ?? LEVEL_MAX,
+    level: Math.max(backup?.level ?? LEVEL_MAX, lowestLevel()),
     counts: COUNTS,
     members,
     fault,

@@ -1,7 +1,8 @@
-// This build must run the data of each feature level as the build that wrote them did. CONTRIBUTING.md says what a failure means.
+// This build must run the data of each supported feature level as the build that wrote them did, and restore the backups of all
+// levels. CONTRIBUTING.md says what a failure means.
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { LEVEL_MAX } from "@quorate/core";
+import { LEVEL_MAX, lowestLevel } from "@quorate/core";
 import { checkBackup } from "@quorate/replica";
 import { createMemoryHub } from "@quorate/replica/open";
 import { atEnd, temporaryDirectory } from "@quorate/test-kit";
@@ -30,6 +31,7 @@ const NEEDS_LEVEL =
  * highest level do not exist yet, the test first writes them to a temporary folder.
  */
 describe.each(Array.from({ length: LEVEL_MAX }, (_, at) => at + 1))("level %i", (level) => {
+  const isSupported = level >= lowestLevel();
   let kept = folderOf(level);
   const read = (...path: readonly string[]): string => readFileSync(join(kept, ...path), "utf8");
 
@@ -39,21 +41,23 @@ describe.each(Array.from({ length: LEVEL_MAX }, (_, at) => at + 1))("level %i", 
     await keepLevel(kept, temporaryDirectory("replicas"));
   }, 600_000);
 
-  it("has the commands that it had", async () => {
-    expect(await printCommands(level), NEEDS_LEVEL).toBe(read("commands.txt"));
-  });
+  if (isSupported)
+    it("has the commands that it had", async () => {
+      expect(await printCommands(level), NEEDS_LEVEL).toBe(read("commands.txt"));
+    });
 
-  it.for([
-    ["errors", printErrors],
-    ["vectors", printVectors],
-  ] as const)("has the %s that it had", async ([name, print]) => {
-    const present = new Set((await print()).split("\n"));
-    const lines = read(`${name}.txt`).split("\n");
-    expect(
-      lines.filter((line) => !present.has(line)),
-      NEEDS_LEVEL,
-    ).toEqual([]);
-  });
+  if (isSupported)
+    it.for([
+      ["errors", printErrors],
+      ["vectors", printVectors],
+    ] as const)("has the %s that it had", async ([name, print]) => {
+      const present = new Set((await print()).split("\n"));
+      const lines = read(`${name}.txt`).split("\n");
+      expect(
+        lines.filter((line) => !present.has(line)),
+        NEEDS_LEVEL,
+      ).toEqual([]);
+    });
 
   describe.each(MODES)("in %s mode", (mode) => {
     const unpacked = () => {
@@ -62,17 +66,18 @@ describe.each(Array.from({ length: LEVEL_MAX }, (_, at) => at + 1))("level %i", 
       return { folder, ...(JSON.parse(read(mode, "facts.json")) as Facts) };
     };
 
-    it("the kept log gives the kept digest, and a replica starts with the kept directory", async () => {
-      const { digest, folder, replies } = unpacked();
-      const [genesis, directory] = [readGenesis(read(mode, "genesis.json"), "genesis.json"), join(folder, "data")];
-      expect(await digestsOf(genesis, directory), NEEDS_LEVEL).toEqual([digest, digest]);
-      const replica = await openMember(0, createMemoryHub(), { genesis, directory });
-      atEnd(() => replica.close());
-      expect(replica.status()).toMatchObject({ level: { current: level }, replica: { incarnation: 1 } });
-      expect(repliesOf(replica, Object.keys(replies))).toEqual(replies);
-    });
+    if (isSupported)
+      it("the kept log gives the kept digest, and a replica starts with the kept directory", async () => {
+        const { digest, folder, replies } = unpacked();
+        const [genesis, directory] = [readGenesis(read(mode, "genesis.json"), "genesis.json"), join(folder, "data")];
+        expect(await digestsOf(genesis, directory), NEEDS_LEVEL).toEqual([digest, digest]);
+        const replica = await openMember(0, createMemoryHub(), { genesis, directory });
+        atEnd(() => replica.close());
+        expect(replica.status()).toMatchObject({ level: { current: level }, replica: { incarnation: 1 } });
+        expect(repliesOf(replica, Object.keys(replies))).toEqual(replies);
+      });
 
-    it("a cluster starts with the kept backup, at that level", async () => {
+    it("a cluster starts with the kept backup, at that level or at the lowest supported one", async () => {
       const { folder, replies } = unpacked();
       const [initialState, directory] = [join(folder, "backup"), join(folder, "restored")];
       const { facts, hash } = await checkBackup(initialState);
@@ -83,7 +88,7 @@ describe.each(Array.from({ length: LEVEL_MAX }, (_, at) => at + 1))("level %i", 
       await newDataDirectory({ directory, genesis });
       const replica = await openMember(0, createMemoryHub(), { genesis, directory, initialState });
       atEnd(() => replica.close());
-      expect(replica.status().level.current).toBe(level);
+      expect(replica.status().level.current).toBe(Math.max(level, lowestLevel()));
       expect(repliesOf(replica, Object.keys(replies))).toEqual(replies);
     });
   });
