@@ -50,6 +50,7 @@ const tasks = {
   build: () => [node(join(root, "scripts/build.ts"))],
   "level:keep": () => [node(join(root, "scripts/release/keep-level.ts"))],
   release: () => [node(join(root, "scripts/release/prepare.ts"), ...rest)],
+  "release:compare": () => [node(join(root, "scripts/release/compare.ts"), ...rest)],
   "release:publish": () => [node(join(root, "scripts/release/publish.ts"), ...rest)],
   contracts: () => [],
   screenshots: () => [node(join(root, "scripts/screenshots.ts"), ...rest)],

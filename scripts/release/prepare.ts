@@ -5,22 +5,26 @@ import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { LEVEL_MAX } from "@quorate/core";
 import { folderOf } from "../../packages/node/test/levels/kept.ts";
-import { outputOf, ROOT, runScript, step } from "./steps.ts";
+import { argumentsOf, outputOf, ROOT, runScript, step } from "./steps.ts";
 import { filesOfRelease, ReleaseError } from "./versions.ts";
+
+const USAGE = "write npm run release -- VERSION [--dry-run] [--previous TARBALL|REVISION]";
 
 function write(files: Iterable<readonly [path: string, text: string]>): void {
   for (const [path, text] of files) writeFileSync(join(ROOT, path), text);
 }
 
 runScript(() => {
-  const [version, flag, ...others] = process.argv.slice(2);
-  if (version === undefined || (flag !== undefined && flag !== "--dry-run") || others.length > 0)
-    throw new ReleaseError("write npm run release -- VERSION [--dry-run]");
+  const { positionals, values } = argumentsOf({ "dry-run": { type: "boolean" }, previous: { type: "string" } }, USAGE);
+  const [version, ...others] = positionals;
+  if (version === undefined || others.length > 0) throw new ReleaseError(USAGE);
   if (outputOf("git", "status", "--porcelain") !== "") throw new ReleaseError("the checkout has changes; commit them");
   const files = filesOfRelease(ROOT, { version, date: new Date().toISOString().slice(0, 10), level: LEVEL_MAX });
   if (!existsSync(folderOf(LEVEL_MAX)))
     throw new ReleaseError(`level ${LEVEL_MAX} has no kept files; run npm run level:keep, and commit them`);
   const before = [...files.keys()].map((path) => [path, readFileSync(join(ROOT, path), "utf8")] as const);
+  // The list of releases must still end with the previous release.
+  step("npm", "run", "release:compare", "--", ...(values.previous === undefined ? [] : [values.previous]));
   // Ctrl-C also terminates the running step. This process ignores the signal, so that it can restore the files.
   process.on("SIGINT", () => {});
   let isKept = false;
@@ -30,7 +34,7 @@ runScript(() => {
     // Without --push, this builds the packages, the chart and the image, and uploads nothing.
     step("npm", "run", "release:publish");
     step("npm", "run", "test:all", "--", "levels/kept", "scripts/pack");
-    isKept = flag === undefined;
+    isKept = values["dry-run"] !== true;
   } finally {
     if (!isKept) write(before);
   }

@@ -1,6 +1,7 @@
 // Helpers that the release scripts share.
 import { spawnSync } from "node:child_process";
 import { fileURLToPath } from "node:url";
+import { type ParseArgsConfig, parseArgs } from "node:util";
 import { ReleaseError } from "./versions.ts";
 
 export const ROOT: string = fileURLToPath(new URL("../..", import.meta.url));
@@ -19,12 +20,21 @@ export function outputOf(program: string, ...args: readonly string[]): string | 
   return status === 0 ? stdout.trim() : undefined;
 }
 
-export function runScript(main: () => void): void {
+/** Parses the arguments of the script. Throws an error with the text `usage` if an option is unknown or lacks its value. */
+export function argumentsOf<const Options extends ParseArgsConfig["options"]>(options: Options, usage: string) {
   try {
-    main();
-  } catch (error) {
-    if (!(error instanceof ReleaseError)) throw error;
-    console.error(`quorate: ${error.message}`);
-    process.exitCode = 1;
+    return parseArgs({ options, allowPositionals: true });
+  } catch {
+    throw new ReleaseError(usage);
   }
+}
+
+export function runScript(main: () => void | Promise<void>): void {
+  Promise.resolve()
+    .then(main)
+    .catch((error: unknown) => {
+      if (!(error instanceof ReleaseError)) throw error;
+      console.error(`quorate: ${error.message}`);
+      process.exitCode = 1;
+    });
 }
