@@ -5,8 +5,10 @@ import {
   type EpochEnd,
   encodeEpochCertificate,
   epochEndStatement,
+  equalBytes,
   type FaultBounds,
   firstEpoch,
+  headStatement,
   SIGNATURE_BYTES,
 } from "@quorate/core";
 import { toyKey, toyKeys } from "@quorate/sim";
@@ -15,10 +17,12 @@ import { isProven, statementOf } from "../../src/epochs/attestations.ts";
 import { EpochChain } from "../../src/epochs/epoch-chain.ts";
 import { firstRoundOf } from "../../src/epochs/epoch-ports.ts";
 import type { Claim } from "../../src/epochs/frames.ts";
+import { skipStatement } from "../../src/epochs/skip-records.ts";
 import { StateProof } from "../../src/epochs/state-proof.ts";
 import { TARGET } from "../../src/frame-kinds.ts";
 import { CHECKPOINT_RECORD, PROOF_RECORD, TARGET_RECORD } from "../../src/record-kinds.ts";
-import { TargetSearch, targetStatement } from "../../src/transfer/target-search.ts";
+import { isCertifiedState, TargetSearch, targetStatement } from "../../src/transfer/target-search.ts";
+import { product, withOneChange } from "./variants.ts";
 
 const CLUSTER = "51";
 const STAKES = [1, 1, 1, 1, 2];
@@ -150,4 +154,87 @@ describe("in the second epoch of a cluster with a Byzantine member", () => {
     }
     expect((search.run(1, need) ?? search.run(search.wakeAt, need)) !== undefined).toBe(expected);
   });
+});
+
+/** Expects that a check accepts `signed`, and no copy that differs in one field. */
+function expectOnly<T>(signed: T, accepts: (value: T) => boolean): void {
+  expect(accepts(signed)).toBe(true);
+  expect(withOneChange(signed).flatMap(([path, copy]) => (accepts(copy) ? path : []))).toEqual([]);
+}
+
+describe.each([CRASH, BYZANTINE])("with %j, a change of any one field invalidates", (fault) => {
+  const { end, epochs } = create(fault);
+  epochs.add(certificateOf(end, [1, 2, 4]));
+  const signers = fault.byzantine > 0 ? [1, 2] : [1];
+
+  it("an epoch certificate", () => {
+    const { epochs } = create(fault);
+    const stated = { ...end, next: { ...end.next, spares: [5, 6] } };
+    expectOnly(
+      { cluster: CLUSTER, signed: stated },
+      ({ cluster, signed }) => epochs.check(certificateOf(stated, [1, 2, 4], signed, cluster)) === "valid",
+    );
+  });
+
+  it("an attestation, even if only one signer has signed the change", () => {
+    const shapes = product({
+      first: [0, 15],
+      bytes: [0, 9],
+      point: [CLAIM.point, Uint8Array.of(1, 2)],
+      signer: signers,
+    });
+    for (const { signer, ...shape } of shapes) {
+      const stated = { ...CLAIM, ...shape };
+      const signatures = signaturesOf(signers, statementOf(KEYS, 1, stated));
+      expectOnly({ claim: stated, epoch: 1 }, ({ claim, epoch }) =>
+        isProven(
+          epochs,
+          KEYS,
+          stated,
+          new Map([...signatures, ...signaturesOf([signer], statementOf(KEYS, epoch, claim))]),
+        ),
+      );
+    }
+  });
+
+  it.each(product({ isHeld: [false, true], signer: signers }))(
+    "the offer of a snapshot with %j",
+    ({ isHeld, signer }) => {
+      const stated = { claim: CLAIM, epoch: 1, id: 1 };
+      const isChosen = (changed: typeof stated, sendsChange: boolean): boolean => {
+        const search = new TargetSearch({
+          epochs,
+          keys: KEYS,
+          trace: () => undefined,
+          sources: () => signers,
+          send: () => undefined,
+        });
+        const need = { indexMin: 1, needsPoint: false };
+        search.run(0, need);
+        for (const member of signers) {
+          const { claim, epoch, id } = member === signer ? changed : stated;
+          const signature = KEYS.sign(toyKey(member, 0), targetStatement(KEYS, epoch, claim, id));
+          search.received(member, { kind: TARGET, id: 1, claim: sendsChange ? claim : CLAIM, isHeld, signature });
+        }
+        return (search.run(1, need) ?? search.run(search.wakeAt, need)) !== undefined;
+      };
+      expectOnly(stated, (changed) => isChosen(changed, false));
+      // Valid signatures of two different claims must not add up.
+      if (fault.byzantine > 0) expectOnly(stated, (changed) => isChosen(changed, true));
+    },
+  );
+
+  it("the claim that the epoch certificate proves a state", () => {
+    expectOnly({ last: end.next.start, digest: end.digest, point: CLAIM.point }, (fields) =>
+      isCertifiedState(epochs, { ...CLAIM, ...fields }),
+    );
+  });
+});
+
+it("the signed statements of a skip and of the head of the receipts cover each field", () => {
+  const expectCovers = <Args extends unknown[]>(encode: (...args: Args) => Uint8Array, ...args: Args): void =>
+    expectOnly(args, (other) => other.length === args.length && equalBytes(encode(...other), encode(...args)));
+  for (const isForced of [false, true])
+    expectCovers(skipStatement, CLUSTER, 1, 20, { isForced, skips: product({ place: [2, 5], isRest: [false, true] }) });
+  expectCovers(headStatement, CLUSTER, 1, 20, new Uint8Array(32));
 });

@@ -39,6 +39,7 @@ export interface Draft {
   readonly recovered?: boolean;
   /** Whether the block has a tick, which makes it count as not empty even without commands. */
   readonly tick?: boolean;
+  readonly checkpoint?: boolean;
   /** The block's timestamp. Tests vary it to make two different blocks for the same author and round. */
   readonly time?: number;
 }
