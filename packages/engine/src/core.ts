@@ -242,8 +242,8 @@ export class EpochCore {
   }
 
   /**
-   * Restarts the protocol from the commit point `point` with a new DAG. Keeps the blocks of the block log, as a restart of the
-   * process would. This replica may have the only copy of an own block, or of a block for which it has voted and whose author has
+   * Restarts the protocol from the commit point `point` with a new DAG. Keeps the blocks of the block log that are still in
+   * memory. This replica may have the only copy of an own block, or of a block for which it has voted and whose author has
    * since lost its disk.
    */
   restore(point: CommitPoint): void {

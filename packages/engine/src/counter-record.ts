@@ -54,3 +54,7 @@ export class CounterRecord {
 }
 
 export const isWaived = ({ after, until }: Waiver, index: CommitIndex): boolean => after < index && index <= until;
+
+/** Whether the waiver shows that its member has applied the commit, and that no counter has decided in it. */
+export const isAppliedUnder = (waiver: Waiver, index: CommitIndex): boolean =>
+  isWaived(waiver, index) && (index < waiver.until || waiver.isApplied);

@@ -888,7 +888,7 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
       this.#schedule();
     }
     if (this.#comparison.divergence !== undefined) this.availability = "diverged";
-    else if (this.#recovery.isActive || this.#isRestoring || isHeld === true || this.#vouchers.lacksDecision)
+    else if (this.#recovery.isActive || this.#isRestoring || isHeld === true || this.#vouchers.isBlocked)
       this.availability = "recovering";
     else if (this.#now >= this.#quorumLostAt + this.#patienceMs) this.availability = "no-quorum";
     else this.availability = this.#submissions.isOverloaded ? "overloaded" : "ready";

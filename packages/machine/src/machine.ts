@@ -256,7 +256,7 @@ export class Machine {
   }
 
   #checkLowestLevel(level: Level): void {
-    if (level < lowestLevel(this.levelMax)) throw new LevelError(level, this.levelMax);
+    if (level < lowestLevel(this.build.level)) throw new LevelError(level, this.build.level);
   }
 
   #reopen(): void {

@@ -13,7 +13,7 @@ import {
 import {
   CounterRecord,
   divergenceIn,
-  isWaived,
+  isAppliedUnder,
   type LogRecord,
   MachineAdapter,
   type Replayed,
@@ -39,6 +39,8 @@ export interface SurvivorOptions extends Cluster {
   readonly modules: readonly Module[];
   /** Work to leave out in addition to the skips that the members have decided. */
   readonly skips?: readonly { readonly index: CommitIndex; readonly skip: Skip }[];
+  /** Whether to apply commits that this build cannot count, although a counter may have refused one of their commands. */
+  readonly uncounted?: boolean;
 }
 
 interface ReplayedLog extends Replayed {
@@ -90,6 +92,11 @@ export async function openSurvivor(options: SurvivorOptions): Promise<Survivor> 
       if (hasData && replayed.decided >= (best?.decided ?? 0))
         [loser, best] = [best, { ...state, ...replayed, incarnation }];
     } catch (error) {
+      // An abandoned log can be from any earlier version, and must not block the current one.
+      if (error instanceof StorageError && error.code === "version" && incarnation !== meta?.incarnation) {
+        problems.push(error.message);
+        continue;
+      }
       await best?.store.close();
       throw error;
     } finally {
@@ -119,16 +126,21 @@ export async function replayStopped(
   const path = join(options.directory, `log-${incarnation}`);
   let applying: CommitIndex | undefined;
   const counterRecord = new CounterRecord(readRecords(options, "counters", problems)[0]);
+  let hasGuessed = false;
   const adapter: MachineAdapter<Reply> = new MachineAdapter(machine, {
     counterRecord,
     now: () => 0,
     begin(index) {
+      if (!adapter.lacksCounts || isAppliedUnder(counterRecord.waiver, index) || hasGuessed) return;
       // The counters of a lost member may have refused a command of this commit (safety.md, rule 31).
-      if (adapter.lacksCounts && !isWaived(counterRecord.waiver, index))
+      const what = `commit ${index} of ${path} may follow the limits of another version of Quorate`;
+      if (options.uncounted !== true)
         throw new StorageError(
           "version",
-          `commit ${index} of ${path} follows the limits of another version of Quorate; run this command with the version that the cluster had at that commit. Nothing has changed`,
+          `${what}; run this command with the version that the cluster had at that commit. If that fails too, add --uncounted`,
         );
+      hasGuessed = true;
+      problems.push(`${what}, so commands that the cluster has refused since then may be applied`);
     },
     failed(index) {
       applying = index;

@@ -8,7 +8,7 @@
 // - No member can count the commit, because all have changed their build. Each member then *waives* its counters for that commit,
 //   and applies it when all have done so. The waiver is durable, because the member may return to the earlier build.
 import type { AuthorIndex, CommitIndex, Committee, Millis } from "@quorate/core";
-import { CounterRecord, isWaived, type Waiver } from "../counter-record.ts";
+import { CounterRecord, isAppliedUnder, isWaived, type Waiver } from "../counter-record.ts";
 import type { StateMachine } from "../ports.ts";
 import type { Tracer } from "../trace-events.ts";
 
@@ -33,8 +33,7 @@ const REPORT_MS = 1000;
 const WARN_MS = 5000;
 
 const vouchesFor = ({ appliedIndex, counterDecidedAt, waiver }: CounterReport, index: CommitIndex): boolean =>
-  (appliedIndex >= index && counterDecidedAt < index) ||
-  (isWaived(waiver, index) && (index < waiver.until || waiver.isApplied));
+  (appliedIndex >= index && counterDecidedAt < index) || isAppliedUnder(waiver, index);
 
 /** Whether the member's counters have not decided in the commit, and never will. */
 const abstains = (report: CounterReport, index: CommitIndex): boolean =>
@@ -55,6 +54,8 @@ export class Vouchers {
   readonly #waivedUntil: CommitIndex[];
   /** The last commit at which this member has had to wait. */
   #awaited: CommitIndex = 0;
+  /** The last commit at which it has waited for `WARN_MS`. */
+  #warned: CommitIndex = 0;
   #warnAt: Millis = Number.POSITIVE_INFINITY;
   /** The time since which an honest member has a decision that this member cannot reproduce; otherwise `Infinity`. */
   #stuckAt: Millis = Number.POSITIVE_INFINITY;
@@ -85,9 +86,13 @@ export class Vouchers {
     };
   }
 
-  /** Whether an earlier process has made a decision that the state lacks, and that this build cannot repeat. */
-  get lacksDecision(): boolean {
-    return this.#record.decidedAt > this.#machine.index && this.#machine.lacksCounts === true;
+  /**
+   * Whether the member must refuse clients. Either it has waited long at one commit, or an earlier process has made a decision that
+   * the state lacks, and that this build cannot repeat.
+   */
+  get isBlocked(): boolean {
+    const last = Math.max(this.#record.decidedAt, this.#warned);
+    return last > 0 && last > this.#machine.index && this.#machine.lacksCounts === true;
   }
 
   reported(member: AuthorIndex, report: CounterReport | undefined): void {
@@ -106,8 +111,11 @@ export class Vouchers {
     const index = this.#machine.index + 1;
     const { own } = this;
     if (vouchesFor(own, index) || this.#isHonestReport((report) => vouchesFor(report, index))) return true;
-    // A member does not waive before all can, so that a return to the earlier build ends the wait.
-    if (own.waiver.until < index && this.#all((report) => abstains(report, index) || canWaive(report, index))) {
+    // A waiver cannot be withdrawn, so it is made only if all can waive and no member can count. Otherwise a Byzantine member could
+    // invite waivers during a rolling upgrade, and then withhold its own.
+    const joins = (report: CounterReport): boolean =>
+      isWaived(report.waiver, index) || canWaive(report, index) || (report.lacksCounts && vouchesFor(report, index));
+    if (own.waiver.until < index && this.#all(joins)) {
       this.#record.waive({ after: own.counterDecidedAt, until: index, isApplied: false });
       this.hasNews = true;
     }
@@ -130,7 +138,8 @@ export class Vouchers {
     this.needsState = now >= this.#stuckAt + REPORT_MS;
     if (now < this.#warnAt || this.#awaited <= index || isStuck) return;
     this.#warnAt = Number.POSITIVE_INFINITY;
-    this.#trace("counts-lacking", { commit: this.#awaited });
+    this.#warned = this.#awaited;
+    this.#trace("counts-lacking", { commit: this.#awaited, waived: String(this.#record.waiver.until > index) });
   }
 
   /** Clears the need for a snapshot. Call it after a snapshot has replaced the state. */

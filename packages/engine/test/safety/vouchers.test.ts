@@ -22,6 +22,7 @@ const REPORTS: Readonly<Record<string, CounterReport | undefined>> = {
   decided: { ...WAITING, counterDecidedAt: NEXT },
   waived: { ...WAITING, waiver: { after: 0, until: NEXT, isApplied: false } },
   applied: { ...WAITING, appliedIndex: NEXT },
+  vouching: { ...WAITING, appliedIndex: NEXT, lacksCounts: false },
   stopped: {
     ...WAITING,
     appliedIndex: NEXT,
@@ -48,7 +49,10 @@ it.each([
   ["waives", "waived waived waiting"],
   ["waits", "applied counting counting"],
   ["waits", "stopped stopped stopped"],
-  ...["down", "behind", "counting", "unsure", "decided", "stopped"].map((last) => ["waits", `waived waived ${last}`]),
+  ...["down", "behind", "counting", "vouching", "unsure", "decided", "stopped"].map((last) => [
+    "waits",
+    `waived waived ${last}`,
+  ]),
 ])("a member without the counts %s if the other members are: %s", (conduct, others) => {
   expect(conductOf(others!)).toBe(conduct);
 });

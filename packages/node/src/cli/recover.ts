@@ -48,6 +48,7 @@ Examples:
       .option("--config <file>", `configuration of the survivor (QUORATE_CONFIG; default: ${CONFIG_FILE})`, text)
       .option("--with <file...>", "what recover plan --json has printed on the other survivors")
       .option("--skip <work...>", "leave out work that ends this command, such as 1200/3")
+      .option("--uncounted", "apply the commits of another version too; that may apply a command that it has refused")
       .option("--json", JSON_HELP);
   verb("plan", "name the newest survivor, and what may be lost; change nothing").action((options) =>
     withMember(options, context, async (member) => {
@@ -105,7 +106,11 @@ async function apply(member: Member, options: ApplyOptions, context: Context): P
  * directory.
  */
 async function withMember(
-  { config: given, skip = [] }: { readonly config?: string; readonly skip?: readonly string[] },
+  {
+    config: given,
+    skip = [],
+    uncounted = false,
+  }: { readonly config?: string; readonly uncounted?: boolean; readonly skip?: readonly string[] },
   { env }: Context,
   use: (member: Member) => Promise<void>,
 ): Promise<void> {
@@ -122,5 +127,5 @@ async function withMember(
   };
   const cipher = await readCipher(nodeFiles, { ...cluster, directory: data, encryptionKeys });
   const unlock = await nodeFiles.lock(data);
-  await use({ ...loaded, ...files, cipher, skips }).finally(unlock);
+  await use({ ...loaded, ...files, cipher, skips, uncounted }).finally(unlock);
 }

@@ -97,6 +97,8 @@ it.each([1, 3])(
       code: 7,
       stderr: expect.stringContaining("run this command with the version that the cluster had"),
     });
+    const { stdout } = await promisify(execFile)(process.execPath, [...plan, "--uncounted"]);
+    expect(stdout).toContain("commands that the cluster has refused since then may be applied");
     const starts = all((member) => cluster.start(member, [], patch).catch(() => undefined));
     const logOf = (): string => readFileSync(join(cluster.directoryOf(0), "log.jsonl"), "utf8");
     await waitUntil(() => logOf().includes("counts-lacking"), "the advice in the log", 60_000);

@@ -1,6 +1,7 @@
 // Patch releases: a build with the same feature level and other counts is installed and removed (safety.md, rules 31 to 33).
 import type { Build } from "@quorate/core";
 import type { LogRecord } from "@quorate/engine";
+import { decodeMessage, encodeMessage, HEADS } from "@quorate/engine/internals";
 import { byteString, DEFAULT_CONFIG } from "@quorate/machine";
 import { registers } from "../machine/exercises/data.ts";
 import type { ScenarioRun } from "../run/scenario-run.ts";
@@ -110,10 +111,35 @@ const waivedThenRolledBack = (name: string, losesDisk: boolean, parts: Partial<S
     ...parts,
   });
 
+const invitedWaivers = defineScenario({
+  name: "invited-waivers",
+  about:
+    "a member claims that it can waive, and never vouches: the rollback of the second upgraded member ends the wait",
+  ...SCRIPTED,
+  ...BYZANTINE,
+  chaosMs: [5_000, 5_000],
+  script(run) {
+    const [first, second] = [run.replicas[0]!, run.replicas[1]!];
+    install(run, first, PATCH_BUILD);
+    run.after(1_500, () => {
+      const lie = { appliedIndex: run.recorder.highest, lacksCounts: true };
+      run.world.network.tamper = (frame, from) => {
+        const message = from === 3 && frame[0] === HEADS ? decodeMessage(frame, 4) : undefined;
+        return message?.kind === HEADS
+          ? encodeMessage({ ...message, counters: { ...message.counters, ...lie } })
+          : frame;
+      };
+      install(run, second, PATCH_BUILD);
+    });
+    run.after(3_000, () => install(run, second, FIRST_BUILD));
+  },
+});
+
 export const PATCHES: readonly Scenario[] = [
   rollingPatch("rolling-patch", {}),
   rollingPatch("byzantine-patch", BYZANTINE),
   refusedThenPatched,
+  invitedWaivers,
   waivedThenRolledBack("waived-then-rolled-back", false, BYZANTINE),
   waivedThenRolledBack("waiver-lost-with-disk", true, {}),
 ];

@@ -16,6 +16,8 @@ export interface Member extends LoadedConfig, ReplicaFiles {
   readonly cipher: Cipher | undefined;
   /** The work that the operator leaves out. */
   readonly skips: readonly { readonly index: CommitIndex; readonly skip: Skip }[];
+  /** See `SurvivorOptions.uncounted`. */
+  readonly uncounted: boolean;
 }
 
 const ANSWER_MS = 3_000;
@@ -29,12 +31,12 @@ export async function examine(
   reports: readonly string[],
   use: (plan: Plan, survivor: Survivor) => Promise<void> | void,
 ): Promise<void> {
-  const { cipher, config, genesis, skips } = member;
+  const { cipher, config, genesis, skips, uncounted } = member;
   const others = await Promise.all(reports.map((path) => readReport(path, genesis.clusterId)));
   const hash = genesisHash(genesis, createNodeCrypto({ publicKeys: [] }));
   const directory = config.data;
   const modules = await allModules(genesis);
-  const survivor = await openSurvivor({ directory, genesis, genesisHash: hash, modules, skips, cipher });
+  const survivor = await openSurvivor({ directory, genesis, genesisHash: hash, modules, skips, uncounted, cipher });
   try {
     const { decided, epoch, isCurrent, isDiverged, machine, problems, undecided } = survivor;
     const members = await Promise.all(
