@@ -764,6 +764,14 @@ export const MUTATIONS: readonly Mutation[] = [
     test: "packages/sim/test/named.test.ts",
   },
   {
+    rule: 33,
+    name: "counters-motion-of-one-member",
+    file: `${ENGINE}/order/motions.ts`,
+    from: "0) > fault.byzantine;",
+    to: "0) > 0;",
+    test: `${SAFETY}/vouchers.test.ts`,
+  },
+  {
     name: "failed-nested-command-kept",
     file: "packages/machine/src/run/runner.ts",
     from: "      if (before !== undefined) this.savepoints.rollback(before);\n      if (error instanceof OverBudget) throw error;\n      budget.step(FAILURE_STEPS);",

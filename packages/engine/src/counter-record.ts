@@ -43,6 +43,12 @@ export class CounterRecord {
     this.#write(this.decidedAt, { ...this.waiver, isApplied: true });
   }
 
+  /** Ends the waiver for its last commit, which the member has not applied. */
+  lift(): void {
+    const until = this.waiver.until - 1;
+    this.#write(this.decidedAt, { after: Math.min(this.waiver.after, until), until, isApplied: true });
+  }
+
   #write(decidedAt: CommitIndex, waiver: Waiver): void {
     const writer = new Writer(32);
     for (const index of [decidedAt, waiver.after, waiver.until]) writer.varint(index);

@@ -162,6 +162,10 @@ export class MachineAdapter<Reply> implements SupervisedMachine<ReplyTicket<Repl
     return machine.lacksCounts || (machine.index < this.counterRecord.waiver.until && !machine.isUpgrading);
   }
 
+  get hasOtherCounts(): boolean {
+    return this.#machine.lacksCounts;
+  }
+
   get counterDecidedAt(): CommitIndex {
     return this.#machine.counterDecidedAt;
   }

@@ -227,6 +227,8 @@ export interface StateMachine<T extends Ticket = Ticket> {
    * its counters. It then depends on the other members (`order/vouchers.ts`).
    */
   readonly lacksCounts?: boolean;
+  /** Whether the counts of another build are in force. */
+  readonly hasOtherCounts?: boolean;
   /** The last commit in which the counters in counted code have stopped a unit of work or raised its cost; 0 if there is none. */
   readonly counterDecidedAt?: CommitIndex;
   readonly counterRecord?: CounterRecord | undefined;

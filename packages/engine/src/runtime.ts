@@ -195,7 +195,9 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
     this.#checkpoints = checkpoints;
     const readDone = () => this.#schedule();
     this.#answers = new Answers(core, ports, { budgets, bytesMax: tuning.bulkBytesMax, checkpoints, readDone }, send);
-    this.#vouchers = new Vouchers(committee, self, machine, trace);
+    const submit = (motion: Uint8Array, fail: () => void): void =>
+      this.#submissions.force(motion, { reply: () => undefined, fail } as Ticket as T);
+    this.#vouchers = new Vouchers(committee, self, { machine, submit, trace });
     this.#comparison = new Comparison(core, { blockLog, machine }, () => this.#progress === "working");
     if (crypto === undefined) return;
     const signatures = new Signatures(committee.members.length, self, crypto, this.counters);
@@ -396,7 +398,8 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
    * is written to disk, and the blocks in the DAG have meanwhile grown too large in total.
    */
   get #isFull(): boolean {
-    return this.#progress === "waiting" && this.#core.dag.bytes > 2 * this.#options.tuning.blockBytesMax;
+    if (this.#progress !== "waiting" || this.#vouchers.awaitsOutcome) return false;
+    return this.#core.dag.bytes > 2 * this.#options.tuning.blockBytesMax;
   }
 
   stateDurable(index: CommitIndex): void {
@@ -666,7 +669,7 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
         backpressure.release();
         break;
       }
-      if (isNew && !this.#vouchers.mayApply(this.#now)) {
+      if (isNew && !this.#vouchers.mayApply(commits, this.#now)) {
         this.#progress = "waiting";
         this.#keepAliveAt = Math.min(this.#keepAliveAt, this.#now + VOUCHER_POLL_MS);
         // This wait may end only with an own block, which reports the build of this member.

@@ -113,7 +113,7 @@ export const TRACE_EVENTS: Readonly<Record<TraceEvent, TraceLine>> = {
     "an operator has skipped work that this replica has applied: discarding the state, whose replies may have been false",
   ),
   "counts-lacking": warn(
-    "a change of the version needs the other members: start all of them; if they run, see docs/upgrades.md",
+    "this version cannot apply a commit of the previous one alone: start all members; if they run, start them with the previous version, and then upgrade one at a time",
   ),
   "frame-malformed": warn("a member sent a malformed frame"),
   "member-ignored": warn("a member sent an invalid signature: ignoring the member until the next start"),

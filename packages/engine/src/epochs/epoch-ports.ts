@@ -136,6 +136,9 @@ export function machineOf<T extends Ticket>(
     get lacksCounts() {
       return machine.lacksCounts === true;
     },
+    get hasOtherCounts() {
+      return machine.hasOtherCounts === true;
+    },
     get counterDecidedAt() {
       return machine.counterDecidedAt ?? 0;
     },

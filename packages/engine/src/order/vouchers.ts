@@ -6,11 +6,12 @@
 // - An honest member *vouches* that it has applied the commit without a decision. The member applies it without counters.
 // - An honest member has applied a decision. The member fetches a snapshot.
 // - No member can count the commit, because all have changed their build. Each member then *waives* its counters for that commit,
-//   and applies it when all have done so. The waiver is durable, because the member may return to the earlier build.
+//   durably, because it may return to the earlier build. The log then decides whether the waivers hold (`motions.ts`).
 import type { AuthorIndex, CommitIndex, Committee, Millis } from "@quorate/core";
 import { CounterRecord, isAppliedUnder, isWaived, type Waiver } from "../counter-record.ts";
-import type { StateMachine } from "../ports.ts";
+import type { Commit, StateMachine } from "../ports.ts";
 import type { Tracer } from "../trace-events.ts";
+import { encodeMotion, type Motion, Motions } from "./motions.ts";
 
 /** What a member says about its counters in each keep-alive. */
 export interface CounterReport {
@@ -35,19 +36,30 @@ const WARN_MS = 5000;
 const vouchesFor = ({ appliedIndex, counterDecidedAt, waiver }: CounterReport, index: CommitIndex): boolean =>
   (appliedIndex >= index && counterDecidedAt < index) || isAppliedUnder(waiver, index);
 
-/** Whether the member's counters have not decided in the commit, and never will. */
+/** Whether the member's counters have not decided in the commit, and cannot until the log ends its waiver. */
 const abstains = (report: CounterReport, index: CommitIndex): boolean =>
   vouchesFor(report, index) || isWaived(report.waiver, index);
 
 const canWaive = (report: CounterReport, index: CommitIndex): boolean =>
   report.lacksCounts && !report.isUnsure && report.appliedIndex === index - 1 && report.counterDecidedAt < index;
 
+interface VoucherPorts {
+  readonly machine: StateMachine;
+  readonly trace: Tracer;
+  /** Puts a motion into an own block, even while the member refuses clients. Calls `failed` if it may not get committed. */
+  submit(motion: Uint8Array, failed: () => void): void;
+}
+
 export class Vouchers {
   readonly #committee: Committee;
   readonly #self: AuthorIndex;
   readonly #machine: StateMachine;
   readonly #record: CounterRecord;
-  readonly #trace: Tracer;
+  readonly #ports: VoucherPorts;
+  readonly #motions: Motions;
+  /** The last commit for which this member has made each motion, and the last one whose waivers the log has ended. */
+  readonly #moved: Record<Motion, CommitIndex> = { waive: 0, count: 0 };
+  #lifted: CommitIndex = 0;
   /** The newest report of each other member on its current link. */
   readonly #reports: (CounterReport | undefined)[];
   /** The end of each member's waiver. It outlasts the link, as the member's answer to a recovery does. */
@@ -64,12 +76,14 @@ export class Vouchers {
   /** Whether other members may be waiting for this member's report. The runtime clears it when it sends the report. */
   hasNews = false;
 
-  constructor(committee: Committee, self: AuthorIndex, machine: StateMachine, trace: Tracer) {
+  constructor(committee: Committee, self: AuthorIndex, ports: VoucherPorts) {
+    const { machine } = ports;
     this.#committee = committee;
     this.#self = self;
     this.#machine = machine;
     this.#record = machine.counterRecord ?? new CounterRecord();
-    this.#trace = trace;
+    this.#ports = ports;
+    this.#motions = new Motions(committee);
     this.#reports = committee.stakes.map(() => undefined);
     this.#waivedUntil = committee.stakes.map(() => 0);
   }
@@ -95,6 +109,11 @@ export class Vouchers {
     return last > 0 && last > this.#machine.index && this.#machine.lacksCounts === true;
   }
 
+  /** Whether the member waits for the outcome of its waiver, and so needs later commits. */
+  get awaitsOutcome(): boolean {
+    return this.#record.waiver.until === this.#machine.index + 1;
+  }
+
   reported(member: AuthorIndex, report: CounterReport | undefined): void {
     this.#reports[member] = report;
     if (report === undefined || this.#machine.isUnrecorded !== true) return;
@@ -102,30 +121,46 @@ export class Vouchers {
     const ends = this.#waivedUntil;
     ends[member] = report.waiver.until;
     const until = Math.max(0, ...ends.filter((end) => this.#isHonest((other) => ends[other]! >= end)));
-    this.#record.waive({ after: until, until, isApplied: false });
+    if (until > this.#lifted) this.#record.waive({ after: until, until, isApplied: false });
   }
 
-  /** Whether the state machine may apply its next commit. Waives the counters for that commit if all members can do so. */
-  mayApply(now: Millis): boolean {
+  /** Whether the state machine may apply its next commit. `commits` are the waiting ones, which include that commit. */
+  mayApply(commits: readonly Commit[], now: Millis): boolean {
     if (this.#machine.lacksCounts !== true) return true;
     const index = this.#machine.index + 1;
-    const { own } = this;
-    if (vouchesFor(own, index) || this.#isHonestReport((report) => vouchesFor(report, index))) return true;
-    // A waiver cannot be withdrawn, so it is made only if all can waive and no member can count. Otherwise a Byzantine member could
-    // invite waivers during a rolling upgrade, and then withhold its own.
-    const joins = (report: CounterReport): boolean =>
-      isWaived(report.waiver, index) || canWaive(report, index) || (report.lacksCounts && vouchesFor(report, index));
-    if (own.waiver.until < index && this.#all(joins)) {
-      this.#record.waive({ after: own.counterDecidedAt, until: index, isApplied: false });
-      this.hasNews = true;
+    if (vouchesFor(this.own, index) || this.#isHonestReport((report) => vouchesFor(report, index))) return true;
+    const outcome = this.#motions.outcomeOf(index, commits);
+    if (outcome === "waive") return true;
+    if (outcome === undefined) this.#seekOutcome(index);
+    else if (this.awaitsOutcome) {
+      this.#lifted = index;
+      this.#record.lift();
+      if (this.#machine.hasOtherCounts !== true) return true;
     }
-    if (this.#all((report) => abstains(report, index))) return true;
     if (this.#awaited !== index) {
       this.#awaited = index;
       this.#warnAt = now + WARN_MS;
       this.hasNews = true;
     }
     return false;
+  }
+
+  #seekOutcome(index: CommitIndex): void {
+    // While a member can count, its voucher is the way on, so a rolling upgrade makes no waiver.
+    const joins = (report: CounterReport): boolean =>
+      isWaived(report.waiver, index) || canWaive(report, index) || (report.lacksCounts && vouchesFor(report, index));
+    if (this.#record.waiver.until < index && this.#all(joins)) {
+      this.#record.waive({ after: this.own.counterDecidedAt, until: index, isApplied: false });
+      this.hasNews = true;
+    }
+    if (this.awaitsOutcome && this.#machine.hasOtherCounts !== true) this.#move("count", index);
+    else if (this.#all((report) => abstains(report, index))) this.#move("waive", index);
+  }
+
+  #move(motion: Motion, index: CommitIndex): void {
+    if (this.#moved[motion] === index) return;
+    this.#moved[motion] = index;
+    this.#ports.submit(encodeMotion(motion, index), () => void (this.#moved[motion] = 0));
   }
 
   run(now: Millis): void {
@@ -139,7 +174,7 @@ export class Vouchers {
     if (now < this.#warnAt || this.#awaited <= index || isStuck) return;
     this.#warnAt = Number.POSITIVE_INFINITY;
     this.#warned = this.#awaited;
-    this.#trace("counts-lacking", { commit: this.#awaited, waived: String(this.#record.waiver.until > index) });
+    this.#ports.trace("counts-lacking", { commit: this.#awaited });
   }
 
   /** Clears the need for a snapshot. Call it after a snapshot has replaced the state. */

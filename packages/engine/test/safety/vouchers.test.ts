@@ -1,9 +1,10 @@
 // Rules 31 to 33 of docs/safety.md: when a member applies a commit that it cannot count.
-import { createCommittee } from "@quorate/core";
+import { createCommittee, equalBytes } from "@quorate/core";
 import { expect, it } from "vitest";
 import { CounterRecord } from "../../src/counter-record.ts";
+import { encodeMotion, type Motion } from "../../src/order/motions.ts";
 import { type CounterReport, Vouchers } from "../../src/order/vouchers.ts";
-import type { StateMachine } from "../../src/ports.ts";
+import type { Commit, StateMachine } from "../../src/ports.ts";
 
 const NEXT = 10;
 const WAITING: CounterReport = {
@@ -31,21 +32,37 @@ const REPORTS: Readonly<Record<string, CounterReport | undefined>> = {
   },
 };
 
+/** Returns a commit with motions for the commit `NEXT`, each given with its author, such as `1:waive`. */
+function commitOf(index: number, motions: string): Commit {
+  const blocks = [...motions.matchAll(/(\d):(\w+)/g)].map(([, author, motion]) => {
+    const bytes = encodeMotion(motion as Motion, NEXT);
+    return { author: Number(author), payload: Uint8Array.of(bytes.length, 0, 0, 0, ...bytes) };
+  });
+  return { index, blocks } as unknown as Commit;
+}
+
 /** Returns what the first of four members does with its next commit, if one member may be Byzantine. */
-function conductOf(others: string, isUnrecorded = false): string {
+function conductOf(others: string, { hasOtherCounts = true, isUnrecorded = false, motions = "" } = {}): string {
   const members = [0, 1, 2, 3].map((at) => ({ name: `m${at}`, stake: 1, publicKey: new Uint8Array(0) }));
   const committee = createCommittee({ members, fault: { crash: 0, byzantine: 1 } });
   const counterRecord = new CounterRecord();
-  const machine = { index: NEXT - 1, lacksCounts: true, counterRecord, isUnrecorded } as StateMachine;
-  const vouchers = new Vouchers(committee, 0, machine, () => undefined);
+  const machine = { index: NEXT - 1, lacksCounts: true, hasOtherCounts, counterRecord, isUnrecorded } as StateMachine;
+  const moved: Uint8Array[] = [];
+  const vouchers = new Vouchers(committee, 0, {
+    machine,
+    submit: (motion) => moved.push(motion),
+    trace: () => undefined,
+  });
   for (const [at, name] of others.split(" ").entries()) vouchers.reported(at + 1, REPORTS[name]);
-  if (vouchers.mayApply(0)) return "applies";
+  const commits = [commitOf(NEXT, ""), commitOf(NEXT + 1, motions)];
+  if (vouchers.mayApply(commits, 0)) return counterRecord.waiver.until === NEXT - 1 ? "counts" : "applies";
+  if (moved.length > 0) return equalBytes(moved[0]!, encodeMotion("waive", NEXT)) ? "moves to waive" : "moves to count";
   return counterRecord.waiver.until === NEXT ? "waives" : "waits";
 }
 
 it.each([
   ["applies", "applied applied down"],
-  ["applies", "waived waived applied"],
+  ["moves to waive", "waived waived applied"],
   ["waives", "waived waived waiting"],
   ["waits", "applied counting counting"],
   ["waits", "stopped stopped stopped"],
@@ -59,5 +76,14 @@ it.each([
 
 it("a member that has lost its disk takes over only the waiver of an honest member, and does not rely on it", () => {
   const cases = ["waived waiting waiting", "waived waived down", "waived waived waived"];
-  expect(cases.map((others) => conductOf(others, true))).toEqual(["waits", "waives", "waives"]);
+  expect(cases.map((others) => conductOf(others, { isUnrecorded: true }))).toEqual(["waits", "waives", "waives"]);
+});
+
+it.each([
+  ["moves to count", ""],
+  ["moves to count", "1:waive 1:waive"],
+  ["applies", "1:waive 2:waive 3:count"],
+  ["counts", "1:waive 3:count 2:waive"],
+])("a member with a waiver and with the counts in force %s after the motions '%s'", (conduct, motions) => {
+  expect(conductOf("waived waived down", { hasOtherCounts: false, isUnrecorded: true, motions })).toBe(conduct);
 });

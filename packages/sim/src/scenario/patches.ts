@@ -135,11 +135,35 @@ const invitedWaivers = defineScenario({
   },
 });
 
+const interruptedWaivers = (name: string, parts: Partial<Scenario>): Scenario =>
+  defineScenario({
+    name,
+    about: "a member loses its disk while all waive their counters: the earlier build ends the waivers",
+    ...SCRIPTED,
+    chaosMs: [3_000, 3_000],
+    script(run) {
+      run.after(500, () => installTogether(run, PATCH_BUILD));
+      when(
+        run,
+        () => run.replicas.every(({ disk }) => disk.counters !== undefined),
+        () => {
+          run.nemesis.apply({ verb: "wipe", member: 1, restartMs: 10 });
+          installTogether(run, FIRST_BUILD);
+          run.after(1_500, () => noteCounters(run, FIRST_BUILD, "stopped"));
+        },
+      );
+    },
+    check: (run) => expectNote(run, "stopped", { least: 1 }),
+    ...parts,
+  });
+
 export const PATCHES: readonly Scenario[] = [
   rollingPatch("rolling-patch", {}),
   rollingPatch("byzantine-patch", BYZANTINE),
   refusedThenPatched,
   invitedWaivers,
+  interruptedWaivers("interrupted-waivers", {}),
+  interruptedWaivers("byzantine-interrupted-waivers", BYZANTINE),
   waivedThenRolledBack("waived-then-rolled-back", false, BYZANTINE),
   waivedThenRolledBack("waiver-lost-with-disk", true, {}),
 ];
