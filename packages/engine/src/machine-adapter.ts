@@ -116,6 +116,7 @@ export interface MachineHooks<Reply> {
 interface PartialCommit<Reply> {
   readonly commit: Commit<ReplyTicket<Reply>>;
   readonly steps: Generator<undefined, AppliedCommit<Reply>>;
+  readonly wasUpgrading: boolean;
   tookMs: Millis;
 }
 
@@ -124,6 +125,7 @@ export class MachineAdapter<Reply> implements SupervisedMachine<ReplyTicket<Repl
   readonly #hooks: MachineHooks<Reply>;
   readonly counterRecord: CounterRecord;
   nextDeadline: Millis;
+  upgradeBeganAt: CommitIndex = 0;
   #current: PartialCommit<Reply> | undefined;
 
   constructor(machine: Machine<Reply>, hooks: MachineHooks<Reply>) {
@@ -209,7 +211,7 @@ export class MachineAdapter<Reply> implements SupervisedMachine<ReplyTicket<Repl
       { index, time, chainDigest: digest, endsEpoch, skips, isUncounted },
       groups,
     );
-    return { commit, steps, tookMs: 0 };
+    return { commit, steps, wasUpgrading: this.#machine.isUpgrading, tookMs: 0 };
   }
 
   #work(current: PartialCommit<Reply>, msMax: Millis): Progress {
@@ -243,9 +245,13 @@ export class MachineAdapter<Reply> implements SupervisedMachine<ReplyTicket<Repl
     }
   }
 
-  #finish({ commit, tookMs }: PartialCommit<Reply>, { nextDeadline, replies }: AppliedCommit<Reply>): void {
+  #finish(
+    { commit, tookMs, wasUpgrading }: PartialCommit<Reply>,
+    { nextDeadline, replies }: AppliedCommit<Reply>,
+  ): void {
     this.#current = undefined;
     this.#hooks.mark?.reached(commit.index);
+    if (!wasUpgrading && this.#machine.isUpgrading) this.upgradeBeganAt = commit.index;
     const { isApplied, until } = this.counterRecord.waiver;
     // While the member lacks the counts, its waiver for the next commit records this, and saves a sync.
     if (until === commit.index && !isApplied && !this.lacksCounts) this.counterRecord.waiverApplied();
@@ -315,6 +321,7 @@ export class MachineAdapter<Reply> implements SupervisedMachine<ReplyTicket<Repl
           return false;
         }
         this.#current = undefined;
+        this.upgradeBeganAt = 0;
         hooks.mark?.reached(index);
         this.nextDeadline = machine.nextDeadline ?? Number.POSITIVE_INFINITY;
         hooks.restored?.(index, digest);

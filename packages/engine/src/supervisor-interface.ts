@@ -65,10 +65,9 @@ export interface SupervisedMachine<T extends Ticket = Ticket> extends StateMachi
   readonly membership: Membership;
   /** Log time of the last commit. */
   readonly time: Millis;
-  /**
-   * Returns the report that this member or observer should submit about the feature level that its build supports. Returns
-   * undefined if the state already has that level for it.
-   */
+  /** The last commit that has turned the counters off in this process; 0 if there is none. */
+  readonly upgradeBeganAt: CommitIndex;
+  /** Returns the report of its build that this member or observer should submit, or undefined if the state has it. */
   levelToReport(replica: MemberNumber): LevelSupport | undefined;
   /**
    * Returns the feature level with which an epoch began. `epoch` is the current epoch, or the epoch that the last commit has

@@ -15,6 +15,12 @@ interface SkipGate {
   mayApply(commit: Commit, skips: Skips): boolean;
 }
 
+interface DiskFacts {
+  /** Whether the state on the disk includes this commit. If not, the call requests a flush. */
+  isDurable(index: CommitIndex): boolean;
+  isUnrecorded(): boolean;
+}
+
 const EPOCH_ROUNDS = 2 ** 31;
 const FOREIGN = Uint8Array.of(FOREIGN_RECORD);
 
@@ -123,7 +129,7 @@ export function machineOf<T extends Ticket>(
   machine: SupervisedMachine<T>,
   history: History<T>,
   skips: SkipGate,
-  isUnrecorded: () => boolean,
+  { isDurable, isUnrecorded }: DiskFacts,
   applied: (timeBefore: Millis, at: EpochPoint) => void,
 ): StateMachine<T> {
   return {
@@ -158,7 +164,8 @@ export function machineOf<T extends Ticket>(
     get needsState() {
       return skips.needsState;
     },
-    mayApply: (commit) => skips.mayApply(commit, skips.skipsOf(commit.index)),
+    // A restart must not need the earlier build for one commit and the later build for another, because neither could get through.
+    mayApply: (commit) => isDurable(machine.upgradeBeganAt) && skips.mayApply(commit, skips.skipsOf(commit.index)),
     apply(commit) {
       const made = commit as unknown as EngineCommit;
       const { time } = history;
