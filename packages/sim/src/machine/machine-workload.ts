@@ -198,6 +198,8 @@ export class MachineClients implements ExerciseContext {
     // Not every commit has compared the states.
     const digests = new Map<number, string>();
     for (const { index, machine, self } of running) {
+      // A run can end in the pause of a commit that a deadline has caused, and such a state has no digest.
+      if (machine.isApplying) continue;
       if ((digests.get(index) ?? machine.digest) !== machine.digest)
         this.fail(`replica ${self} ends with another state after commit ${index}`);
       digests.set(index, machine.digest);
