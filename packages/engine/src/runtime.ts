@@ -388,9 +388,23 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
 
   #receiveBlock(from: AuthorIndex, block: Block): void {
     this.counters.blocks += 1;
+    if (this.#isFlooding(from, block)) return;
     this.#catchUp.progress(from, this.#now);
     if (this.#certifier === undefined) this.#core.blockManager.offer(block, from);
     else this.#certifier.receive(block, from, this.#now);
+  }
+
+  /**
+   * Whether to drop a proposal while this member waits for the outcome of its waiver. `#isFull` does not apply then, because the
+   * outcome needs further blocks. But an honest member that waits too proposes at most its queue of commands.
+   */
+  #isFlooding(from: AuthorIndex, block: Block): boolean {
+    if (this.#progress !== "waiting" || !this.#vouchers.awaitsOutcome || !isProposal(block.bytes!)) return false;
+    const { blockBytesMax, waitingBytesMax } = this.#options.tuning;
+    const { dag } = this.#core;
+    if (dag.bytes <= 2 * blockBytesMax) return false;
+    const waiting = dag.blocksOf(from).filter(({ round }) => round > this.#appliedPoint.round);
+    return waiting.reduce((sum, { size }) => sum + size, 0) > 2 * waitingBytesMax;
   }
 
   /**

@@ -13,7 +13,8 @@ function expectNoSplit(run: CommandDefinition["run"]): void {
     let driver = new Driver(options);
     const apply = (user: string, line: string) => driver.apply([encoded(line.split(" "), { user })]);
     apply("", "USER.SET root HASH scrypt$1 +@all");
-    for (const line of ["TENANT.SET shop STEPS 100000", "USER.SET ann +@all TENANT shop"]) expect(apply("root", line)).not.toMatchObject([{ kind: "error" }]);
+    for (const line of ["TENANT.SET shop STEPS 100000", "USER.SET ann +@all TENANT shop"])
+      expect(apply("root", line)).not.toMatchObject([{ kind: "error" }]);
     return Array.from({ length: 8 }, () => {
       driver.time += 60_000;
       driver.machine.flush();
@@ -41,7 +42,8 @@ it("a restart changes nothing when a module gives a key an expiry between two mi
 
 it("a restart changes nothing when a module keeps state with an index that is no capture", () => {
   expectNoSplit(({ derivedIndexes }) => {
-    const index = derivedIndexes.all[0] ?? derivedIndexes.create({ module: "trial", name: "i", type: "hash", prefixes: [] });
+    const index =
+      derivedIndexes.all[0] ?? derivedIndexes.create({ module: "trial", name: "i", type: "hash", prefixes: [] });
     derivedIndexes.keep(index, "state");
     return bulk(index.state ?? "");
   });

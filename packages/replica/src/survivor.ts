@@ -92,11 +92,6 @@ export async function openSurvivor(options: SurvivorOptions): Promise<Survivor> 
       if (hasData && replayed.decided >= (best?.decided ?? 0))
         [loser, best] = [best, { ...state, ...replayed, incarnation }];
     } catch (error) {
-      // An abandoned log can be from any earlier version, and must not block the current one.
-      if (error instanceof StorageError && error.code === "version" && incarnation !== meta?.incarnation) {
-        problems.push(error.message);
-        continue;
-      }
       await best?.store.close();
       throw error;
     } finally {
