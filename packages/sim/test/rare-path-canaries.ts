@@ -42,12 +42,21 @@ function endRecoveryAtOldBlock(): void {
  * adds its next block to the DAG, although its own earlier blocks, which are parents of that block, are missing.
  */
 function dropOwnBlocks(): void {
-  const { durable } = EpochCore.prototype;
+  const { durable, restore } = EpochCore.prototype;
   const { lacksAbove } = Answers.prototype;
   replace(Answers.prototype, "lacksAbove", function (this: Answers, round, author) {
     return Number.isFinite(lacksAbove.call(this, round, author)) ? round : Number.POSITIVE_INFINITY;
   });
   replace(BlockManager.prototype, "mustKeep", () => false);
+  // Own blocks are dropped only if they are far ahead of the DAG, so the blocks of the other members must go too.
+  replace(EpochCore.prototype, "restore", function (this: EpochCore, point) {
+    const { blockManager, self } = this;
+    blockManager.offer = (block) => {
+      if (block.author === self) BlockManager.prototype.offer.call(blockManager, block, self);
+    };
+    restore.call(this, point);
+    Reflect.deleteProperty(blockManager, "offer");
+  });
   replace(EpochCore.prototype, "durable", function (this: EpochCore, upTo) {
     const { dag, blockManager, committer, own, self } = this;
     blockManager.offer = (block) => {
