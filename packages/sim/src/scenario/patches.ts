@@ -1,6 +1,6 @@
 // Patch releases: a build with the same feature level and other counts is installed and removed (safety.md, rules 31 to 33).
 import type { Build } from "@quorate/core";
-import type { LogRecord } from "@quorate/engine";
+import { CounterRecord, type LogRecord } from "@quorate/engine";
 import { decodeMessage, encodeMessage, HEADS } from "@quorate/engine/internals";
 import { byteString, DEFAULT_CONFIG } from "@quorate/machine";
 import { registers } from "../machine/exercises/data.ts";
@@ -86,7 +86,7 @@ const waivedThenRolledBack = (name: string, losesDisk: boolean, parts: Partial<S
     script(run) {
       const [first, second] = [run.replicas[0]!, run.replicas[1]!];
       // The crash comes when the block with the command is durable, and no other member has it.
-      run.after(500, () => run.submit(0, TOO_LARGE));
+      run.after(600, () => run.submit(0, TOO_LARGE));
       const isWritten = ({ bytes }: LogRecord): boolean => byteString(bytes).includes("tally.fill");
       when(
         run,
@@ -95,16 +95,14 @@ const waivedThenRolledBack = (name: string, losesDisk: boolean, parts: Partial<S
       );
       run.recorder.onCommit = ({ index, replies }) => {
         if (!replies.flat().some((reply) => reply.kind === "bulk" && reply.value === "filled")) return;
-        run.note("applied without counters", Number(first.machine.countsInForce === FIRST_BUILD.counts));
-        when(
-          run,
-          () => run.replicas.every((one) => one.index >= index && !one.machine.lacksCounts),
-          () => {
-            installTogether(run, FIRST_BUILD);
-            if (losesDisk) run.nemesis.apply({ verb: "wipe", member: second.self, restartMs: 10 });
-            run.after(2_000, () => noteCounters(run, FIRST_BUILD, "stopped"));
-          },
-        );
+        const isWaived = run.replicas.every(({ disk }) => new CounterRecord(disk.counters).waiver.until === index);
+        run.note("applied without counters", Number(isWaived));
+        // No state with this commit is durable yet, so the earlier build must apply the commit again.
+        run.after(0, () => {
+          installTogether(run, FIRST_BUILD);
+          if (losesDisk) run.nemesis.apply({ verb: "wipe", member: second.self, restartMs: 10 });
+          run.after(2_000, () => noteCounters(run, FIRST_BUILD, "stopped"));
+        });
       };
     },
     check: (run) => ["applied without counters", "stopped"].flatMap((note) => expectNote(run, note, { least: 1 })),
