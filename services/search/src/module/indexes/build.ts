@@ -60,7 +60,7 @@ function scanSlice(
 export function beginBuild({ author, meter, derivedIndexes }: CommandContext, index: SearchIndex): void {
   index.status = { ...index.status, unscanned: u48(0), builder: author + 1 };
   // These steps earn several times as many for background work in the same commit, and writes wait for both.
-  scanSlice(index, Math.min(derivedIndexes.stepsPerTurn / 10, meter.stepsLeft / 4), (key, entry) =>
+  scanSlice(index, Math.min(derivedIndexes.stepsPerTurn / 16, meter.stepsLeft / 4), (key, entry) =>
     keyBytes(key, entry) > SMALL_KEY_BYTES ? undefined : index.update(key, entry),
   );
   if (index.status.unscanned !== undefined) derivedIndexes.wake(index.derivedIndex);
