@@ -106,7 +106,7 @@ function loadTool() {
  * Returns the hash of all code that can change a count. Even a comment changes it. That is harmless, because replicas with different
  * hashes only turn their counters off until they have the same one.
  */
-function hashOfCounts() {
+export function hashOfCounts() {
   const sourcesOf = ({ folder }) =>
     readdirSync(join(ROOT, folder, "src"), { recursive: true }).map((name) => join(ROOT, folder, "src", name));
   const names = workspacesOf(ROOT)

@@ -23,11 +23,13 @@ const documented = (line: string) =>
   ]);
 const at = (port: number): RedisTarget => ({ host: "127.0.0.1", port, token });
 
-async function get(port: number, path: string) {
+async function getText(port: number, path: string): Promise<string> {
   const response = await fetch(`http://127.0.0.1:${port}${path}`, { headers: { authorization: `Bearer ${token}` } });
   assert.equal(response.status, 200, `${port}${path}`);
-  return JSON.parse(await response.text());
+  return await response.text();
 }
+
+const get = async (port: number, path: string) => JSON.parse(await getText(port, path));
 
 /** Waits until all three members are ready, and resolves with their public keys by name. */
 function members(): Promise<Readonly<Record<string, string>>> {
@@ -73,6 +75,22 @@ await runSteps(
       });
       assert.deepEqual(errors, []);
       return `${figures}; ${await writes.check(at(7001))}`;
+    },
+
+    async "a patch is rolled in and out, and the counters return by themselves"() {
+      let upgrading = "";
+      for (const image of ["localhost/patch", "localhost/quorate"])
+        for (const [place, name] of ["a", "b", "c"].entries()) {
+          const others = new Writes(at(7001 + ((place + 1) % 3)), `${image}/${name}`);
+          const { errors } = await others.during(async () => {
+            await run("env", [`IMAGE=${image}`, "docker-compose", ...FILES, "up", "-d", "--no-deps", name]);
+            await members();
+          });
+          assert.deepEqual(errors, []);
+          await others.check(at(7001 + place));
+          upgrading += /^quorate_upgrade_open (\d)$/m.exec(await getText(8001 + place, "/metrics"))?.[1];
+        }
+      assert.equal(upgrading, "110110");
     },
 
     async "a deleted volume is replaced without a command"() {

@@ -104,7 +104,7 @@ daemon kube-apiserver --etcd-servers https://127.0.0.1:2379,https://127.0.0.1:23
   --kubelet-preferred-address-types InternalIP --service-account-issuer https://test.invalid \
   --service-account-key-file accounts.key --service-account-signing-key-file accounts.key
 await ctr version
-for image in pause quorate; do ctr -n k8s.io images import "$WORK/$image.tar" >/dev/null; done
+for image in pause quorate patch; do ctr -n k8s.io images import "$WORK/$image.tar" >/dev/null; done
 await kubectl get --raw /readyz
 daemon kube-controller-manager --kubeconfig kubeconfig --leader-elect=false --secure-port 0 --node-monitor-grace-period 10m \
   --root-ca-file certs/apiserver.crt --service-account-private-key-file accounts.key --flex-volume-plugin-dir plugins

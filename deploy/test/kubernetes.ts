@@ -17,6 +17,7 @@ const documented = (line: string) =>
   run("sh", [
     "-ec",
     line
+      .replace("registry.example/quorate:0.2.0", "localhost/patch:test")
       .replace(/registry\.example\/quorate:\S+/, "localhost/quorate:test")
       .replace(" > ", ` > ${STATE}/`)
       .replace(/^(helm|kubectl delete) .*/, `$& ${TIMEOUT}`),
@@ -160,12 +161,30 @@ await runSteps(
       await assert.rejects(kubectl("exec quorate-1 -- touch /tmp/file"), /Read-only file system/);
     },
 
-    async "the commands of an upgrade succeed"() {
+    async "a patch is rolled in and out without an error, and the counters return by themselves"() {
       assert.match(await documented("kubectl exec quorate-0 -- quorate member list"), /quorate-2/);
-      await documented(
-        "helm upgrade quorate deploy/helm/quorate --reuse-values --set image=registry.example/quorate:0.2.0 --wait",
-      );
+      const reaches = (value: number) =>
+        eventually(async () =>
+          assert.match(
+            await curl(service.host, "/metrics", service.token),
+            RegExp(`^quorate_upgrade_open ${value}$`, "m"),
+          ),
+        );
+      const { errors, figures } = await writes.during(async () => {
+        await Promise.all([
+          reaches(1),
+          documented(
+            "helm upgrade quorate deploy/helm/quorate --reuse-values --set image=registry.example/quorate:0.2.0 --wait",
+          ),
+        ]);
+        await reaches(0);
+        await Promise.all([reaches(1), helm("rollback quorate")]);
+        await rolledOut();
+        await reaches(0);
+      });
+      assert.deepEqual(errors, []);
       await documented("kubectl exec quorate-0 -- quorate level raise");
+      return `${figures}; ${await writes.check()}`;
     },
 
     async "no Secret or ConfigMap contains the key of a member"() {

@@ -52,7 +52,18 @@ build_image() {
     --build-arg BASE=localhost/base -f deploy/image/Dockerfile -q -t localhost/quorate dist/standalone >/dev/null
   images rmi --prune >/dev/null
   save quorate
+  build_patch
 }
+
+# Stands in for a patch release: the same program with another hash of its counts.
+build_patch() {
+  local container counts
+  counts=$(node -e 'import("./scripts/counted.mjs").then(({ hashOfCounts }) => console.log(hashOfCounts()))')
+  container=$(images from --pull-never localhost/quorate)
+  grep -rlZF "$counts" "$(images mount "$container")/opt/quorate" | xargs -0 sed -i "s/$counts/0123456789abcdef/g"
+  images commit -q --rm --format docker "$container" localhost/patch
+  save patch
+} >/dev/null
 
 [ -s "$WORK/pause.tar" ] || build_base
 [ -n "${KEEP_IMAGE:-}" ] && [ -s "$WORK/quorate.tar" ] || build_image

@@ -85,10 +85,12 @@ const WRITES_PER_S = 20;
 /** A generator of writes for the deployment tests. Each write adds a number to a Redis set, and uses a new connection. */
 export class Writes {
   readonly #target: RedisTarget;
+  readonly #key: string;
   readonly #acknowledged: number[] = [];
   #next = 0;
 
-  constructor(target: RedisTarget) {
+  constructor(target: RedisTarget, key = "written") {
+    this.#key = key;
     this.#target = target;
   }
 
@@ -117,7 +119,7 @@ export class Writes {
     for (let at = 0; at < count; at += 1000) {
       const numbers = this.#acknowledged.slice(at, at + 1000);
       const found = await eventually(async () => {
-        const reply = await redis(target, `EVAL ${script} 1 written ${numbers.join(" ")}`);
+        const reply = await redis(target, `EVAL ${script} 1 ${this.#key} ${numbers.join(" ")}`);
         if (!reply.startsWith(":")) throw new Error(reply);
         return Number(reply.slice(1));
       });
@@ -128,7 +130,7 @@ export class Writes {
 
   async #write(): Promise<string> {
     const number = this.#next++;
-    const reply = await redis(this.#target, `SADD written ${number}`);
+    const reply = await redis(this.#target, `SADD ${this.#key} ${number}`);
     if (reply === ":1") this.#acknowledged.push(number);
     return reply;
   }
