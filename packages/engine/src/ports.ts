@@ -278,7 +278,7 @@ export interface Ports<T extends Ticket = Ticket> {
    * commands will probably be committed soon.
    */
   readonly accepted?: ((payload: Uint8Array) => void) | undefined;
-  /** Called when the runtime begins or ceases to need a snapshot (`Runtime.needsState`). */
+  /** Called when the runtime begins or ceases to need a snapshot (`Runtime.needsState`), and when it has recovered. */
   needChanged?(): void;
   /** Called each time that the engine takes a rare path. */
   readonly trace?: Tracer;

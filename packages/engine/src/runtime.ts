@@ -904,11 +904,13 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
       this.#keepAliveAt = this.#now;
       this.#schedule();
     }
+    const wasRecovering = this.availability === "recovering";
     if (this.#comparison.divergence !== undefined) this.availability = "diverged";
     else if (this.#recovery.isActive || this.#isRestoring || isHeld === true || this.#vouchers.isBlocked)
       this.availability = "recovering";
     else if (this.#now >= this.#quorumLostAt + this.#patienceMs) this.availability = "no-quorum";
     else this.availability = this.#submissions.isOverloaded ? "overloaded" : "ready";
+    if (wasRecovering && this.availability !== "recovering") this.#ports.needChanged?.();
     const serves = this.availability === "ready" || this.availability === "overloaded";
     this.#submissions.closed = !serves;
     if (!isServing || serves) return;

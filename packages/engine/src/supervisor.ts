@@ -935,7 +935,8 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
       this.#ports.changed?.();
       this.#schedule();
     }
-    if (this.#isUnrecorded && this.#running !== undefined) this.#recordDirectory(this.self!, now);
+    if (this.#isUnrecorded && this.#running !== undefined && this.#running.runtime.availability !== "recovering")
+      this.#recordDirectory(this.self!, now);
     const report = this.#levelToReport;
     if (report !== undefined) this.#reports.recordLevel(this.self!, report, this.role === "observer", now);
     if (now >= (this.#handover.until ?? Number.POSITIVE_INFINITY)) this.#handover.refuse();

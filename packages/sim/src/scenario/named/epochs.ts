@@ -39,6 +39,16 @@ function expectMembers({ nemesis }: ScenarioRun, numbers: readonly MemberNumber[
   return expectThat(found === numbers.join(" "), "no-progress", `the members are ${found}`);
 }
 
+const recoveryInShortEpochs = defineScenario({
+  name: "recovery-in-short-epochs",
+  about: "a member records its new disk before the rounds that its recovery has requested end the epoch",
+  workload: NO_CLIENTS,
+  disk: { ...FAST_DISK, syncMs: 0, syncTailMs: 0 },
+  rules: { epochRounds: 2, gcDepth: 24, weakDepth: 4 },
+  tuning: { keepAliveMs: 200 },
+  faults: [{ at: 500, fault: { verb: "wipe", member: C, restartMs: 10 } }],
+});
+
 const growAndShrink = defineScenario({
   name: "grow-and-shrink",
   about: "three members become five and three again under load: replicas that stay refuse nothing",
@@ -574,6 +584,7 @@ export const EPOCHS: readonly Scenario[] = [
   lostDiskInNewEpoch,
   readAfterTheEnd,
   frequentEpochs,
+  recoveryInShortEpochs,
   workersAcrossEpochs,
   forgedCertificate,
   falseStateForFollower,
