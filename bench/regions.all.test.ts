@@ -2,7 +2,14 @@ import { readFileSync } from "node:fs";
 import { expect, it } from "vitest";
 import { benchRegions } from "./regions.ts";
 
+const rows = benchRegions();
+
+it("a lone write takes at most 1.15 times as long as with a leader in its region", () => {
+  const [lone, leader] = rows.map((row): number[] => Object.values(row).slice(1));
+  for (const [region, ms] of lone!.entries()) expect(ms).toBeLessThanOrEqual(1.15 * leader![region]!);
+});
+
 it("docs/comparison.md has the latencies that the simulator gives", () => {
   const page = readFileSync(new URL("../docs/comparison.md", import.meta.url), "utf8");
-  for (const row of benchRegions()) expect(page).toContain(`| ${Object.values(row).join(" | ")} |`);
+  for (const row of rows) expect(page).toContain(`| ${Object.values(row).join(" | ")} |`);
 });

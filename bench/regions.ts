@@ -10,6 +10,8 @@ const SETTLE_MS = 3_000;
 const WRITES = 250;
 /** The time between two writes of one member. */
 const PAUSE_MS = 40;
+/** The time between two lone writes, which is longer than any round trip. */
+const LONE_PAUSE_MS = 400;
 const COMMAND = encodeCommand({
   words: ["INCR", "counter"].map(encodeUtf8),
   notAfter: Number.MAX_SAFE_INTEGER,
@@ -28,7 +30,13 @@ export function benchRegions(): readonly object[] {
   const leaders = REGIONS.map((leader) => ({ leader, times: REGIONS.map((region) => withLeader(leader, region)) }));
   leaders.sort((a, b) => mean(a.times) - mean(b.times));
   const alone = MEMBERS.map((member) => simulate([member])[0]!);
+  const lone = MEMBERS.map((member) => simulate([member], LONE_PAUSE_MS)[0]!);
   return [
+    row("Quorate, lone writes of this region", lone),
+    row(
+      "leader in this region",
+      REGIONS.map((region) => withLeader(region, region)),
+    ),
     row("Quorate, only this region writes", alone),
     row("Quorate, all regions write", simulate(MEMBERS)),
     ...[leaders[0]!, leaders.at(-1)!].map(({ leader, times }) => row(`leader in ${leader}`, times)),
@@ -45,7 +53,7 @@ function withLeader(leader: RegionName, client: RegionName): number {
 }
 
 /** Simulates the cluster while the given members write, and returns the mean latency of each writer. */
-function simulate(writers: readonly number[]): readonly number[] {
+function simulate(writers: readonly number[], pauseMs = PAUSE_MS): readonly number[] {
   const matrix = REGIONS.map((from) => REGIONS.map((to) => oneWayDelayMs(from, to)));
   const { events, replicas } = new World({
     seed: SEED,
@@ -62,7 +70,7 @@ function simulate(writers: readonly number[]): readonly number[] {
         if (kind !== "reply") throw new Error(`member ${member} gave no reply: ${kind}`);
         latencies[at]!.push(events.now - sentAt);
       });
-      events.runUntil(events.now + PAUSE_MS / writers.length);
+      events.runUntil(events.now + pauseMs / writers.length);
     }
   events.runUntil(events.now + SETTLE_MS);
   return latencies.map(mean);

@@ -14,6 +14,7 @@ import {
   randomUpgradeScenario,
   randomVoteScenario,
   randomWorkerScenario,
+  randomWriterScenario,
   runScenario,
   type Scenario,
 } from "@quorate/sim";
@@ -138,6 +139,14 @@ export const outages: Campaign = {
   to: 3_000,
   size: 25,
   run: (from, to) => runSeeds(from, to, randomOutageScenario),
+  report: reportSeeds,
+};
+
+export const writers: Campaign = {
+  about: "the lone writer changes, and members lose their disks",
+  to: 3_000,
+  size: 25,
+  run: (from, to) => runSeeds(from, to, (seed) => randomWriterScenario(seed, { rounds: 40 })),
   report: reportSeeds,
 };
 

@@ -189,6 +189,14 @@ export const MUTATIONS: readonly Mutation[] = [
   },
   {
     rule: 10,
+    name: "order-changed-within-round",
+    file: `${ENGINE}/order/committer.ts`,
+    from: "round === point.round ? point.firstOwner : lone",
+    to: "lone",
+    test: "packages/engine/test/oracle.test.ts",
+  },
+  {
+    rule: 10,
     name: "decisions-kept-for-new-owners",
     file: `${ENGINE}/order/committer.ts`,
     from: "this.#decider.reset(round);",

@@ -23,7 +23,7 @@ import {
   SYNC_DONE,
   WANT,
 } from "./frame-kinds.ts";
-import type { CommitPoint } from "./order/commit.ts";
+import { type CommitPoint, WRITERS } from "./order/commit.ts";
 import type { CounterReport } from "./order/vouchers.ts";
 import type { Majority } from "./time/cluster-clock.ts";
 
@@ -241,6 +241,7 @@ export function writePoint(writer: Writer, point: CommitPoint): void {
     writer.varint(Math.abs(credit));
   }
   writer.flag(point.ownersChanged);
+  for (const value of [point.firstOwner, point.writers.length, ...point.writers]) writer.varint(value);
 }
 
 export function readPoint(reader: Reader, members: number): CommitPoint {
@@ -256,6 +257,8 @@ export function readPoint(reader: Reader, members: number): CommitPoint {
     covering: Array.from({ length: reader.count(65_536, 2) }, () => readRef(reader, members)),
     credits: Array.from({ length: members }, () => (reader.flag() ? 1 : -1) * reader.varint()),
     ownersChanged: reader.flag(),
+    firstOwner: readAuthor(reader, members),
+    writers: Array.from({ length: reader.count(WRITERS, 1) }, () => readAuthor(reader, members)),
   };
 }
 
@@ -273,8 +276,10 @@ function writeRef(writer: Writer, { author, round }: BlockRef): void {
 }
 
 function readRef(reader: Reader, members: number): BlockRef {
-  return { round: reader.round(), author: reader.varintUpTo(members - 1, "too-large") };
+  return { round: reader.round(), author: readAuthor(reader, members) };
 }
+
+const readAuthor = (reader: Reader, members: number): number => reader.varintUpTo(members - 1, "too-large");
 
 /**
  * The upper limit for the send time (`sentAt`) in a received keep-alive. The receiver echoes that time, so that the sender can

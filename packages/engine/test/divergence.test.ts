@@ -159,8 +159,11 @@ it("two replicas that differ serve nothing, also after restarts, until the third
   cluster.run(3000);
   expect(cluster.availabilities).toEqual(["ready", "diverged", "ready"]);
   expect(cluster.isFinal(1)).toBe(true);
+  // A starting replica rightly refuses clients if it hears the diverged member first. Without that member, only an old record could.
+  cluster.replica(1).crash();
   cluster.restart(0);
   cluster.run(100);
+  expect(cluster.availabilities[0]).toBe("ready");
   expect(cluster.seen[0]).not.toContain("diverged");
 });
 

@@ -11,6 +11,36 @@ export function* everyDag(committee: Committee, rounds: number): Generator<reado
       if (chosen.round < 3) yield blocks.map((block) => (block === chosen ? { ...block, hasCommands: true } : block));
 }
 
+/**
+ * Returns the DAG after two complete rounds in which only `writer` has commands. Its own rounds then begin with the lone writer's
+ * slot. The next member has commands in each of them, so that the order of the slots matters.
+ */
+export function afterLoneWriter(
+  { members }: Committee,
+  writer: number,
+  dag: readonly BlockSpec[],
+): readonly BlockSpec[] {
+  const all = [...members.keys()];
+  const opening = [1, 2].flatMap((round) =>
+    all.map((author) => ({
+      author,
+      round,
+      strongParents: round === 1 ? [] : all,
+      sameRoundVotes: [],
+      hasCommands: author === writer,
+      previous: round - 1,
+    })),
+  );
+  const shifted = dag.map((block) => ({
+    ...block,
+    round: block.round + 2,
+    previous: block.previous + 2,
+    strongParents: block.round === 1 ? all : block.strongParents,
+    hasCommands: block.hasCommands || block.author === (writer + 1) % all.length,
+  }));
+  return [...opening, ...shifted];
+}
+
 function* grow(
   committee: Committee,
   rounds: number,

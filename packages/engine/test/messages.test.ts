@@ -72,6 +72,8 @@ it("a commit point is read as it was written", () => {
     covering: [{ round: 12, author: 2 }],
     credits: [8, -128, 1],
     ownersChanged: true,
+    firstOwner: 2,
+    writers: [1, 2],
   };
   const writer = new Writer();
   writePoint(writer, point);

@@ -4,7 +4,7 @@ import { describe, expect, it } from "vitest";
 import { DEFAULT_RULES } from "../src/options.ts";
 import { committeeOf } from "./committee.ts";
 import { compareWithOracle } from "./compare-with-oracle.ts";
-import { everyDag } from "./every-dag.ts";
+import { afterLoneWriter, everyDag } from "./every-dag.ts";
 import { Oracle } from "./oracle.ts";
 import { checkPrefix, printEngine, printOracle } from "./print-log.ts";
 
@@ -26,30 +26,34 @@ describe("the engine's log", () => {
     for (let seed = 1; seed <= scaled({ small: 1, all: 5 }); seed++) compareWithOracle(seed, committeeOf(stakes, 60));
   });
 
-  it("agrees with the oracle on the DAGs of three rounds of three members, and on all their views", () => {
-    const committee = committeeOf(3, 1);
-    const rules = { ...DEFAULT_RULES, gcDepth: 8, weakDepth: 4 };
-    const blockLogOf = (blocks: readonly BlockSpec[]) => {
-      const replica = new DagLog(committee, rules);
-      for (const block of blocks) replica.add(block);
-      replica.advance();
-      return replica.commits.map(printEngine);
-    };
-    const oneIn = scaled({ small: 13, all: 1 });
-    let count = 0;
-    for (const blocks of everyDag(committee, 3)) {
-      count += 1;
-      if (count % oneIn !== 0) continue;
-      const oracle = new Oracle(committee, rules, blocks);
-      const whole = oracle.log(new Set(blocks), "bold").map(printOracle);
-      const where = `DAG ${count}: ${JSON.stringify(blocks)}`;
-      checkPrefix(oracle.log(new Set(blocks), "careful").map(printOracle), blockLogOf(blocks), where);
-      // By induction over the blocks left out, this covers every view of every DAG.
-      checkPrefix(blockLogOf(blocks), whole, where);
-      for (const left of blocks)
-        if (!blocks.some((block) => block !== left && oracle.historyOf(block).has(left)))
-          checkPrefix(blockLogOf(blocks.filter((block) => block !== left)), whole, where);
-    }
-    expect(count).toBeGreaterThan(3000);
-  });
+  it.each([undefined, 0, 1, 2])(
+    "agrees with the oracle on the DAGs of three rounds of three members, and on all their views, with the lone writer %s",
+    (writer) => {
+      const committee = committeeOf(3, 1);
+      const rules = { ...DEFAULT_RULES, gcDepth: 8, weakDepth: 4 };
+      const blockLogOf = (blocks: readonly BlockSpec[]) => {
+        const replica = new DagLog(committee, rules);
+        for (const block of blocks) replica.add(block);
+        replica.advance();
+        return replica.commits.map(printEngine);
+      };
+      const oneIn = scaled({ small: writer === undefined ? 13 : 101, all: 1 });
+      let count = 0;
+      for (const dag of everyDag(committee, 3)) {
+        count += 1;
+        if (count % oneIn !== 0) continue;
+        const blocks = writer === undefined ? dag : afterLoneWriter(committee, writer, dag);
+        const oracle = new Oracle(committee, rules, blocks);
+        const whole = oracle.log(new Set(blocks), "bold").map(printOracle);
+        const where = `DAG ${count}: ${JSON.stringify(blocks)}`;
+        checkPrefix(oracle.log(new Set(blocks), "careful").map(printOracle), blockLogOf(blocks), where);
+        // By induction over the blocks left out, this covers every view of every DAG.
+        checkPrefix(blockLogOf(blocks), whole, where);
+        for (const left of blocks)
+          if (!blocks.some((block) => block !== left && oracle.historyOf(block).has(left)))
+            checkPrefix(blockLogOf(blocks.filter((block) => block !== left)), whole, where);
+      }
+      expect(count).toBeGreaterThan(3000);
+    },
+  );
 });

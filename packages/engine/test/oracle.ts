@@ -61,8 +61,10 @@ export class Oracle {
     const top = Math.max(0, ...[...view].map(({ round }) => round));
     for (let round = 1; round <= top; round++) {
       const list = owners;
+      const writer = this.#loneWriter(commits);
+      const first = list.includes(writer) ? list.indexOf(writer) : Math.floor(round / WAVE);
       for (let rank = 0; rank < list.length && owners === list; rank++) {
-        const author = list[(Math.floor(round / WAVE) + rank) % list.length]!;
+        const author = list[(first + rank) % list.length]!;
         const block = this.#at(view, round, author);
         const decision = decisions(round, author);
         if (decision === "skip") continue;
@@ -92,6 +94,12 @@ export class Oracle {
       }
     }
     return commits;
+  }
+
+  /** Returns the author of the last two blocks with commands, or -1. */
+  #loneWriter(commits: readonly OracleCommit[]): number {
+    const [last, before] = commits.flatMap(({ blocks }) => blocks.filter(({ isTick }) => !isTick)).reverse();
+    return this.#committee.fault.byzantine === 0 && before && last!.author === before.author ? before.author : -1;
   }
 
   #parentsOf({ round, author, strongParents, weakParents = [], previous }: BlockSpec): BlockSpec[] {
@@ -139,6 +147,7 @@ export class Oracle {
       for (let later = round + WAVE; later <= top; later++) {
         for (let rank = 0; rank < owners.length; rank++) {
           const owner = owners[(Math.floor(later / WAVE) + rank) % owners.length]!;
+          if (later === round + WAVE && owner === author) continue;
           const decision = of(later, owner);
           if (decision === "skip") continue;
           if (decision === "undecided") return "undecided";

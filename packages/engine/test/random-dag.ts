@@ -22,7 +22,10 @@ export function randomDag(rng: Rng, committee: Committee, { rounds, weakDepth }:
   const commandShare = rng.next() * rng.next();
   const forgetting = rng.pick([0, 0, 0.5]);
   const clocks = members.map(() => rng.integer(50));
+  // One member writes more than the others, so that it often is the lone writer. That member changes, and sometimes there is none.
+  let writer = 0;
   for (let round = 1; round <= rounds; round++) {
+    if (round === 1 || rng.chance(0.2)) writer = rng.chance(0.6) ? rng.pick(members) : -1;
     const before = made[round - 1]!;
     const present = new Map<number, BlockSpec>();
     made.push(present);
@@ -57,7 +60,8 @@ export function randomDag(rng: Rng, committee: Committee, { rounds, weakDepth }:
         strongParents: [...strong],
         sameRoundVotes: [...present.keys()].filter(() => rng.chance(listing)),
         weakParents,
-        hasCommands: rng.chance(commandShare),
+        hasCommands: rng.chance(author === writer ? 0.9 : commandShare),
+        isTick: rng.chance(0.2),
         previous: recovered ? 0 : (own?.round ?? 0),
         recovered,
         time: clocks[author]!,

@@ -39,6 +39,72 @@ it("a member that is away loses its slots after 8 counted rounds, and has them b
   expect(commits.filter(({ point }) => point.ownersChanged).map(({ point }) => name(point))).toEqual(["A31", "B191"]);
 });
 
+describe("the lone writer", () => {
+  /** A writes in two complete rounds. By the rotation, its slot is the last one of round 3. */
+  const opening = "A1* | B1 | C1 | A2*: A1 B1 C1 | B2: A1 B1 C1 | C2: A1 B1 C1";
+  const anchorsOf = (text: string, change = (block: BlockSpec) => block): string =>
+    blockLogOf(parseBlocks(text, LETTERS).map(change), {})
+      .commits.map(({ point }) => name(point))
+      .join(" ");
+  const third = "A3*: A2 B2 C2 | B3: A2 B2 C2 +A3";
+
+  it("commits with the votes of a quorum, without a block of the other member", () => {
+    expect(anchorsOf(`${opening} | ${third}`)).toBe("A1 A2 A3");
+  });
+
+  it("loses the first slot if another member has commands, but not if it has a tick", () => {
+    const text = `${opening.replace("B2:", "B2*:")} | ${third}`;
+    expect(anchorsOf(text)).toBe("A1 B2 A2");
+    expect(anchorsOf(text, (block) => ({ ...block, isTick: block.author === 1 }))).toBe("A1 B2 A2 A3");
+  });
+
+  it("does not get the first slot in Byzantine mode", () => {
+    const replica = new DagLog(committeeOf(4, 0, 1));
+    const all = [0, 1, 2, 3];
+    for (const round of [1, 2, 3, 4])
+      for (const author of all)
+        replica.add({
+          author,
+          round,
+          strongParents: round > 1 ? all : [],
+          sameRoundVotes: [],
+          hasCommands: author === 0 || round === 3,
+          previous: round - 1,
+        });
+    replica.advance();
+    expect(replica.commits.map(({ point }) => name(point)).join(" ")).toBe("A1 A2 B3 C3 D3 A3");
+  });
+
+  it.each([3, 5])("delays a write of one of %i members by at most two rounds if it stops", (size) => {
+    const all = Array.from({ length: size }, (_, member) => member);
+    /** Member 0 stops before `round`, in which `next` writes. Returns the round that commits that write. */
+    const committedIn = (round: number, next: number, isTick: boolean): number => {
+      const replica = new DagLog(committeeOf(size, size >> 1));
+      const present = (at: number) => all.filter((member) => at > 0 && (member > 0 || at < round));
+      for (let at = 1; at < round + 10; at++) {
+        for (const author of present(at))
+          replica.add({
+            author,
+            round: at,
+            strongParents: present(at - 1),
+            sameRoundVotes: [],
+            hasCommands: author === 0 || (author === next && at === round),
+            isTick,
+            previous: at - 1,
+          });
+        replica.advance();
+        if (replica.committer.point.round >= round) return at;
+      }
+      throw new Error("the write is not committed");
+    };
+    for (let round = 3; round < 3 + 2 * size; round++)
+      for (const next of all.slice(1))
+        expect(committedIn(round, next, false), `round ${round}`).toBeLessThanOrEqual(
+          committedIn(round, next, true) + 2,
+        );
+  });
+});
+
 describe("after a change of owners", () => {
   const dag = `A1* | C1* | A2*: A1 C1 | C2*: C1 A1 | A3*: A2 C2 | C3*: C2 A2 | A4*: A3 C3 | C4*: C3 A3
     | A5*: A4 C4 | B5*: C4 A4 | C5*: C4 A4 | A6*: A5 B5 | B6*: B5 C5 | C6*: C5 B5

@@ -1,6 +1,7 @@
 // The public API of the simulator.
 
 export { BEHAVIOURS, type Behaviour } from "./adversary/adversary.ts";
+export { product, withOneChange } from "./adversary/variants.ts";
 export { type HistoryModel, type HistoryResult, judgeHistory } from "./checkers/check-history.ts";
 export { type Acquisition, checkLeases, type LeaseHistory, type LeaseUse } from "./checkers/leases.ts";
 export {
@@ -93,6 +94,7 @@ export {
   randomScenario,
   randomVoteScenario,
   randomWorkerScenario,
+  randomWriterScenario,
 } from "./scenario/random-scenario.ts";
 export { randomTransferScenario } from "./scenario/random-transfers.ts";
 export { findScenario, RANDOM, RANDOM_SCENARIOS, SCENARIOS } from "./scenario/registry.ts";

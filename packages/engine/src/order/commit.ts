@@ -5,6 +5,12 @@ import type { Commit } from "../ports.ts";
 import { digestText } from "./log-digest.ts";
 
 /**
+ * A member is the *lone writer* if this many of the last blocks with commands are its own. One block is not enough, because a
+ * client that changes its replica with each request would then never get the first slot.
+ */
+export const WRITERS = 2;
+
+/**
  * The commit point: all that a replica needs, apart from the blocks, to derive the commits that follow a given commit. It is the
  * same on every replica after the same commit.
  */
@@ -31,6 +37,10 @@ export interface CommitPoint {
   readonly credits: readonly number[];
   /** Whether the commit changed the owners of the slots. If so, the next slot is the first slot of the next round. */
   readonly ownersChanged: boolean;
+  /** The owner whose slot came first in the anchor's round. */
+  readonly firstOwner: AuthorIndex;
+  /** The authors of the last `WRITERS` blocks with commands in this epoch, in the order of the log. Empty in Byzantine mode. */
+  readonly writers: readonly AuthorIndex[];
 }
 
 /** A commit: the blocks that one anchor adds to the log. */

@@ -4,11 +4,11 @@
 // The same graph gives the same commits on every replica, in any order of arrival (safety.md, theorem 2). A block is *empty* if it
 // has neither commands nor a tick, and *unordered* if it is not empty, lies above the horizon, and is in no commit yet. The
 // *horizon* is `gcDepth` rounds below the first slot that is not passed.
-import { type Committee, fromHex, invariant, type Round } from "@quorate/core";
+import { type AuthorIndex, type Committee, fromHex, invariant, type Round } from "@quorate/core";
 import type { Block } from "../dag/block.ts";
 import { COMMIT, type Dag, SKIP } from "../dag/dag.ts";
 import type { Origin, Rules } from "../options.ts";
-import { type CommitPoint, EngineCommit } from "./commit.ts";
+import { type CommitPoint, EngineCommit, WRITERS } from "./commit.ts";
 import { Decider } from "./decider.ts";
 import { LogDigest } from "./log-digest.ts";
 import { Slots } from "./slots.ts";
@@ -18,6 +18,8 @@ export class Committer {
   readonly #dag: Dag;
   readonly #rules: Rules;
   readonly #decider: Decider;
+  /** False in Byzantine mode, where a member could use the first slot to put its commands before those that it has just seen. */
+  readonly #prefersWriter: boolean;
   readonly #digest = new LogDigest();
   /**
    * A set of committed anchors from which all committed blocks above the horizon can be reached through their parents.
@@ -47,6 +49,7 @@ export class Committer {
     if (origin !== undefined) this.#digest.addBytes(fromHex(origin.digest));
     this.#dag = dag;
     this.#rules = rules;
+    this.#prefersWriter = committee.fault.byzantine === 0;
     this.slots = new Slots(committee, rules);
     this.#decider = new Decider(committee, dag, this.slots);
     this.point = {
@@ -59,6 +62,8 @@ export class Committer {
       covering: [],
       credits: this.slots.credits,
       ownersChanged: false,
+      firstOwner: 0,
+      writers: [],
     };
   }
 
@@ -83,7 +88,7 @@ export class Committer {
       state !== undefined;
       state = this.#dag.at(this.undecidedRound)
     ) {
-      const author = this.slots.of(this.undecidedRound)[this.#rank];
+      const author = this.#orderOf(this.undecidedRound)[this.#rank];
       if (author === undefined) {
         this.undecidedRound += 1;
         this.#rank = 0;
@@ -102,16 +107,34 @@ export class Committer {
   }
 
   /**
+   * Returns the owners in the order in which the committer passes their slots of the current round (safety.md, rule 10). The lone
+   * writer comes first, so that it waits only for the votes of its nearest quorum, and not for the empty blocks of distant members.
+   *
+   * The commits of earlier rounds fix the order. If a commit changed it for its own round, a slot could be left out. The decisions
+   * do not use this order, so a writer that stops delays none of them.
+   */
+  #orderOf(round: Round): readonly AuthorIndex[] {
+    const { point, slots } = this;
+    const { writers } = point;
+    const lone = writers.length === WRITERS && writers[0] === writers[1] ? writers[0] : undefined;
+    const first = round === point.round ? point.firstOwner : lone;
+    return (first === undefined ? undefined : slots.from(first)) ?? slots.of(round);
+  }
+
+  /**
    * Makes one commit for each block that still waits for one, in the order of the slots, without waiting for votes. This is for
    * the replay of a stopped replica's block log. The other members may order these blocks differently.
    */
   orderRemaining(commits: EngineCommit[]): void {
     const { members } = this.#dag;
-    // Members without a slot come last.
-    const rankOf = ({ author, round }: Block): number =>
-      (this.slots.of(round).indexOf(author) + members + 1) % (members + 1);
-    const blocks = this.unordered.splice(0).sort((a, b) => a.round - b.round || rankOf(a) - rankOf(b));
-    for (const block of blocks) this.#append(block, [block], commits);
+    const blocks = this.unordered.splice(0).sort((a, b) => a.round - b.round);
+    for (const round of new Set(blocks.map((block) => block.round))) {
+      const order = this.#orderOf(round);
+      // Members without a slot come last.
+      const rankOf = ({ author }: Block): number => (order.indexOf(author) + members + 1) % (members + 1);
+      for (const block of blocks.filter((each) => each.round === round).sort((a, b) => rankOf(a) - rankOf(b)))
+        this.#append(block, [block], commits);
+    }
   }
 
   /**
@@ -125,7 +148,7 @@ export class Committer {
     this.#digest.low = point.digestLow;
     this.slots.use(point.credits);
     this.undecidedRound = Math.max(1, point.round + (point.ownersChanged ? 1 : 0));
-    this.#rank = point.ownersChanged || point.round === 0 ? 0 : this.slots.of(point.round).indexOf(point.author) + 1;
+    this.#rank = point.ownersChanged || point.round === 0 ? 0 : this.#orderOf(point.round).indexOf(point.author) + 1;
     this.#covering = [];
     this.unordered = [];
     this.isRestoring = true;
@@ -205,6 +228,10 @@ export class Committer {
 
   #append(anchor: Block, blocks: readonly Block[], commits: EngineCommit[]): void {
     const before = this.point;
+    const firstOwner = this.#orderOf(anchor.round)[0]!;
+    let { writers } = before;
+    for (const { author, commands } of blocks)
+      if (commands > 0 && this.#prefersWriter) writers = [...writers.slice(1 - WRITERS), author];
     const credits = this.slots.count(this.#dag, anchor, before.round);
     const ownersChanged = this.slots.use(credits);
     const index = before.index + 1;
@@ -227,7 +254,19 @@ export class Committer {
     for (const credit of credits) digest.add(credit);
     const { high: digestHigh, low: digestLow } = digest;
     const { round, author } = anchor;
-    this.point = { index, round, author, time, digestHigh, digestLow, covering, credits, ownersChanged };
+    this.point = {
+      index,
+      round,
+      author,
+      time,
+      digestHigh,
+      digestLow,
+      covering,
+      credits,
+      ownersChanged,
+      firstOwner,
+      writers,
+    };
     commits.push(new EngineCommit(this.point, blocks, round > this.#rules.epochRounds));
     if (ownersChanged) this.#changeOwners(round);
   }

@@ -120,9 +120,18 @@ export class Decider {
    *
    * Two replicas that both decide indirectly also agree, because they find the same anchor, with the same history. That is why
    * only this history counts, and not the further blocks that this replica happens to have.
+   *
+   * The author's own slot in round r + 2 is never the anchor. A slot is usually undecided because its author has stopped, and
+   * that later slot is then undecided too.
    */
   #decideIndirectly(round: Round, author: AuthorIndex): Decision {
-    const anchor = this.#dag.at(round + WAVE)?.anchor;
+    const later = this.#dag.at(round + WAVE);
+    const anchor =
+      later &&
+      this.#anchorFrom(
+        later,
+        this.#slots.of(later.round).filter((owner) => owner !== author),
+      );
     if (anchor === undefined) return UNDECIDED;
     this.#dag.search([anchor], round + 1);
     const linked = this.#referenceStake(this.#dag.at(round + 1)!, author, true);

@@ -37,9 +37,14 @@ export class Slots {
     this.use(this.credits);
   }
 
-  /** Returns the owners of a round's slots, in the order of the slots. The order rotates by one member every `WAVE` rounds. */
+  /** Returns the owners of a round's slots, in the order of the search for an anchor. It rotates by one member every `WAVE` rounds. */
   of(round: Round): readonly AuthorIndex[] {
     return this.#rotations[Math.floor(round / WAVE) % this.#rotations.length]!;
+  }
+
+  /** Returns the rotation of the owners that begins with `member`, or undefined if that member owns no slots. */
+  from(member: AuthorIndex): readonly AuthorIndex[] | undefined {
+    return this.#rotations[this.#rotations[0]!.indexOf(member)];
   }
 
   owns(member: AuthorIndex): boolean {

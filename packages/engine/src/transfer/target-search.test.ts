@@ -16,6 +16,8 @@ const POINT = {
   covering: [],
   credits: [1, 1, 1, 1],
   ownersChanged: false,
+  firstOwner: 0,
+  writers: [],
 };
 const BYTE = Uint8Array.of(1);
 

@@ -11,7 +11,7 @@ import {
   headStatement,
   SIGNATURE_BYTES,
 } from "@quorate/core";
-import { toyKey, toyKeys } from "@quorate/sim";
+import { product, toyKey, toyKeys, withOneChange } from "@quorate/sim";
 import { describe, expect, it } from "vitest";
 import { isProven, statementOf } from "../../src/epochs/attestations.ts";
 import { EpochChain } from "../../src/epochs/epoch-chain.ts";
@@ -22,7 +22,6 @@ import { StateProof } from "../../src/epochs/state-proof.ts";
 import { TARGET } from "../../src/frame-kinds.ts";
 import { CHECKPOINT_RECORD, PROOF_RECORD, TARGET_RECORD } from "../../src/record-kinds.ts";
 import { isCertifiedState, TargetSearch, targetStatement } from "../../src/transfer/target-search.ts";
-import { product, withOneChange } from "./variants.ts";
 
 const CLUSTER = "51";
 const STAKES = [1, 1, 1, 1, 2];

@@ -1,8 +1,9 @@
 // Rules 11 to 13 of docs/safety.md: each false field of a proposal, with each combination of its flags and its previous block.
+
+import { product } from "@quorate/sim";
 import { describe, expect, it } from "vitest";
 import { Block, withSignatures } from "../../src/dag/block.ts";
 import { type Draft, ScriptedCluster } from "./scripted-cluster.ts";
-import { product } from "./variants.ts";
 
 const ROUND = 4;
 const OTHERS = [2, 3, 4, 5];

@@ -1,4 +1,6 @@
 // Rules 15 to 17, 21 and 22 of docs/safety.md: each queue holds several items, and its boundary takes each position among them.
+
+import { product } from "@quorate/sim";
 import { describe, expect, it } from "vitest";
 import type { Block } from "../../src/dag/block.ts";
 import { Handover } from "../../src/epochs/handover.ts";
@@ -7,7 +9,6 @@ import { DEFAULT_RULES, DEFAULT_TUNING } from "../../src/options.ts";
 import { Checkpoints } from "../../src/order/checkpoints.ts";
 import { OwnBlocks } from "../../src/propose/own-blocks.ts";
 import { ScriptedCluster } from "./scripted-cluster.ts";
-import { product } from "./variants.ts";
 
 const ITEMS = [1, 2, 3, 4];
 const BOUNDARIES = [0, ...ITEMS];

@@ -5,6 +5,7 @@ import { CounterRecord } from "../../src/counter-record.ts";
 import { encodeMotion, type Motion } from "../../src/order/motions.ts";
 import { type CounterReport, Vouchers } from "../../src/order/vouchers.ts";
 import type { Commit, StateMachine } from "../../src/ports.ts";
+import { ScriptedCluster } from "./scripted-cluster.ts";
 
 const NEXT = 10;
 const WAITING: CounterReport = {
@@ -87,3 +88,18 @@ it.each([
 ])("a member with a waiver and with the counts in force %s after the motions '%s'", (conduct, motions) => {
   expect(conductOf("waived waived down", { hasOtherCounts: false, isUnrecorded: true, motions })).toBe(conduct);
 });
+
+it.each([
+  { waitingBytesMax: 100_000, signs: true },
+  { waitingBytesMax: 100, signs: false },
+])(
+  "a member that awaits the outcome of its waiver signs only as many blocks as an honest author can have: %j",
+  ({ signs, waitingBytesMax }) => {
+    const cluster = new ScriptedCluster({ byzantine: true, tuning: { blockBytesMax: 0, waitingBytesMax } });
+    Object.assign(cluster.machine, { lacksCounts: true, hasOtherCounts: true });
+    cluster.machine.counterRecord.waive({ after: 0, until: 1, isApplied: false });
+    cluster.sendRounds(1, 8, { tick: true });
+    expect([cluster.machine.index, cluster.head(1)]).toEqual([0, 8]);
+    expect(cluster.signs(1, cluster.proposal(1, 9))).toBe(signs);
+  },
+);

@@ -10,7 +10,7 @@ const [bytes, digest, rounds] = [Uint8Array.of(1, 2, 3), "00ff", [3, 0, 70_000]]
 const ref = { round: 300, author: 2 };
 const point = {
   ...{ ...ref, index: 200, time: 2 ** 40, digestHigh: -1, digestLow: 1 },
-  ...{ covering: [ref], credits: [8, -128, 1], ownersChanged: true },
+  ...{ covering: [ref], credits: [8, -128, 1], ownersChanged: true, firstOwner: 2, writers: [1, 2] },
 };
 const attested = {
   claim: { first: 1, last: 200, bytes: 3, digest, point: bytes },

@@ -284,7 +284,8 @@ def direct_decision(graph, slot):
 
 
 def indirect_decision(graph, slot, owners, decisions):
-    later = next((s for s in slots(graph, owners, slot[0] + 2) if decisions[s] != SKIP), None)
+    own = (slot[0] + 2, slot[1])
+    later = next((s for s in slots(graph, owners, own[0]) if s != own and decisions[s] != SKIP), None)
     if later is None or decisions[later] == UNDECIDED:
         return UNDECIDED
     linked = references(graph, slot, graph.blocks[later].history)
@@ -306,11 +307,16 @@ class Log:
         self.slot_drop, self.slot_regain = slot_drop, slot_regain
         self.index, self.time, self.digest = graph.epoch.index, graph.epoch.time, Digest(graph.epoch.state)
         self.credits, self.covering, self.committed, self.anchor_round = [slot_drop] * self.committee.m, [], set(), 0
+        self.writers = []
 
     def commits(self):
         owners = find_owners(self.credits, self.committee)
         pending = decide(self.graph, owners, first_round=1)
+        round = 0
         while pending and self.anchor_round <= 2**30:
+            if pending[0][0][0] != round:
+                round = pending[0][0][0]
+                pending[:len(owners)] = self.writer_first(pending[:len(owners)])
             slot, decision = pending.pop(0)
             if decision == UNDECIDED and (slot not in self.graph.blocks or self.new_blocks(self.graph.blocks[slot])):
                 return
@@ -319,6 +325,12 @@ class Log:
             if find_owners(self.credits, self.committee) != owners:
                 owners = find_owners(self.credits, self.committee)
                 pending = decide(self.graph, owners, self.anchor_round + 1)
+
+    def writer_first(self, row):
+        for rank, ((_, owner), _) in enumerate(row):
+            if self.committee.f == 0 and self.writers[-2:] == [owner, owner]:
+                return row[rank:] + row[:rank]
+        return row
 
     def new_blocks(self, anchor):
         refs = {ref for ref in anchor.history - self.committed if ref[0] > anchor.round - self.gc_depth}
@@ -333,6 +345,7 @@ class Log:
         for round in range(max(0, self.anchor_round - 3, horizon) + 1, anchor.round - 2):
             self.credits = [self.new_credit(x, self.in_time((round, a), anchor)) for a, x in enumerate(self.credits)]
         self.committed.update(b.ref for b in blocks)
+        self.writers += [b.author for b in blocks if b.commands]
         self.anchor_round = anchor.round
         self.digest.add_commit(self.index, self.time, anchor, blocks, self.covering, self.credits)
         return {
@@ -441,7 +454,7 @@ FRAMES = dict(enumerate([
 ], start=16))
 TYPES = {
     "n": "varint", "rounds": "n n n", "ref": "n n", "credit": "flag n", "signer": "n signature",
-    "point": "n ref n n n list(ref) credit credit credit flag", "signed_claim": "n n n sized sized list(signer)",
+    "point": "n ref n n n list(ref) credit credit credit flag n list(n)", "signed_claim": "n n n sized sized list(signer)",
     "place": "sized n", "chunk": "n sized place",
     "skip": "n flag", "proposal": "list(skip) flag", "promise": "n n n list(skip) flag flag proposal",
     "report": "promise flag signature",

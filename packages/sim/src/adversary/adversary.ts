@@ -38,6 +38,7 @@ import {
   paddedSignature,
   signDigests,
 } from "./attacks.ts";
+import { withOneChange } from "./variants.ts";
 
 export const BEHAVIOURS = [
   "silent",
@@ -301,6 +302,8 @@ export class Adversary {
   #changeBlock(bytes: Uint8Array): Uint8Array {
     const { rng } = this.#coalition;
     bytes[16]! ^= 1;
+    // Each false field meets each combination of the flags `recovered`, `tick` and `checkpoint`.
+    if (this.#coalition.does("forge", 0.5)) bytes[1]! ^= rng.integer(16) & 0b1011;
     if (this.#coalition.does("forge", 0.3)) {
       // Without these parents, the block may lack a quorum, or may break the promise of a vote.
       for (const member of this.#committee.members.keys())
@@ -368,7 +371,8 @@ export class Adversary {
       switch (message.kind) {
         case HEADS: {
           const wall = rng.pick([0, message.wall, 2 ** 42]);
-          return { ...message, rounds: rounds(message.rounds), wall, count: wall };
+          const [, counters] = rng.pick(withOneChange(message.counters));
+          return { ...message, counters, rounds: rounds(message.rounds), wall, count: wall };
         }
         case RECOVERY:
           return { ...message, round: rounds([message.round])[0]!, rounds: rounds(message.rounds) };

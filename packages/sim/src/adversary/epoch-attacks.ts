@@ -36,6 +36,7 @@ import type { Replica } from "../world/replica.ts";
 import { CLUSTER } from "../world/toy-crypto.ts";
 import type { Coalition } from "./adversary.ts";
 import { endlessState, type OfferedState, offeredState, ScriptedSource } from "./scripted-source.ts";
+import { withOneChange } from "./variants.ts";
 
 export interface Attacker {
   readonly coalition: Coalition;
@@ -53,6 +54,8 @@ export function tamperWith(bytes: Uint8Array, attacker: Attacker): Uint8Array | 
   if (coalition.does("silent")) return undefined;
   const isProof = frame.kind === EPOCH_SIGNATURE || frame.kind === EPOCH_CERTIFICATE || frame.kind === ATTESTATION;
   if (isProof && coalition.does("withhold", 0.5)) return undefined;
+  if ("claim" in frame && coalition.does("forge", 0.25))
+    return encodeFrame({ ...frame, claim: coalition.rng.pick(withOneChange(frame.claim))[1] });
   if (coalition.does("forge", 0.5) || coalition.does("false-snapshot", 0.5))
     return encodeFrame(forged(frame, attacker));
   return coalition.does("misreport", 0.2) ? encodeFrame(misreported(frame, coalition.rng)) : bytes;
@@ -140,7 +143,14 @@ export class StateMemory {
     const index = Math.max(indexMin, this.#replica.index + 100);
     while (machine.index < index) machine.apply({ index: machine.index + 1, time: 0, chainDigest: "" }, []);
     const anchor = { index, round: 2 ** 20, author: 0, time: 0, digestHigh: 0, digestLow: 0 };
-    const point = { ...anchor, covering: [], credits: epoch.members.map(() => 0), ownersChanged: false };
+    const point = {
+      ...anchor,
+      covering: [],
+      credits: epoch.members.map(() => 0),
+      ownersChanged: false,
+      firstOwner: 0,
+      writers: [],
+    };
     return offeredState(machine.snapshot(), { epoch: epoch.epoch, point });
   }
 }
@@ -163,8 +173,10 @@ function forged(frame: Frame, { coalition, epoch, keys }: Attacker): Frame {
       return { kind: EPOCH_CERTIFICATE, certificate: encodeEpochCertificate({ ...header, signatures }) };
     }
     case EPOCH_CERTIFICATE: {
-      // A true certificate without one of its signatures. It may still have a quorum.
       const certificate = decodeEpochCertificate(frame.certificate)!;
+      if (coalition.rng.chance(0.5))
+        return { ...frame, certificate: encodeEpochCertificate(coalition.rng.pick(withOneChange(certificate))[1]) };
+      // A true certificate without one of its signatures. It may still have a quorum.
       const signatures = new Map([...certificate.signatures].slice(1));
       return { ...frame, certificate: encodeEpochCertificate({ ...certificate, signatures }) };
     }

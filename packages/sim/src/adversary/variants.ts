@@ -23,6 +23,7 @@ export function withOneChange<T>(value: T, path = ""): (readonly [path: string, 
     return value.length === 0
       ? here(Uint8Array.of(1))
       : here(...[0, -1].map((at) => value.with(at, value.at(at)! ^ 1)));
+  if (value === undefined) return [];
   const inFields = Object.entries(value as object).flatMap(([key, field]) =>
     withOneChange(field, `${path}.${key}`).map(
       ([at, copy]) =>

@@ -30,6 +30,8 @@ export interface BlockSpec extends BlockName {
   readonly weakParents?: readonly BlockName[];
   /** Whether the block has commands. */
   readonly hasCommands: boolean;
+  /** Whether a tick takes the place of those commands. */
+  readonly isTick?: boolean;
   /** Round of the author's previous block; 0 if there is none. */
   readonly previous: Round;
   readonly time?: Millis;
@@ -72,6 +74,7 @@ function makeBlock(spec: BlockSpec, members: number): Block {
     author,
     weakParents = [],
     hasCommands,
+    isTick = false,
     previous,
     recovered = false,
     round,
@@ -84,7 +87,8 @@ function makeBlock(spec: BlockSpec, members: number): Block {
   if (previous > 0 && previous === round - 1) addMember(parents, author);
   for (const other of [author, ...sameRoundVotes]) addMember(votes, other);
   const bytes = new Uint8Array(headerBytesMax(members));
-  const header = { epoch: 0, author, round, previous, time, commands: 0, recovered, tick: hasCommands };
+  const [commands, tick] = [Number(hasCommands && !isTick), hasCommands && isTick];
+  const header = { epoch: 0, author, round, previous, time, commands, recovered, tick };
   const start = writeHeader(
     bytes,
     bytes.length,

@@ -261,6 +261,23 @@ export function randomMachineScenario(seed: number | string, options: RandomOpti
   };
 }
 
+/** Creates a scenario in crash mode in which the lone writer changes often, and members lose their disks. */
+export function randomWriterScenario(seed: number | string, options: RandomOptions = {}): Scenario {
+  const rng = createRng(seed).fork("writers");
+  const cluster = randomScenario(seed, { byzantine: 0, ...options });
+  const [members, [chaosMs]] = [cluster.stakes.length, cluster.chaosMs];
+  return {
+    ...cluster,
+    name: "writers",
+    about: "one or two clients change their replica, and members lose their disks",
+    workload: { ...cluster.workload, clients: rng.pick([1, 1, 2]), roam: rng.pick([0.05, 0.2]) },
+    faults: inOrder([
+      ...cluster.faults,
+      ...repeatedLosses({ members, withinMs: chaosMs, lastsMs: chaosMs * 0.4 }, rng),
+    ]),
+  };
+}
+
 /** Creates the random scenario of a seed, with a workload of producers and workers that use queues. */
 export function randomWorkerScenario(seed: number | string, options: RandomOptions = {}): Scenario {
   return {

@@ -38,6 +38,7 @@ import {
   randomScenario,
   randomVoteScenario,
   randomWorkerScenario,
+  randomWriterScenario,
 } from "./random-scenario.ts";
 import { randomTransferScenario } from "./random-transfers.ts";
 import type { Scenario } from "./scenario.ts";
@@ -96,6 +97,7 @@ export const RANDOM_SCENARIOS: readonly RandomKind[] = [
     create: randomWorkerScenario,
   },
   { name: "votes", about: "the same with votes that run commands", create: randomVoteScenario },
+  { name: "writers", about: "the same with a lone writer that changes, and lost disks", create: randomWriterScenario },
   { name: "members", about: "the same while members join, leave and change", create: randomMemberScenario },
   {
     name: "transfers",

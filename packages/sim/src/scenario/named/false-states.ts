@@ -53,7 +53,15 @@ export function forgeState({ world }: ScenarioRun, index: CommitIndex, epoch = 0
   while (machine.index < index)
     machine.apply({ index: machine.index + 1, time: 0, chainDigest: "" }, machine.index === 0 ? groups : []);
   const credits = world.first.members.map(() => 0);
-  const anchor = { round: FAR_ROUND, author: FAULTY, covering: [], credits, ownersChanged: false };
+  const anchor = {
+    round: FAR_ROUND,
+    author: FAULTY,
+    covering: [],
+    credits,
+    ownersChanged: false,
+    firstOwner: 0,
+    writers: [],
+  };
   const point = { ...anchor, index, time: 0, digestHigh: 0, digestLow: 0 };
   return offeredState(machine.snapshot(), { epoch, point });
 }
