@@ -43,6 +43,7 @@ const recoveryInShortEpochs = defineScenario({
   name: "recovery-in-short-epochs",
   about: "a member records its new disk before the rounds that its recovery has requested end the epoch",
   workload: NO_CLIENTS,
+  delays: { kind: "constant", ms: 0.1 },
   disk: { ...FAST_DISK, syncMs: 0, syncTailMs: 0 },
   rules: { epochRounds: 2, gcDepth: 24, weakDepth: 4 },
   tuning: { keepAliveMs: 200 },
