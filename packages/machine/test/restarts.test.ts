@@ -3,11 +3,15 @@ import { Driver, encoded, moduleOf } from "@quorate/test-kit/driver";
 import { expect, it } from "vitest";
 import { bulk, type CommandDefinition, MemoryStore, NO_KEYS, OK } from "../src/index.ts";
 
-/** Runs a command of a tenant in several commits, and compares a replica that restarts before each one with one that does not. */
-function expectNoSplit(run: CommandDefinition["run"]): void {
+function modulesWith(run: CommandDefinition["run"]) {
   const text = { summary: "Runs the code of a test.", syntax: "TRY", examples: [] };
   const command: CommandDefinition = { name: "TRY", arity: 1, flags: ["write"], keys: NO_KEYS, ...text, run };
-  const modules = [moduleOf({ name: "trial", title: "Trial", isForTenants: true, commands: [command] })];
+  return [moduleOf({ name: "trial", title: "Trial", isForTenants: true, commands: [command] })];
+}
+
+/** Runs a command of a tenant in several commits, and compares a replica that restarts before each one with one that does not. */
+function expectNoSplit(run: CommandDefinition["run"]): void {
+  const modules = modulesWith(run);
   const [steady, restarted] = [false, true].map((restarts) => {
     const options = { store: new MemoryStore(), modules };
     let driver = new Driver(options);
@@ -47,4 +51,17 @@ it("a restart changes nothing when a module keeps state with an index that is no
     derivedIndexes.keep(index, "state");
     return bulk(index.state ?? "");
   });
+});
+
+it("a restart changes nothing when a module writes a character above 255", () => {
+  expectNoSplit(({ keys }) => {
+    if (keys.read("k") === undefined) keys.writeString("k", "€", "set");
+    return bulk(String(keys.readString("k") === "€"));
+  });
+});
+
+it("a session keeps an error in place of a reply with a character above 255", () => {
+  const driver = new Driver({ modules: modulesWith(() => bulk("€")) });
+  const session = { id: JSON.parse(driver.cli("SESSION.OPEN")), sequence: 1, acknowledgedUpTo: 0 };
+  expect(driver.apply([encoded(["TRY"], { session })])).toMatchObject([{ id: "ERR kernel.commandDefect" }]);
 });

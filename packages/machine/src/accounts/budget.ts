@@ -534,8 +534,8 @@ export class Budget implements Meter {
     tally.end();
     // Work beyond the limit was refused before it was done.
     const charged = meter.stepsGranted - (meter.steps > 0 ? meter.steps : 0);
-    // A module can charge fractions. Their rounding error in `stepsUsed` would depend on the last restart.
-    const declared = Math.ceil(charged);
+    // A module can charge fractions and negative numbers. Their rounding error in `stepsUsed` would depend on the last restart.
+    const declared = Math.max(0, Math.ceil(charged));
     this.counts = { ticks: this.counts.ticks + tally.ticks, bytes: this.counts.bytes + tally.bytes };
     meter.commitBudget.allocatedBytes += tally.bytes;
     if (!this.#countersDecide) return declared;

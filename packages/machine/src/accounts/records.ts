@@ -8,6 +8,7 @@ import { tenantOf } from "../base/database-names.ts";
 import { errors } from "../base/errors.ts";
 import { endOf, SMALL_RECORD_BYTES } from "../base/layout.ts";
 import { sized, Unpacker, varint } from "../base/packing.ts";
+import { checkWhole, isWhole } from "../base/storable.ts";
 import type { Batch } from "../store/batch.ts";
 import type { Entry, StoreReader } from "../store/store.ts";
 import type { Budget } from "./budget.ts";
@@ -190,7 +191,8 @@ export class Records implements StoreReader {
   #deadline(kind: string, id: ByteString, at: Millis, owner: number): Deadline {
     if (!this.#deadlineKinds.includes(kind))
       throw new TypeError(`the module ${moduleOfKind(this.#kind)} has no deadlines of the kind ${kind}`);
-    if (!(Number.isInteger(at) && at >= 0 && at <= DEADLINE_MAX)) throw errors.deadlineRange(DEADLINE_MAX);
+    if (!isWhole(at, DEADLINE_MAX)) throw errors.deadlineRange(DEADLINE_MAX);
+    checkWhole(owner, "the owner of a deadline");
     return { tenant: this.#tenant, owner, kind, at, id };
   }
 

@@ -15,6 +15,7 @@ import type { MachineConfig } from "../base/config.ts";
 import { BYTE_RATE_KEY, PAID_SCRIPTS_KEY, USED_BYTES_KEY, USED_STEPS_KEY } from "../base/layout.ts";
 import type { LoggedCommand } from "../base/logged-command.ts";
 import { Unpacker, varint } from "../base/packing.ts";
+import { checkBytes } from "../base/storable.ts";
 import type { Batch } from "../store/batch.ts";
 import type { Members } from "./members.ts";
 
@@ -223,6 +224,7 @@ export class RateLimits {
    */
   spendOnScript(author: MemberNumber, id: ByteString, bytes: number): void {
     const { batch } = this.#parts;
+    checkBytes(id, "the id of a script");
     const from = new Unpacker(batch.peek(PAID_SCRIPTS_KEY) ?? "\0\0");
     const [count, total, ids] = [from.varint() + 1, from.varint() + bytes, from.rest()];
     if (ids.includes(id)) return;

@@ -13,6 +13,7 @@ import { nameOfKey, tenantOf } from "../base/database-names.ts";
 import { logKey, tombstoneKey } from "../base/layout.ts";
 import { readU48, sized, Unpacker, varint } from "../base/packing.ts";
 import { VALUE_BYTES } from "../base/reply.ts";
+import { checkBytes } from "../base/storable.ts";
 import type { Batch } from "../store/batch.ts";
 
 /** The effects that a change can have on a key's existence. The index of an effect is its code in records. */
@@ -73,6 +74,8 @@ export class ChangeLog {
 
   /** Adds a change and returns its revision. */
   record(event: string, key: ByteString, effect: Effect): number {
+    checkBytes(key, "a key");
+    checkBytes(event, "the name of an event");
     this.observer?.(event, key, this.#meta.database);
     this.#lines.push(varint(EFFECTS.indexOf(effect)) + sized(event) + varint(key.length) + key);
     return ++this.#meta.revision;

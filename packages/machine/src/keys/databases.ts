@@ -4,7 +4,8 @@ import { spend } from "@quorate/counters";
 import type { Budget } from "../accounts/budget.ts";
 import type { DerivedIndex, Meta } from "../accounts/meta.ts";
 import { BYTES_TOLERANCE, type Tenants } from "../accounts/tenants.ts";
-import { type Database, databaseFields, isTenant, newDatabase } from "../base/database-names.ts";
+import { type Database, databaseFields, isTenant, newDatabase, TENANT_DATABASE_MAX } from "../base/database-names.ts";
+import { checkWhole } from "../base/storable.ts";
 import type { ChangeLog } from "./change-log.ts";
 import type { DerivedIndexes } from "./derived-indexes.ts";
 import type { KeyHeaders } from "./headers.ts";
@@ -79,6 +80,7 @@ export class Databases {
   select(database: number): void {
     const meta = this.#meta;
     if (database === meta.database) return;
+    checkWhole(database, "the number of a database", TENANT_DATABASE_MAX);
     spend(SELECT_TICKS);
     const selected = meta.databases.get(database) ?? newDatabase(database);
     const databases = meta.databases.without(database, [meta.database, databaseFields(meta)]);

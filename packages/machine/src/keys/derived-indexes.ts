@@ -28,6 +28,7 @@ import type { Range } from "../base/byte-tree.ts";
 import type { MachineConfig } from "../base/config.ts";
 import { endOf } from "../base/layout.ts";
 import { packList, readU48, sized, Unpacker, u48, varint } from "../base/packing.ts";
+import { checkBytes, checkWhole } from "../base/storable.ts";
 import { NO_MEMBER } from "../cluster/rate-limits.ts";
 import type { Batch } from "../store/batch.ts";
 import { type Entry, pagesOf, type StoreReader } from "../store/store.ts";
@@ -241,8 +242,10 @@ export class DerivedIndexes {
    * also add the keys that exist already.
    */
   create(definition: Omit<DerivedIndex, "id" | "dueAt">): DerivedIndex {
+    const record = pack({ ...definition, id: ++this.#parts.meta.generation, dueAt: 0 });
+    checkBytes(record, "each text in the definition of an index");
     // The definition stays in memory, so it must not share the memory of the command's words.
-    const derivedIndex = unpack(copyOf(pack({ ...definition, id: ++this.#parts.meta.generation, dueAt: 0 })));
+    const derivedIndex = unpack(copyOf(record));
     this.#write(derivedIndex);
     this.#replace([...this.all, derivedIndex]);
     return derivedIndex;
@@ -280,7 +283,10 @@ export class DerivedIndexes {
   addChangeRecord({ id, output }: DerivedIndex, words: readonly ByteString[]): number {
     const { budget } = this.#parts;
     let bytes = 0;
-    for (const word of words) bytes += word.length + CHANGE_RECORD_WORD_BYTES;
+    for (const word of words) {
+      checkBytes(word, "a word of a change record");
+      bytes += word.length + CHANGE_RECORD_WORD_BYTES;
+    }
     budget.write(bytes);
     // The end of the commit copies the record. The share of a passive capture already leaves room for that.
     if (output === undefined && budget.isInCommand) budget.tally.hold(bytes);
@@ -328,6 +334,7 @@ export class DerivedIndexes {
   /** Replaces the state that a module keeps with one of its change captures, such as a feed. */
   keep({ id }: DerivedIndex, state: ByteString): void {
     const { budget, meta } = this.#parts;
+    checkBytes(state, "the state of a change capture");
     budget.step(KEEP_STEPS + (meta.derivedIndexes.size >>> 3) + (state.length >>> 6));
     const capture = this.all.find((each) => each.id === id)!;
     // The record of any other derived index has no state, so a restart would lose it.
@@ -343,8 +350,9 @@ export class DerivedIndexes {
     const capture = this.all.find((each) => each.id === id)!;
     const { output } = capture;
     if (output === undefined || output.bytes === bytes) return;
+    checkWhole(bytes, "the size of an output");
     this.#parts.meta.dataBytes -= bytes - output.bytes;
-    this.#update({ ...capture, output: { ...output, bytes } });
+    this.#update({ ...capture, output: { ...output, bytes: bytes || 0 } });
   }
 
   /**
@@ -559,9 +567,9 @@ export class DerivedIndexRecords implements StoreReader {
     if (before === value) return;
     const bytesOf = (record: ByteString | undefined): number =>
       record === undefined ? 0 : RECORD_BYTES + key.length + record.length;
-    this.#growth += bytesOf(value) - bytesOf(before);
     if (value === undefined) batch.delete(storeKey);
     else batch.put(storeKey, value);
+    this.#growth += bytesOf(value) - bytesOf(before);
   }
 
   save(): void {

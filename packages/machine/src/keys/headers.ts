@@ -11,13 +11,14 @@ import { type ByteString, copyOf } from "../base/byte-string.ts";
 import { errors } from "../base/errors.ts";
 import { KEY_TYPES, type KeyType } from "../base/key-types.ts";
 import { HEADER, HEADER_KEY_PREFIX_BYTES, headerKey } from "../base/layout.ts";
-import { readU48, Unpacker, u48 } from "../base/packing.ts";
+import { readU48, U48_MAX, Unpacker, u48 } from "../base/packing.ts";
 import { runSteps } from "../base/steps.ts";
+import { checkBytes, checkWhole, isBytes, isWhole } from "../base/storable.ts";
 import type { Batch } from "../store/batch.ts";
 import type { EntryHash } from "../store/digester.ts";
 import type { Digests } from "../store/digests.ts";
 import { UndoLog } from "../store/undo-log.ts";
-import { packTree, type TreeState, unpackTree } from "./counted-index.ts";
+import { EMPTY_TREE, packTree, type TreeState, unpackTree } from "./counted-index.ts";
 import type { ExpiriesState } from "./field-expiries.ts";
 import type { KeyUse } from "./key-uses.ts";
 
@@ -66,6 +67,12 @@ export interface KeyEntry {
    */
   readonly use: KeyUse | undefined;
 }
+
+/** The content of a key: its type, value and expiry, without its revision and usage statistics. */
+export type Content = Omit<KeyEntry, "revision" | "use">;
+
+/** The latest expiry that records can store, in the year 10889. */
+export const EXPIRE_AT_MAX: Millis = U48_MAX;
 
 interface Header {
   readonly keyspace: number;
@@ -186,7 +193,7 @@ export class Headers {
 
   get(key: ByteString): KeyEntry | undefined {
     this.#budget.step();
-    if (key.length > this.#keyBytesMax) return undefined;
+    if (key.length > this.#keyBytesMax || !isBytes(key)) return undefined;
     return chargeHeader(this.#budget, key, this.#find(key));
   }
 
@@ -368,6 +375,26 @@ function contentBytes(entry: KeyEntry | undefined): number {
   const { body, trees } = entry;
   if (trees === undefined) return typeof body === "string" ? body.length : LARGE_BODY_BYTES;
   return TREES_BYTES + trees.index.record.length + (secondTree(trees)?.record.length ?? 0);
+}
+
+/** Throws unless the record of a header holds this content exactly; see base/storable.ts. */
+export function checkContent({ type, expireAt, body, trees }: Content): void {
+  if (!isWhole(expireAt, EXPIRE_AT_MAX)) throw errors.deadlineRange(EXPIRE_AT_MAX);
+  if (typeof body === "string") checkBytes(body, "a value");
+  else checkWhole(body.generation, "the generation of a value that is no string");
+  const fitsType = COLLECTIONS.has(type)
+    ? trees !== undefined && body === "" && (hasScores(type) ? trees.scores && !trees.expiries : !trees.scores)
+    : trees === undefined && KEY_TYPES.includes(type);
+  if (!fitsType) throw new TypeError(`the content of a key does not fit its type ${type}`);
+  if (trees === undefined) return;
+  checkTree(trees.index);
+  checkTree(secondTree(trees) ?? EMPTY_TREE);
+}
+
+function checkTree({ bytes, record, size }: TreeState): void {
+  checkBytes(record, "an element of a collection");
+  checkWhole(bytes, "the size of a collection");
+  checkWhole(size, "the length of a collection");
 }
 
 export function packHeader({ type, revision, expireAt, body, trees, use }: KeyEntry): ByteString {

@@ -18,7 +18,7 @@ import { accessErrors } from "../base/access-errors.ts";
 import { type ByteString, copyOf } from "../base/byte-string.ts";
 import { Interruption } from "../base/command-error.ts";
 import { isReserved, isTenant, nameOfKey, tenantOf } from "../base/database-names.ts";
-import { errors, wrongType } from "../base/errors.ts";
+import { wrongType } from "../base/errors.ts";
 import type { KeyType } from "../base/key-types.ts";
 import {
   generationPrefix,
@@ -28,7 +28,7 @@ import {
   memberOf,
   tombstoneKey,
 } from "../base/layout.ts";
-import { readU48, U48_MAX, u48 } from "../base/packing.ts";
+import { readU48, u48 } from "../base/packing.ts";
 import { runSteps } from "../base/steps.ts";
 import type { Batch } from "../store/batch.ts";
 import type { ChangeLog } from "./change-log.ts";
@@ -46,6 +46,8 @@ import { type DerivedIndexes, isCapture } from "./derived-indexes.ts";
 import { FieldExpiries } from "./field-expiries.ts";
 import type { Garbage } from "./garbage.ts";
 import {
+  type Content,
+  checkContent,
   hasScores,
   type KeyEntry,
   type KeyHeaders,
@@ -75,9 +77,6 @@ export class DeadlinePassed extends Interruption {
 
 /** A key's entry whose value is loaded, even if it is large. */
 type LoadedEntry = KeyEntry & { readonly body: ByteString };
-
-/** The content of a key: its type, value and expiry, without its revision and usage statistics. */
-type Content = Omit<KeyEntry, "revision" | "use">;
 
 interface KeyspaceParts {
   readonly batch: Batch;
@@ -127,9 +126,6 @@ const FIELDS_EXPIRED = "hexpired";
  * whole database, so nearly all its keys come from the disk.
  */
 const WALKED_STEPS = 4;
-
-/** The latest expiry that records can store, in the year 10889. */
-export const EXPIRE_AT_MAX: Millis = U48_MAX;
 
 export interface KeyPage<Position> {
   readonly keys: readonly [ByteString, KeyEntry][];
@@ -330,10 +326,10 @@ export class Keyspace {
    * that only the expiry has changed.
    */
   write(key: ByteString, now: Content, event: string, keepsContent = false, edited?: Collection): number {
-    const { type, expireAt, trees } = now;
-    // The record cannot hold any other number, so a replica with the key in its cache would see another expiry.
-    if (!(Number.isInteger(expireAt) && expireAt >= 0 && expireAt <= EXPIRE_AT_MAX))
-      throw errors.deadlineRange(EXPIRE_AT_MAX);
+    checkContent(now);
+    const { type, trees } = now;
+    // A record cannot hold -0.
+    const expireAt = now.expireAt || 0;
     const before = this.#headers.get(key);
     if (before === undefined) this.checkName(key);
     const revision = this.#log.record(event, this.#nameOf(key), before === undefined ? "created" : "changed");

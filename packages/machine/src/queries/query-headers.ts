@@ -3,6 +3,7 @@ import { InvariantError } from "@quorate/core";
 import type { Budget } from "../accounts/budget.ts";
 import type { Meta } from "../accounts/meta.ts";
 import type { ByteString } from "../base/byte-string.ts";
+import { isBytes } from "../base/storable.ts";
 import { chargeHeader, type KeyEntry, type KeyHeaders } from "../keys/headers.ts";
 import { UndoLog } from "../store/undo-log.ts";
 import type { StateView } from "./state-view.ts";
@@ -28,7 +29,7 @@ export class QueryHeaders implements KeyHeaders {
 
   get(key: ByteString): KeyEntry | undefined {
     this.#budget.step();
-    if (key.length > this.#keyBytesMax) return undefined;
+    if (key.length > this.#keyBytesMax || !isBytes(key)) return undefined;
     return chargeHeader(this.#budget, key, this.#view.header(this.#meta.database, this.#meta.keyspace, key));
   }
 

@@ -6,6 +6,7 @@ import { POSTPONED } from "../accounts/postponed.ts";
 import { DeclaredError, Interruption, OverBudget } from "../base/command-error.ts";
 import { errors } from "../base/errors.ts";
 import { type ErrorReply, replyBytes } from "../base/reply.ts";
+import { hasOnlyBytes, notBytes } from "../base/storable.ts";
 import { StoreFailure } from "../store/store.ts";
 import type { KernelContext } from "./kernel-context.ts";
 import type { Outcome } from "./task.ts";
@@ -40,10 +41,11 @@ function contain(work: Work, context: Executor): Outcome {
     context.databases.select(work.database);
     const reply = work.run();
     budget.tally.check();
+    if (!context.isQuery && !hasOnlyBytes(reply)) throw notBytes("each text in a reply");
     return { kind: "done", reply };
   } catch (thrown) {
     context.savepoints.rollback(before);
-    const error = withinReplyLimit(thrown, work);
+    const error = checkedError(thrown, work);
     const isOverLimit = error instanceof OverBudget;
     if (isOverLimit && (error.declared === POSTPONED || !budget.isWhole) && work.budgetClass === "share")
       return POSTPONEMENT;
@@ -57,11 +59,13 @@ function contain(work: Work, context: Executor): Outcome {
 
 /**
  * Returns the error, or `replyTooLarge` if it exceeds the reply limit. The limit applies to errors too, because they can quote an
- * argument or the result of a program.
+ * argument or the result of a program. An error that no record could hold becomes a defect.
  */
-function withinReplyLimit(error: unknown, { replyBytesMax }: Work): unknown {
-  const isTooLarge = error instanceof DeclaredError && replyBytes(error.declared, replyBytesMax) > replyBytesMax;
-  return isTooLarge ? new OverBudget(errors.replyTooLarge.reply(replyBytesMax)) : error;
+function checkedError(error: unknown, { replyBytesMax }: Work): unknown {
+  if (!(error instanceof DeclaredError)) return error;
+  if (replyBytes(error.declared, replyBytesMax) > replyBytesMax)
+    return new OverBudget(errors.replyTooLarge.reply(replyBytesMax));
+  return hasOnlyBytes(error.declared) ? error : notBytes("each argument of an error");
 }
 
 /**

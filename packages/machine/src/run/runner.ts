@@ -43,6 +43,7 @@ import { decodeLogged } from "../base/logged-command.ts";
 import { Random } from "../base/random.ts";
 import { copyStrings, OK, type Reply, replyBytes } from "../base/reply.ts";
 import { runSteps } from "../base/steps.ts";
+import { checkBytes, checkWhole } from "../base/storable.ts";
 import type { Levels } from "../cluster/levels.ts";
 import type { Members } from "../cluster/members.ts";
 import { NO_MEMBER, type RateLimits } from "../cluster/rate-limits.ts";
@@ -472,6 +473,8 @@ export class Runner implements Executor {
         return reply;
       },
     });
+    steps = Math.ceil(steps);
+    checkWhole(steps, "the number of unpaid steps");
     rateLimits.spend(NO_MEMBER, steps);
   }
 
@@ -608,6 +611,8 @@ export class Runner implements Executor {
   }
 
   publish(message: Message): void {
+    checkBytes(message.channel, "a channel");
+    checkBytes(message.message, "a message");
     // A script can make a long message from a short command. Messages stay in memory until the commit ends.
     this.budget.write(message.channel.length + message.message.length);
     this.keys.checkName(message.channel);

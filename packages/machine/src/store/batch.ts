@@ -1,11 +1,12 @@
 // Writes that are not in the store yet. Reads see the writes. Savepoints allow the machine to undo a single command.
 //
 // Clients choose parts of keys. All commands read and write through a batch, and it passes no key to the store that is too
-// long: such a key is missing, and to write it is an error of the command.
+// long or is no string of bytes: such a key is missing, and to write it is an error of the command.
 
 import type { ByteString } from "../base/byte-string.ts";
 import { type ByteTree, byteTree, type Range, treeRange } from "../base/byte-tree.ts";
 import { errors } from "../base/errors.ts";
+import { isBytes, NOT_BYTE } from "../base/storable.ts";
 import { RangeReader } from "./range-reader.ts";
 import { type Entry, STORE_KEY_BYTES_MAX, type StoreReader, type Write } from "./store.ts";
 import { UndoLog } from "./undo-log.ts";
@@ -64,7 +65,7 @@ export class Batch implements StoreReader {
 
   /** Reads a value like `get`, but never charges steps for it. Subclasses that charge for reads override only `get`. */
   peek(key: ByteString): ByteString | undefined {
-    if (key.length > STORE_KEY_BYTES_MAX) return undefined;
+    if (!isStorable(key)) return undefined;
     const value = this.#pending.get(key);
     return value === undefined ? this.#base.get(key) : (value ?? undefined);
   }
@@ -75,7 +76,7 @@ export class Batch implements StoreReader {
   }
 
   delete(key: ByteString): void {
-    if (key.length <= STORE_KEY_BYTES_MAX) this.#write(key, undefined);
+    if (isStorable(key)) this.#write(key, undefined);
   }
 
   range(range: Range): Entry[] {
@@ -86,7 +87,7 @@ export class Batch implements StoreReader {
   peekRange(wanted: Range): Entry[] {
     // A module can pass on the limit of a client.
     if (!(wanted.limit >= 1)) return [];
-    const range = withWholeLimits(withShortBounds(wanted));
+    const range = withWholeLimits(withStorableBounds(wanted));
     return this.#pending.size === 0 ? this.#base.range(range) : this.#ranges.read(range, this.#rangeOfWrites(range));
   }
 
@@ -207,16 +208,20 @@ export class Batch implements StoreReader {
   }
 }
 
-/**
- * Returns a range that contains the same keys, but whose bounds are short enough for the store. A bound that is too long is cut
- * to the maximum length of a key, and a zero byte is appended. No valid key lies between the old bound and the new one.
- */
-function withShortBounds(range: Range): Range {
+const isStorable = (key: ByteString): boolean => key.length <= STORE_KEY_BYTES_MAX && isBytes(key);
+
+/** Returns a range that contains the same keys, but whose bounds the store accepts. */
+function withStorableBounds(range: Range): Range {
   const { from, to } = range;
-  if (from.length <= STORE_KEY_BYTES_MAX && (to === undefined || to.length <= STORE_KEY_BYTES_MAX)) return range;
-  const short = (bound: ByteString): ByteString =>
-    bound.length > STORE_KEY_BYTES_MAX ? `${bound.slice(0, STORE_KEY_BYTES_MAX)}\0` : bound;
-  return { ...range, from: short(from), to: to && short(to) };
+  if (isStorable(from) && (to === undefined || isStorable(to))) return range;
+  return { ...range, from: storableBound(from), to: to && storableBound(to) };
+}
+
+/** Replaces a bound that is no valid key by the highest valid key below it, followed by a zero byte. */
+function storableBound(bound: ByteString): ByteString {
+  if (isStorable(bound)) return bound;
+  const [bytes] = bound.slice(0, STORE_KEY_BYTES_MAX).split(NOT_BYTE, 1);
+  return `${bytes!.padEnd(STORE_KEY_BYTES_MAX, "\xff")}\0`;
 }
 
 /** Rounds the limits of a range, because the store and the batch could read odd limits differently. */

@@ -5,6 +5,7 @@
 import { type CommitIndex, invariant } from "@quorate/core";
 import type { ByteString } from "../base/byte-string.ts";
 import { type ByteTree, byteTree, type Range, treeRange } from "../base/byte-tree.ts";
+import { isBytes } from "../base/storable.ts";
 import {
   checkStoreKey,
   checkStoreRange,
@@ -77,7 +78,10 @@ export class MemoryStore extends TreeReader implements Store {
   }
 
   commit(index: CommitIndex, writes: readonly Write[]): void {
-    for (const [key] of writes) checkStoreKey(key);
+    for (const [key, value = ""] of writes) {
+      checkStoreKey(key);
+      invariant(isBytes(value), "a value for the store is no string of bytes");
+    }
     for (const [key, value] of writes) this.#recent.set(key, value);
     this.#index = index;
   }

@@ -9,6 +9,7 @@
 import { type CommitIndex, invariant } from "@quorate/core";
 import type { ByteString } from "../base/byte-string.ts";
 import type { Range } from "../base/byte-tree.ts";
+import { isBytes } from "../base/storable.ts";
 
 export type Entry = readonly [key: ByteString, value: ByteString];
 
@@ -97,7 +98,9 @@ export interface StoreSnapshot extends StoreReader {
  */
 export const STORE_KEY_BYTES_MAX: number = 1500;
 
-export function checkStoreKey({ length }: ByteString): void {
+export function checkStoreKey(key: ByteString): void {
+  const { length } = key;
+  invariant(isBytes(key), "a key for the store is no string of bytes");
   invariant(length > 0 && length <= STORE_KEY_BYTES_MAX, () => `a key of ${length} bytes does not fit into the store`);
 }
 
@@ -106,5 +109,6 @@ export function checkStoreRange({ from, to = "", limit }: Range): void {
     Math.max(from.length, to.length) <= STORE_KEY_BYTES_MAX + 1,
     "a bound of a range is too long for the store",
   );
+  invariant(isBytes(from) && isBytes(to), "a bound of a range is no string of bytes");
   invariant(limit >= 1, () => `a range has the limit ${limit}`);
 }

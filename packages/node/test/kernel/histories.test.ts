@@ -3,7 +3,7 @@ import { Budget } from "@quorate/machine/internals";
 import { runScenario } from "@quorate/sim";
 import { SEED, scaled } from "@quorate/test-kit";
 import { expect, it, onTestFinished } from "vitest";
-import { compareHistories, randomChurnScenario } from "./histories.ts";
+import { compareCarelessHistories, compareHistories, randomChurnScenario } from "./histories.ts";
 
 const seeds = (count: number): readonly number[] => Array.from({ length: count }, (_, at) => (SEED - 1) * count + at);
 
@@ -19,6 +19,10 @@ it.each(seeds(scaled({ small: 1, all: 2, long: 50 })))(
     expect(runScenario(randomChurnScenario(seed, 30), { seed }).reasons).toEqual([]);
   },
 );
+
+it.each(seeds(scaled({ small: 2, all: 4, long: 200 })))("machines with a careless module agree in seed %i", (seed) => {
+  expect(compareCarelessHistories(seed)).toEqual([]);
+});
 
 /** Adds the large records that queries read to the total of the commits, as a budget that both share would. */
 function shareTotal(): void {

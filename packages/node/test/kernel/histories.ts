@@ -26,6 +26,7 @@ import {
 } from "@quorate/sim";
 import { clusterOf, encoded } from "@quorate/test-kit/driver";
 import { COUNTER, LOGGER, SLOWEST, Wallet, word } from "../../../../services/ledger/test/wallet.ts";
+import { carelessModule } from "./careless.ts";
 import { COMMAND_BYTES_MAX, drawEnding, drawRead, drawSetting, drawWrites, tightConfig } from "./churn.ts";
 import { EXAMPLES, subjectsOf, withWord } from "./examples.ts";
 import { MODULES } from "./world.ts";
@@ -39,6 +40,7 @@ const LAST_PAUSE_MS = 30_000;
 const IDLE_MS = 100;
 /** The most commits that the remaining background work may take. */
 const IDLE_COMMITS_MAX = 2000;
+const CARELESS_COMMITS = 60;
 const USERS = [
   "USER.SET root HASH scrypt$1 +@all",
   "TENANT.SET shop STEPS 2000000",
@@ -64,9 +66,11 @@ class Restarting {
   readonly #options: Omit<MachineOptions, "store">;
   readonly #rng: Rng;
   readonly #activity: LocalActivity;
+  readonly #restartChance: number;
   #store = new MemoryStore();
 
-  constructor(options: Omit<MachineOptions, "store">, rng: Rng, activity: LocalActivity) {
+  constructor(options: Omit<MachineOptions, "store">, rng: Rng, activity: LocalActivity, restartChance = 1 / 60) {
+    this.#restartChance = restartChance;
     this.#options = options;
     this.#rng = rng;
     this.#activity = activity;
@@ -75,7 +79,7 @@ class Restarting {
 
   /** Applies the last commit of the log, and returns its results as a text. */
   follow(log: readonly Commit[]): { readonly replies: Replies; readonly text: string } {
-    if (this.#rng.chance(1 / 60)) this.machine = this.#open();
+    if (this.#rng.chance(this.#restartChance)) this.machine = this.#open();
     else if (this.#rng.chance(1 / 200)) this.#copy();
     for (;;) {
       const { context, groups } = log[this.machine.index]!;
@@ -189,6 +193,29 @@ export function compareHistories(seed: number): Compared {
     counts: { ...counts, "evicted keys": data.evicted, "commits until idle": log.length - COMMITS },
     problems: problems.map((text) => `seed ${seed}: ${text}`),
   };
+}
+
+/**
+ * Runs the commands of careless.ts on two machines, of which one restarts often. Returns the first difference. This log is separate,
+ * because other modules cannot read the collections that these commands write, and because their background work may fail.
+ */
+export function compareCarelessHistories(seed: number): readonly string[] {
+  const rng = createRng(`careless ${seed}`);
+  const options = { cluster: seed % 2 === 0 ? clusterOf(4, 1) : clusterOf(3), modules: [carelessModule] };
+  const replicas = [0, 1 / 2].map((chance) => new Restarting(options, rng.fork(String(chance)), {}, chance));
+  const log: Commit[] = [];
+  for (let index = 1; index <= CARELESS_COMMITS; index++) {
+    const time = 1_000_000 + 100 * index;
+    const writes = Array.from({ length: 20 }, () => ["CARELESS.WRITE", String(rng.integer(2 ** 30))]);
+    const payload = [[RESUME], ["CARELESS.READ"], ...writes].map((words) => encoded(words));
+    log.push({
+      context: { index, time, chainDigest: "" },
+      groups: [{ author: 0, timestamp: time, aheadMs: 0, payload }],
+    });
+    const [one, other] = replicas.map((replica) => replica.follow(log).text + replica.machine.digest);
+    if (one !== other) return [`seed ${seed}: the machines with a careless module differ by commit ${index}`];
+  }
+  return [];
 }
 
 /** The errors of the generated commands, which do not know the state. */
