@@ -1,4 +1,4 @@
-// Numbers, places and vectors in the payloads of lists, and their distances. All arithmetic here is exact by IEEE 754.
+// Numbers, places and vectors in the payloads of lists, and the distances of places. All arithmetic here is exact by IEEE 754.
 import { atan2, circle } from "@quorate/lua";
 import { type ByteString, byteString, formatDouble, parseDouble, writeBytes } from "@quorate/machine";
 
@@ -112,34 +112,3 @@ export function vectorIn(bytes: ByteString, { type, dimensions }: VectorShape): 
 
 /** Returns the number of bytes, 4 or 8, in which the index stores each component of a vector of this type. */
 export const storedWidth = ({ type }: VectorShape): number => (type === "FLOAT64" ? 8 : 4);
-
-/**
- * Returns a function that takes the encoded vectors of one document, and computes the distance from `query` to the nearest of
- * them. For the metric L2, the result is the square of the distance.
- */
-export function distanceFrom(query: readonly number[], shape: VectorShape): (payload: ByteString) => number {
-  const [{ dimensions, metric }, width] = [shape, storedWidth(shape)];
-  const own = Float64Array.from(query);
-  const ownSquares = query.reduce((sum, value) => sum + value * value, 0);
-  const distanceAt = (numbers: DataView, start: number): number => {
-    let [sum, squares] = [0, 0];
-    const isDifference = metric === "L2";
-    for (let at = 0; at < dimensions; at++) {
-      const value = width === 4 ? numbers.getFloat32(start + 4 * at, true) : numbers.getFloat64(start + 8 * at, true);
-      const part = isDifference ? value - own[at]! : value;
-      sum += value * own[at]!;
-      squares += part * part;
-    }
-    if (metric !== "COSINE") return isDifference ? squares : 1 - sum;
-    return sum === 0 ? 1 : Math.max(0, 1 - sum / Math.sqrt(squares * ownSquares));
-  };
-  return (payload) => {
-    const view = load(payload);
-    let nearest = Number.POSITIVE_INFINITY;
-    for (let start = 0; start < payload.length; start += width * dimensions) {
-      const distance = distanceAt(view, start);
-      if (distance < nearest) nearest = distance;
-    }
-    return width === 4 ? Math.fround(nearest) : nearest;
-  };
-}

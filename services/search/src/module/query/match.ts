@@ -2,9 +2,10 @@
 // the chunks of its lists that can contain them.
 import { unreachable } from "@quorate/core";
 import { ByteMap, type ByteString } from "@quorate/machine";
+import { distanceFrom } from "../indexes/distances.ts";
 import { LIST } from "../indexes/entries.ts";
 import type { Cursor, Ids } from "../indexes/lists.ts";
-import { distanceFrom, doubleAt, metersBetween, PLACE_STEPS } from "../indexes/numbers.ts";
+import { doubleAt, metersBetween, PLACE_STEPS } from "../indexes/numbers.ts";
 import type { Field } from "../indexes/schema.ts";
 import { add, firstOf, type Hits, kept, merge, noHits, Union, unscored } from "./hits.ts";
 import type { Node, VectorSearch } from "./node.ts";
