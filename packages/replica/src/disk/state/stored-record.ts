@@ -5,9 +5,17 @@ import { CorruptState } from "../../base/storage-error.ts";
 
 const CHECKSUM_BYTES = 4;
 
-/** Options of a database whose keys are byte strings. The keys go directly to the buffers of LMDB. */
-export const RECORD_ENCODING: { readonly encoding: "binary"; readonly keyEncoder: object } = {
+/**
+ * Options of a database whose keys are byte strings. The keys go directly to the buffers of LMDB. A read returns a part of such a
+ * buffer, which is valid only until the next read: to allocate a copy would take longer than the read.
+ */
+export const RECORD_ENCODING: { readonly encoding: "binary"; readonly encoder: object; readonly keyEncoder: object } = {
   encoding: "binary",
+  encoder: {
+    encode: (record: Buffer): Buffer => record,
+    // LMDB only overrides the property `length` of its buffer, which native functions ignore.
+    decode: (bytes: Uint8Array): Buffer => Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length),
+  },
   keyEncoder: {
     writeKey(given: ByteString | Buffer, target: Buffer, start: number): number {
       // For a range without a lower bound, LMDB passes the lowest key of its own encoding.
