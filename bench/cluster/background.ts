@@ -8,7 +8,7 @@ import { beginScope, endScope, startProcess, temporaryDirectory } from "@quorate
 import { type ProcessCluster, quorateCommand } from "@quorate/test-kit/process-cluster";
 import type { Findings } from "../../packages/sim/src/cli/experiment.ts";
 import { now, pause } from "./load/clock.ts";
-import { RedisClient, type Reply, RespError } from "./load/redis.ts";
+import { RedisClient, type Reply } from "./load/redis.ts";
 import { medianOf } from "./median.ts";
 import { SavedStates } from "./saved-states.ts";
 
@@ -19,7 +19,6 @@ const DAY_MS = 86_400_000;
 const KEYS_PER_COMMAND = 500;
 const PUTS_PER_COMMAND = 100;
 const FILLERS = 6;
-const ATTEMPTS_MAX = 5;
 const LOAD_CONNECTIONS = 16;
 const VALUE = "v".repeat(100);
 /** The cluster counts as idle when it makes at most one commit in a period of this length. */
@@ -198,7 +197,7 @@ class Cases {
     const write = async (): Promise<void> => {
       while (isBeginning || now() < began + this.#writingMs) {
         const sentAt = now();
-        await sendUntilAnswered(client, ["SET", "probe", VALUE]);
+        await send(client, ["SET", "probe", VALUE]);
         latencies.push(now() - sentAt);
       }
     };
@@ -232,9 +231,7 @@ class Cases {
     await this.#withClients(FILLERS, async (clients) => {
       for (let from = 0; from < count; from += FILLERS * perCommand) {
         const needed = clients.slice(0, Math.ceil((count - from) / perCommand));
-        await Promise.all(
-          needed.map((client, nth) => sendUntilAnswered(client, command(from + nth * perCommand, perCommand))),
-        );
+        await Promise.all(needed.map((client, nth) => send(client, command(from + nth * perCommand, perCommand))));
       }
     });
     await this.#quiet();
@@ -248,7 +245,7 @@ class Cases {
   async #write(durationMs: number, nextKey: () => string): Promise<void> {
     const end = now() + durationMs;
     const write = async (client: RedisClient): Promise<void> => {
-      while (now() < end) await sendUntilAnswered(client, ["SET", nextKey(), VALUE]);
+      while (now() < end) await send(client, ["SET", nextKey(), VALUE]);
     };
     await this.#withClients(LOAD_CONNECTIONS, (clients) => Promise.all(clients.map(write)));
   }
@@ -278,15 +275,6 @@ class Cases {
 
 const send = async (client: RedisClient, words: readonly string[]): Promise<Reply> =>
   checked(words, await client.run(words));
-
-/** Repeats a command if it times out. A fill writes faster than the disk, so its commands wait for whole flushes. */
-async function sendUntilAnswered(client: RedisClient, words: readonly string[]): Promise<Reply> {
-  for (let attempt = 1; ; attempt++) {
-    const reply = await client.run(words);
-    const hasTimedOut = reply instanceof RespError && reply.code === "INDETERMINATE";
-    if (!hasTimedOut || attempt === ATTEMPTS_MAX) return checked(words, reply);
-  }
-}
 
 function checked(words: readonly string[], reply: unknown): Reply {
   if (reply === null || typeof reply !== "object" || Array.isArray(reply)) return reply as Reply;

@@ -10,7 +10,7 @@ import { beginScope, endScope, freePorts, pause, temporaryDirectory } from "@quo
 import { quorateCommand } from "@quorate/test-kit/process-cluster";
 import type { Findings } from "../../packages/sim/src/cli/experiment.ts";
 import { now } from "./load/clock.ts";
-import { type RedisClient, type Reply, RespError } from "./load/redis.ts";
+import type { RedisClient, Reply } from "./load/redis.ts";
 import { HEAP_MIB, type Ports, SizedCluster } from "./sized-cluster.ts";
 
 const INITIAL_MEMBERS = ["a", "b", "c"];
@@ -301,18 +301,11 @@ class Run {
     await Promise.all(clients.map((client) => use(client).finally(() => client.close())));
   }
 
-  /**
-   * Sends a command, and repeats it while a busy replica refuses it or leaves it without a result. Repeating is safe because all
-   * commands here are idempotent.
-   */
+  /** Sends a command. An error fails the benchmark, because an overload must only slow a client down. */
   async #send(client: RedisClient, words: readonly string[]): Promise<Reply> {
-    for (; ; await pause(RETRY_MS)) {
-      const reply = await client.run(words);
-      if (reply === null || typeof reply !== "object" || Array.isArray(reply)) return reply as Reply;
-      this.#cluster.checkRunning();
-      if (reply instanceof RespError && !/^(TRYAGAIN|INDETERMINATE) /.test(reply.message))
-        throw new Error(`${words[0]} failed: ${reply.message}`);
-      console.error(`${words[0]} is repeated after ${JSON.stringify(reply)}`);
-    }
+    const reply = await client.run(words);
+    if (reply === null || typeof reply !== "object" || Array.isArray(reply)) return reply as Reply;
+    this.#cluster.checkRunning();
+    throw new Error(`${words[0]} failed: ${JSON.stringify(reply)}`);
   }
 }

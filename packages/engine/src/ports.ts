@@ -121,6 +121,10 @@ export interface CommandWriter<T extends Ticket> {
   /** The maximum size of one command. */
   readonly bytesMax: number;
   readonly buffer: Uint8Array;
+  /** Whether the queue is full. */
+  readonly isOverloaded: boolean;
+  /** Whether several commits wait for the state machine. */
+  readonly isBehind: boolean;
   /**
    * Begins to write a command into the next block, by reserving `bytesMax` bytes in `buffer`. Returns the offset at which the
    * caller must write the command, or -1 if the command is refused.

@@ -896,7 +896,8 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
     // While commits wait for the state machine, more commands would only make them wait longer. Commits that wait for a voucher are
     // the exception, because the report of this member's build ends their wait.
     const { isHeld, isSealed, lacksCounts } = this.#ports.machine;
-    const isBusy = (this.#core.commits.length > 1 && lacksCounts !== true) || isSealed === true;
+    const isBehind = this.#core.commits.length > 1 && lacksCounts !== true;
+    const isBusy = this.#submissions.setBehind(isBehind, this.#now) || isSealed === true;
     this.#submissions.isHeld = this.#quorumLostAt <= this.#now || isBusy || this.#commandsAllowedAt > this.#now;
     const isServing = this.availability === "ready" || this.availability === "overloaded";
     if (this.#comparison.decide(this.#now, isServing)) {

@@ -406,6 +406,11 @@ export class Machine {
     return this.#parts.keys.isFull;
   }
 
+  /** The approximate size of the changes that the store does not have yet. */
+  get unflushedBytes(): number {
+    return this.#parts.flusher.bytes;
+  }
+
   get stats(): Stats {
     const { context } = this.#queries;
     const { derivedIndexes, guard, isByzantine, keys, members, meta, scripts, tenants, users } = context;

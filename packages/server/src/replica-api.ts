@@ -35,9 +35,11 @@ export interface Submission {
   readonly notAfter: Millis;
   /**
    * The most by which the replica may extend the command's expiry time, `notAfter`, to make up for time in which the replica was
-   * busy with large commands. Default: 0.
+   * busy with large commands or a backlog. Default: 0.
    */
   readonly pauseMsMax?: Millis;
+  /** The client's request. Once it has a reply, such as the error of a time-out, the replica no longer extends `notAfter`. */
+  readonly request?: { readonly reply: Reply | undefined } | undefined;
   /**
    * An object that identifies the sender of the command, usually its connection. If the state machine postpones commands, those
    * of the same origin keep their order, but those of different origins may overtake each other.
@@ -54,8 +56,8 @@ export interface Submission {
 }
 
 /**
- * The most by which a time-out is extended while the replica is busy with large commands. Up to this limit, that busy time does
- * not count towards time-outs.
+ * The most by which a time-out is extended while the replica is busy with large commands or a backlog. Up to this limit, that busy
+ * time does not count towards time-outs.
  */
 export const PAUSE_MS_MAX: Millis = 60_000;
 
@@ -213,7 +215,7 @@ export interface ReplicaApi {
    * links to the silent replica open, and time-outs are extended.
    */
   beginPause?(): void;
-  /** Returns how much of the last `withinMs` milliseconds the replica has spent on large commands. */
+  /** Returns how much of the last `withinMs` milliseconds the replica has spent on large commands, or on reducing a backlog. */
   pausedMs(withinMs: Millis): Millis;
   /** Whether the replica has finished reading its stored data. */
   readonly isStarted: boolean;

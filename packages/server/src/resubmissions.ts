@@ -253,10 +253,11 @@ export class Resubmissions {
 
 /**
  * Returns a copy of the submission with a later expiry time (`notAfter`). It makes up for `pausedMs`, the time for which the
- * command was delayed because the replica was running large commands. The extension is at most the submission's `pauseMsMax`.
+ * command was delayed by large commands or a backlog. The extension is at most the submission's `pauseMsMax`.
  */
 export function extended(submission: Submission, pausedMs: Millis): Submission {
-  const { notAfter, pauseMsMax = 0 } = submission;
+  const { notAfter, pauseMsMax = 0, request } = submission;
+  if (request?.reply !== undefined) return submission;
   const ms = Math.min(pauseMsMax, Math.ceil(pausedMs));
   return { ...submission, notAfter: notAfter + ms, pauseMsMax: pauseMsMax - ms };
 }

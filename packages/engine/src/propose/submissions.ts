@@ -12,6 +12,11 @@ const BUFFER_BYTES_MIN = 512;
  * the cluster currently commits in this time.
  */
 const WAIT_MS_MAX = 2000;
+/**
+ * The longest time for which commands stay out of blocks because commits wait for the state machine. The clients of other members
+ * can keep a slow member behind for any time, and the commands of its own clients would expire meanwhile.
+ */
+const HELD_MS_MAX = 1000;
 const MEASURED_MS = 200;
 /** The maximum number of commands of all members together in one round, so that no commit blocks a replica for long. */
 const ROUND_COMMANDS_MAX = 6000;
@@ -88,6 +93,9 @@ export class Submissions<T extends Ticket> implements CommandWriter<T>, PayloadS
    * its rate limit.
    */
   isHeld = false;
+  isBehind = false;
+  /** The time since which commands have waited for a block while `isBehind` was true. */
+  #behindSince: Millis | undefined;
 
   /** Creates the queue of the commands that wait for a block. `added` is called after each new command. */
   constructor(members: number, rules: Rules, tuning: Tuning, added: () => void) {
@@ -134,6 +142,14 @@ export class Submissions<T extends Ticket> implements CommandWriter<T>, PayloadS
     const inTime = (this.#measured.bytes * WAIT_MS_MAX) / elapsed;
     this.#limit = Math.min(this.#waitingBytesMax, Math.max(2 * this.bytesMax, inTime));
     this.#measured = undefined;
+  }
+
+  /** Sets `isBehind`, and returns whether the waiting commands should stay out of blocks because of it. */
+  setBehind(isBehind: boolean, now: Millis): boolean {
+    this.isBehind = isBehind;
+    const hasCommands = this.#full.length + this.#tickets.length > 0;
+    this.#behindSince = isBehind && hasCommands ? (this.#behindSince ?? now) : undefined;
+    return isBehind && now - (this.#behindSince ?? now) < HELD_MS_MAX;
   }
 
   abandoned(bytes: number): void {

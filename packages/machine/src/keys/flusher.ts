@@ -23,6 +23,7 @@ const RECORDS_MAX = 16_384;
  */
 const BACKGROUND_RECORDS_MAX = 1024;
 const CHANGED_BYTES_MAX = 8 * 1024 * 1024;
+const RECORD_BYTES = 64;
 const FLUSHED_PER_STEP = 64;
 const FLUSHED_BYTES_PER_STEP = 1024 * 1024;
 
@@ -51,6 +52,12 @@ export class Flusher {
     this.#headers = parts.headers;
     this.#meta = parts.meta;
     this.#store = parts.store;
+  }
+
+  /** The approximate size that the changes in memory will have in the store. */
+  get bytes(): number {
+    const [batch, headers] = [this.#batch, this.#headers];
+    return batch.bytes + headers.changedBytes + RECORD_BYTES * (batch.size + headers.changes);
   }
 
   /** Whether so many changes are in memory that they should be flushed to the store now. */

@@ -60,6 +60,7 @@ import {
 import { linkPeers } from "../members/place.ts";
 import { limitLines } from "../telemetry/limited-log.ts";
 import type { Transport, TransportEvents } from "../transport/transport.ts";
+import { Backlog } from "./backlog.ts";
 import { ClientCommand, type ClientCommandOptions } from "./client-command.ts";
 import { DivergenceError } from "./divergence.ts";
 import { outcomeOf } from "./forwarding.ts";
@@ -151,6 +152,7 @@ export class Consensus {
   readonly #loop: NodeLoop;
   readonly #reads: Reads;
   readonly #pauses: Pauses;
+  readonly #backlog: Backlog;
   readonly #stallWatch: StallWatch;
   readonly #pending: ClientCommandOptions;
   /** The rate-limited logger for trace events, because a Byzantine member can cause some of these events endlessly. */
@@ -183,6 +185,7 @@ export class Consensus {
     this.#traceLogger = limitLines(options.logger);
     this.#committee = createCommittee(engine.first);
     this.#pauses = new Pauses(clock.monotonic);
+    this.#backlog = new Backlog(clock.monotonic);
     const resubmissions = new Resubmissions({
       send: (submission, answer) => this.#send(submission, answer),
       now: clock.monotonic,
@@ -196,6 +199,8 @@ export class Consensus {
     this.#loop = new NodeLoop(clock, this.#iterate);
     this.#hooks = machineHooks({
       ...options,
+      backlog: this.#backlog,
+      queue: () => this.#supervisor.commands,
       applied: (index) => {
         this.#pauses.end();
         this.#reads.applied();
@@ -333,7 +338,7 @@ export class Consensus {
    * silent after this one has finished. The link to such a silent member stays up for at most `PAUSE_MS_MAX`.
    */
   get #areOthersBusy(): boolean {
-    if (this.pausedMs(PAUSE_MS_MAX) === 0) return false;
+    if (this.#pauses.within(PAUSE_MS_MAX) === 0) return false;
     const { silentMs, status } = this.#standing;
     return status.members.some(({ linked }, member) => linked && silentMs[member]! > BUSY_AFTER_MS);
   }
@@ -379,7 +384,8 @@ export class Consensus {
   }
 
   pausedMs(withinMs: Millis): Millis {
-    return this.#pauses.within(withinMs);
+    // A large command also causes a backlog, so a sum would count its time twice.
+    return Math.max(this.#pauses.within(withinMs), this.#backlog.within(withinMs));
   }
 
   /**
@@ -534,6 +540,7 @@ export class Consensus {
 
   /** Reports to the engine that the state after this commit is durable. */
   flushed(index: CommitIndex): void {
+    this.#hooks.flushed();
     this.#guard(() => this.#supervisor.stateDurable(index));
   }
 

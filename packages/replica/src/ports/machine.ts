@@ -1,6 +1,6 @@
 // The replica's hooks for the engine's `MachineAdapter`: the file of the state, failed work, the log and metrics.
 import { type CommitIndex, type Level, LevelError } from "@quorate/core";
-import type { MachineHooks, ReplyTicket } from "@quorate/engine";
+import type { CommandWriter, MachineHooks, ReplyTicket } from "@quorate/engine";
 import { DEFAULT_CONFIG, type Machine, piecesFrom, type Reply, StoreFailure } from "@quorate/machine";
 import type { Logger } from "@quorate/server";
 import type { CommitRecorder } from "../backup/archive/recorder.ts";
@@ -9,6 +9,8 @@ import { StorageError } from "../base/storage-error.ts";
 import type { LmdbStore } from "../disk/state/index.ts";
 import type { Containment } from "../fatal-work/containment.ts";
 import type { ReplicaObserver } from "../telemetry/observer.ts";
+import type { Backlog } from "./backlog.ts";
+import { UNFLUSHED_BYTES, UnflushedLimit } from "./unflushed-limit.ts";
 
 export type CommandTicket = ReplyTicket<Reply>;
 
@@ -27,25 +29,28 @@ export interface MachineOptions {
   readonly clock: Clock;
   readonly observer: Pick<ReplicaObserver, "committed" | "costRaised" | "counterExceeded">;
   readonly containment: Containment;
+  readonly backlog: Backlog;
+  /** Returns the queue of this replica's commands. */
+  readonly queue: () => CommandWriter<CommandTicket>;
   /** Called after each commit, and after a restore. */
   readonly applied: (index: CommitIndex) => void;
   /** Makes the state durable immediately. */
   readonly flush: () => void;
 }
 
-/** The size of the unflushed changes of the state above which later commits wait. */
-const WAITING_BYTES_MAX = 24 * 1024 * 1024;
 /**
  * The size of the state's unflushed changes above which later commits wait for a flush, while the replica starts. It is higher
- * than the usual limit, `WAITING_BYTES_MAX`, so that the replica applies all commits since its last flush before startup ends.
+ * than the usual limit, `UNFLUSHED_BYTES`, so that the replica applies all commits since its last flush before startup ends.
  * Only a replica that has lost its state, and rebuilds it from commits, reaches
  * this limit.
  */
-const STARTING_BYTES_MAX = 4 * WAITING_BYTES_MAX;
+const STARTING_BYTES_MAX = 4 * UNFLUSHED_BYTES;
 
 export interface ReplicaHooks extends MachineHooks<Reply> {
   /** Called when the block log has been replayed at startup. */
   started(): void;
+  /** Called when the store has finished a write. */
+  flushed(): void;
 }
 
 export function machineHooks(options: MachineOptions): ReplicaHooks {
@@ -69,7 +74,11 @@ export function machineHooks(options: MachineOptions): ReplicaHooks {
     underpriced.add(kind);
     logger.info({ work, kind, declared, counted }, "a unit of work uses more steps than its module has declared");
   };
+  const { backlog, queue } = options;
+  const limit = new UnflushedLimit();
+  const unflushedBytes = (): number => store.overlayBytes + machine.unflushedBytes;
   let isStarting = true;
+  let waitsForDisk = false;
   let fileBytes = Number.POSITIVE_INFINITY;
   let level = machine.level;
   const noteLevel = (): void => {
@@ -82,13 +91,27 @@ export function machineHooks(options: MachineOptions): ReplicaHooks {
       isStarting = false;
     },
     now: clock.monotonic,
-    isFull: () => store.overlayBytes > (isStarting ? STARTING_BYTES_MAX : WAITING_BYTES_MAX),
+    isFull() {
+      waitsForDisk = isStarting
+        ? store.overlayBytes > STARTING_BYTES_MAX
+        : limit.isExceeded(unflushedBytes(), clock.monotonic());
+      if (waitsForDisk) backlog.begin();
+      return waitsForDisk;
+    },
+    flushed() {
+      limit.flushed(unflushedBytes());
+      if (waitsForDisk) backlog.advanced(true);
+    },
     begin: () => containment.watchdog?.scale(machine.stepsPerCommand / DEFAULT_CONFIG.stepsPerCommand),
     // The log has the blocks of the commit, and the store syncs the log before it flushes.
     applied(commit, replies) {
       noteLevel();
       store.release(commit.index);
       recorder?.applied(commit, replies, machine);
+      const { isBehind, isOverloaded } = queue();
+      // Only the commits of this member's own commands shorten its queue.
+      if (isBehind || !isOverloaded || commit.blocks.some(({ tickets }) => tickets !== undefined))
+        backlog.advanced(isBehind || isOverloaded);
     },
     answered({ blocks, index }, tookMs) {
       const commands = blocks.reduce((count, block) => count + block.commands, 0);

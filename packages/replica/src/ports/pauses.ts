@@ -24,11 +24,10 @@ export class Pauses {
     return this.#pauses.at(-1)?.to === Number.POSITIVE_INFINITY;
   }
 
-  begin(): void {
+  begin(from: Millis = this.#now()): void {
     if (this.isPaused) return;
-    const now = this.#now();
-    while (this.#pauses.length > 0 && this.#pauses[0]!.to < now - KEPT_MS) this.#pauses.shift();
-    this.#pauses.push({ from: now, to: Number.POSITIVE_INFINITY });
+    while (this.#pauses.length > 0 && this.#pauses[0]!.to < from - KEPT_MS) this.#pauses.shift();
+    this.#pauses.push({ from, to: Number.POSITIVE_INFINITY });
   }
 
   end(): void {

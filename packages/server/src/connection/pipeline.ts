@@ -7,7 +7,8 @@
 //   writes, such as a blocking command that a write of this connection has woken.
 // - A write that follows an unanswered read is submitted after the read was answered.
 // - No read overtakes an earlier command by a faster path. Otherwise its reply would wait in memory, where no limit counts it.
-// - A command without a reply in time gets an error that says whether it may have been applied. Large commands extend that time.
+// - A command without a reply in time gets an error that says whether it may have been applied. That time excludes large
+//   commands, and a backlog with which the replica makes progress.
 // - If it is unknown whether a command was applied, and later ones were already submitted, the connection closes after the error.
 
 import { performance } from "node:perf_hooks";
@@ -360,6 +361,7 @@ export class Pipeline implements HandlerPipeline {
         stamp: entry.stamp,
         notAfter: notAfter ?? this.#replica.now() + this.#options.deadlineMs + partsMs + GRACE_MS,
         origin: this,
+        request: entry,
         pauseMsMax: notAfter === undefined ? PAUSE_MS_MAX : 0,
         ...(session === undefined ? undefined : { session }),
         ...(clientSignature === undefined ? undefined : { clientSignature }),
