@@ -17,6 +17,8 @@
 //   npm run bench -- compare           writes and reads compared with etcd, three runs (`compare 1`: one run)
 //   npm run bench -- writes            only the writes of 1 and 64 connections
 //   npm run bench -- slow-syncs        those writes if each sync takes 2 ms longer (`slow-syncs 5`: 5 ms); needs strace
+//   npm run bench -- disk              bytes, operations and write calls for a write to a random key, compared with etcd, with
+//                                      a million keys (`disk 200000`: 200,000)
 //   npm run bench -- etcd              the etcd API compared with etcd: rates, and the pause after a kill, five runs; needs Go
 //   npm run bench -- etcd-large        the longest write during a long list, a revocation, a deletion and a compaction, five runs
 //   npm run bench -- jobs              jobs of BullMQ compared with a Redis server, three runs
@@ -64,6 +66,7 @@ import { benchVotes } from "./cluster/votes.ts";
 import { benchArchive } from "./compare/archive.ts";
 import { benchByzantine, benchFive, benchKilled, benchValidators } from "./compare/committees.ts";
 import { benchCompare, WRITES } from "./compare/compare.ts";
+import { benchDisk } from "./compare/disk.ts";
 import { benchEncryption } from "./compare/encryption.ts";
 import { benchFeeds } from "./compare/feeds.ts";
 import { benchJobs } from "./compare/jobs.ts";
@@ -127,6 +130,7 @@ const sections: Readonly<
   compare: (runs) => benchCompare(runs === undefined ? COMPARE_RUNS : Number(runs)),
   writes: (runs) => benchCompare(Number(runs ?? COMPARE_RUNS), WRITES),
   "slow-syncs": (ms) => benchCompare(COMPARE_RUNS, WRITES, Number(ms ?? SYNC_DELAY_MS)),
+  disk: (keys) => benchDisk(Number(keys ?? MILLION)),
   etcd: async (runs) => (await import("./compare/etcd-api.ts")).benchEtcdApi(Number(runs ?? FAILOVER_RUNS)),
   "etcd-large": async (runs) =>
     (await import("./compare/etcd-api.ts")).benchEtcdLargeWork(Number(runs ?? FAILOVER_RUNS)),

@@ -6,5 +6,6 @@ it("the benchmark of sizes passes all stages, and a second run in its folder rep
   const [size, directory] = [{ keys: 2000, valueBytes: 500 }, temporaryDirectory("size")];
   const findings = await benchSize(size, directory);
   expect(findings.tables["stages"]).toHaveLength(8);
+  expect(findings.tables["loads"]![0]).toMatchObject({ command: "`SET`", "write calls": expect.any(Number) });
   expect(await benchSize(size, directory)).toEqual(findings);
 });

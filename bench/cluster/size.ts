@@ -9,6 +9,7 @@ import type { StatusReport } from "@quorate/client/api";
 import { beginScope, endScope, freePorts, pause, temporaryDirectory } from "@quorate/test-kit";
 import { quorateCommand } from "@quorate/test-kit/process-cluster";
 import type { Findings } from "../../packages/sim/src/cli/experiment.ts";
+import { countDiskWork } from "./disk-work.ts";
 import { now } from "./load/clock.ts";
 import type { RedisClient, Reply } from "./load/redis.ts";
 import { HEAP_MIB, type Ports, SizedCluster } from "./sized-cluster.ts";
@@ -207,12 +208,13 @@ class Run {
   }
 
   /**
-   * Runs a closed-loop load, in which each connection sends its next command when it has a reply, and records its rate and
-   * latencies.
+   * Runs a closed-loop load, in which each connection sends its next command when it has a reply, and records its rate, its
+   * latencies and the work of the disk.
    */
   async #load(command: string, msPerGb: number, next: () => readonly string[]): Promise<void> {
     const latencies: number[] = [];
     const [began, cpuBefore] = [now(), this.#cluster.cpuSeconds()];
+    const workFor = countDiskWork(this.#cluster.folder, this.#cluster.pids);
     const end = began + (msPerGb * this.#progress.keys * this.#progress.valueBytes) / GB;
     await this.#withClients(CONNECTIONS, async (client) => {
       do {
@@ -229,6 +231,7 @@ class Run {
       "p99 ms": latencies[Math.floor(0.99 * latencies.length)],
       "longest ms": latencies.at(-1),
       "CPU µs": Math.round((1e6 * (this.#cluster.cpuSeconds() - cpuBefore)) / latencies.length),
+      ...workFor(latencies.length),
     };
     console.error(JSON.stringify(this.#progress.loads[command]));
   }

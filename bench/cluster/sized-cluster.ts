@@ -36,6 +36,10 @@ export class SizedCluster {
     return [...this.#replicas.keys()];
   }
 
+  get pids(): readonly number[] {
+    return Array.from(this.#replicas.values(), ({ pid }) => pid!);
+  }
+
   get folder(): string {
     return join(this.#directory, "cluster");
   }

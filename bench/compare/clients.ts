@@ -1,9 +1,10 @@
 // Minimal clients for both systems, so that the load generator takes little CPU time away from the servers. Requests are prepared
 // bytes. Of the answers, only their number and their success are read.
+import { randomBytes, randomInt } from "node:crypto";
 import { connect, type Socket } from "node:net";
 import type { Address } from "@quorate/server";
 import { bytesField } from "../cluster/load/etcd.ts";
-import { KEYS, type LoadOptions, VALUE_BYTES } from "./messages.ts";
+import { INSERT_BYTES, KEYS, type LoadOptions, VALUE_BYTES } from "./messages.ts";
 
 export interface Client {
   /** Sends `count` commands together, and calls `done` after the last answer. */
@@ -20,6 +21,7 @@ export interface Client {
 const INPUT = Buffer.alloc(64 * 1024);
 
 const VALUE = Buffer.alloc(VALUE_BYTES, "v");
+const LETTERS = randomBytes(2 ** 20).toString("base64");
 const keyOf = (number: number): string => `key:${String(number).padStart(8, "0")}`;
 
 export async function openClient(
@@ -37,17 +39,12 @@ export async function openClient(
   return client;
 }
 
-let nextKey = 0;
-
-/** Picks the next key of the load, and returns the encoded request for it. `requests` has one request for each key. */
-function nextOf(requests: readonly Buffer[]): Buffer {
-  nextKey = (nextKey + 7919) % KEYS;
-  return requests[nextKey]!;
-}
+/** Returns the next encoded request of a load. */
+type NextRequest = () => Buffer;
 
 class RedisClient implements Client {
   readonly #socket: Socket;
-  readonly #requests: readonly Buffer[];
+  readonly #next: NextRequest;
   readonly #answerBytes: number;
   readonly #firstByte: number;
   #missingBytes = 0;
@@ -55,9 +52,9 @@ class RedisClient implements Client {
 
   constructor(socket: Socket, operation: LoadOptions["operation"]) {
     this.#socket = socket;
-    this.#requests = redisRequests[operation]();
-    this.#answerBytes = operation === "write" ? "+OK\r\n".length : `$${VALUE_BYTES}\r\n\r\n`.length + VALUE_BYTES;
-    this.#firstByte = (operation === "write" ? "+" : "$").charCodeAt(0);
+    this.#next = redisRequests[operation]();
+    this.#answerBytes = operation !== "read" ? "+OK\r\n".length : `$${VALUE_BYTES}\r\n\r\n`.length + VALUE_BYTES;
+    this.#firstByte = (operation !== "read" ? "+" : "$").charCodeAt(0);
   }
 
   read(bytes: Buffer): void {
@@ -71,8 +68,7 @@ class RedisClient implements Client {
   send(count: number, done: () => void): void {
     this.#done = done;
     this.#missingBytes = count * this.#answerBytes;
-    const next = (): Buffer => nextOf(this.#requests);
-    this.#socket.write(count === 1 ? next() : Buffer.concat(Array.from({ length: count }, next)));
+    this.#socket.write(count === 1 ? this.#next() : Buffer.concat(Array.from({ length: count }, this.#next)));
   }
 
   close(): void {
@@ -80,18 +76,28 @@ class RedisClient implements Client {
   }
 }
 
-/**
- * Returns a function that lists one encoded request for each key of the load. `of` encodes the request for a key. The list is
- * built at the first call, and cached.
- */
-function prepared(of: (key: string) => Buffer): () => readonly Buffer[] {
+/** Returns a function that encodes the requests for the fixed set of keys, once for all connections. */
+function prepared(of: (key: string) => Buffer): () => NextRequest {
   let requests: readonly Buffer[] | undefined;
-  return () => (requests ??= Array.from({ length: KEYS }, (_, number) => of(keyOf(number))));
+  let key = 0;
+  return () => {
+    const all = (requests ??= Array.from({ length: KEYS }, (_, number) => of(keyOf(number))));
+    return () => all[(key = (key + 7919) % KEYS)]!;
+  };
+}
+
+/** Returns requests with random keys and values. */
+function random(of: (key: string, value: string) => Buffer): NextRequest {
+  return () => {
+    const from = randomInt(LETTERS.length - INSERT_BYTES);
+    return of(keyOf(randomInt(1e12)), LETTERS.slice(from, from + INSERT_BYTES));
+  };
 }
 
 const redisRequests = {
   write: prepared((key) => respOf(["SET", key, VALUE.toString()])),
   read: prepared((key) => respOf(["GET", key])),
+  insert: () => random((key, value) => respOf(["SET", key, value])),
 };
 
 function respOf(words: readonly string[]): Buffer {
@@ -115,7 +121,7 @@ const WINDOW_BYTES = 32_768;
 
 class EtcdClient implements Client {
   readonly #socket: Socket;
-  readonly #requests: readonly Buffer[];
+  readonly #next: NextRequest;
   readonly #headers: Buffer;
   #rest: Buffer = NO_BYTES;
   #stream = 1;
@@ -125,8 +131,8 @@ class EtcdClient implements Client {
 
   constructor(socket: Socket, operation: LoadOptions["operation"]) {
     this.#socket = socket;
-    this.#requests = etcdRequests[operation]();
-    this.#headers = headerBlock(operation === "write" ? "/etcdserverpb.KV/Put" : "/etcdserverpb.KV/Range");
+    this.#next = etcdRequests[operation]();
+    this.#headers = headerBlock(operation !== "read" ? "/etcdserverpb.KV/Put" : "/etcdserverpb.KV/Range");
     socket.write(Buffer.concat([Buffer.from(PREFACE), frame(SETTINGS, 0, 0, Buffer.alloc(0))]));
   }
 
@@ -136,7 +142,7 @@ class EtcdClient implements Client {
     const frames: Buffer[] = [];
     for (let sent = 0; sent < count; sent++, this.#stream += 2) {
       frames.push(frame(HEADERS, END_HEADERS, this.#stream, this.#headers));
-      frames.push(frame(DATA, END_STREAM, this.#stream, nextOf(this.#requests)));
+      frames.push(frame(DATA, END_STREAM, this.#stream, this.#next()));
     }
     this.#socket.write(Buffer.concat(frames));
   }
@@ -182,6 +188,7 @@ class EtcdClient implements Client {
 const etcdRequests = {
   write: prepared((key) => grpcMessage(Buffer.concat([bytesField(1, key), bytesField(2, VALUE)]))),
   read: prepared((key) => grpcMessage(bytesField(1, key))),
+  insert: () => random((key, value) => grpcMessage(Buffer.concat([bytesField(1, key), bytesField(2, value)]))),
 };
 
 function grpcMessage(message: Buffer): Buffer {

@@ -60,18 +60,24 @@ interface Measured extends LoadResult {
 export function benchCompare(runs: number, loads: readonly Load[] = LOADS, syncDelayMs = 0): Promise<Findings> {
   const exit = (): never => process.exit(130);
   process.once("SIGINT", exit).once("SIGTERM", exit);
-  return withBoth(async (systems) => {
-    const rows: object[] = [];
-    for (const load of loads) {
-      rows.push(rowOf(load, await measureInTurns(systems, load, runs)));
-      console.error(JSON.stringify(rows.at(-1)));
-    }
-    return { tables: { "": rows }, notes: [`etcd ${etcdVersion() ?? "is not installed"}`] };
-  }, syncDelayMs);
+  return withBoth(
+    async (systems) => {
+      const rows: object[] = [];
+      for (const load of loads) {
+        rows.push(rowOf(load, await measureInTurns(systems, load, runs)));
+        console.error(JSON.stringify(rows.at(-1)));
+      }
+      return { tables: { "": rows }, notes: [`etcd ${etcdVersion() ?? "is not installed"}`] };
+    },
+    { syncDelayMs },
+  );
 }
 
-/** Starts Quorate, and etcd if it is installed, writes all keys to both, and calls `use`. Stops both systems afterwards. */
-export async function withBoth<T>(use: (systems: readonly System[]) => Promise<T>, syncDelayMs = 0): Promise<T> {
+/** Starts Quorate, and etcd if it is installed, prepares both, and calls `use`. Stops both systems afterwards. */
+export async function withBoth<T>(
+  use: (systems: readonly System[]) => Promise<T>,
+  { syncDelayMs = 0, prepare = warmUp } = {},
+): Promise<T> {
   const newNetwork = async (): Promise<Network> => {
     const network = await onLoopback(3);
     return syncDelayMs === 0 ? network : withSlowSyncs(network, syncDelayMs);
@@ -86,7 +92,7 @@ export async function withBoth<T>(use: (systems: readonly System[]) => Promise<T
       const other = await newNetwork();
       systems.push({ name: "etcd", network: other, members: await startEtcd(other) });
     }
-    for (const system of systems) await warmUp(system);
+    for (const system of systems) await prepare(system);
     return await use(systems);
   } finally {
     await Promise.all(systems.map(({ members }) => members.close()));
@@ -146,14 +152,19 @@ function rowOf({ connections, operation, pipeline }: Load, { medians: [own, peer
  * Runs a load against a system for `ms`, and returns its rate, latency and CPU time. `run` rotates the members, so that a single
  * connection uses another member in each run. This matters because etcd's followers forward their writes to the leader.
  */
-export async function measure({ members, name, network }: System, load: Load, ms: number, run = 0): Promise<Measured> {
+export async function measure(
+  { members, name, network }: System,
+  load: Load,
+  ms: number,
+  run = 0,
+): Promise<Measured & { readonly commands: number }> {
   const addresses = network.members.map(({ http, redis }) => (name === "redis" ? redis : http));
   const targets = addresses.map((_, at) => addresses[(at + run) % addresses.length]!);
   const options: LoadOptions = { ...load, protocol: name, targets, warmUpMs: WARM_UP_MS, ms };
   const before = cpuMicros(members, targets.length);
   const result = await runLoad(options);
   const commands = (result.perSecond * (ms + WARM_UP_MS)) / 1000;
-  return { ...result, cpu: (cpuMicros(members, targets.length) - before) / commands };
+  return { ...result, commands, cpu: (cpuMicros(members, targets.length) - before) / commands };
 }
 
 async function runLoad(options: LoadOptions): Promise<LoadResult> {

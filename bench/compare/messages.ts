@@ -8,7 +8,8 @@ export interface LoadOptions {
   readonly connections: number;
   /** The number of commands that a connection sends together. It waits for all their answers before it sends the next batch. */
   readonly pipeline: number;
-  readonly operation: "write" | "read";
+  /** `write` and `read` repeat a fixed set of keys. `insert` writes a random value to a new random key. */
+  readonly operation: "write" | "read" | "insert";
   readonly warmUpMs: number;
   readonly ms: number;
 }
@@ -23,3 +24,5 @@ export interface LoadResult {
 /** The number of distinct keys that the loads use. A read load needs all of them to exist. */
 export const KEYS = 10_000;
 export const VALUE_BYTES = 100;
+/** The size of a value of the operation `insert`. */
+export const INSERT_BYTES = 500;
