@@ -64,7 +64,7 @@ import { countUses, deliverChangeRecords, runHook } from "./run/background-work.
 import { nextDeadline } from "./run/due-deadlines.ts";
 import type { CommandTable } from "./run/kernel-context.ts";
 import type { CaptureCounts, Module } from "./run/module.ts";
-import { pacedAt } from "./run/pace.ts";
+import { pacedAt, rehashedRecords } from "./run/pace.ts";
 import { type OpenParts, openParts } from "./run/parts.ts";
 import { isStackOverflow } from "./run/pipeline.ts";
 import { Runner, type WorkObserver } from "./run/runner.ts";
@@ -271,6 +271,12 @@ export class Machine {
   get #isChangingDigester(): boolean {
     const { digests, members, meta } = this.#parts;
     return digests.isMoving || digests.digester !== members.digesterAt(meta.time);
+  }
+
+  /** Whether the cluster prepares the removal of a key, so that its epoch will probably end soon. */
+  get isPreparingRemoval(): boolean {
+    const { members, meta } = this.#parts;
+    return meta.time < members.roster.preparesUntil;
   }
 
   /**
@@ -516,6 +522,7 @@ export class Machine {
     this.isApplying = true;
     // Flush before a digest is due, because reading the digest would write the changes without a pause.
     const isFlushDue = context.index % COMMITS_MAX === 0 || isDigestDue(parts.meta.time, context.time);
+    const elapsedMs = context.time - parts.meta.time;
     parts.meta.time = context.time;
     const hasCounts = this.countsInForce === this.build.counts;
     runner.beginCommit(context, groups.at(-1)?.aheadMs ?? 0, hasCounts && context.isUncounted !== true);
@@ -528,7 +535,7 @@ export class Machine {
     const replies = yield* this.#runWork(context, groups);
     if (runner.skips.length > 0) keepSkips(runner);
     for (const watcher of runner.watchers.values()) watcher.endCommit();
-    const { counts, hasCounterDecided } = parts.budget;
+    const { counts, hasCounterDecided, usedSteps } = parts.budget;
     if (hasCounterDecided) parts.levels.noteCounterDecision(context.index);
     const nextCounts = parts.levels.seal(parts.members.roster);
     const { level } = parts.levels.sealed;
@@ -552,10 +559,11 @@ export class Machine {
     if (isFull || isFlushDue || isChangingDigester || isRaised || needsCounts)
       yield* parts.flusher.flush(context.index);
     parts.budget.endCommit();
+    const records = rehashedRecords(elapsedMs, usedSteps);
     if (removesKey && parts.digests.digester !== digester) {
       yield* parts.digests.moveAtOnce(context.index);
       this.#reopen();
-    } else if ((isChangingDigester && parts.digests.move(context.index, digester)) || isRaised) this.#reopen();
+    } else if ((isChangingDigester && parts.digests.move(context.index, digester, records)) || isRaised) this.#reopen();
     this.#index = context.index;
     this.countsInForce = nextCounts;
     this.messages = parts.messages.splice(0);

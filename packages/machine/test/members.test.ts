@@ -12,6 +12,7 @@ import { fastDigester } from "../src/store/digester.ts";
 import { Digests } from "../src/store/digests.ts";
 import { LargeHashes } from "../src/store/large-hashes.ts";
 import { MemoryStore } from "../src/store/memory-store.ts";
+import { MovingContent } from "../src/store/moving-content.ts";
 import { Key, VoteDriver } from "./polls/fixtures.ts";
 
 const HASH = "scrypt$15$8$1$c2FsdHNhbHRzYWx0$aGFzaGhhc2hoYXNo";
@@ -287,7 +288,10 @@ describe("a change of the fault model", () => {
       const steady = four();
       let disturbed = four();
       const apply = (commands: readonly (readonly string[])[]): void => {
-        for (const driver of [steady, disturbed]) driver.commit(commands);
+        for (const driver of [steady, disturbed]) {
+          driver.time = driver.machine.time + 200;
+          driver.commit(commands);
+        }
       };
       apply(Array.from({ length: 2_500 }, (_, at) => ["SET", `k${at}`, "v"]));
       apply([ENTER.split(" ")]);
@@ -361,6 +365,29 @@ describe("the removal of a key in crash mode", () => {
     expect([isCryptographic(driver), driver.machine.scrub()]).toEqual([true, true]);
     finishWork(driver);
     expect([isCryptographic(driver), driver.machine.scrub()]).toEqual([false, true]);
+  });
+
+  it("hashes few records in commits that follow each other closely, and more after a pause or many writes", () => {
+    const driver = four();
+    fill(driver, 1_000);
+    driver.cli("MEMBER.REMOVE r4");
+    const pass = vi.spyOn(MovingContent.prototype, "pass");
+    onTestFinished(() => pass.mockRestore());
+    const hashedAfter = (ms: number, writes: number): number => {
+      driver.time = driver.machine.time + ms;
+      driver.commit(Array.from({ length: writes }, (_, at) => ["SET", `new${at}`, "v"]));
+      return pass.mock.lastCall![0].length;
+    };
+    expect([hashedAfter(0, 0), hashedAfter(10, 0), hashedAfter(200, 0)]).toEqual([128, 208, 1024]);
+    expect(hashedAfter(0, 300)).toBeGreaterThanOrEqual(128 + 300);
+  });
+
+  it("is reported as in preparation from the first command until the epoch ends", () => {
+    const driver = four();
+    fill(driver, 1_000);
+    const reports = [driver.machine.isPreparingRemoval];
+    while (driver.cli("MEMBER.REMOVE r4") === "PREPARING") reports.push(driver.machine.isPreparingRemoval);
+    expect([...reports, driver.machine.isPreparingRemoval].join()).toMatch(/^false(,true)+,false$/);
   });
 
   it("needs no preparation while the state still has the cryptographic digest of the last removal", () => {

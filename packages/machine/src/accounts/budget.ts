@@ -44,7 +44,7 @@ const RECORD_BYTES = 256;
  */
 const OVERDRAFT = 2;
 /** The fixed steps for writing a record. They also pay for hashing and storing it. */
-const WRITE_STEPS = 12;
+export const WRITE_STEPS = 12;
 const REWRITE_STEPS = 3;
 const REWRITTEN_BYTES_PER_STEP = 512;
 /**

@@ -7,6 +7,7 @@
 //
 // In addition to its share, a commit earns a multiple of the steps of its commands. So the work keeps up with any sustained load.
 import type { Millis } from "@quorate/core";
+import { WRITE_STEPS } from "../accounts/budget.ts";
 import type { Meta } from "../accounts/meta.ts";
 import type { ByteString } from "../base/byte-string.ts";
 import type { KernelContext } from "./kernel-context.ts";
@@ -48,6 +49,16 @@ const STEPS_PER_FIELD = 200;
 const BYTES_PER_EARNING_STEP = 64;
 /** The fewest steps that a turn gets, unless fewer are left. They suffice for the expiry of one key. */
 const TURN_STEPS_MIN = 50;
+/** The records that are hashed again while the digester changes. A record takes about 8 µs. */
+const REHASHED = { perCommit: 128, perMs: 8 };
+
+/**
+ * Returns how many records a commit may hash with the next digester. A write waits for several commits, so commits that follow each
+ * other closely hash few records. The log time since the previous commit keeps the rate up if distant replicas make few commits.
+ * The steps of the commands keep the hashing ahead of the records that these commands add.
+ */
+export const rehashedRecords = (elapsedMs: Millis, usedSteps: number): number =>
+  Math.floor(REHASHED.perCommit + REHASHED.perMs * elapsedMs + usedSteps / WRITE_STEPS);
 
 /** A number of steps that sources share. It also limits the bytes of their records, which stay in memory until the commit ends. */
 export class StepAccount implements Account {

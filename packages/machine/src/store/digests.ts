@@ -125,13 +125,13 @@ export class Digests {
    * those of Byzantine mode. `to` is the index of the wanted set, and `index` is the current commit. All changes must be flushed
    * to the store first.
    *
-   * The first call begins the switch, and each later call hashes one more page of records. If a switch has begun and `to` is the
-   * old set, the call cancels the switch instead.
+   * The first call begins the switch, and each later call hashes one more page of at most `records` records. If a switch has begun
+   * and `to` is the old set, the call cancels the switch instead.
    *
    * Returns true if the switch has begun, was cancelled or has ended. The caller must then open the state again, because the
    * hashes that it has cached are no longer of the right kind.
    */
-  move(index: CommitIndex, to: 0 | 1): boolean {
+  move(index: CommitIndex, to: 0 | 1, records: number): boolean {
     const content = this.#content;
     if (!(content instanceof MovingContent)) {
       this.#write(index, { cursor: FIRST_CURSOR, content: MovingContent.begin(content, this.#digesters[to]) });
@@ -141,7 +141,7 @@ export class Digests {
       this.#write(index, { cursor: undefined, content: content.present.value() });
       return true;
     }
-    const range = { ...PAGE, from: content.cursor };
+    const range = { ...PAGE, limit: Math.min(records, PAGE.limit), from: content.cursor };
     const page = this.#store.range(range);
     content.pass(page);
     const isDone = !isFullPage(page, range);
