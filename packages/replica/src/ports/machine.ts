@@ -106,6 +106,8 @@ export function machineHooks(options: MachineOptions): ReplicaHooks {
     // The log has the blocks of the commit, and the store syncs the log before it flushes.
     applied(commit, replies) {
       noteLevel();
+      // Clients wait for the flush at the end of an epoch.
+      store.flushesEarly = machine.isPreparingRemoval;
       store.release(commit.index);
       recorder?.applied(commit, replies, machine);
       const { isBehind, isOverloaded } = queue();

@@ -56,3 +56,19 @@ it("ends a reading when it is stopped, and tolerates a missing file", async () =
   rmSync(path);
   expect(await checkAfter(1000)).toBe(0);
 });
+
+it("reads a file for a scan if the file fits into the memory, and the scan needs many of its pages", async () => {
+  const { system, warmer } = warmerOf(FILE_BYTES);
+  const scan = (scanned: number, availableBytes: number): Promise<number> => {
+    Object.assign(system, { faults: system.faults + 1000, availableBytes });
+    return warmer.checkForScan(scanned);
+  };
+  expect(await scan(1, FILE_BYTES - 1)).toBe(0);
+  expect(await scan(0.1, FILE_BYTES)).toBe(0);
+  expect(await scan(0.5, FILE_BYTES)).toBe(FILE_BYTES);
+});
+
+it("lets a scan wait for a reading that has already begun", async () => {
+  const { checkAfter, warmer } = warmerOf(FILE_BYTES);
+  expect(await Promise.all([checkAfter(1000), warmer.checkForScan(1)])).toEqual([FILE_BYTES, FILE_BYTES]);
+});

@@ -17,6 +17,8 @@ const FILE_BYTES_MIN = 32 * MIB;
 const MEMORY_SHARE_MAX = 1 / 4;
 /** How many times longer the pause after a reading is than the reading. It bounds the load of the disk if the cache stays cold. */
 const PAUSE_FACTOR = 20;
+/** A low estimate of how many pages a disk reads in order during one read of a single page. */
+const SEQUENTIAL_FACTOR = 8;
 
 /** The figures of the operating system on which a `CacheWarmer` decides. */
 export interface MemoryProbe {
@@ -41,6 +43,7 @@ export class CacheWarmer {
   #faults: number;
   /** The time before which no reading begins. It is `Infinity` during a reading. */
   #nextAt: Millis = 0;
+  #reading: Promise<number> | undefined;
   #isStopped = false;
 
   constructor(path: string, probe: MemoryProbe = SYSTEM) {
@@ -50,13 +53,27 @@ export class CacheWarmer {
   }
 
   /** Reads the file if there were many page faults since the last check, and if it fits. Resolves with the bytes that it read. */
-  async check(): Promise<number> {
+  check(): Promise<number> {
+    return this.#check(MEMORY_SHARE_MAX);
+  }
+
+  /**
+   * Call this between the steps of a scan that reads the share `scanned` of the file's pages. If it is faster to read the whole
+   * file in order, the scan waits for that. The file may take all available memory, because the scan fills the cache anyway.
+   */
+  async checkForScan(scanned: number): Promise<number> {
+    return SEQUENTIAL_FACTOR * scanned < 1 ? 0 : await (this.#reading ?? this.#check(1));
+  }
+
+  async #check(memoryShare: number): Promise<number> {
     const [before, beganAt] = [this.#faults, this.#probe.now()];
     this.#faults = this.#probe.faults();
     if (this.#faults - before < FAULTS_MIN || beganAt < this.#nextAt) return 0;
     this.#nextAt = Number.POSITIVE_INFINITY;
     // Nothing depends on this reading. If the file is damaged, the store's own reads report that.
-    const bytes = await this.#read().catch(() => 0);
+    this.#reading = this.#read(memoryShare).catch(() => 0);
+    const bytes = await this.#reading;
+    this.#reading = undefined;
     const endedAt = this.#probe.now();
     this.#nextAt = endedAt + PAUSE_FACTOR * (endedAt - beganAt);
     return bytes;
@@ -67,9 +84,9 @@ export class CacheWarmer {
     this.#isStopped = true;
   }
 
-  async #read(): Promise<number> {
+  async #read(memoryShare: number): Promise<number> {
     const { size } = await stat(this.#path);
-    if (size < FILE_BYTES_MIN || size > MEMORY_SHARE_MAX * this.#probe.availableBytes()) return 0;
+    if (size < FILE_BYTES_MIN || size > memoryShare * this.#probe.availableBytes()) return 0;
     // LMDB keeps its locks in another file, so closing this descriptor releases none of them.
     const file = await open(this.#path);
     try {

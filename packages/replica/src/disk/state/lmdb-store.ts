@@ -10,6 +10,7 @@
 import { mkdirSync, renameSync, rmSync, statSync, truncateSync } from "node:fs";
 import { join } from "node:path";
 import { performance } from "node:perf_hooks";
+import { setImmediate } from "node:timers/promises";
 import { crc32 } from "node:zlib";
 import { type CommitIndex, invariant, toHex } from "@quorate/core";
 import {
@@ -30,9 +31,10 @@ import type { Cipher } from "../../crypto/cipher.ts";
 import { encryptedVersion } from "../log/meta.ts";
 import { CacheWarmer } from "./cache-warmer.ts";
 import { type Content, reading } from "./content-reader.ts";
+import { checkKeys, KEYS_PER_STEP } from "./key-check.ts";
 import { KeyFilter } from "./key-filter.ts";
 import { encryptedFormat, entryCount, plainFormat, type RecordFormat } from "./record-format.ts";
-import { corruptRecord, RECORD_ENCODING } from "./stored-record.ts";
+import { RECORD_ENCODING } from "./stored-record.ts";
 
 export interface LmdbStoreOptions {
   /** The folder for the LMDB files. Nothing else may use it. */
@@ -210,10 +212,10 @@ const RESTORE_BYTES = 1024 * 1024;
  * memory for more commits.
  */
 const TRANSACTION_BYTES = 8 * 1024 * 1024;
+/** The size that replaces `overlayBytesMax` while `flushesEarly` is set. */
+const EARLY_FLUSH_BYTES = 512 * 1024;
 const SCRUB_BYTES = 1024 * 1024;
 const SCRUB_RECORDS = 1_000;
-/** The number of keys that one step of `checkKeys` or `lookUpKeys` reads. */
-const KEYS_PER_STEP = 10_000;
 
 /** Returns the real cause of a failed transaction. LMDB rejects with a generic error, which holds a promise of the real one. */
 async function causeOf(error: unknown): Promise<unknown> {
@@ -225,6 +227,8 @@ const randomShare = (): number => SHARE_MIN + (1 - SHARE_MIN) * Math.random();
 
 export class LmdbStore implements Store {
   collect: () => void = () => undefined;
+  /** Whether to keep only few commits in memory, so that a later call of `flush` has little to write. */
+  flushesEarly = false;
   readonly isEncrypted: boolean;
   readonly #root: RootDatabase;
   readonly #meta: Table;
@@ -443,17 +447,14 @@ export class LmdbStore implements Store {
    * Checks that the file has as many keys as LMDB has counted, and that they are in order. Reads no values, and yields regularly.
    * Call it before the first commit. Throws a `StorageError` if a page is corrupt.
    */
-  *checkKeys(): Generator<undefined, void> {
-    const content = this.#contents[this.#current.content];
-    let last = "";
-    let count = 0;
-    for (const key of content.getKeys()) {
-      if (key <= last) throw corruptRecord(key);
-      last = key;
-      if (++count % KEYS_PER_STEP === 0) yield;
+  async checkKeys(): Promise<void> {
+    const { content } = this.#current;
+    const { treeLeafPageCount } = this.#contents[content].getStats() as PageCounts;
+    const scanned = (treeLeafPageCount * PAGE_BYTES) / this.fileBytes;
+    for (const _ of checkKeys(this.#root, content)) {
+      await this.#warmer.checkForScan(scanned);
+      await setImmediate();
     }
-    const expected = entryCount(content);
-    if (count !== expected) throw new CorruptState(`the state has ${count} of ${expected} records`);
   }
 
   /**
@@ -684,7 +685,7 @@ export class LmdbStore implements Store {
     // The machine may have commits that are not here yet.
     if (!this.#mayWrite() && this.#released <= this.#index) return;
     const { flushEveryMs = FLUSH_EVERY_MS, overlayBytesMax = 8 * 1024 * 1024 } = this.#options;
-    const full = this.#waitingBytes > this.#share * overlayBytesMax;
+    const full = this.#waitingBytes > this.#share * (this.flushesEarly ? EARLY_FLUSH_BYTES : overlayBytesMax);
     // A timer that is due already stays. Otherwise each commit of a busy machine would postpone the flush.
     if (this.#timer !== undefined && (!full || this.#isTimerDue)) return;
     clearTimeout(this.#timer);

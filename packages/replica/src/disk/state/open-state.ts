@@ -191,7 +191,7 @@ function openStore(
 
 async function checkKeys(store: LmdbStore, path: string): Promise<void> {
   try {
-    for (const _ of store.checkKeys()) await setImmediate();
+    await store.checkKeys();
     if (store.isEmpty && store.index > 0) throw new Error(`it has no record at commit ${store.index}`);
   } catch (error) {
     throw stateError(`read the state in ${path}`, error);

@@ -254,6 +254,16 @@ describe("LmdbStore", () => {
     await store.close();
   });
 
+  it("does not wait for its timer with a megabyte of commits when it flushes early", async () => {
+    const store = openNew({ flushEveryMs: 3_600_000 });
+    store.commit(1, [["k", "v".repeat(1_000_000)]]);
+    store.release(1);
+    store.flushesEarly = true;
+    store.release(2);
+    await expect.poll(() => store.flushedIndex).toBe(1);
+    await store.close();
+  });
+
   it("plans no further flush while a flush waits for a slow disk", async () => {
     let endSync: (() => void) | undefined;
     const firstSync = (): Promise<void> | undefined =>

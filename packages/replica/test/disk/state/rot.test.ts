@@ -1,7 +1,14 @@
 // Damages the file of a store. A read returns the right result or reports corruption.
 import { closeSync, openSync, readFileSync, statSync, truncateSync, writeSync } from "node:fs";
 import { join } from "node:path";
-import { type Entry, MemoryStore, type Range, type StoreReader, type Write } from "@quorate/machine";
+import {
+  type Entry,
+  MemoryStore,
+  type Range,
+  STORE_KEY_BYTES_MAX,
+  type StoreReader,
+  type Write,
+} from "@quorate/machine";
 import { scaled, temporaryDirectory } from "@quorate/test-kit";
 import { describe, expect, it, onTestFinished } from "vitest";
 import { StorageError } from "../../../src/disk/log/index.ts";
@@ -134,7 +141,41 @@ describe("LmdbStore", () => {
     const { bytes, file, path } = await written();
     const { at, nodes } = pagesOf(bytes, LEAF)[1]!;
     put(file, at + PAGE.pointerBytes, 2 * (nodes.length - 1));
-    expect(() => [...openStore(path).checkKeys()]).toThrow("119 of 120 records");
+    const store = openStore(path);
+    // No read notices this damage, so a start must wait for the check (decision 13).
+    expect(readAll(store).refused).toBe(0);
+    expect(ENTRIES.filter(([key]) => store.get(key) === undefined)).toHaveLength(1);
+    await expect(store.checkKeys()).rejects.toThrow("119 of 120 records");
+  });
+
+  it.each([
+    ["is below the previous key", NODE_HEADER_BYTES + 7, "1".charCodeAt(0)],
+    ["equals the previous key", NODE_HEADER_BYTES + 7, "2".charCodeAt(0)],
+    ["is a prefix of the previous key", NODE_HEADER_BYTES - 2, 7],
+  ])("finds with checkKeys a key that %s", async (_, offset, byte) => {
+    const { bytes, file, path } = await written();
+    const nodes = pagesOf(bytes, LEAF).flatMap((page) => page.nodes);
+    put(file, nodes.find((at) => bytes.indexOf("key:1004", at) === at + NODE_HEADER_BYTES)! + offset, byte);
+    await expect(openStore(path).checkKeys()).rejects.toThrow(CORRUPTION);
+  });
+
+  it("finds with checkKeys that two pointers to pages are exchanged", async () => {
+    const { bytes, file, path } = await written();
+    const [, one = 0, other = 0] = pagesOf(bytes, BRANCH)[0]!.nodes;
+    put(file, one, bytes[other]!);
+    put(file, other, bytes[one]!);
+    await expect(openStore(path).checkKeys()).rejects.toThrow(CORRUPTION);
+  });
+
+  it("accepts with checkKeys prefixes of other keys, long keys, and any byte in a key", async () => {
+    const store = openStore((await written()).path);
+    const keys = ["\0", "\0\0", "key", "key\0", "key\x7f", "key\x80", "\xff", "\xff".repeat(STORE_KEY_BYTES_MAX)];
+    await commit(
+      store,
+      keys.map((key) => [key, "new"]),
+    );
+    await store.checkKeys();
+    expect(keys.filter((key) => store.get(key) !== "new")).toEqual([]);
   });
 
   it("finds with lookUpKeys a flipped bit in a branch page, which a walk over all records does not notice", async () => {
