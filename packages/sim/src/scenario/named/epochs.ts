@@ -48,6 +48,8 @@ const recoveryInShortEpochs = defineScenario({
   rules: { epochRounds: 2, gcDepth: 24, weakDepth: 4 },
   tuning: { keepAliveMs: 200 },
   faults: [{ at: 500, fault: { verb: "wipe", member: C, restartMs: 10 } }],
+  check: ({ replicas }) =>
+    expectThat(replicas[C]!.runtime!.epoch.epoch === 1, "no-progress", "the recovery has not taken exactly one epoch"),
 });
 
 const growAndShrink = defineScenario({
