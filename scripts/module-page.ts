@@ -3,50 +3,36 @@ import { readFileSync } from "node:fs";
 
 const SOURCES = new URL("../packages/machine/src/", import.meta.url);
 
+type Published = readonly [file: string, members: string];
+
 /**
- * The types that the generated reference page for authors of modules describes. For each chapter title, it maps the name of each
- * type to the source file that declares it.
+ * The part of the interface that applications may use, by chapter and type. All other members are internal. To add a member is a
+ * promise (docs/stability.md).
  */
-const CHAPTERS: Readonly<Record<string, Readonly<Record<string, string>>>> = {
+const CHAPTERS: Readonly<Record<string, Readonly<Record<string, Published>>>> = {
   "What a module gets": {
-    CommandContext: "run/host.ts",
-    Meter: "accounts/budget.ts",
-    HostKeys: "run/host.ts",
-    HostRecords: "run/host.ts",
-    HostDatabases: "run/host.ts",
-    HostDerivedIndexes: "run/host.ts",
-    Access: "run/host.ts",
-    Scripts: "run/scripts.ts",
-    Membership: "run/host.ts",
-  },
-  "What these functions return": {
-    Collection: "keys/collection.ts",
-    CountedIndex: "keys/counted-index.ts",
-    FieldExpiries: "keys/field-expiries.ts",
-    DerivedIndexRecords: "keys/derived-indexes.ts",
-    Random: "base/random.ts",
-    UnpaidWork: "run/host.ts",
+    CommandContext: ["run/host.ts", "time start user random meter access records call"],
+    HostRecords: ["run/host.ts", "get range put delete ownerOf setDeadline clearDeadline"],
+    Access: ["run/host.ts", "owner"],
+    Meter: ["accounts/budget.ts", "step"],
+    Random: ["base/random.ts", "below"],
   },
   "What a module gives": {
-    Module: "run/module.ts",
-    CommandFamily: "run/module.ts",
-    CommandDefinition: "run/module.ts",
-    RecordKind: "run/module.ts",
-    DeadlineKind: "run/module.ts",
-    CaptureHooks: "run/module.ts",
-    ScheduledWork: "run/module.ts",
-    WorkSlice: "run/module.ts",
+    Module: ["run/module.ts", "name families records deadlines"],
+    CommandFamily: ["run/module.ts", "name title isForTenants commands"],
+    CommandDefinition: ["run/module.ts", "name arity flags keys summary syntax examples run"],
+    RecordKind: ["run/module.ts", "name hasOwners isForTenants"],
+    DeadlineKind: ["run/module.ts", "name runsCommands run discard"],
+    Deadline: ["accounts/deadlines.ts", "at id"],
   },
 };
 
 /** The source file of each type from which a type on the generated reference page takes members, through `extends` or `Pick`. */
 const BASES: Readonly<Record<string, string>> = {
   CommandFacts: "base/command.ts",
-  Databases: "keys/databases.ts",
-  Keyspace: "keys/keyspace.ts",
-  DerivedIndexes: "keys/derived-indexes.ts",
   Records: "accounts/records.ts",
   RecordsName: "accounts/records.ts",
+  TimerQueueName: "accounts/deadlines.ts",
 };
 
 interface Member {
@@ -106,9 +92,13 @@ const oneLine = (code: string): string =>
 export const moduleChapters = (): readonly string[] =>
   Object.entries(CHAPTERS).flatMap(([title, declarations]) => [
     `## ${title}`,
-    ...Object.entries(declarations).flatMap(([name, file]) => {
+    ...Object.entries(declarations).flatMap(([name, [file, published]]) => {
       const { comment, members } = declarationOf(name, file);
-      const items = members.map((each) => `- \`${each.signature}\`${each.comment && ` — ${each.comment}`}`);
+      const items = published.split(" ").map((wanted) => {
+        const member = members.find((each) => each.name === wanted);
+        if (member === undefined) throw new Error(`${name} in ${file} lacks the published member ${wanted}`);
+        return `- \`${member.signature}\`${member.comment && ` — ${member.comment}`}`;
+      });
       return [`### ${name}`, ...(comment === "" ? [] : [comment]), items.join("\n")];
     }),
   ]);
