@@ -226,6 +226,13 @@ describe("documentation", () => {
           expect(existsSync(join(root, named)), `${path}: ${named}`).toBe(true);
   });
 
+  it("describes the product with the same sentence in the README, the packages and the help", () => {
+    const description = createProgram({ stdout: () => {}, stderr: () => {}, env: {}, exitCode: EXIT.ok }).description();
+    const packages = ["", "packages/node/"].flatMap((folder) => [`${folder}README.md`, `${folder}package.json`]);
+    const paths = [...packages, "deploy/helm/quorate/Chart.yaml", "site/config.mjs"];
+    expect(paths.filter((path) => !textOf(path).includes(description))).toEqual([]);
+  });
+
   it("explains every verb of the quorate command", () => {
     const text = pages.map((page) => page.text).join("\n");
     const program = createProgram({ stdout: () => {}, stderr: () => {}, env: {}, exitCode: EXIT.ok });

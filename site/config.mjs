@@ -9,7 +9,8 @@ export function configure({ base, outDir }) {
     base,
     outDir,
     title: "Quorate",
-    description: "A store for state that you cannot afford to lose, with no failover",
+    description:
+      "A store for state that you cannot afford to lose: it needs no failover, and serves your Redis and etcd clients.",
     head: [["link", { rel: "icon", href: `${base}learn/console/icon.svg` }]],
     ignoreDeadLinks: [/^http:\/\/(127\.0\.0\.1|localhost)/],
     markdown: { html: false, attrs: { disable: true }, anchor: { slugify: anchorOf }, config: keepBraces },

@@ -24,7 +24,7 @@ function replicaUrl(value: string): string {
 export function addBridge(program: Command, context: Context): void {
   const bridge = program
     .command("bridge")
-    .description("deploy and operate a bridge between two ledgers with stake")
+    .description("deploy and operate a bridge between two ledgers with stake (preview)")
     .addHelpText(
       "after",
       `${CLUSTERS_HELP}

@@ -17,6 +17,11 @@ describe("quorate --help", () => {
     expect(await run("help")).toEqual({ code, stdout, stderr });
   });
 
+  it("groups the verbs by task", async () => {
+    const { stdout } = await run("--help");
+    expect(stdout.match(/^\w+(?=:$)/gm)).toEqual(["Options", "Run", "Operate", "Data", "Ledger", "Help"]);
+  });
+
   it.each(VERBS)("of %s prints its usage, flags and examples within 120 columns", async (verb) => {
     const help = await run(verb, "--help");
     expect(help).toMatchObject({ code: 0, stderr: "" });

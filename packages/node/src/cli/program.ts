@@ -30,6 +30,14 @@ import { addStake } from "./stake.ts";
 import { addStart } from "./start.ts";
 import { addVote } from "./vote.ts";
 
+/** The verbs, under their headings in the help. */
+const VERB_GROUPS = {
+  "Run:": [addLocal, addPlan, addInit, addStart, addJoin],
+  "Operate:": [addStatus, addExplain, addMember, addLevel, addSkip, addKey, addCertificate, addEncryption, addAudit],
+  "Data:": [addCall, addVote, addBackup, addArchive, addRestore, addRecover, addImport, addForward],
+  "Ledger:": [addLedger, addStake, addBridge],
+};
+
 /** Runs the command line and resolves to the exit code. Never rejects. */
 export async function runCommand(argv: readonly string[], io: Io): Promise<number> {
   const context: Context = { ...io, env: io.env ?? {}, exitCode: EXIT.ok };
@@ -58,9 +66,12 @@ export async function runCommand(argv: readonly string[], io: Io): Promise<numbe
 
 export function createProgram(context: Context): Command {
   const program = new Command("quorate")
-    .description("A cluster without a leader for data, joint decisions and smart contracts.")
+    .description(
+      "A store for state that you cannot afford to lose: it needs no failover, and serves your Redis and etcd clients.",
+    )
     .version(readVersion(), "--version", "print the version")
     .helpOption("-h, --help", "print this help")
+    .commandsGroup("Help:")
     .helpCommand("help [verb]", "print the help of a verb")
     .configureOutput({ writeOut: context.stdout, writeErr: context.stderr, outputError: () => undefined })
     .exitOverride()
@@ -68,34 +79,10 @@ export function createProgram(context: Context): Command {
     .addHelpText("after", () =>
       ["", "Exit codes:", ...columns(EXIT_MEANINGS.map(([code, meaning]) => [String(code), meaning]))].join("\n"),
     );
-  for (const add of [
-    addLocal,
-    addInit,
-    addStart,
-    addStatus,
-    addExplain,
-    addCall,
-    addVote,
-    addMember,
-    addJoin,
-    addLedger,
-    addStake,
-    addBridge,
-    addKey,
-    addCertificate,
-    addLevel,
-    addAudit,
-    addBackup,
-    addArchive,
-    addRestore,
-    addRecover,
-    addSkip,
-    addEncryption,
-    addImport,
-    addForward,
-    addPlan,
-  ])
-    add(program, context);
+  for (const [heading, verbs] of Object.entries(VERB_GROUPS)) {
+    program.commandsGroup(heading);
+    for (const add of verbs) add(program, context);
+  }
   addTlsOptions(program);
   addUserKeyOptions(program);
   return program;

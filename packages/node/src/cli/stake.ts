@@ -37,7 +37,7 @@ function name(value: string): string {
 export function addStake(program: Command, context: Context): void {
   const stake = program
     .command("stake")
-    .description("bond tokens, and run a candidate, in a cluster whose members are selected by stake")
+    .description("bond tokens, and run a candidate, in a cluster whose members are selected by stake (preview)")
     .addHelpText(
       "after",
       `
