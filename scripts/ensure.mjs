@@ -8,6 +8,7 @@ import { existsSync, readdirSync, readFileSync, statSync } from "node:fs";
 import { basename, dirname, join, resolve } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import { isDeepStrictEqual } from "node:util";
+import { CONTRACTS, foldersOfTests } from "./test-folders.mjs";
 import { workspacesOf } from "./workspaces.mjs";
 
 const root = join(dirname(fileURLToPath(import.meta.url)), "..");
@@ -19,8 +20,6 @@ const node = (...args) => [process.execPath, "--conditions=@quorate/source", "--
 /** The folder with the compiler and the linters. */
 const TOOLS = "scripts";
 const tool = (name, ...args) => [process.execPath, join(root, TOOLS, "node_modules", name), ...args];
-/** The folder with the staking contracts and their compiler. */
-const CONTRACTS = "services/ledger/contracts";
 /** The folder with the generator of the website. */
 const SITE = "site";
 /**
@@ -103,7 +102,7 @@ const PROGRAMS_OF_BENCHMARKS = new Map([
 ]);
 
 const needs = {
-  "test:all": usualFolders,
+  "test:all": () => foldersOfTests(root, rest, usualFolders()),
   "test:long": lockedFolders,
   // The type check reads the types of all packages that tests import.
   check: usualFolders,

@@ -71,17 +71,14 @@ async function openTerminal() {
       return shell.serve(script, { env, machine: 5, until: /promoted to a member/ });
     },
 
-    /**
-     * Creates a project folder with these files. Its `node_modules` has the npm packages that are installed for the tests of
-     * `service`.
-     */
-    makeProject(folder: string, service: string, files: readonly (readonly [string, string])[]): void {
+    /** Creates a project folder with these files. Its `node_modules` is that of the repository's folder `programs`. */
+    makeProject(folder: string, programs: string, files: readonly (readonly [string, string])[]): void {
       for (const [name, text] of files) {
         const path = join(shell.directory, folder, name);
         mkdirSync(dirname(path), { recursive: true });
         writeFileSync(path, withPorts(text));
       }
-      const modules = new URL(`../../../../services/${service}/test/programs/node_modules`, import.meta.url);
+      const modules = new URL(`../../../../${programs}/node_modules`, import.meta.url);
       symlinkSync(fileURLToPath(modules), join(shell.directory, folder, "node_modules"));
     },
   };
@@ -99,7 +96,7 @@ it.runIf(hasRedisCli)(
 
     await follow(readme);
     await follow(gettingStarted);
-    makeProject("shop", "redis", [["shop.mjs", blocksOf(gettingStarted, "js")[0]!]]);
+    makeProject("shop", "services/redis/test/programs", [["shop.mjs", blocksOf(gettingStarted, "js")[0]!]]);
     const seats = (await run(blocksOf(gettingStarted)[2]!, "shop")).match(/\d+(?= seats)/g)!.map(Number);
     expect(seats[0]! + seats[1]!).toBe(10);
     await follow(sectionOf("docs/votes.md", "Attached commands"));
@@ -145,7 +142,7 @@ it.runIf(hasRedisCli)(
     const files = [...blocksOf(ledger, "solidity"), ...blocksOf(ledger, "js")];
     makeProject(
       "token",
-      "ledger",
+      "services/ledger/test/programs",
       files.map((text) => [/^\/\/ (\S+)/.exec(text)![1]!, text]),
     );
     const [deploy] = blocksOf(sectionOf("docs/ledger.md", "With viem"));

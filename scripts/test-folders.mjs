@@ -1,0 +1,49 @@
+// Finds the folders whose packages a selection of tests needs. Plain JavaScript, because it runs before anything is installed.
+import { existsSync, readdirSync, readFileSync } from "node:fs";
+import { join, posix, sep } from "node:path";
+
+/** The folder with the contracts of the ledger and their compiler. */
+export const CONTRACTS = "services/ledger/contracts";
+
+/**
+ * Returns those of `folders` that Vitest needs with the arguments `args`; all of them unless the first argument selects files.
+ *
+ * A test needs a folder if the test or one of its helpers lies in that folder, or names it. Replicas read the compiled contracts
+ * without an import, so each mention of the ledger counts for those.
+ */
+export function foldersOfTests(root, args, folders) {
+  const tests = testsIn(root, "");
+  const selectedBy = (word) => tests.filter((path) => path.includes(posix.normalize(word)));
+  const firstOption = args.findIndex((word) => word.startsWith("-"));
+  const filters = firstOption < 0 ? args : args.slice(0, firstOption);
+  if (filters.length === 0 || filters.some((word) => selectedBy(word).length === 0)) return folders;
+  const text = textWithHelpers(root, args.filter((word) => !word.startsWith("-")).flatMap(selectedBy));
+  return folders.filter((folder) => {
+    const name = folder.replaceAll(sep, "/");
+    return new RegExp(name === CONTRACTS ? "[Ll]edger" : `^${name}/|${name}(/node_modules|")`, "m").test(text);
+  });
+}
+
+function testsIn(root, folder) {
+  return readdirSync(join(root, folder), { withFileTypes: true }).flatMap((entry) => {
+    const path = posix.join(folder, entry.name);
+    if (entry.isDirectory()) return /^(\.|node_modules$)/.test(entry.name) ? [] : testsIn(root, path);
+    return path.endsWith(".test.ts") ? [path] : [];
+  });
+}
+
+/** Returns the paths and the texts of the tests, and of all code outside `src` that they reach through relative paths. */
+function textWithHelpers(root, tests) {
+  const paths = new Set(tests);
+  const texts = [];
+  for (const path of paths) {
+    const text = readFileSync(join(root, path), "utf8");
+    texts.push(path, text);
+    for (const [, name] of text.matchAll(/"([\w./-]+\.(?:ts|mjs))"/g)) {
+      const helper = posix.join(posix.dirname(path), name);
+      // The scripts in plain JavaScript need only the packages of the root.
+      if (!/\/src\/|^scripts\/.*\.mjs$/.test(helper) && existsSync(join(root, helper))) paths.add(helper);
+    }
+  }
+  return texts.join("\n");
+}
