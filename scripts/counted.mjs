@@ -159,12 +159,23 @@ export const vitePlugin = {
   },
 };
 
+/** Returns the JavaScript of a file that is not counted. That of the workspace is cached, so that no later process compiles it. */
+function plainCode(path) {
+  const source = readFileSync(path, "utf8");
+  const options = { loader: "ts", target: "node20", sourcefile: path, sourcemap: "inline", sourcesContent: false };
+  const compile = () => require("esbuild").transformSync(source, options).code;
+  if (!path.startsWith(ROOT + sep)) return compile();
+  toolVersion ??= versionOfTool();
+  return kept(`${nameOf(path)}.js`, hashOf(toolVersion, source), compile);
+}
+
 /**
- * The `load` hook for the module loader of Node.js, which loader.mjs registers. For a file that must be counted code, it returns
- * the instrumented source. It leaves all other files to the next hook.
+ * The `load` hook for the module loader of Node.js, which loader.mjs registers. It compiles TypeScript, with counters if the file
+ * must be counted code. It leaves all other files to the next hook.
  */
 export function load(url, context, nextLoad) {
-  const path = url.startsWith("file:") ? fileURLToPath(url) : undefined;
-  if (path === undefined || !isCounted(path, new URL(url).search)) return nextLoad(url, context);
-  return { format: "module", source: withInlineMap(countedCode(path)), shortCircuit: true };
+  const path = url.startsWith("file:") ? fileURLToPath(url) : "";
+  if (!path.endsWith(".ts")) return nextLoad(url, context);
+  const source = isCounted(path, new URL(url).search) ? withInlineMap(countedCode(path)) : plainCode(path);
+  return { format: "module", source, shortCircuit: true };
 }

@@ -2,11 +2,10 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { readdirSync } from "node:fs";
 import { mkdtemp, rm } from "node:fs/promises";
-import { createRequire } from "node:module";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { fileURLToPath, pathToFileURL } from "node:url";
-import { temporaryDirectory } from "@quorate/test-kit";
+import { fileURLToPath } from "node:url";
+import { LOADER, temporaryDirectory } from "@quorate/test-kit";
 import { createLocalCluster } from "quorate";
 import { describe, expect, it, onTestFinished } from "vitest";
 import { deviceError, FULL_TODO } from "../../../src/base/storage-error.ts";
@@ -290,11 +289,10 @@ describe("openDataDirectory", () => {
   it("opens the directory of a killed process with all durable records", async () => {
     const directory = await mkdtemp(join(tmpdir(), "quorate-data-"));
     const options = { ...CLUSTER, directory, durability: "fsync" as const, tuning: TUNING };
-    const loader = pathToFileURL(createRequire(import.meta.url).resolve("tsx")).href;
     const program = fileURLToPath(new URL("hold-directory.ts", import.meta.url));
     try {
       await createDataDirectory({ ...CLUSTER, directory });
-      const child = spawn(process.execPath, ["--conditions=@quorate/source", "--import", loader, program, directory], {
+      const child = spawn(process.execPath, ["--conditions=@quorate/source", "--import", LOADER, program, directory], {
         stdio: ["ignore", "pipe", "inherit"],
       });
       await once(child.stdout, "data");

@@ -1,13 +1,12 @@
 import { spawn } from "node:child_process";
 import { statSync } from "node:fs";
 import { mkdtemp, rm } from "node:fs/promises";
-import { createRequire } from "node:module";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { fileURLToPath, pathToFileURL } from "node:url";
+import { fileURLToPath } from "node:url";
 import { MemoryStore, type Store, type Write } from "@quorate/machine";
 import { storeConformance } from "@quorate/machine/conformance";
-import { scaled, usedBytes } from "@quorate/test-kit";
+import { LOADER, scaled, usedBytes } from "@quorate/test-kit";
 import fc from "fast-check";
 import { afterAll, beforeAll, describe, expect, it, vi } from "vitest";
 import { LmdbStore, type LmdbStoreOptions } from "../../../src/disk/state/index.ts";
@@ -352,10 +351,9 @@ describe("LmdbStore", () => {
 
   it("has a complete commit after kill -9, not older than the last flushed one", async () => {
     const path = join(root, "killed");
-    const loader = pathToFileURL(createRequire(import.meta.url).resolve("tsx")).href;
     const program = fileURLToPath(new URL("write-until-killed.ts", import.meta.url));
     for (let round = 0; round < scaled({ small: 1, all: 1, long: 3 }); round++) {
-      const child = spawn(process.execPath, ["--conditions=@quorate/source", "--import", loader, program, path], {
+      const child = spawn(process.execPath, ["--conditions=@quorate/source", "--import", LOADER, program, path], {
         stdio: ["ignore", "pipe", "inherit"],
       });
       let flushed = 0;
