@@ -248,16 +248,6 @@ tests:
         expr: *firing
         exp_samples:
           - { labels: '{alertname="QuorateEvictsKeys"}', value: 1 }
-  - name: import mode stays on
-    interval: 1m
-    input_series:
-      - { series: 'quorate_import_mode{job="quorate", instance="a"}', values: "0x4 1x1500" }
-    promql_expr_test:
-      - { eval_time: 23h, expr: *firing, exp_samples: [] }
-      - eval_time: 25h
-        expr: *firing
-        exp_samples:
-          - { labels: '{alertname="QuorateImportModeLeftOn"}', value: 1 }
   - name: a replica becomes slow
     interval: 1m
     input_series:

@@ -116,3 +116,13 @@ tests:
         expr: *firing
         exp_samples:
           - { labels: '{alertname="QuorateBackupOld"}', value: 1 }
+  - name: import mode stays on
+    interval: 1m
+    input_series:
+      - { series: 'quorate_import_mode{job="quorate", instance="a"}', values: "0x4 1x1500" }
+    promql_expr_test:
+      - { eval_time: 23h, expr: *firing, exp_samples: [] }
+      - eval_time: 25h
+        expr: *firing
+        exp_samples:
+          - { labels: '{alertname="QuorateImportModeLeftOn"}', value: 1 }

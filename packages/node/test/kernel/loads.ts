@@ -132,7 +132,10 @@ const WRITTEN: Readonly<Record<string, Load>> = {
  */
 function derivedLoad(kind: string): readonly [string, Load][] {
   const { module } = COMMANDS.deadlines.get(kind)!;
-  const example = EXAMPLES.filter(({ command }) => command.module === module).find(({ lines }) => {
+  const ofModule = EXAMPLES.filter(({ command }) => command.module === module);
+  // Each attempt needs a new machine. So if the kind is named after a family, only that family is searched.
+  const ofFamily = ofModule.filter(({ command }) => kind === `${module}.${command.family}`);
+  const example = (ofFamily.length > 0 ? ofFamily : ofModule).find(({ lines }) => {
     const [world, kinds] = [new World(), new Set<string>()];
     world.machine.observer.begun = (_, begun) => void kinds.add(begun);
     world.all("mallory", lines);

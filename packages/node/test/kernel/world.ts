@@ -21,6 +21,7 @@ import { SERVICES } from "../../src/services/services.ts";
 
 /** The delay with which the kernel's tests set their timers, expiries and other deadlines. After this time, all of them are due. */
 export const DUE_MS = 60_000;
+const PUBLIC_KEY = new Key(1).voter.slice(4);
 const HASH = "scrypt$15$8$1$c2FsdHNhbHRzYWx0$aGFzaGhhc2hoYXNo";
 
 /**
@@ -105,7 +106,7 @@ export class World extends Driver {
 
   create(user: string): string {
     const tenant = user === "eve" ? "TENANT noisy" : "";
-    return this.as("root", `USER.SET ${user} +@all -@admin KEY ${new Key(1).voter.slice(4)} ${tenant}`);
+    return this.as("root", `USER.SET ${user} +@all -@admin KEY ${PUBLIC_KEY} ${tenant}`);
   }
 
   as(user: string, line: string): string {
