@@ -1,4 +1,6 @@
+import { availableParallelism } from "node:os";
 import { configDefaults, defineConfig } from "vitest/config";
+import { Progress } from "./packages/test-kit/src/progress.ts";
 import { atScale } from "./packages/test-kit/src/scale.ts";
 import { SkippedTests } from "./packages/test-kit/src/skipped-tests.ts";
 import { TestOrder } from "./packages/test-kit/src/test-order.ts";
@@ -19,7 +21,7 @@ const COMPUTED = atScale("all")
   : [];
 /**
  * The time budget in seconds for each package's test files in `npm test`, on an idle machine with two cores. Packages that are
- * not listed have 15 s. Four files run at a time, so the whole run takes about a quarter of the sum of these times.
+ * not listed have 15 s. Up to four files run at a time.
  */
 const BUDGETS = {
   "packages/client": 45,
@@ -43,12 +45,17 @@ const KIT = "packages/test-kit/src";
 /** The files that this run skips. `npm test` skips the files named `*.all.test.ts`. */
 const exclude = [...configDefaults.exclude, ...(atScale("all") ? [] : ["**/*.all.test.ts"])];
 
-const pure = {
+const loadedByNode = {
   // Node loads the modules: Vitest's loader looks up each import at each use, which costs long runs a sixth of their time.
   experimental: { viteModuleRunner: false, nodeLoader: false },
   execArgv: ["--single-threaded-gc", "--import", new URL("scripts/loader.mjs", import.meta.url).href],
-  setupFiles: [`${KIT}/low-priority.ts`],
 };
+const pure = { ...loadedByNode, setupFiles: [`${KIT}/low-priority.ts`] };
+/**
+ * In `npm test`, the files without I/O run after the others, in at most one worker for each core. They never wait, and each further
+ * worker would load and optimise the same code again.
+ */
+const quickPure = { ...loadedByNode, maxWorkers: Math.min(4, availableParallelism()), sequence: { groupOrder: 1 } };
 
 export default defineConfig({
   plugins: [countedModules],
@@ -67,20 +74,30 @@ export default defineConfig({
     isolate: false,
     globalSetup: [`${KIT}/global-setup.mjs`],
     setupFiles: [`${KIT}/setup.ts`],
-    // The default reporter comes last, so that a run ends with its result.
-    reporters: [...details, "default"],
+    // Vitest's reporter comes last, so that a run ends with its result.
+    reporters: atScale("all") ? [...details, "default"] : [new Progress(), ...details, "minimal"],
     // Simulated runs allocate gigabytes and keep megabytes: a large nursery saves a fifth of their time.
-    execArgv: ["--max-semi-space-size=64"],
+    // Quick tests end before the inlining of large functions pays for its compilation.
+    execArgv: ["--max-semi-space-size=64", ...(atScale("all") ? [] : ["--max-inlined-bytecode-size=30"])],
     projects: [
       {
         extends: true,
         test: {
+          ...(atScale("all") ? {} : loadedByNode),
           name: "replicas",
           include: ["{packages,services}/*/{src,test}/**/*.test.ts", "{bench,examples,scripts}/**/*.test.ts"],
           exclude: [...exclude, ...PURE],
         },
       },
-      { extends: true, test: { ...pure, name: "pure", include: PURE, exclude: [...exclude, ...COMPUTED] } },
+      {
+        extends: true,
+        test: {
+          ...(atScale("all") ? pure : quickPure),
+          name: "pure",
+          include: PURE,
+          exclude: [...exclude, ...COMPUTED],
+        },
+      },
       {
         extends: true,
         test: {
