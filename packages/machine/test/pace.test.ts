@@ -1,4 +1,6 @@
 // Background work leaves time for clients, and keeps up with them.
+
+import { scaled } from "@quorate/test-kit";
 import { Driver } from "@quorate/test-kit/driver";
 import fc from "fast-check";
 import { expect, it, vi } from "vitest";
@@ -334,5 +336,5 @@ it("no key is evicted and no write is refused while the data that have not expir
     }
     expect(driver.machine.stats.data.evicted).toBe(0);
   });
-  fc.assert(property, { numRuns: 10 });
+  fc.assert(property, { numRuns: scaled({ small: 3, all: 10 }) });
 });

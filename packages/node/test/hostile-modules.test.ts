@@ -65,7 +65,7 @@ const caller = moduleOf({
 });
 
 const WRAPPERS = [[], ["caller.call"], ["caller.call", "caller.call"], ["relay.later"], ["relay.last"]];
-const SEEDS = Array.from({ length: scaled({ small: 2, all: 3, long: 500 }) }, (_, at) => at + 1);
+const SEEDS = Array.from({ length: scaled({ small: 1, all: 3, long: 500 }) }, (_, at) => at + 1);
 
 it.each(SEEDS)("a guarded replica with queries and restarts has the state of a plain one, with seed %d", (seed) => {
   const chance = new Chance(seed);

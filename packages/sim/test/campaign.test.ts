@@ -4,8 +4,8 @@ import { describe, expect, it } from "vitest";
 import { STRIKES } from "../src/scenario/random-faults.ts";
 import { randomMachineScenario, randomScenario, randomWorkerScenario, runScenario } from "./in-one-piece.ts";
 
-const RANDOM_SEEDS = scaled({ small: 6, all: 24, long: 300 });
-const MACHINE_SEEDS = scaled({ small: 2, all: 24, long: 40 });
+const RANDOM_SEEDS = scaled({ small: 2, all: 24, long: 300 });
+const MACHINE_SEEDS = scaled({ small: 1, all: 24, long: 40 });
 const WORKER_SEEDS = scaled({ small: 1, all: 2, long: 20 });
 /** The number of rounds in each simulated scenario. It is lower at the small test scale, to keep that run short. */
 const ROUNDS = scaled({ small: 20, all: 100 });

@@ -12,7 +12,7 @@ const HELD = { verdict: "held", reasons: [], undecided: [] };
  * a member has sent its first block of the next epoch.
  */
 const ACTIONS = scaled({ small: [4], all: everyUpTo(10, 40), long: everyUpTo(1, 40) });
-const SEEDS = scaled({ small: 2, all: 3, long: 200 });
+const SEEDS = scaled({ small: 1, all: 3, long: 200 });
 
 describe("a hand-over", () => {
   it.each([

@@ -28,7 +28,7 @@ function history(rows: readonly Row[]): Operation[] {
 }
 
 const BUDGET = 1_000_000;
-const RUNS = scaled({ small: 150, all: 500, long: 1_500 });
+const RUNS = scaled({ small: 50, all: 500, long: 1_500 });
 
 const SHAPES: readonly (readonly [ObjectModel, HistoryShape])[] = [
   ["register", { names: ["read", "write"], valuesBelow: 0, unknown: 0 }],

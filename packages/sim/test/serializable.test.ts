@@ -20,7 +20,7 @@ const SHAPES: readonly HistoryShape[] = [
   { names: ["txn", "read", "write", "cas"], stepNames: ["r", "w"], keyCount: 2, valuesBelow: 0, unknown: 0.2 },
 ].map((shape) => ({ operationCount: 6, processCount: 3, stepsMax: 3, ...shape }) as HistoryShape);
 
-const RUNS = scaled({ small: 150, all: 400, long: 1_500 });
+const RUNS = scaled({ small: 50, all: 400, long: 1_500 });
 
 describe.each(SHAPES)("histories of transactions with %j", (shape) => {
   const rng = createRng(JSON.stringify(shape));

@@ -1,7 +1,7 @@
 // Clients that write raw bytes: pipelined requests of all kinds, tiny chunks, and WebSockets that ignore a close frame.
 import { once } from "node:events";
 import type { Socket } from "node:net";
-import { scaled, usedBytes } from "@quorate/test-kit";
+import { atScale, scaled, usedBytes } from "@quorate/test-kit";
 import fc from "fast-check";
 import { expect, it, onTestFinished } from "vitest";
 import { WebSocket } from "ws";
@@ -113,28 +113,34 @@ it("a request with too many values is refused, and commas in a text are not valu
   expect((await command("STRLEN", "k", `\\"${",".repeat(2 ** 18)}`)).json.detail).toMatch(/wrong number of arguments/);
 });
 
-it.each([
+const WAITING_MESSAGES: readonly [string, object][] = [
   ["command", { kind: "command", ...manyWords(5000) }],
   ["auth", { kind: "auth", secret: wideText(16_000) }],
   ["long auth", { kind: "auth", secret: wideText(100_000) }],
   ["watch", { kind: "watch", key: wideText(16_000) }],
   ["invalid", { kind: "command", words: [], [wideText(100_000)]: 1 }],
-])("%s messages that wait on WebSockets take little more memory than the limit", async (_, message) => {
-  const { fetch, port } = await openServer({ limits: { heldBytesMax: HELD_BYTES } });
-  const before = usedBytes();
-  for (let opened = 0; opened < 16; opened++) {
-    const socket = new WebSocket(`ws://127.0.0.1:${port}/v1/ws`).on("error", () => {});
-    onTestFinished(() => socket.terminate());
-    await once(socket, "open");
-    socket.send(JSON.stringify({ id: 0, kind: "command", ...BLOCKING }));
-    // The client stops when the server no longer reads, so that the client's own buffer stays small.
-    for (let id = 1; id < 250 && socket.bufferedAmount === 0 && socket.readyState === socket.OPEN; id++) {
-      socket.send(JSON.stringify({ id, ...message }));
-      if (id % 8 === 0) await fetch("/livez");
+];
+const sampledMessages = atScale("all") ? WAITING_MESSAGES : WAITING_MESSAGES.slice(0, 1);
+
+it.each(sampledMessages)(
+  "%s messages that wait on WebSockets take little more memory than the limit",
+  async (_, message) => {
+    const { fetch, port } = await openServer({ limits: { heldBytesMax: HELD_BYTES } });
+    const before = usedBytes();
+    for (let opened = 0; opened < 16; opened++) {
+      const socket = new WebSocket(`ws://127.0.0.1:${port}/v1/ws`).on("error", () => {});
+      onTestFinished(() => socket.terminate());
+      await once(socket, "open");
+      socket.send(JSON.stringify({ id: 0, kind: "command", ...BLOCKING }));
+      // The client stops when the server no longer reads, so that the client's own buffer stays small.
+      for (let id = 1; id < 250 && socket.bufferedAmount === 0 && socket.readyState === socket.OPEN; id++) {
+        socket.send(JSON.stringify({ id, ...message }));
+        if (id % 8 === 0) await fetch("/livez");
+      }
     }
-  }
-  expect(usedBytes() - before).toBeLessThan(5 * HELD_BYTES);
-});
+    expect(usedBytes() - before).toBeLessThan(5 * HELD_BYTES);
+  },
+);
 
 it("a WebSocket cannot take a connection that is reserved for probes", async () => {
   const { connect } = await openServer({ limits: { connectionsMax: 1 } });

@@ -11,7 +11,7 @@ import { GENERATORS, largeValues } from "../../../../services/redis/test/module/
 import { type Entry, FeedDriver } from "./copy.ts";
 
 const SEEDS = scaled({ small: 2, all: 2, long: 600 });
-const COMMITS = 120;
+const COMMITS = scaled({ small: 40, all: 120 });
 const KEYS = 8;
 const PREFIX = "in:";
 const TIGHT_STEPS = 1500;

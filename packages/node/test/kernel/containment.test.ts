@@ -70,7 +70,7 @@ it.each(Object.entries({ ...DEADLINE_LOADS, ...BACKGROUND_LOADS }))(
   (kind, load) => {
     const { calls } = runWithFault(kind, load, 0);
     expect(calls).toBeGreaterThan(0);
-    const stride = Math.ceil(calls / scaled({ small: 3, all: 25, long: 10_000 }));
+    const stride = Math.ceil(calls / scaled({ small: 2, all: 25, long: 10_000 }));
     let suspensions = 0;
     for (let faultAt = 1; faultAt <= calls; faultAt += stride) {
       const { world } = runWithFault(kind, load, faultAt);
@@ -130,7 +130,7 @@ it.each(FAMILIES)("a command of the family %s that throws is undone", (family) =
   const stride = Math.min(examples.length, scaled({ small: 100, all: 3, long: 1 }));
   for (const example of examples.filter((_, at) => (at + SEED) % stride === 0)) {
     const { calls } = runExampleWithFault(example, 0);
-    const distance = Math.ceil(calls / scaled({ small: 2, all: 8, long: 10_000 }));
+    const distance = Math.ceil(calls / scaled({ small: 1, all: 8, long: 10_000 }));
     for (let faultAt = calls; faultAt > 0; faultAt -= distance) {
       const { before, reply, world } = runExampleWithFault(example, faultAt);
       const what = `${example.lines.at(-1)!.join(" ")}, call ${faultAt}`;

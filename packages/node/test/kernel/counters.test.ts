@@ -236,7 +236,8 @@ describe("the counts", () => {
       command: COMMANDS.get("eth.send")!,
       lines: [["ETH.SEND", steady.wallet.sign({ to: steady.wallet.address }).raw]],
     };
-    for (const example of [send, ...EXAMPLES]) {
+    const stride = scaled({ small: 8, all: 1 });
+    for (const example of [send, ...EXAMPLES].filter((_, at) => at % stride === 0)) {
       // These would remove the users or the limits that later examples need.
       if (example.command.flags.includes("admin") && !/^(AUDIT|FT|FEED|FUNCTION|SCRIPT)/.test(example.command.name))
         continue;
@@ -293,7 +294,7 @@ describe("the module of an application", () => {
     expect(uncountedModules([loaded.runaway, ...guardModules([loaded.runaway])])).toEqual([]);
     const cluster = await createLocalCluster({ replicas: 3, modules: [loaded.runaway] });
     atEnd(() => cluster.close());
-    await call(cluster.replica(0), "SETTING.SET", "step-limit", 100_000);
+    await call(cluster.replica(0), "SETTING.SET", "step-limit", scaled({ small: 20_000, all: 100_000 }));
     for (const name of ["loop", "recursion", "read"])
       await expect(call(cluster.replica(0), `runaway.${name}`)).rejects.toThrow(STEPS);
     expect(await call(cluster.replica(1), "runaway.written")).toBe(false);

@@ -8,7 +8,7 @@ import { DUE_MS, World } from "./world.ts";
 /** Limits under which a commit does little work, so that 60 deadlines that are due together already take several commits. */
 const CONFIG = { backgroundStepsPerCommit: 400, timersPerCommit: 8, stepsPerCommit: 20_000 };
 
-const FAMILY_COPIES = scaled({ small: 2, all: 8, long: 60 });
+const FAMILY_COPIES = scaled({ small: 1, all: 8, long: 60 });
 
 /**
  * Sets timers and a lock for the user `ann`. Their deadlines are due just after the many deadlines of another user, which must

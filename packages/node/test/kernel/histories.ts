@@ -119,7 +119,7 @@ export interface Compared {
 }
 
 /** Runs the log of one seed on two machines. Returns what has happened, and the first difference. */
-export function compareHistories(seed: number): Compared {
+export function compareHistories(seed: number, commits = COMMITS): Compared {
   const rng = createRng(`histories ${seed}`);
   const isByzantine = rng.chance(1 / 5);
   const users = isByzantine ? [""] : ["root", "root", "eve", "ann"];
@@ -149,7 +149,7 @@ export function compareHistories(seed: number): Compared {
   const haveEqualDigests = (): boolean => replicas[0]!.machine.digest === replicas[1]!.machine.digest;
   const failure = (text: string): Compared => ({ counts, problems: [`seed ${seed}: ${text} by commit ${log.length}`] });
 
-  for (let [index, time] = [1, 1_000_000]; index <= COMMITS; index++, time += rng.pick([0, 1, 1, 3, 20, 90, 700])) {
+  for (let [index, time] = [1, 1_000_000]; index <= commits; index++, time += rng.pick([0, 1, 1, 3, 20, 90, 700])) {
     const setup = isByzantine ? undefined : USERS[index - 1];
     const groups = Array.from({ length: setup === undefined ? rng.pick([0, 1, 1, 1, 2, 2]) : 1 }, (_, author) => {
       const commands =
@@ -178,7 +178,7 @@ export function compareHistories(seed: number): Compared {
     if (ending.length > 0) continue;
     const { nextDeadline = Infinity } = replicas[0]!.machine;
     if (nextDeadline >= time + IDLE_MS) break;
-    if (log.length >= COMMITS + IDLE_COMMITS_MAX) return failure("the machines are not idle");
+    if (log.length >= commits + IDLE_COMMITS_MAX) return failure("the machines are not idle");
     time = nextDeadline;
   }
   if (!haveEqualDigests()) return failure("the machines differ");
@@ -190,7 +190,7 @@ export function compareHistories(seed: number): Compared {
   if (suspended > listed.split("allocates more than").length - 1)
     problems.push(`background work has failed: ${listed}`);
   return {
-    counts: { ...counts, "evicted keys": data.evicted, "commits until idle": log.length - COMMITS },
+    counts: { ...counts, "evicted keys": data.evicted, "commits until idle": log.length - commits },
     problems: problems.map((text) => `seed ${seed}: ${text}`),
   };
 }

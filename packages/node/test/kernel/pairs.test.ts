@@ -38,7 +38,7 @@ const EVENTS: Readonly<Record<string, (world: World) => void>> = {
  * the second of a pair.
  */
 const ROUNDS = scaled({ small: 1, all: 1, long: LOADS.length });
-const STRIDE = scaled({ small: 10, all: 1, long: 1 });
+const STRIDE = scaled({ small: 25, all: 1, long: 1 });
 
 const pairsOf = (round: number) =>
   LOADS.map((one, at) => [one, LOADS[(at + round) % LOADS.length]!] as const).filter(
@@ -111,7 +111,7 @@ it("two writes of a large collection in one commit leave no record after a flush
   const isOfCollection = ({ lines }: Example): boolean =>
     grown(lines.slice(0, -1), 1).some((words, at) => words !== lines[at]);
   const firsts = writes.filter((each) => isOfCollection(each) && keysOfLast(each).length === 1);
-  for (const first of sample(firsts, scaled({ small: 40, all: 1, long: 1 }))) {
+  for (const first of sample(firsts, scaled({ small: 100, all: 1, long: 1 }))) {
     const [world, key, last] = [
       new World({ backgroundStepsPerCommit: 400 }),
       keysOfLast(first)[0]!,
@@ -157,7 +157,7 @@ it("a reader of all keys changes neither the reply nor the steps of a write of a
   const writes = OF_USERS.filter(
     ({ command, lines }) => lines.some((words) => subjectsOf(words).length > 0) && command.runsScript !== true,
   );
-  for (const { lines } of sample(writes, scaled({ small: 25, all: 1, long: 1 }))) {
+  for (const { lines } of sample(writes, scaled({ small: 50, all: 1, long: 1 }))) {
     const [alone, beside] = [[], lines].map((attempts) => {
       const world = new World();
       world.must("root", "USER.SET reader +@all -@admin resetkeys %R~*");
@@ -184,7 +184,7 @@ it("a new user with the name of a dropped one gets the replies of a stranger", (
   const stories = OF_USERS.filter(
     ({ command, lines }) => lines.length > 1 && keysOf(command.keys, lines.at(-1)!).length === 0,
   );
-  for (const { lines } of sample(stories, scaled({ small: 8, all: 1, long: 1 }))) {
+  for (const { lines } of sample(stories, scaled({ small: 16, all: 1, long: 1 }))) {
     const [namesake, stranger] = ["mallory", "trent"].map((user) => {
       const world = new World();
       for (const words of lines.slice(0, -1)) world.all("mallory", [words]);
@@ -205,7 +205,7 @@ it("a user without rules gets the same replies, whatever the keys contain", () =
   const ofKeys = OF_USERS.filter(
     ({ command, lines }) => lines.length > 1 && keysOf(command.keys, lines.at(-1)!).length > 0,
   );
-  for (const { command, lines } of sample(ofKeys, scaled({ small: 15, all: 1, long: 1 }))) {
+  for (const { command, lines } of sample(ofKeys, scaled({ small: 30, all: 1, long: 1 }))) {
     // `WATCH` and `FENCE` belong to a connection. They tell only whether a key has changed, or a token holds.
     if (command.categories.includes("connection")) continue;
     const last = lines.at(-1)!;

@@ -102,7 +102,7 @@ it("during large deletions and revocations, reads, leases, histories and watches
         [],
       ]);
     }),
-    { endOnFailure: true, numRuns: scaled({ small: 4, all: 25, long: 3000 }) },
+    { endOnFailure: true, numRuns: scaled({ small: 2, all: 25, long: 3000 }) },
   );
 });
 

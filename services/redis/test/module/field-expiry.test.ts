@@ -127,7 +127,7 @@ describe("fields with an expiry", () => {
       expect(driver.entries().filter(([key]) => /^[knx]/.test(key))).toEqual([]);
       expect(flat(driver.run("SETTING.GET", "memory-limit"))[2]).toBe("0");
     });
-    fc.assert(property, { numRuns: scaled({ small: 15, all: 30, long: 200 }) });
+    fc.assert(property, { numRuns: scaled({ small: 6, all: 30, long: 200 }) });
   });
 
   it("are removed by several commits, which delay no other deadline", () => {

@@ -74,7 +74,7 @@ const moves = (key: string, other: string): readonly Words[] => [
 ];
 
 it("FLUSHALL deletes all nodes, also after commands have shrunk and moved large values in one commit", () => {
-  for (let seed = 0; seed < scaled({ small: 4, all: 6, long: 500 }); seed++) {
+  for (let seed = 0; seed < scaled({ small: 2, all: 6, long: 500 }); seed++) {
     const [chance, driver] = [new Chance(seed), new Driver()];
     for (const type of TYPES) {
       const [key, other] = chance.pick([["a", "b"] as const, ["b", "a"] as const]);
