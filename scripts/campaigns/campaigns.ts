@@ -236,7 +236,7 @@ export const churn: Campaign = {
 };
 
 export const work: Campaign = {
-  about: "a fuzzer looks for commands whose ticks, in the kernel or in a module, exceed their steps",
+  about: "a fuzzer looks for commands whose ops, in the kernel or in a module, exceed their steps",
   to: 300,
   size: 5,
   countsKernel: true,

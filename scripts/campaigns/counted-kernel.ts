@@ -1,4 +1,4 @@
-// Options of esbuild for a program that looks for unpaid work. In such a bundle the kernel counts its ticks too, on counters of its own
+// Options of esbuild for a program that looks for unpaid work. In such a bundle the kernel counts its ops too, on counters of its own
 // that decide nothing. Both the kernel and the modules also report each function and each loop that they enter.
 import { readFileSync } from "node:fs";
 import { dirname, join, relative, sep } from "node:path";
@@ -12,21 +12,21 @@ const ROOT = join(dirname(fileURLToPath(import.meta.url)), "../..");
 const PROBE = join(ROOT, "packages/node/test/kernel/probe.ts");
 const PRICES = join(ROOT, "packages/counters/src/prices.ts");
 const KERNEL = /^packages\/(machine|evm)\/src\//;
-const TICK = /\(--\$left\.ticks ?\| ?\$left\.bytes\) < 0 && \$prices\.empty\(\)/g;
+const OP = /\(--\$left\.ops ?\| ?\$left\.bytes\) < 0 && \$prices\.empty\(\)/g;
 
 /**
  * Rewrites counted code so that a test can see where its work is done. Counted code increments a work counter in each function
- * and each loop; such an increment is a *tick*, and its place is a *site*. This function replaces each tick by the expression
- * that `tickOf` returns, and adds code that registers the names of the sites with `probe.ts`. A site's name consists of the file
- * name and the code before the tick.
+ * and each loop; such an increment is an *op*, and its place is a *site*. This function replaces each op by the expression
+ * that `opOf` returns, and adds code that registers the names of the sites with `probe.ts`. A site's name consists of the file
+ * name and the code before the op.
  */
-function withSites(name: string, code: string, tickOf: (tick: string, site: string) => string): string {
+function withSites(name: string, code: string, opOf: (op: string, site: string) => string): string {
   const sites: string[] = [];
-  const probed = code.replace(TICK, (tick, at: number) => {
+  const probed = code.replace(OP, (op, at: number) => {
     const before = code.slice(code.lastIndexOf("\n", at) + 1, at).replace(/\$prices\.|\$left\.bytes -= \d+[;,]/g, "");
-    return tickOf(tick, `$site + ${sites.push(`${name}: ${before.trim().slice(0, 60)}`) - 1}`);
+    return opOf(op, `$site + ${sites.push(`${name}: ${before.trim().slice(0, 60)}`) - 1}`);
   });
-  if (sites.length === 0 && code.includes("$prices.empty")) throw new Error(`${name} has ticks in an unknown form`);
+  if (sites.length === 0 && code.includes("$prices.empty")) throw new Error(`${name} has ops in an unknown form`);
   return `import * as $probe from "probe:"; const $site = $probe.addSites(${JSON.stringify(sites)});${probed}`;
 }
 
@@ -42,7 +42,7 @@ const countedKernel: Plugin = {
         return { contents: readFileSync(path, "utf8").replaceAll('"./tally.ts"', '"probe:"'), loader: "ts" };
       if (isCounted(path, suffix))
         return {
-          contents: withSites(name, countedCode(path).code, (tick, site) => `($probe.enter(${site}), ${tick})`),
+          contents: withSites(name, countedCode(path).code, (op, site) => `($probe.enter(${site}), ${op})`),
         };
       if (!KERNEL.test(name)) return undefined;
       // The kernel keeps caches, and uses functions without a price.
@@ -51,7 +51,7 @@ const countedKernel: Plugin = {
       const own = code
         .replace('"@quorate/counters/prices"', '"probe:prices"')
         .replaceAll(".call($prices.moved(", ".call((");
-      return { contents: withSites(name, own, (_, site) => `$probe.tick(${site})`) };
+      return { contents: withSites(name, own, (_, site) => `$probe.op(${site})`) };
     });
   },
 };

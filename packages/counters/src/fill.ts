@@ -1,13 +1,13 @@
 // Computes the values of caches, so that a hit and a miss leave the same counts.
 //
-// A fill is the computation of a value after a miss. A unit of work pays no ticks for a fill, because only some replicas run it.
-// The fill has a fixed tick limit, and depends only on its key, so it fails on all replicas or on none. Its objects share the
+// A fill is the computation of a value after a miss. A unit of work pays no ops for a fill, because only some replicas run it.
+// The fill has a fixed op limit, and depends only on its key, so it fails on all replicas or on none. Its objects share the
 // heap with those of the unit. So a miss needs as many free bytes as the fill allocates, and a hit demands the same number,
 // although it allocates nothing.
 import { ALLOCATION_MAX, charge, runningTally, Tally, type TallyHost } from "./tally.ts";
 
-/** The limit on the work for computing one value of a cache, in ticks of about 4 ns. It amounts to about one second. */
-const FILL_TICKS = 2 ** 28;
+/** The limit on the work for computing one value of a cache, in ops of about 4 ns. It amounts to about one second. */
+const FILL_OPS = 2 ** 28;
 
 const NO_LIMITS: TallyHost = { exceeded: () => undefined, long() {} };
 
@@ -33,7 +33,7 @@ export function fill<Value>(compute: () => Value): Filled<Value> {
   if (isFilling) throw new TypeError("the fill of a cache must not use a cache");
   const unit = runningTally();
   unit?.check();
-  const tally = new Tally(unit?.host ?? NO_LIMITS, FILL_TICKS, unit?.bytesLeft ?? ALLOCATION_MAX);
+  const tally = new Tally(unit?.host ?? NO_LIMITS, FILL_OPS, unit?.bytesLeft ?? ALLOCATION_MAX);
   isFilling = true;
   let [value, isFailed]: [Value | undefined, boolean] = [undefined, true];
   try {
@@ -45,7 +45,7 @@ export function fill<Value>(compute: () => Value): Filled<Value> {
     tally.end();
     if (tally.exceeded !== undefined) unit?.exceed(tally.exceeded);
     // No replica caches a failure, so all replicas have done this work, and the unit can pay for it.
-    else if (isFailed) charge(tally.ticks, 0);
+    else if (isFailed) charge(tally.ops, 0);
   }
   return { value, bytes: tally.bytes, isWithinLimits: tally.exceeded === undefined };
 }

@@ -11,7 +11,7 @@ import { charge, markBytes, runningTally } from "./tally.ts";
 
 /** The length from which a string of V8 can reference other strings. A shorter string always has its own characters. */
 const SHARING_LENGTH_MIN = 13;
-const COPIED_BYTES_PER_TICK = 32;
+const COPIED_BYTES_PER_OP = 32;
 
 /** Returns the memory of `copyOf(value)`. It is infinite for an object, which may reference anything. */
 function bytesOf(value: unknown): number {
@@ -49,7 +49,7 @@ export function keepOnly<Result>(mark: number, result: Result, arrayBytes = 0): 
   if (isArray) for (let at = 0; at < result.length && 2 * bytes <= refund; at++) bytes += bytesOf(result[at]);
   if (2 * bytes > refund) return result;
   // The original and the copy exist together for a moment.
-  charge(Math.floor(bytes / COPIED_BYTES_PER_TICK), bytes);
+  charge(Math.floor(bytes / COPIED_BYTES_PER_OP), bytes);
   const copy = isArray ? result.map(copyOf) : copyOf(result);
   tally.release(from - bytes);
   return copy as Result;
@@ -62,7 +62,7 @@ export function keepAll(): void {
 }
 
 const PIECES_MAX = 512;
-const APPEND_TICKS = 2;
+const APPEND_OPS = 2;
 
 /**
  * Builds a text from many pieces, and calls `keepOnly` for each batch of them. The charge then stays near the length of the text,
@@ -76,7 +76,7 @@ export class TextBuilder {
   #pieces: string[] = [];
 
   append(piece: string): void {
-    charge(APPEND_TICKS, PUSHED_BYTES);
+    charge(APPEND_OPS, PUSHED_BYTES);
     if (this.#pieces.push(piece) === PIECES_MAX) this.#endBatch();
   }
 

@@ -22,11 +22,11 @@ const GROWING_BYTES = 128;
  */
 const SHORT_LENGTH = 64;
 /**
- * The cost of catching an exception, in ticks of about 4 ns. It is high because an exception records the stack, and unwinding the
+ * The cost of catching an exception, in ops of about 4 ns. It is high because an exception records the stack, and unwinding the
  * stack leaves V8's optimized code.
  */
-const CATCH_TICKS = 512;
-const TRACE_TICKS = 512;
+const CATCH_OPS = 512;
+const TRACE_OPS = 512;
 const TRACE_BYTES = 640;
 /**
  * The gap between array indexes from which an array counts as sparse. V8 fills a shorter gap with holes. After a longer one, it
@@ -38,17 +38,17 @@ const GAP_MAX = 1024;
  * assignment to such a key is also charged for the memory of these holes.
  */
 const FILLED_ELEMENTS_MAX = 5000;
-/** The cost of reading or moving one element of a sparse array, in ticks of about 4 ns. */
-const SPARSE_TICKS = 16;
+/** The cost of reading or moving one element of a sparse array, in ops of about 4 ns. */
+const SPARSE_OPS = 16;
 /** The maximum length of a search string that V8 finds in linear time. */
 const NEEDLE_LENGTH_MAX = 250;
 /**
- * The cost of converting a number with a fractional part to text, in ticks of about 4 ns. To print the number exactly, V8 may
+ * The cost of converting a number with a fractional part to text, in ops of about 4 ns. To print the number exactly, V8 may
  * compute with integers of 1,000 bits.
  */
-const FRACTION_TICKS = 256;
-/** The cost of printing or parsing a number, in ticks of about 4 ns. */
-const NUMBER_TICKS = 16;
+const FRACTION_OPS = 256;
+/** The cost of printing or parsing a number, in ops of about 4 ns. */
+const NUMBER_OPS = 16;
 
 const positive = (count: number): number => (count > 0 ? Math.floor(count) : 0);
 const isList = (value: Any): boolean => isArray(value) || isView(value);
@@ -69,7 +69,7 @@ export function widen(): void {
 
 /** Charges the extra time for accessing `count` elements of an array, if the array may be sparse. */
 function visit(value: Any, count: number): void {
-  if (runningTally()?.hasSparseArrays === true && isArray(value)) charge(SPARSE_TICKS * count, 0);
+  if (runningTally()?.hasSparseArrays === true && isArray(value)) charge(SPARSE_OPS * count, 0);
 }
 
 /** Returns the memory to charge for a string, array or typed array that has the same type as `value`, and `length` elements. */
@@ -80,11 +80,11 @@ function bytesFor(value: Any, length: number): number {
 }
 
 /**
- * Charges the time and memory for creating a value. Writing memory takes time too, so one tick (about 4 ns) is added for each 32
+ * Charges the time and memory for creating a value. Writing memory takes time too, so one op (about 4 ns) is added for each 32
  * bytes.
  */
-function create(ticks: number, bytes: number): void {
-  charge(ticks + Math.floor(bytes / 32), bytes);
+function create(ops: number, bytes: number): void {
+  charge(ops + Math.floor(bytes / 32), bytes);
 }
 
 /** The number of elements from `start` to `end`, with the meaning that `slice` gives these arguments. */
@@ -183,12 +183,12 @@ export function resized<T>(length: T, target: Any): T {
 export function caught(error: unknown): void {
   if (error instanceof RangeError && error.message.startsWith("Maximum call stack size exceeded")) throw error;
   if (error !== undefined && error === runningTally()?.error) throw error;
-  charge(CATCH_TICKS, 0);
+  charge(CATCH_OPS, 0);
 }
 
 /** If a newly created object is an `Error`, charges the time and memory for its stack trace. Returns the object unchanged. */
 export function traced<T>(value: T): T {
-  if (value instanceof Error) charge(TRACE_TICKS, TRACE_BYTES);
+  if (value instanceof Error) charge(TRACE_OPS, TRACE_BYTES);
   return value;
 }
 
@@ -299,14 +299,14 @@ export function recased<T>(value: T): T {
 
 /** Charges the time of a call of `toFixed`, `toExponential` or `toPrecision` on `value`, and returns `value` unchanged. */
 export function rounded<T>(value: T): T {
-  if (typeof value === "number") charge(FRACTION_TICKS, 0);
+  if (typeof value === "number") charge(FRACTION_OPS, 0);
   return value;
 }
 
 /** Charges the cost of `value.toString()`, and returns `value` unchanged. */
 export function printed<T>(value: T): T {
   if (isList(value)) countJoin(value, 1);
-  else if (typeof value === "number" && !Number.isSafeInteger(value)) charge(FRACTION_TICKS, 0);
+  else if (typeof value === "number" && !Number.isSafeInteger(value)) charge(FRACTION_OPS, 0);
   return big(value);
 }
 
@@ -323,7 +323,7 @@ export function moved<T>(value: T): T {
  * that V8 does not build before its first use.
  */
 export function made<T>(value: T): T {
-  create(NUMBER_TICKS, bytesFor(value, lengthOf(value)));
+  create(NUMBER_OPS, bytesFor(value, lengthOf(value)));
   return value;
 }
 
@@ -350,26 +350,26 @@ export function grown<T>(value: T): T {
  * for each element that it yields.
  */
 export function items(source: Any, each: number = PUSHED_BYTES): Any {
-  const ticks = each >= ENTRY_BYTES ? 32 : 1;
+  const ops = each >= ENTRY_BYTES ? 32 : 1;
   // A typed array above 64 bytes has its memory outside of the heap.
   if (typeof source === "number") create(each * source > 64 ? 32 : 0, each * positive(source));
   else if (isArray(source)) {
-    create(ticks * source.length, each * source.length);
+    create(ops * source.length, each * source.length);
     visit(source, source.length);
   } else if (isView(source)) create(each < POINTER_BYTES ? 0 : 4 * lengthOf(source), each * lengthOf(source));
   else if (typeof source === "string")
-    create((4 + ticks) * source.length, (each + 24 * textBytes(1) - 24) * source.length);
-  else if (source instanceof Set) create((4 + ticks) * source.size, each * source.size);
+    create((4 + ops) * source.length, (each + 24 * textBytes(1) - 24) * source.length);
+  else if (source instanceof Set) create((4 + ops) * source.size, each * source.size);
   else if (source === undefined || source === null || source instanceof ArrayBuffer) return source;
-  else if (typeof source[Symbol.iterator] === "function") return iterated(source, each, ticks);
+  else if (typeof source[Symbol.iterator] === "function") return iterated(source, each, ops);
   else create(4 * positive(source.length), each * positive(source.length));
   return source;
 }
 
-function* iterated(source: Iterable<unknown>, each: number, ticks: number): Generator<unknown> {
+function* iterated(source: Iterable<unknown>, each: number, ops: number): Generator<unknown> {
   for (const item of source) {
     // The iterator of a map makes a pair for each entry.
-    charge(8 + ticks, each + (isArray(item) ? 64 : PUSHED_BYTES));
+    charge(8 + ops, each + (isArray(item) ? 64 : PUSHED_BYTES));
     yield item;
   }
 }
@@ -393,7 +393,7 @@ export function compiled<T>(code: T): T {
 
 export function toNumber(...args: unknown[]): number {
   const value = args.length === 0 ? 0 : args[0];
-  if (typeof value === "string") charge(NUMBER_TICKS + value.length, 0);
+  if (typeof value === "string") charge(NUMBER_OPS + value.length, 0);
   return Number(value);
 }
 
@@ -405,7 +405,7 @@ export function toText(...args: unknown[]): string {
 
 export function toBigInt(value: Any): bigint {
   if (typeof value === "string") {
-    charge(NUMBER_TICKS + value.length, 0);
+    charge(NUMBER_OPS + value.length, 0);
     if (value.length > BIG_BITS_MAX / 4) checkBits(3 * value.replace(/^[-+]?(0[xob])?0*/i, "").length);
   }
   return big(BigInt(value));
@@ -576,18 +576,18 @@ function countJoin(list: Any, separatorLength: number): void {
   // A sparse array can be very long, so the loop is paid before it runs.
   create(4 * list.length, STRING_BYTES + (POINTER_BYTES + textBytes(separatorLength)) * list.length);
   visit(list, list.length);
-  let ticks = 0;
+  let ops = 0;
   let bytes = 0;
   for (let at = 0; at < list.length; at++) {
     const item = list[at];
     if (typeof item === "string") bytes += textBytes(item.length);
     else if (isList(item)) countJoin(item, 1);
     else {
-      ticks += Number.isSafeInteger(item) ? NUMBER_TICKS : 4 * NUMBER_TICKS;
+      ops += Number.isSafeInteger(item) ? NUMBER_OPS : 4 * NUMBER_OPS;
       bytes += STRING_BYTES;
     }
   }
-  create(ticks, bytes);
+  create(ops, bytes);
 }
 
 export function flat(value: Any, ...args: Any[]): Any {

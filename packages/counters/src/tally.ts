@@ -1,27 +1,27 @@
 // The two counters that counted code decrements, and the limits that the kernel puts on them.
 //
-// A tick is a call, a pass of a loop, or comparable work: about 4 ns. Bytes are estimates of what V8 allocates on a 64-bit machine. They
+// An op is a call, a pass of a loop, or comparable work: about 4 ns. Bytes are estimates of what V8 allocates on a 64-bit machine. They
 // include garbage, because the size of the live objects differs between replicas. No count depends on a clock or on the real heap.
 
-export type Counter = "ticks" | "bytes";
+export type Counter = "ops" | "bytes";
 
 /**
  * The highest limit on allocated bytes that a piece of work may have. It keeps the byte counter a 32-bit integer, like the work
- * counter, so that counted code can test both at once with `(ticks | bytes) < 0`.
+ * counter, so that counted code can test both at once with `(ops | bytes) < 0`.
  */
 export const ALLOCATION_MAX: number = 2 ** 31 - 1;
-const SLICE_TICKS = 2 ** 30;
+const SLICE_OPS = 2 ** 30;
 /**
- * The first portion of its work limit that a piece of work gets, in ticks of about 4 ns: about 50 ms. When it is used up,
+ * The first portion of its work limit that a piece of work gets, in ops of about 4 ns: about 50 ms. When it is used up,
  * `TallyHost.long` is called to report that the work takes long.
  */
-const FIRST_SLICE_TICKS = 12_800_000;
+const FIRST_SLICE_OPS = 12_800_000;
 
 /**
- * The work, in ticks of about 4 ns, and the bytes of memory that the running code may still use. Counted code decrements both
+ * The work, in ops of about 4 ns, and the bytes of memory that the running code may still use. Counted code decrements both
  * numbers, and calls the function `empty` if one is negative.
  */
-export const counters: Record<Counter, number> = { ticks: SLICE_TICKS, bytes: ALLOCATION_MAX };
+export const counters: Record<Counter, number> = { ops: SLICE_OPS, bytes: ALLOCATION_MAX };
 
 /**
  * The object that counts the work and memory of the running unit of work. Outside of a unit of work it is undefined, and counted
@@ -33,7 +33,7 @@ export const runningTally = (): Tally | undefined => running;
 
 export interface TallyHost {
   /**
-   * Called when the running code exceeds its limit on work (`ticks`) or on memory (`bytes`). Returns the error that stops the
+   * Called when the running code exceeds its limit on work (`ops`) or on memory (`bytes`). Returns the error that stops the
    * code, or undefined if the code may continue beyond its limits.
    */
   exceeded(counter: Counter): Error | undefined;
@@ -45,20 +45,20 @@ export interface TallyHost {
 }
 
 /**
- * Counts the work, in ticks of about 4 ns, and the allocated bytes of the counted code that runs between the constructor and
+ * Counts the work, in ops of about 4 ns, and the allocated bytes of the counted code that runs between the constructor and
  * `end`. Tallies can nest: the outer one pauses while the inner one runs.
  */
 export class Tally {
   readonly host: TallyHost;
-  /** The limit that was exceeded first: `ticks` for work, or `bytes` for memory. Undefined if none was exceeded. */
+  /** The limit that was exceeded first: `ops` for work, or `bytes` for memory. Undefined if none was exceeded. */
   exceeded: Counter | undefined = undefined;
   /**
    * The error that has stopped the code at a limit. Once it is set, counted code throws it again at each function call and loop
    * iteration, so the code cannot catch it and continue.
    */
   error: Error | undefined = undefined;
-  /** The work that the counted code has done, in ticks of about 4 ns. Valid after `end`. */
-  ticks = 0;
+  /** The work that the counted code has done, in ops of about 4 ns. Valid after `end`. */
+  ops = 0;
   /** The peak number of bytes that the counted code had allocated. Valid after `end`. */
   bytes = 0;
   /**
@@ -81,26 +81,26 @@ export class Tally {
    * arrays are slower, so array operations are charged more from then on.
    */
   hasSparseArrays = false;
-  private readonly ticksMax: number;
+  private readonly opsMax: number;
   private readonly bytesMax: number;
   /**
-   * The part of the work limit that the running code has received so far, in ticks of about 4 ns. The code receives its limit in
+   * The part of the work limit that the running code has received so far, in ops of about 4 ns. The code receives its limit in
    * portions, each of which is put into the global object `counters`.
    */
-  private grantedTicks: number;
+  private grantedOps: number;
   private readonly outer = running;
-  private readonly outerTicks = counters.ticks;
+  private readonly outerOps = counters.ops;
   private readonly outerBytes = counters.bytes;
 
   /**
-   * Starts counting the work and the memory of the running code, with the limits `ticksMax` and `bytesMax`. `bytesMax` must be at
+   * Starts counting the work and the memory of the running code, with the limits `opsMax` and `bytesMax`. `bytesMax` must be at
    * most `ALLOCATION_MAX`.
    */
-  constructor(host: TallyHost, ticksMax: number, bytesMax: number) {
+  constructor(host: TallyHost, opsMax: number, bytesMax: number) {
     this.host = host;
-    this.ticksMax = ticksMax;
+    this.opsMax = opsMax;
     this.bytesMax = bytesMax;
-    counters.ticks = this.grantedTicks = (ticksMax < FIRST_SLICE_TICKS ? ticksMax : FIRST_SLICE_TICKS) | 0;
+    counters.ops = this.grantedOps = (opsMax < FIRST_SLICE_OPS ? opsMax : FIRST_SLICE_OPS) | 0;
     counters.bytes = bytesMax | 0;
     running = this;
   }
@@ -115,19 +115,19 @@ export class Tally {
    * while it is above a limit. Call this method before using the code's result.
    */
   check(): void {
-    if ((counters.ticks | counters.bytes) < 0) this.refill(counters.ticks, counters.bytes);
+    if ((counters.ops | counters.bytes) < 0) this.refill(counters.ops, counters.bytes);
   }
 
   /**
-   * Stops counting, and sets `ticks` and `bytes` to the work and the memory that were used. If either limit was exceeded, both
+   * Stops counting, and sets `ops` and `bytes` to the work and the memory that were used. If either limit was exceeded, both
    * are set to their limits, so the result does not depend on where exactly the code was stopped.
    */
   end(): void {
     const isWithin = this.exceeded === undefined;
     const allocated = this.bytesMax - counters.bytes;
-    this.ticks = isWithin ? this.grantedTicks - counters.ticks : this.ticksMax;
+    this.ops = isWithin ? this.grantedOps - counters.ops : this.opsMax;
     if (!isWithin || allocated > this.bytes) this.bytes = isWithin ? allocated : this.bytesMax;
-    counters.ticks = this.outerTicks;
+    counters.ops = this.outerOps;
     counters.bytes = this.outerBytes;
     running = this.outer;
   }
@@ -182,16 +182,16 @@ export class Tally {
    * limit is not reached yet, this method grants the next portion. If a limit is exceeded, it calls `exceed`, which normally
    * throws. The arguments are the amounts that would be left, of which at least one is negative.
    */
-  refill(ticksLeft: number, bytesLeft: number): void {
-    const used = this.grantedTicks - ticksLeft;
+  refill(opsLeft: number, bytesLeft: number): void {
+    const used = this.grantedOps - opsLeft;
     // The negations also catch NaN.
     if (!(bytesLeft >= 0)) this.exceed("bytes");
-    else if (!(used <= this.ticksMax)) this.exceed("ticks");
+    else if (!(used <= this.opsMax)) this.exceed("ops");
     else if (this.exceeded !== undefined) this.exceed(this.exceeded);
     else {
-      const slice = Math.min(SLICE_TICKS, this.ticksMax - used) | 0;
-      this.grantedTicks = used + slice;
-      counters.ticks = slice;
+      const slice = Math.min(SLICE_OPS, this.opsMax - used) | 0;
+      this.grantedOps = used + slice;
+      counters.ops = slice;
       counters.bytes = bytesLeft | 0;
       uncounted(() => this.host.long());
     }
@@ -206,16 +206,16 @@ export class Tally {
       this.exceeded = counter;
       this.error = uncounted(() => this.host.exceeded(counter));
     }
-    counters.ticks = this.error === undefined ? SLICE_TICKS : -1;
+    counters.ops = this.error === undefined ? SLICE_OPS : -1;
     counters.bytes = ALLOCATION_MAX;
     if (this.error !== undefined) throw this.error;
   }
 }
 
-function refill(ticksLeft: number, bytesLeft: number): void {
-  if (running !== undefined) running.refill(ticksLeft, bytesLeft);
+function refill(opsLeft: number, bytesLeft: number): void {
+  if (running !== undefined) running.refill(opsLeft, bytesLeft);
   else {
-    counters.ticks = SLICE_TICKS;
+    counters.ops = SLICE_OPS;
     counters.bytes = ALLOCATION_MAX;
   }
 }
@@ -226,28 +226,28 @@ function refill(ticksLeft: number, bytesLeft: number): void {
  * counter has become negative.
  */
 export function empty(): void {
-  refill(counters.ticks, counters.bytes);
+  refill(counters.ops, counters.bytes);
 }
 
 /**
- * Charges the running unit of work for any amount of work, in ticks of about 4 ns, and of memory. Tests both limits immediately.
+ * Charges the running unit of work for any amount of work, in ops of about 4 ns, and of memory. Tests both limits immediately.
  */
-export function charge(ticks: number, bytes: number): void {
-  const ticksLeft = counters.ticks - ticks;
+export function charge(ops: number, bytes: number): void {
+  const opsLeft = counters.ops - ops;
   const bytesLeft = counters.bytes - bytes;
-  if (ticksLeft >= 0 && bytesLeft >= 0) {
-    counters.ticks = ticksLeft | 0;
+  if (opsLeft >= 0 && bytesLeft >= 0) {
+    counters.ops = opsLeft | 0;
     counters.bytes = bytesLeft | 0;
-  } else refill(ticksLeft, bytesLeft);
+  } else refill(opsLeft, bytesLeft);
 }
 
 /**
- * Charges for a small amount of work, in ticks of about 4 ns, that happens outside of counted code, such as in the kernel or in a
+ * Charges for a small amount of work, in ops of about 4 ns, that happens outside of counted code, such as in the kernel or in a
  * library. The amount must not depend on a cache, because it must be equal on all replicas. This function never throws: counted
  * code tests the limit at its next function call or loop iteration.
  */
-export function spend(ticks: number): void {
-  if (running !== undefined && counters.ticks >= -SLICE_TICKS) counters.ticks -= ticks;
+export function spend(ops: number): void {
+  if (running !== undefined && counters.ops >= -SLICE_OPS) counters.ops -= ops;
 }
 
 /** Charges for memory that is allocated outside of counted code, such as by generated code. */
@@ -275,18 +275,18 @@ export function releaseBytes(mark: number): void {
  */
 export function uncounted<T>(run: () => T): T {
   const tally = running;
-  const { bytes, ticks } = counters;
+  const { bytes, ops } = counters;
   running = undefined;
   try {
     return run();
   } finally {
     running = tally;
-    counters.ticks = ticks;
+    counters.ops = ops;
     counters.bytes = bytes;
   }
 }
 
 /** Whether the function `run` is counted code, that is, whether the build has inserted counters into it. */
 export function isCounted(run: (...args: never[]) => unknown): boolean {
-  return /\(--[\w$]+\.ticks ?\| ?[\w$]+\.bytes\)/.test(Function.prototype.toString.call(run));
+  return /\(--[\w$]+\.ops ?\| ?[\w$]+\.bytes\)/.test(Function.prototype.toString.call(run));
 }

@@ -50,7 +50,7 @@ type Item = Uint8Array | NestedUint8Array | undefined;
 const FIELD_COUNTS: Readonly<Record<number, number>> = { 0: 6, 1: 8, 2: 9, 4: 10 };
 /** The maximum nesting depth of RLP lists: the transaction, its access list, an entry of that list, and the entry's slots. */
 const DEPTH_MAX = 4;
-const ITEM_TICKS = 128;
+const ITEM_OPS = 128;
 const ITEM_BYTES = 256;
 const AUTHORIZATION_PREFIX = 5;
 
@@ -90,7 +90,7 @@ function isShallow(bytes: Uint8Array): boolean {
   for (let at = 0; at < bytes.length; ) {
     while (at >= (ends.at(-1) ?? Number.POSITIVE_INFINITY)) ends.pop();
     const first = bytes[at++]!;
-    spend(ITEM_TICKS);
+    spend(ITEM_OPS);
     allocate(ITEM_BYTES);
     if (first < 0x80) continue;
     let length = first & 0x3f;

@@ -51,11 +51,11 @@ const BLOB_TYPE = "0x03";
 const RECOVER_EVERY = 16;
 /**
  * Copies of four default constants of a replica: the step limit of a command, the bytes that a command may allocate, the units
- * (ticks) of the work counter in counted code that equal one step, and the fixed steps of a ledger transaction. The tests use
+ * (ops) of the work counter in counted code that equal one step, and the fixed steps of a ledger transaction. The tests use
  * them to check two things about a transaction within the step limit: the counters do not stop it, and it does no more work than
  * its steps pay for.
  */
-const [STEPS_MAX, ALLOCATED_BYTES, TICKS_PER_STEP, LEDGER_STEPS] = [5_000_000, 2 ** 30, 128, 300];
+const [STEPS_MAX, ALLOCATED_BYTES, OPS_PER_STEP, LEDGER_STEPS] = [5_000_000, 2 ** 30, 128, 300];
 /** The command-line flag that makes this script a worker process, which runs test files for its parent. */
 const WORKER = "--worker";
 
@@ -106,8 +106,8 @@ function runCase(test: StateTest, expected: Expectation, usesCancun: boolean, re
     const tally = new Tally({ exceeded: () => undefined, long() {} }, 2 ** 40, ALLOCATED_BYTES);
     const result = from === undefined ? undefined : execute(transaction, from, block, state, options);
     tally.end();
-    if (cost.steps <= STEPS_MAX && (tally.exceeded !== undefined || tally.ticks > TICKS_PER_STEP * cost.steps))
-      return { kind: "failed", why: `${tally.ticks} ticks and ${tally.bytes} bytes for ${cost.steps} steps` };
+    if (cost.steps <= STEPS_MAX && (tally.exceeded !== undefined || tally.ops > OPS_PER_STEP * cost.steps))
+      return { kind: "failed", why: `${tally.ops} ops and ${tally.bytes} bytes for ${cost.steps} steps` };
     if (result?.kind === "executed") {
       state.apply(result.changes);
       [logs, outcome] = [result.logs, result.status];

@@ -1,7 +1,7 @@
 // Inserts the counts into the JavaScript of one file.
 //
-// Each function and each pass of a loop costs a tick, which also tests both counters. An expression that creates an object subtracts its
-// bytes without a test: the code between two ticks has a fixed length. Operators and built-in functions whose work depends on a size
+// Each function and each pass of a loop costs an op, which also tests both counters. An expression that creates an object subtracts its
+// bytes without a test: the code between two ops has a fixed length. Operators and built-in functions whose work depends on a size
 // go through `@quorate/counters/prices`.
 import type {
   AssignmentExpression,
@@ -64,7 +64,7 @@ export interface RewriteOptions {
 }
 
 const HEAD = 'import * as $prices from "@quorate/counters/prices"; const $left = $prices.counters;\n';
-const TICK = "(--$left.ticks | $left.bytes) < 0 && $prices.empty()";
+const OP = "(--$left.ops | $left.bytes) < 0 && $prices.empty()";
 const LOOP = /^(For|ForIn|ForOf|While|DoWhile)Statement$/;
 const COMPARISON = /^([=!]==?|[<>]=?)$/;
 
@@ -175,7 +175,7 @@ class Rewriter {
         if (node.type !== "RestElement" || node === pattern) return;
         for (const name of namesIn(node)) counts.push(`$prices.copied(${name})`);
       });
-    return [...counts, TICK];
+    return [...counts, OP];
   }
 
   #function(node: Node & FunctionNode, parent: Node): void {

@@ -24,11 +24,11 @@ export interface Counts extends Readonly<Record<Counter, number>> {
 }
 
 /**
- * Runs a function of counted code, with limits on its work (in ticks of the work counter) and on the bytes that it allocates.
+ * Runs a function of counted code, with limits on its work (in ops of the work counter) and on the bytes that it allocates.
  * Returns its result, both counts, and which limit it exceeded, if any.
  */
-export function count(run: () => unknown, ticksMax = 2 ** 40, bytesMax = 2 ** 30): Counts {
-  const tally = new Tally({ exceeded: () => new Exceeded(), long() {} }, ticksMax, bytesMax);
+export function count(run: () => unknown, opsMax = 2 ** 40, bytesMax = 2 ** 30): Counts {
+  const tally = new Tally({ exceeded: () => new Exceeded(), long() {} }, opsMax, bytesMax);
   let result: unknown;
   try {
     result = run();
@@ -38,5 +38,5 @@ export function count(run: () => unknown, ticksMax = 2 ** 40, bytesMax = 2 ** 30
   } finally {
     tally.end();
   }
-  return { result, ticks: tally.ticks, bytes: tally.bytes, exceeded: tally.exceeded };
+  return { result, ops: tally.ops, bytes: tally.bytes, exceeded: tally.exceeded };
 }

@@ -74,15 +74,15 @@ describe("counted code computes the same as its source", () => {
 
 describe("a limit stops", () => {
   it.for([
-    ["ticks", "a loop", "for (;;);"],
-    ["ticks", "a loop that catches each error", "for (;;) try { for (;;); } catch {}"],
-    ["ticks", "a loop that continues in finally", "for (;;) try { for (;;); } finally { continue; }"],
+    ["ops", "a loop", "for (;;);"],
+    ["ops", "a loop that catches each error", "for (;;) try { for (;;); } catch {}"],
+    ["ops", "a loop that continues in finally", "for (;;) try { for (;;); } finally { continue; }"],
     [
-      "ticks",
+      "ops",
       "a recursion in finally",
       "const f = (n) => { try { if (n) f(n - 1); } finally { if (n) f(n - 1); } }; f(99);",
     ],
-    ["ticks", "an endless generator", "function* all() { for (;;) yield; } for (const _ of all());"],
+    ["ops", "an endless generator", "function* all() { for (;;) yield; } for (const _ of all());"],
     ["bytes", "the spread of an endless generator", "function* all() { for (;;) yield; } return [...all()];"],
     ["bytes", "a long text before V8 builds it", "return 'x'.repeat(5e8).charCodeAt(0);"],
     ["bytes", "a large array before V8 builds it", "return new Array(3e8).fill(0);"],
@@ -177,7 +177,7 @@ describe("importCounted", () => {
       "spin.js": "export function spin() { for (;;); }",
     });
     const { run } = await importCounted<{ run: Run }>(file);
-    expect([isCounted(run), isCounted(write), count(run, 1000).exceeded]).toEqual([true, false, "ticks"]);
+    expect([isCounted(run), isCounted(write), count(run, 1000).exceeded]).toEqual([true, false, "ops"]);
   });
 
   it("rejects with the places that cannot be counted", async () => {

@@ -13,7 +13,7 @@ import type { Measured } from "./measure-prices.ts";
 import { PRICE_CASES, sourceOf } from "./price-cases.ts";
 
 /**
- * The highest CPU time that the test allows for a built-in function per unit of work (tick) that is counted for it. The time is
+ * The highest CPU time that the test allows for a built-in function per unit of work (op) that is counted for it. The time is
  * given in iterations of a reference loop. The worst known inputs take about a third of this limit, whereas a function whose work
  * is not counted is off by a factor of hundreds.
  */

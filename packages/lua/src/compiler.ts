@@ -126,7 +126,7 @@ const HELPERS: Readonly<Record<string, string>> = {
 
 /** The start of every compiled script, which takes the helper functions from the runtime. */
 const PRELUDE =
-  '"use strict";const{add,assign,call,call0,call1,call2,call3,concat,div,enter,eq,ge,globals,gt,index,le,len,loopNumber,lt,made,method,mod,mul,neg,pow,spread,sub,table,tick}=R;';
+  '"use strict";const{add,assign,call,call0,call1,call2,call3,concat,div,enter,eq,ge,globals,gt,index,le,len,loopNumber,lt,made,method,mod,mul,neg,pow,spread,sub,table,step}=R;';
 
 /**
  * Compiles Lua source text to JavaScript. `chunk` names the source in error messages. `stackBytes` is the stack that this
@@ -321,7 +321,7 @@ class Compiler {
           return `if(!(${condition}))break;${this.#block()}`;
         });
         this.#expect("end", "while", line);
-        return `for(;;){tick();${code}}`;
+        return `for(;;){step();${code}}`;
       }
       case "do": {
         this.#lexer.next();
@@ -339,7 +339,7 @@ class Compiler {
           this.#expect("until", "repeat", line);
           return `${body}if(${test(this.#expression())})break;`;
         });
-        return `for(;;){tick();${code}}`;
+        return `for(;;){step();${code}}`;
       }
       case "function":
         return this.#functionStatement(line);
@@ -398,7 +398,7 @@ class Compiler {
       const body = this.#block();
       const rest = others.map((local, at) => `${local}=Array.isArray(r)?r[${at + 1}]:undefined`);
       const locals = [`${control}=one(r)`, ...rest].join(",");
-      return `tick();const r=call2(f${id},${site},s${id},c${id});let ${locals};if(${control}===undefined)break;c${id}=${control};${body}`;
+      return `step();const r=call2(f${id},${site},s${id},c${id});let ${locals};if(${control}===undefined)break;c${id}=${control};${body}`;
     });
     this.#expect("end", "for", line);
     const [iterator, state, control] = values.names;
@@ -414,7 +414,7 @@ class Compiler {
     const limit = single(this.#expression());
     const step = this.#accept(",") ? single(this.#expression()) : undefined;
     this.#expect("do");
-    const body = this.#loop(() => `tick();let ${this.#declare(name)}=i${id};${this.#block()}`);
+    const body = this.#loop(() => `step();let ${this.#declare(name)}=i${id};${this.#block()}`);
     this.#expect("end", "for", line);
     const head = `let i${id}=loopNumber(${start},"initial value",${site}),e${id}=loopNumber(${limit},"limit",${site})`;
     if (step === undefined) return `{${head};for(;i${id}<=e${id};i${id}++){${body}}}`;

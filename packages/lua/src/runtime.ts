@@ -151,7 +151,7 @@ export class Runtime {
     this.#onLong?.();
   }
 
-  readonly tick = (): void => {
+  readonly step = (): void => {
     if (--this.steps < this.#longAt) this.#passed();
   };
 
@@ -303,7 +303,7 @@ export class Runtime {
 
   #indexSlowly(object: LuaValue, key: LuaValue, site: Site): LuaValue {
     for (let depth = 0; depth < 100; depth++) {
-      this.tick();
+      this.step();
       this.countKey(key);
       if (object instanceof LuaTable) {
         const value = object.get(key);
@@ -336,7 +336,7 @@ export class Runtime {
 
   #assignSlowly(object: LuaValue, key: LuaValue, value: LuaValue, site: Site): void {
     for (let depth = 0; depth < 100; depth++) {
-      this.tick();
+      this.step();
       this.countKey(key);
       const handler = this.metamethod(object, "__newindex");
       if (object instanceof LuaTable && (handler === undefined || object.get(key) !== undefined)) {
@@ -365,7 +365,7 @@ export class Runtime {
   /** Returns the entry that follows `key` in the table, or undefined after the last entry. */
   next(table: LuaTable, key: LuaValue): Entry | undefined {
     this.countKey(key);
-    return table.next(key, this.tick);
+    return table.next(key, this.step);
   }
 
   /**

@@ -17,7 +17,7 @@ function countsOf(engine: LuaEngine, source: string) {
     // A script that fails has counts too.
   }
   tally.end();
-  return { source, ticks: tally.ticks, bytes: tally.bytes };
+  return { source, ops: tally.ops, bytes: tally.bytes };
 }
 
 const SHARED = ["_G", "string", "cjson", "getmetatable('')", "getmetatable(_G)"];

@@ -550,7 +550,7 @@ export class Machine {
     const removesKey = parts.members.seal();
     const digester = removesKey ? parts.members.digesterOf(true) : parts.members.digesterAt(context.time);
     const coversCounts = this.#options.digestsCounts === true && !this.isUpgrading;
-    parts.digests.add(context, replies, coversCounts ? `${counts.ticks} ${counts.bytes}` : "");
+    parts.digests.add(context, replies, coversCounts ? `${counts.ops} ${counts.bytes}` : "");
     const isChangingDigester = parts.digests.isMoving || parts.digests.digester !== digester;
     // Such a commit should reach the disk soon, because another build cannot apply it again by itself.
     const needsCounts = hasCounterDecided || nextCounts !== this.countsInForce;

@@ -99,7 +99,7 @@ const listBytes = (result: LuaResult): number =>
  */
 export function bind(runtime: Runtime, name: string, run: LibraryFunction): LuaFunction {
   return (...values) => {
-    runtime.tick();
+    runtime.step();
     // The bytes of this object can be released immediately: no function keeps it, and the stack limits the calls that are in
     // progress.
     const mark = markBytes();

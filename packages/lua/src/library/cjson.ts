@@ -120,7 +120,7 @@ function encode(runtime: Runtime, settings: Settings, value: LuaValue, result: T
     }
     add("{");
     let isFirst = true;
-    for (let entry = value.next(undefined, runtime.tick); entry; entry = value.next(entry[0], runtime.tick)) {
+    for (let entry = value.next(undefined, runtime.step); entry; entry = value.next(entry[0], runtime.step)) {
       const [key, item] = entry;
       if (typeof key !== "string" && typeof key !== "number")
         throw runtime.error("Cannot serialise table: table key must be a number or string");
@@ -137,8 +137,8 @@ function encode(runtime: Runtime, settings: Settings, value: LuaValue, result: T
 /** Returns the length of a table that is encoded as a JSON array, or 0 for any other table. */
 function arrayLength(runtime: Runtime, { sparse }: Settings, table: LuaTable): number {
   let [largest, count] = [0, 0];
-  for (let entry = table.next(undefined, runtime.tick); entry; entry = table.next(entry[0], runtime.tick)) {
-    runtime.tick();
+  for (let entry = table.next(undefined, runtime.step); entry; entry = table.next(entry[0], runtime.step)) {
+    runtime.step();
     const [key] = entry;
     if (typeof key !== "number" || key < 1 || !Number.isInteger(key)) return 0;
     largest = Math.max(largest, key);

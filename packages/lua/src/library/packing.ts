@@ -134,7 +134,7 @@ function packTable(runtime: Runtime, table: LuaTable, result: TextBuilder, nesti
   const mark = markBytes();
   let [count, isArray] = [0, true];
   for (let entry = runtime.next(table, undefined); entry; entry = runtime.next(table, entry[0])) {
-    runtime.tick();
+    runtime.step();
     if (entry[0] !== ++count) isArray = false;
   }
   const codes: LengthCodes = isArray

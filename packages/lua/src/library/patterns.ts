@@ -62,7 +62,7 @@ export class Matcher {
     if (!this.#runtime.hasStack(++this.#depth, MATCH_BYTES)) throw this.#runtime.error("pattern too complex");
     try {
       for (;;) {
-        this.#runtime.tick();
+        this.#runtime.step();
         if (p >= pattern.length) return at;
         const code = pattern.charCodeAt(p);
         if (code === 40) return pattern[p + 1] === ")" ? this.#open(at, p + 2, POSITION) : this.#open(at, p + 1, OPEN);
@@ -155,7 +155,7 @@ export class Matcher {
     if (p + 1 >= this.#pattern.length) throw this.#runtime.error("unbalanced pattern");
     if (at >= this.source.length || this.source.charCodeAt(at) !== open) return -1;
     for (let depth = 1, end = at + 1; end < this.source.length; end++) {
-      this.#runtime.tick();
+      this.#runtime.step();
       const code = this.source.charCodeAt(end);
       if (code === close) {
         if (--depth === 0) return end + 1;
@@ -167,7 +167,7 @@ export class Matcher {
   #repeat(at: number, p: number, end: number, least: number): number {
     let count = 0;
     while (this.#isSingle(at + count, p, end)) {
-      this.#runtime.tick();
+      this.#runtime.step();
       count++;
     }
     for (; count >= least; count--) {
@@ -198,7 +198,7 @@ export class Matcher {
     if (pattern[p] === "^") p++;
     let count = 0;
     do {
-      if (++count % SET_BYTES_PER_STEP === 0) this.#runtime.tick();
+      if (++count % SET_BYTES_PER_STEP === 0) this.#runtime.step();
       if (p >= pattern.length) throw this.#runtime.error("malformed pattern (missing ']')");
       if (pattern[p++] === "%" && p < pattern.length) p++;
     } while (pattern[p] !== "]");

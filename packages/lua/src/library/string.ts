@@ -64,7 +64,7 @@ export function createString(runtime: Runtime, toDisplay: (value: LuaValue) => s
       const last = Math.min(position(args.integer(3, first), text.length), text.length);
       if (last - first >= 8000) throw runtime.error("string slice too long");
       if (first === last && first >= 1) {
-        runtime.tick();
+        runtime.step();
         return text.charCodeAt(first - 1);
       }
       const codes: number[] = [];

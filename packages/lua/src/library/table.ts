@@ -17,7 +17,7 @@ export function createTable(runtime: Runtime): LuaTable {
         if (text === undefined)
           throw runtime.error(`invalid value (${typeName(table.get(at))}) at index ${at} in table for 'concat'`);
         runtime.allocate(text.length + separator.length);
-        runtime.tick();
+        runtime.step();
         if (at > first && separator !== "") result.append(separator);
         result.append(text);
       }
@@ -56,7 +56,7 @@ export function createTable(runtime: Runtime): LuaTable {
       const table = args.table(1);
       let most = 0;
       for (let entry = runtime.next(table, undefined); entry; entry = runtime.next(table, entry[0])) {
-        runtime.tick();
+        runtime.step();
         if (typeof entry[0] === "number") most = Math.max(most, entry[0]);
       }
       return most;
@@ -78,7 +78,7 @@ export function createTable(runtime: Runtime): LuaTable {
       // All comparisons share one list, because the memory of a callback's arguments is never refunded.
       const pair: LuaValue[] = [undefined, undefined];
       const isLess = (a: LuaValue, b: LuaValue): boolean => {
-        runtime.tick();
+        runtime.step();
         if (before === undefined) return runtime.lt(a, b, runtime.site);
         pair[0] = a;
         pair[1] = b;

@@ -6,7 +6,7 @@
 // postponed.
 //
 // A unit has two kinds of counts. Its code declares steps, which are the price that users see. The build also makes the code of
-// modules count its ticks and its allocations (docs/decisions/0038). These counters stop work whose price is missing or too low.
+// modules count its ops and its allocations (docs/decisions/0038). These counters stop work whose price is missing or too low.
 import { ALLOCATION_MAX, type Counter, Tally, type TallyHost, uncounted } from "@quorate/counters";
 import { ByteSet } from "../base/byte-map.ts";
 import type { ByteString } from "../base/byte-string.ts";
@@ -59,11 +59,11 @@ const BYTES_PER_STEP = 128;
 const UNPACKED_PER_STEP = 4;
 
 /**
- * The number of ticks that are worth one step. Ticks are the function calls and loop iterations that counted code counts
+ * The number of ops that are worth one step. Ops are the function calls and loop iterations that counted code counts
  * automatically, while steps are charged explicitly. A unit of work pays the higher of the two amounts. Large ordinary commands
- * use at most 30 ticks per step, so they pay only their explicit steps.
+ * use at most 30 ops per step, so they pay only their explicit steps.
  */
-export const TICKS_PER_STEP = 128;
+export const OPS_PER_STEP = 128;
 /**
  * The part of a unit's automatically counted work (function calls and loop iterations) that is free, expressed in steps. With it,
  * a small command costs exactly the steps that its code charges explicitly.
@@ -158,7 +158,7 @@ export interface Cost {
 }
 
 const NO_COST: Cost = { steps: 0, bytes: 0 };
-const NO_COUNTS = { ticks: 0, bytes: 0 };
+const NO_COUNTS = { ops: 0, bytes: 0 };
 const NO_WORDS: readonly ByteString[] = [];
 
 /** The budget that the commands of one commit share. */
@@ -315,7 +315,7 @@ export class Budget implements Meter {
    */
   onLong: (() => void) | undefined;
   /**
-   * Called when a unit of work exceeds the limit of one of the counters in counted code: `ticks` counts function calls and loop
+   * Called when a unit of work exceeds the limit of one of the counters in counted code: `ops` counts function calls and loop
    * iterations, and `bytes` counts allocated memory. `isStopped` says whether the unit is stopped for that. The callback must not
    * use the state machine.
    */
@@ -326,7 +326,7 @@ export class Budget implements Meter {
    */
   onCostRaised: ((declared: number, counted: number) => void) | undefined;
   /**
-   * The totals that the counters in counted code have measured for the units of work of this commit: `ticks` (function calls and
+   * The totals that the counters in counted code have measured for the units of work of this commit: `ops` (function calls and
    * loop iterations) and allocated `bytes`. Tests add them to the digest.
    */
   counts: Readonly<Record<Counter, number>> = NO_COUNTS;
@@ -522,7 +522,7 @@ export class Budget implements Meter {
   }
 
   #beginTally(meter: UnitBudget, bytes: number): void {
-    meter.tally = new Tally(meter, TICKS_PER_STEP * (meter.stepsGranted + FREE_STEPS), bytes);
+    meter.tally = new Tally(meter, OPS_PER_STEP * (meter.stepsGranted + FREE_STEPS), bytes);
   }
 
   /**
@@ -536,10 +536,10 @@ export class Budget implements Meter {
     const charged = meter.stepsGranted - (meter.steps > 0 ? meter.steps : 0);
     // A module can charge fractions and negative numbers. Their rounding error in `stepsUsed` would depend on the last restart.
     const declared = Math.max(0, Math.ceil(charged));
-    this.counts = { ticks: this.counts.ticks + tally.ticks, bytes: this.counts.bytes + tally.bytes };
+    this.counts = { ops: this.counts.ops + tally.ops, bytes: this.counts.bytes + tally.bytes };
     meter.commitBudget.allocatedBytes += tally.bytes;
     if (!this.#countersDecide) return declared;
-    const counted = Math.min(meter.stepsGranted, Math.floor(tally.ticks / TICKS_PER_STEP) - FREE_STEPS);
+    const counted = Math.min(meter.stepsGranted, Math.floor(tally.ops / OPS_PER_STEP) - FREE_STEPS);
     if (counted <= declared) return declared;
     this.hasCounterDecided = true;
     if (tally.exceeded === undefined) uncounted(() => allowGlobals(() => this.onCostRaised?.(declared, counted)));
@@ -547,7 +547,7 @@ export class Budget implements Meter {
   }
 
   /**
-   * Handles a unit of work that has exceeded a limit of the automatic counters, on work (`ticks`) or on allocated memory
+   * Handles a unit of work that has exceeded a limit of the automatic counters, on work (`ops`) or on allocated memory
    * (`bytes`). Returns the error that stops the unit, or undefined if those limits are not enforced in this commit.
    */
   counterExceeded(counter: Counter, limit: StepLimit): OverBudget | undefined {
@@ -557,7 +557,7 @@ export class Budget implements Meter {
     if (!isStopped) return undefined;
     const { allocatedBytesPerCommand } = this.#config;
     return new OverBudget(
-      counter === "ticks" ? limit.exceeded(limit.steps) : errors.commandAllocation.reply(allocatedBytesPerCommand),
+      counter === "ops" ? limit.exceeded(limit.steps) : errors.commandAllocation.reply(allocatedBytesPerCommand),
     );
   }
 

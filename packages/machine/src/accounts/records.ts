@@ -44,7 +44,7 @@ export interface RecordParts {
 const [PLAIN, OWNED] = ["u", "o"];
 /** The overhead that quotas count for each record, on top of its key and value. */
 const RECORD_BYTES = 64;
-const USAGE_TICKS = 32;
+const USAGE_OPS = 32;
 /**
  * The maximum key size of a record with an owner. It is lower than for other records, because the key must also fit into the
  * store key of a deadline. When a user is removed, deadlines process that user's records, and such a deadline has a record's key
@@ -170,7 +170,7 @@ export class Records implements StoreReader {
 
   /** Returns the number and the size of the records of one owner. */
   usageOf(owner: OwnerId): RecordUsage {
-    spend(USAGE_TICKS);
+    spend(USAGE_OPS);
     return this.#parts.usage.ofKind(this.#kind.name, { owner, tenant: this.#tenant });
   }
 

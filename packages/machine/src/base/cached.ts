@@ -1,7 +1,7 @@
 // Caches, which are the only state that counted code keeps between units of work. A hit and a miss leave the same counts;
 // `@quorate/counters` says how.
 //
-// A unit pays no ticks for a miss. So the caller declares the steps of a miss, whether or not this replica has the value. The
+// A unit pays no ops for a miss. So the caller declares the steps of a miss, whether or not this replica has the value. The
 // caller also declares the steps of a hit with a long key, which compares the whole key. The limits of a cache do not bound the
 // values that a unit still holds. A caller that holds many of them counts their memory itself.
 import { type Filled, fill, reuse, uncounted } from "@quorate/counters";

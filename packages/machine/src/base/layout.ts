@@ -42,7 +42,7 @@ export const USED_STEPS_KEY = "w";
 export const USED_BYTES_KEY = "wb";
 export const BYTE_RATE_KEY = "wr";
 export const PAID_SCRIPTS_KEY = "ws";
-export const TURNS_KEYS = { background: "wtb", ticks: "wtc", timers: "wtt" } as const;
+export const TURNS_KEYS = { background: "wtb", clocks: "wtc", timers: "wtt" } as const;
 /**
  * The first byte of the name under which the store keeps the header of a database key. The header is the record with the key's
  * type, revision, expiry and, if it is small, its value.

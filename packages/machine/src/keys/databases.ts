@@ -25,11 +25,11 @@ export type LocatedDerivedIndex = DerivedIndex & { readonly database: number };
 
 const INDEXES_PER_STEP = 16;
 /**
- * The work that is charged for selecting a database, in ticks. A tick is the unit of the work counter in counted code, about 4
- * ns. Selecting costs no steps, because the kernel selects a database for each command of a tenant. The ticks still make the
+ * The work that is charged for selecting a database, in ops. An op is the unit of the work counter in counted code, about 4
+ * ns. Selecting costs no steps, because the kernel selects a database for each command of a tenant. The ops still make the
  * counter stop a module that switches databases in a loop.
  */
-const SELECT_TICKS = 256;
+const SELECT_OPS = 256;
 
 /** Size of the keys and values of all databases. */
 export function dataBytes(meta: Meta): number {
@@ -69,7 +69,7 @@ export class Databases {
    */
   get spareBytes(): number {
     const meta = this.#meta;
-    spend(SELECT_TICKS);
+    spend(SELECT_OPS);
     return Math.min(
       this.#tenants.spareBytes(meta.database),
       meta.dataBytesMax === 0 ? Infinity : BYTES_TOLERANCE * meta.dataBytesMax - dataBytes(meta),
@@ -81,7 +81,7 @@ export class Databases {
     const meta = this.#meta;
     if (database === meta.database) return;
     checkWhole(database, "the number of a database", TENANT_DATABASE_MAX);
-    spend(SELECT_TICKS);
+    spend(SELECT_OPS);
     const selected = meta.databases.get(database) ?? newDatabase(database);
     const databases = meta.databases.without(database, [meta.database, databaseFields(meta)]);
     Object.assign(meta, selected, { database, databases });

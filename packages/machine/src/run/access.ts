@@ -14,11 +14,11 @@ import type { KernelContext } from "./kernel-context.ts";
 /** The steps for one permission check by a module. The patterns of the user's rules cost further steps. */
 const PERMIT_STEPS = 2;
 /**
- * The work that is charged for looking up a user. Its unit is the *tick* of the work counters in counted code, about 4 ns. The
+ * The work that is charged for looking up a user. Its unit is the *op* of the work counters in counted code, about 4 ns. The
  * lookup is not charged in steps, so that a script has the same number of steps for its own work whichever user runs it. The
  * counters have their own limit, so the charge still stops a module that looks up users in a loop.
  */
-const USER_TICKS = 64;
+const USER_OPS = 64;
 
 export class ContextAccess implements Access {
   readonly #context: KernelContext;
@@ -28,22 +28,22 @@ export class ContextAccess implements Access {
   }
 
   get owner(): Owner {
-    spend(USER_TICKS);
+    spend(USER_OPS);
     return this.#context.owners.of(this.#context.user);
   }
 
   get isAdministrator(): boolean {
-    spend(USER_TICKS);
+    spend(USER_OPS);
     return isAdministrator(this.#context, this.#context.via);
   }
 
   get keyFilter(): ((key: ByteString) => boolean) | undefined {
-    spend(USER_TICKS);
+    spend(USER_OPS);
     return keyFilterOf(this.#context);
   }
 
   get usersRevision(): number {
-    spend(USER_TICKS);
+    spend(USER_OPS);
     return this.#context.users.revision;
   }
 
@@ -68,13 +68,13 @@ export class ContextAccess implements Access {
 
   permissionsOf(owner: Owner): Permissions | undefined {
     const { owners, users } = this.#context;
-    spend(USER_TICKS);
+    spend(USER_OPS);
     return permissionsOf({ user: owners.userOf(owner), users });
   }
 
   exists(owner: Owner): boolean {
     const { owners, users } = this.#context;
-    spend(USER_TICKS);
+    spend(USER_OPS);
     const user = owners.userOf(owner);
     return user === SYSTEM || users.idOf(user) !== undefined;
   }

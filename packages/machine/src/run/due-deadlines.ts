@@ -13,10 +13,10 @@ import { billOneOf } from "./scheduled-work.ts";
 import { measure, type Source } from "./scheduler.ts";
 
 /**
- * How long a tick waits for a commit that has steps left for it. Then it runs without any, only to advance its clock. Without this
- * wait, each tenant with a backlog would cost every commit a tick.
+ * How long a clock update waits for a commit that has steps left for it. Then it runs without any, only to advance its clock. Without this
+ * wait, each tenant with a backlog would cost every commit a clock update.
  */
-const TICK_PATIENCE_MS = 50;
+const CLOCK_PATIENCE_MS = 50;
 /** The steps for each item of a turn. An item deletes records at a random place of the store, which its writes do not cover. */
 const ITEM_STEPS = 20;
 
@@ -97,7 +97,7 @@ class DeadlineSource implements Source {
     this.#added = added;
     this.name = timerQueue.kind + timerQueue.prefix;
     this.since = timerQueue.next;
-    this.isUrgent = this.#kind.isTick === true && context.time >= this.since + TICK_PATIENCE_MS;
+    this.isUrgent = this.#kind.isClockUpdate === true && context.time >= this.since + CLOCK_PATIENCE_MS;
   }
 
   hasWork(): boolean {

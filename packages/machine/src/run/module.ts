@@ -186,11 +186,11 @@ export interface DeadlineKind<Context = CommandContext> {
    */
   readonly runsCommands?: boolean;
   /**
-   * Whether a deadline of this kind is the tick of a clock, which must not wait behind other background work. The ticks share
-   * steps of their own. If those are used up, the first due tick of each tenant and owner still runs once it is 50 ms late, with a
+   * Whether a deadline of this kind is the update of a clock, which must not wait behind other background work. The updates share
+   * steps of their own. If those are used up, the first due update of each tenant and owner still runs once it is 50 ms late, with a
    * turn that has no item.
    */
-  readonly isTick?: boolean;
+  readonly isClockUpdate?: boolean;
   /**
    * Returns the members whose rate limits may be charged for running this deadline. The deadline waits until one of them has
    * enough steps left. A deadline with such payers does not wait for the shared rate limit, which is for work that no member pays
@@ -212,7 +212,7 @@ export interface DeadlineKind<Context = CommandContext> {
 
 /** The steps that one run of a deadline may use. The kernel measures them. */
 export interface Turn {
-  /** Returns whether the run may process another item. The first call returns true, except in a late tick (`isTick`). */
+  /** Returns whether the run may process another item. The first call returns true, except in a late clock update (`isClockUpdate`). */
   takeItem(): boolean;
 }
 

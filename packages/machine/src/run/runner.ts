@@ -76,9 +76,9 @@ import type { Outcome, Task, Via } from "./task.ts";
 import type { Execute, Stage, Work } from "./work.ts";
 
 /**
- * The work that is charged for validating a command without running it, in the ticks (about 4 ns each) that counted code counts.
+ * The work that is charged for validating a command without running it, in the ops (about 4 ns each) that counted code counts.
  */
-const CHECK_TICKS = 32;
+const CHECK_OPS = 32;
 
 /**
  * The highest value that is used as a block's timestamp. A cap is needed because a Byzantine author can state any timestamp.
@@ -102,7 +102,7 @@ export interface WorkObserver {
   /** Called inside a command or query that may take seconds. */
   long?: (() => void) | undefined;
   /**
-   * Called when a unit of work or a query has exceeded a limit of the automatic counters in counted code: `ticks` for work, or
+   * Called when a unit of work or a query has exceeded a limit of the automatic counters in counted code: `ops` for work, or
    * `bytes` for allocated memory. `isStopped` is false if the unit continues anyway, as it does during an upgrade.
    */
   counterExceeded?: ((counter: Counter, isStopped: boolean) => void) | undefined;
@@ -621,7 +621,7 @@ export class Runner implements Executor {
   }
 
   check(words: readonly ByteString[], authority: Authority = this.authority): void {
-    spend(CHECK_TICKS);
+    spend(CHECK_OPS);
     const command = this.#checked(words, this.find(words[0] ?? ""), authority);
     if (!isNestable(command, authority)) throw errors.notNestable(command.name.toLowerCase());
     if (this.#isInScript) this.#checkNoAdministration(command, words);

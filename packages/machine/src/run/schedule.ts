@@ -1,7 +1,7 @@
 // The order of the work around the commands of a commit. Three groups of sources take turns (scheduler.ts), each with its own account:
 //
 // - Background work: deadlines that run no commands, derived indexes, eviction and garbage. pace.ts gives its steps.
-// - Ticks, which advance the clock of a module, such as that of etcd's leases. They get the same steps again, because the module
+// - Clock updates, which advance the clock of a module, such as that of etcd's leases. They get the same steps again, because the module
 //   would mistake a wait behind other work for an outage.
 // - Timers and other deadlines that run commands. The commit budget and the rate limits pace them.
 import type { TimerQueue } from "../accounts/deadlines.ts";
@@ -28,9 +28,9 @@ export class Schedule {
   readonly #pace: Pace;
   readonly #timersMax: number;
   readonly #background: StepAccount;
-  readonly #ticks: StepAccount;
+  readonly #clocks: StepAccount;
   readonly #backgroundTurns: Turns;
-  readonly #tickTurns: Turns;
+  readonly #clockTurns: Turns;
   /** The timer queues that were due when the commit began. Deadlines that its commands set wait for the next commit. */
   readonly #queues: readonly TimerQueue[];
   readonly #eviction: EvictionSource;
@@ -42,9 +42,9 @@ export class Schedule {
     this.#pace = new Pace(context, commandCount > 0);
     this.#timersMax = context.config.timersPerCommit + TIMERS_PER_COMMAND * Math.min(commandCount, COMMANDS_MAX);
     this.#background = new StepAccount(context);
-    this.#ticks = new StepAccount(context);
+    this.#clocks = new StepAccount(context);
     this.#backgroundTurns = new Turns(context, TURNS_KEYS.background);
-    this.#tickTurns = new Turns(context, TURNS_KEYS.ticks);
+    this.#clockTurns = new Turns(context, TURNS_KEYS.clocks);
     this.#queues = dueQueues(context);
     this.#eviction = new EvictionSource(context, seed);
   }
@@ -53,7 +53,7 @@ export class Schedule {
     const { budget, meta } = this.#context;
     const { share } = this.#pace;
     // Only deadlines run now, with half of the share. The work of an index could use up the commit budget of the commands.
-    this.#ticks.add(share);
+    this.#clocks.add(share);
     this.#background.add(Math.ceil(share / 2));
     if (this.#queues.length > 0) {
       yield* this.#runBackground([]);
@@ -73,11 +73,11 @@ export class Schedule {
       meta.timersLast = hadBudget && budget.isSpent ? 1 : 0;
     } else if (this.#isSpentByTimers && hasPostponed) meta.timersLast = 1;
     const earned = this.#pace.earn();
-    this.#ticks.add(earned);
+    this.#clocks.add(earned);
     this.#background.add(Math.floor(this.#pace.share / 2) + earned);
     const others = [...indexSources(context), ...this.#eviction.forOldData, ...garbageSources(context)];
     if (this.#queues.length + others.length > 0) yield* this.#runBackground(others);
-    this.#tickTurns.save();
+    this.#clockTurns.save();
     this.#backgroundTurns.save();
   }
 
@@ -94,16 +94,16 @@ export class Schedule {
 
   /** Begins the gap after the commit. Returns false if the commit has done too little background work for one. */
   end(): boolean {
-    return this.#pace.end(this.#background.used + this.#ticks.used);
+    return this.#pace.end(this.#background.used + this.#clocks.used);
   }
 
   /** Lets the due deadlines that run no commands take turns with the sources in `others`. */
   *#runBackground(others: readonly Source[]): Steps {
     const context = this.#context;
     const queues = this.#queues.filter((queue) => kindOf(context, queue).runsCommands !== true);
-    const tickQueues = queues.filter((queue) => kindOf(context, queue).isTick === true);
-    const otherQueues = queues.filter((queue) => kindOf(context, queue).isTick !== true);
-    yield* this.#tickTurns.run(deadlineSources(context, tickQueues), this.#ticks);
+    const clockQueues = queues.filter((queue) => kindOf(context, queue).isClockUpdate === true);
+    const otherQueues = queues.filter((queue) => kindOf(context, queue).isClockUpdate !== true);
+    yield* this.#clockTurns.run(deadlineSources(context, clockQueues), this.#clocks);
     const sources = [...deadlineSources(context, otherQueues), ...others];
     yield* this.#backgroundTurns.run(sources, this.#background);
   }

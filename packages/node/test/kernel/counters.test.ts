@@ -216,7 +216,7 @@ it("the counters stop a loop of PFCOUNT of a missing key, but do not raise the c
   for (const name of ["PFCOUNT", "PFMERGE"]) driver.run(name, name);
   expect(events).toEqual([]);
   driver.run("EVAL", "for i = 1, 1e6 do redis.call('PFCOUNT', 'none') end", "0");
-  expect(events).toEqual(["ticks"]);
+  expect(events).toEqual(["ops"]);
 });
 
 describe("the counts", () => {

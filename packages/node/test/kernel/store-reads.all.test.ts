@@ -1,4 +1,4 @@
-// The store counts no ticks, so the search for unpaid work does not see its reads. A command pays for a large record once in a commit,
+// The store counts no ops, so the search for unpaid work does not see its reads. A command pays for a large record once in a commit,
 // which is right only while the cache has the record. These tests let each command cycle over as many records as fit, and over more.
 import { expect, it } from "vitest";
 import { copiesOf, EXAMPLES, FAMILIES, userOf, type Words } from "./examples.ts";

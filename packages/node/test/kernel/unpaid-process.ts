@@ -28,7 +28,7 @@ problems["host"] = Object.keys(HOST_CALLS).flatMap((name) => {
   const { kernel } = ratiosOf(input, work);
   return kernel <= 1 && work.defect === undefined
     ? []
-    : `${name}: ${work.defect ?? `${kernel.toFixed(1)} times the ticks`}`;
+    : `${name}: ${work.defect ?? `${kernel.toFixed(1)} times the ops`}`;
 });
 problems["a sample of the fuzzer"] = FUZZED_FAMILIES.flatMap((_, seed) => fuzzWork(seed, MUTATIONS).problems);
 const RANGE_READS = ["SCAN", "KEYS", "RANDOMKEY", "TIMER.LIST", "ETCD.RANGE"];

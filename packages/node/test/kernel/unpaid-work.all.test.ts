@@ -1,4 +1,4 @@
-// No counter stops the kernel, so each of its functions must charge for its work. These tests count the ticks of the kernel too.
+// No counter stops the kernel, so each of its functions must charge for its work. These tests count the ops of the kernel too.
 import { execFile } from "node:child_process";
 import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { join } from "node:path";
@@ -11,7 +11,7 @@ import type { Words } from "./examples.ts";
 import { repeated, SETS, UNPAID_INPUTS } from "./unpaid-inputs.ts";
 import { World } from "./world.ts";
 
-describe("the steps pay for the ticks of", () => {
+describe("the steps pay for the ops of", () => {
   let problems: Readonly<Record<string, readonly string[]>>;
 
   beforeAll(async () => {
@@ -39,7 +39,7 @@ describe("the steps pay for the ticks of", () => {
   });
 
   it("each function of the host in a loop, but not of the canary", () => {
-    expect(problems["host"]).toEqual([expect.stringMatching(/^records\.peek: .* times the ticks$/)]);
+    expect(problems["host"]).toEqual([expect.stringMatching(/^records\.peek: .* times the ops$/)]);
   });
 });
 

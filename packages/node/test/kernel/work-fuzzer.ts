@@ -1,7 +1,7 @@
 // Looks for commands whose work is large compared with their price. It starts from the examples of one family of commands. As PerfFuzz
 // does, it keeps each input that raises the record of any one function or loop. The result depends only on the seed.
 import { COMMANDS, EXAMPLES, FAMILIES, userOf, type Words, withWord } from "./examples.ts";
-import { SITES, ticksBySite } from "./probe.ts";
+import { opsBySite, SITES } from "./probe.ts";
 import { type Input, problemOf, ratiosOf, workOf } from "./work.ts";
 import { World } from "./world.ts";
 
@@ -175,7 +175,7 @@ export function fuzzWork(seed: number, mutations: number): Fuzzed {
    * For each function or loop of the kernel and the modules, the input that has caused the most work there, relative to the steps
    * that the input was charged. The fuzzer keeps these inputs, and mutates them further.
    */
-  const records = new Map<number, { readonly input: Input; readonly ticks: number }>();
+  const records = new Map<number, { readonly input: Input; readonly ops: number }>();
   const worst = new Map<
     string,
     { readonly input: Input; readonly ratio: number; readonly problem: string | undefined }
@@ -186,8 +186,8 @@ export function fuzzWork(seed: number, mutations: number): Fuzzed {
     if (inputs++ % INPUTS_PER_WORLD === 0 || world === undefined) world = new World();
     const work = workOf(world, { ...input, lines: [["FLUSHALL"], ...input.lines] }, STEPS_MAX, 5 * STEPS_MAX);
     for (let site = 0; site < SITES.length && input.measured === undefined; site++) {
-      const ticks = ticksBySite[site]! / work.price;
-      if (ticks > 0 && ticks > 1.3 * (records.get(site)?.ticks ?? 0)) records.set(site, { input, ticks });
+      const ops = opsBySite[site]! / work.price;
+      if (ops > 0 && ops > 1.3 * (records.get(site)?.ops ?? 0)) records.set(site, { input, ops });
     }
     if (work.defect !== undefined) world = undefined;
     const ratio = Math.max(work.defect === undefined ? 0 : 1, ...Object.values(ratiosOf(input, work)));
@@ -197,7 +197,7 @@ export function fuzzWork(seed: number, mutations: number): Fuzzed {
 
   for (const example of examples) run(example);
   for (let done = 0; done < mutations; ) {
-    const hot = [...records.values()].filter(({ ticks }) => ticks > 2);
+    const hot = [...records.values()].filter(({ ops }) => ops > 2);
     const pools = [examples.map((input) => ({ input })), [...records.values()], hot, [...worst.values()]];
     let { lines, user } = mutator.pick<{ input: Input }>(mutator.pick(pools.filter(({ length }) => length > 0))).input;
     for (let count = 1 + mutator.below(3); count > 0 && isSmall(lines); count--) lines = mutator.mutate(lines);

@@ -4,7 +4,7 @@ import { counters } from "@quorate/counters/prices";
 import { MemoryStore } from "@quorate/machine";
 import { Budget, RangeReader, RecordCache } from "@quorate/machine/internals";
 import type { Words } from "./examples.ts";
-import { kernel, reset, SITES, ticksBySite } from "./probe.ts";
+import { kernel, opsBySite, reset, SITES } from "./probe.ts";
 import { World } from "./world.ts";
 
 /** A list of commands, of which the last one has its work measured. The earlier commands create the data that it needs. */
@@ -17,7 +17,7 @@ export interface Input {
   readonly measured?: number;
 }
 
-/** What range reads and the store have touched. The store's own work has no ticks. */
+/** What range reads and the store have touched. The store's own work has no ops. */
 interface Touched {
   /** The entries that the store has returned, and those that range reads have taken from the batch. */
   entries: number;
@@ -31,17 +31,17 @@ export interface Work {
    * pass the command's arguments, plus a small free allowance.
    */
   readonly price: number;
-  readonly moduleTicks: number;
+  readonly moduleOps: number;
   /**
-   * The work of the kernel for the measured command, in ticks, the unit of the work counters. It includes counted code that runs
+   * The work of the kernel for the measured command, in ops, the unit of the work counters. It includes counted code that runs
    * outside of any unit of work, because that code, like the kernel, runs without a limit.
    */
-  readonly kernelTicks: number;
+  readonly kernelOps: number;
   /**
-   * The work, in ticks of the work counters, that the measured command has spent on filling caches after a miss, for example on
+   * The work, in ops of the work counters, that the measured command has spent on filling caches after a miss, for example on
    * compiling a script.
    */
-  readonly fillTicks: number;
+  readonly fillOps: number;
   readonly touched: Touched;
   /**
    * A description of an unexpected exception during the measured command, as opposed to an ordinary error reply. Undefined if
@@ -51,29 +51,29 @@ export interface Work {
 }
 
 /**
- * The units of counted work (ticks) that a module may use for each step that it charges. If a module uses more, a replica raises
+ * The units of counted work (ops) that a module may use for each step that it charges. If a module uses more, a replica raises
  * the cost of the command accordingly.
  */
-const MODULE_TICKS_PER_STEP = 128;
+const MODULE_OPS_PER_STEP = 128;
 /**
- * The units of counted work (ticks) that these tests allow the kernel for each step that a command pays. On a replica, no counter
+ * The units of counted work (ops) that these tests allow the kernel for each step that a command pays. On a replica, no counter
  * stops the kernel, so only the tests enforce this ratio. At this ratio, a command at the default step limit takes ten seconds.
  */
-const KERNEL_TICKS_PER_STEP = 512;
+const KERNEL_OPS_PER_STEP = 512;
 /**
- * The units of counted work (ticks) that these tests allow for filling a cache, such as that of compiled scripts, for each byte
+ * The units of counted work (ops) that these tests allow for filling a cache, such as that of compiled scripts, for each byte
  * of the input. This work need not be paid in steps, because a separate limit on the total size of a commit's scripts bounds it.
  * The value is high enough for a commit that compiles each script twice.
  */
-const FILL_TICKS_PER_BYTE = 1024;
+const FILL_OPS_PER_BYTE = 1024;
 /**
  * The work that these tests allow a module for each byte of a command, so that the module can read its arguments a few times
- * without charging steps. The unit is one function call or loop iteration of counted code, which the counters call a tick.
+ * without charging steps. The unit is one function call or loop iteration of counted code, which the counters call an op.
  *
  * Only the bytes of the command that the client has sent earn this allowance. So if that command is a script that calls another
  * command in a loop, the calls get no further allowance, and must charge steps for reading their arguments.
  */
-const PARSE_TICKS_PER_BYTE = 4;
+const PARSE_OPS_PER_BYTE = 4;
 /**
  * The steps that these tests add to what every command pays, before they compare that with its work. They cover the kernel's
  * fixed work for a commit and for a command.
@@ -87,7 +87,7 @@ const TOUCHED_PER_STEP: Readonly<Touched> = { entries: 1, bytes: 2048 };
  * previous value back when it ends. So the amount by which the counter is lower after the command is the work of counted code
  * that ran outside of any unit of work.
  */
-const OUTSIDE_TICKS = 2 ** 30;
+const OUTSIDE_OPS = 2 ** 30;
 
 const bytesIn = (words: Words): number => words.reduce((sum, word) => sum + word.length, 0);
 
@@ -154,9 +154,9 @@ export function workOf(
   const touched = { entries: 0, bytes: 0 };
   const work = {
     price,
-    moduleTicks: 0,
-    kernelTicks: 0,
-    fillTicks: 0,
+    moduleOps: 0,
+    kernelOps: 0,
+    fillOps: 0,
     touched,
     defect: undefined as string | undefined,
   };
@@ -178,22 +178,22 @@ export function workOf(
       end.call(this);
       // A fill has the host of the unit around it.
       const isFill = (Reflect.get(this, "outer") as Tally | undefined)?.host === this.host;
-      work[isFill ? "fillTicks" : "moduleTicks"] += this.ticks;
+      work[isFill ? "fillOps" : "moduleOps"] += this.ops;
     };
-    reset(4 * KERNEL_TICKS_PER_STEP * (price + stepsMax));
-    counters.ticks = OUTSIDE_TICKS;
+    reset(4 * KERNEL_OPS_PER_STEP * (price + stepsMax));
+    counters.ops = OUTSIDE_OPS;
     endCounting = countTouched(touched);
     world.all(user, commands);
-    work.kernelTicks = OUTSIDE_TICKS - counters.ticks;
+    work.kernelOps = OUTSIDE_OPS - counters.ops;
   } catch (error) {
     work.defect ??= String(error);
   } finally {
     endCounting?.();
     Budget.prototype.step = step;
     Tally.prototype.end = end;
-    kernel.ticksMax = Number.POSITIVE_INFINITY;
+    kernel.opsMax = Number.POSITIVE_INFINITY;
   }
-  return { ...work, kernelTicks: work.kernelTicks + kernel.ticks };
+  return { ...work, kernelOps: work.kernelOps + kernel.ops };
 }
 
 /**
@@ -208,12 +208,11 @@ export function ratiosOf(
   // The fixed work of a command does not touch the store.
   const steps = work.price - FREE_STEPS * (measured - 1);
   return {
-    // The counters make a command pay for the ticks of its modules.
-    kernel: work.kernelTicks / Math.max(work.price, work.moduleTicks / MODULE_TICKS_PER_STEP) / KERNEL_TICKS_PER_STEP,
+    // The counters make a command pay for the ops of its modules.
+    kernel: work.kernelOps / Math.max(work.price, work.moduleOps / MODULE_OPS_PER_STEP) / KERNEL_OPS_PER_STEP,
     module:
-      work.moduleTicks /
-      (MODULE_TICKS_PER_STEP * work.price + PARSE_TICKS_PER_BYTE * bytesIn(lines.slice(-measured).flat())),
-    fills: work.fillTicks / (FILL_TICKS_PER_BYTE * bytes + MODULE_TICKS_PER_STEP * work.price),
+      work.moduleOps / (MODULE_OPS_PER_STEP * work.price + PARSE_OPS_PER_BYTE * bytesIn(lines.slice(-measured).flat())),
+    fills: work.fillOps / (FILL_OPS_PER_BYTE * bytes + MODULE_OPS_PER_STEP * work.price),
     entries: work.touched.entries / steps / TOUCHED_PER_STEP.entries,
     bytes: work.touched.bytes / steps / TOUCHED_PER_STEP.bytes,
   };
@@ -226,7 +225,7 @@ export function ratiosOf(
 export function problemOf(input: Input, work: Work): string | undefined {
   const [[part, ratio] = ["", 0]] = Object.entries(ratiosOf(input, work)).sort(([, one], [, other]) => other - one);
   if (ratio <= 1) return work.defect && `a defect in ${work.defect}, by ${show(input.lines)}`;
-  const site = SITES[ticksBySite.indexOf(ticksBySite.reduce((most, ticks) => Math.max(most, ticks)))];
+  const site = SITES[opsBySite.indexOf(opsBySite.reduce((most, ops) => Math.max(most, ops)))];
   return `${part}: ${ratio.toFixed(1)} times the allowance for ${Math.round(work.price)} steps, by ${show(input.lines)}; most in ${site}`;
 }
 

@@ -34,7 +34,7 @@ export interface Output {
   readonly results: readonly (readonly string[])[];
 }
 
-// The counts of ticks and bytes belong to the build, so the counters are off, as during an upgrade. The declared steps are then the
+// The counts of ops and bytes belong to the build, so the counters are off, as during an upgrade. The declared steps are then the
 // only limit, and belong to the level.
 let stepsLeft: number[] = [];
 const { beginCommit, end } = Budget.prototype;

@@ -44,10 +44,10 @@ export function consensusMetrics({ counter, counterOf, gauge, histogram }: Instr
   const reads = byOutcome("reads_total", "Linearizable reads of this replica's clients, by outcome.");
   const reading = histogram("read_seconds", "Time from a read's arrival to its reply.", LATENCY_BUCKETS);
   const long = counter("long_commands_total", "Commands and reads that used more than 100,000 steps.");
-  const exceeded = { ticks: 0, bytes: 0 };
+  const exceeded = { ops: 0, bytes: 0 };
   counterOf(
     "runaway_commands_total",
-    "Commands, reads and background work that have exceeded a limit of the counters: of work (ticks), or of allocation (bytes).",
+    "Commands, reads and background work that have exceeded a limit of the counters: of work (ops), or of allocation (bytes).",
     (set) => {
       for (const [name, count] of Object.entries(exceeded)) set(count, { limit: name });
     },

@@ -14,10 +14,10 @@ export interface ReplicaObserver {
    */
   ranLong(): void;
   /**
-   * Called when a unit of work has exceeded a limit of the counters in counted code: that for work (`ticks`), or that for
+   * Called when a unit of work has exceeded a limit of the counters in counted code: that for work (`ops`), or that for
    * allocated memory (`bytes`).
    */
-  counterExceeded(counter: "ticks" | "bytes"): void;
+  counterExceeded(counter: "ops" | "bytes"): void;
   /**
    * Called when the automatic counters show that a unit of work has done more work than its module has charged for, so that the
    * unit pays the higher, counted number of steps.

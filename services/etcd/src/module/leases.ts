@@ -1,11 +1,11 @@
 // Leases. The end of a lease deletes its keys in one revision.
 //
 // Time without a quorum must not count against a lease, because its holder cannot renew it then. So leases have their own clock: log
-// time without the pauses of the cluster. The clock has one deadline, its tick. If a tick is late, the cluster has made no commit
+// time without the pauses of the cluster. The clock has one deadline, its next update. If an update is late, the cluster has made no commit
 // meanwhile, and the clock stands still for that time.
 //
-// A tick follows after a quarter of the time that the first lease has left. So only a small part of an outage counts, and an idle
-// cluster with long leases makes few commits. Each tick advances the clock, so leases also end in a cluster whose ticks are all late.
+// An update follows after a quarter of the time that the first lease has left. So only a small part of an outage counts, and an idle
+// cluster with long leases makes few commits. Each update advances the clock, so leases also end in a cluster whose updates are all late.
 //
 // Records of the kind `etcd`, after the prefix of the store:
 //   c                     the clock, while there is a lease
@@ -47,12 +47,12 @@ export const TTL_MAX = 9_000_000_000;
 
 /**
  * The shortest interval between two regular updates of the lease clock, which measures the time to live of etcd leases. Each
- * update is run by a deadline, called a *tick*.
+ * update is run by a deadline.
  *
- * The clock must not count time in which the cluster could not commit, because clients cannot renew their leases then. If a tick
+ * The clock must not count time in which the cluster could not commit, because clients cannot renew their leases then. If an update
  * runs late by more than this interval, the delay counts as such an outage, and the clock does not advance for it.
  */
-const TICK_MS = 250;
+const UPDATE_MS = 250;
 /**
  * The interval at which leases are checked for expiry while an import from etcd runs. No lease expires here during the import,
  * because the etcd server that is being copied decides when its leases expire.
@@ -79,19 +79,19 @@ interface Clock {
    */
   readonly pausedMs: number;
   /** The log time at which the leases are next checked for expiry, or 0 if there is no lease. */
-  readonly tickAt: number;
+  readonly updateAt: number;
 }
 
-const untilTick = (leftMs: number): number => Math.min(leftMs, Math.max(TICK_MS, Math.floor(leftMs / 4)));
+const untilUpdate = (leftMs: number): number => Math.min(leftMs, Math.max(UPDATE_MS, Math.floor(leftMs / 4)));
 
 /**
  * Returns the state of the lease clock, updated for the log time `time`. Leases expire by this clock, which does not advance
- * while the cluster makes no commits. If the periodic check of the leases is overdue by more than `TICK_MS`, the cluster must
+ * while the cluster makes no commits. If the periodic check of the leases is overdue by more than `UPDATE_MS`, the cluster must
  * have made such a pause. The delay is then added to `pausedMs`, so that it does not shorten the leases.
  */
 const withPause = (clock: Clock, time: number): Clock =>
-  clock.tickAt > 0 && time - clock.tickAt > TICK_MS
-    ? { pausedMs: clock.pausedMs + time - clock.tickAt, tickAt: time }
+  clock.updateAt > 0 && time - clock.updateAt > UPDATE_MS
+    ? { pausedMs: clock.pausedMs + time - clock.updateAt, updateAt: time }
     : clock;
 
 export class Leases {
@@ -129,12 +129,12 @@ export class Leases {
    */
   grant(id: ByteString, ttl: number, secondsLeft: number = ttl): void {
     const [{ context }, stored, before] = [this.#store, this.#clock, this.find(id)];
-    // The first commit after a pause may have had no room for the tick. That pause must not extend this lease.
+    // The first commit after a pause may have had no room for the update. That pause must not extend this lease.
     const clock = withPause(stored, context.time);
     const endsAt = context.start - clock.pausedMs + 1000 * secondsLeft;
     this.#replace(before, { id, ttl, endsAt });
-    const tickAt = context.start + untilTick(1000 * secondsLeft);
-    if (clock.tickAt === 0 || tickAt < clock.tickAt) this.#setClock({ ...clock, tickAt });
+    const updateAt = context.start + untilUpdate(1000 * secondsLeft);
+    if (clock.updateAt === 0 || updateAt < clock.updateAt) this.#setClock({ ...clock, updateAt });
     else if (clock !== stored) this.#setClock(clock);
   }
 
@@ -142,25 +142,25 @@ export class Leases {
    * Runs the periodic check of the leases that was scheduled for the log time `at`. It revokes the expired leases, and schedules
    * the next check.
    */
-  tick(at: number, turn: Turn): void {
+  updateClock(at: number, turn: Turn): void {
     const [{ context, state }, clock] = [this.#store, this.#clock];
     // An import has removed the clock of this deadline.
-    if (clock.tickAt !== at) return;
+    if (clock.updateAt !== at) return;
     const { time } = context;
     const { pausedMs } = withPause(clock, time);
     for (const [key] of entriesOf(this.#store.records, this.#ends, EVERY_END)) {
       const leftMs = Math.max(0, readU48(key, 0) + pausedMs - time);
       const isImporting = state.phase !== "serving";
       if (leftMs > 0 || isImporting || !turn.takeItem()) {
-        this.#setClock({ pausedMs, tickAt: time + (isImporting ? IMPORT_PAUSE_MS : untilTick(leftMs)) });
+        this.#setClock({ pausedMs, updateAt: time + (isImporting ? IMPORT_PAUSE_MS : untilUpdate(leftMs)) });
         break;
       }
       const lease = this.existing(key.slice(END_BYTES));
       if (this.#store.mustWait(lease.id)) {
         // The lease lasts a little longer, so that it does not hold up the leases behind it. The check has read many keys, so
         // those leases follow in a later turn.
-        this.#replace(lease, { ...lease, endsAt: time - pausedMs + TICK_MS });
-        this.#setClock({ pausedMs, tickAt: time });
+        this.#replace(lease, { ...lease, endsAt: time - pausedMs + UPDATE_MS });
+        this.#setClock({ pausedMs, updateAt: time });
         return;
       }
       this.revoke(lease, EXPIRED_PENDING_MAX);
@@ -200,18 +200,18 @@ export class Leases {
 
   get #clock(): Clock {
     const record = this.#store.records.get(`${this.#store.prefix}c`);
-    if (record === undefined) return { pausedMs: 0, tickAt: 0 };
+    if (record === undefined) return { pausedMs: 0, updateAt: 0 };
     const from = new Unpacker(record);
-    return { pausedMs: from.u48(), tickAt: from.u48() };
+    return { pausedMs: from.u48(), updateAt: from.u48() };
   }
 
   #setClock(clock: Clock | undefined): void {
     const { prefix, records } = this.#store;
-    records.clearDeadline(leaseEnds.name, prefix, this.#clock.tickAt);
+    records.clearDeadline(leaseEnds.name, prefix, this.#clock.updateAt);
     if (clock === undefined) records.delete(`${prefix}c`);
     else {
-      records.put(`${prefix}c`, u48(clock.pausedMs) + u48(clock.tickAt));
-      records.setDeadline(leaseEnds.name, prefix, clock.tickAt);
+      records.put(`${prefix}c`, u48(clock.pausedMs) + u48(clock.updateAt));
+      records.setDeadline(leaseEnds.name, prefix, clock.updateAt);
     }
   }
 
@@ -230,8 +230,8 @@ export class Leases {
 
 export const leaseEnds: DeadlineKind = {
   name: "etcd.lease",
-  isTick: true,
-  run: (context, { at }, turn) => new Leases(new Store(context)).tick(at, turn),
+  isClockUpdate: true,
+  run: (context, { at }, turn) => new Leases(new Store(context)).updateClock(at, turn),
 };
 
 function newId({ random }: CommandContext, leases: Leases): ByteString {

@@ -51,7 +51,7 @@ it("an outage of any length takes at most a third of the time that a lease has l
       const driver = withLease();
       driver.passDeadlines(before);
       outage(driver, ms);
-      // The last tick was set when the lease had up to a third more.
+      // The last update was set when the lease had up to a third more.
       const [left, lost] = [10_000 - before, Math.ceil((10_000 - before) / 3) + 500];
       driver.passDeadlines(left - lost);
       expect(driver.names).toEqual(["a", "b", "c"]);
@@ -77,9 +77,9 @@ it("a lease that is granted or renewed after an outage has exactly its time", ()
   expect(counts).toEqual([4, 3, 3, 1]);
 });
 
-it("a lease that is renewed after an outage has exactly its time, even if the commit had no room for the tick", () => {
+it("a lease that is renewed after an outage has exactly its time, even if the commit had no room for the update", () => {
   const driver = withLease({ config: { backgroundStepsPerCommit: 50, backgroundStepsPerStep: 1 } });
-  // These two deadlines are earlier than the tick.
+  // These two deadlines are earlier than the update.
   driver.must("", "SET x 1 PX 1", "ETCD.COMPACT 2");
   driver.time += 3_600_000;
   driver.must("", "ETCD.RENEW 7");
@@ -183,12 +183,12 @@ it.each([1, 100])("the expired leases of tenants take turns in commits that are 
   for (const name of TENANTS) expect(driver.as(name, "ETCD.LEASE 1")).toContain("(integer) -1");
 });
 
-it("a tick for which a commit has no room runs only once it is late", () => {
-  const [driver, tick] = [withEndingLeases(), vi.spyOn(Leases.prototype, "tick")];
+it("an update for which a commit has no room runs only once it is late", () => {
+  const [driver, update] = [withEndingLeases(), vi.spyOn(Leases.prototype, "updateClock")];
   driver.commit([], (driver.time += 1));
-  expect(tick).toHaveBeenCalledTimes(1);
+  expect(update).toHaveBeenCalledTimes(1);
   driver.commit([], (driver.time += 50));
-  expect(tick).toHaveBeenCalledTimes(1 + TENANTS.length);
+  expect(update).toHaveBeenCalledTimes(1 + TENANTS.length);
 });
 
 it("the check of a lease that must wait counts as work of its commit", () => {

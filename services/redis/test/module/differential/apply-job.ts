@@ -14,7 +14,7 @@ const { end } = Budget.prototype;
 Budget.prototype.end = function (this: Budget): void {
   const { stepsLeft, tally } = this;
   end.call(this);
-  counts.push(`${stepsLeft} steps left, ${tally.ticks} ticks, ${tally.bytes} bytes`);
+  counts.push(`${stepsLeft} steps left, ${tally.ops} ops, ${tally.bytes} bytes`);
 };
 
 function show(reply: Reply): string {
