@@ -76,8 +76,8 @@ const FREE_STEPS = 64;
  */
 const ALLOCATION_SHARE_MIN = 1 / 8;
 /**
- * The bytes that a passive change capture may allocate even if its command has reached the allocation limit. Such a capture
- * records changes of keys, as a feed does, and must not make the command fail.
+ * The bytes that a passive feed may allocate even if its command has reached the allocation limit. Such a feed must not make the
+ * command fail.
  */
 const PASSIVE_ALLOCATION_MIN = 1024 * 1024;
 
@@ -200,8 +200,8 @@ class CommitBudget {
 }
 
 /**
- * The work that passive change captures have done inside one unit of work. Such a capture records changes of keys, as a feed
- * does, and has its own limits so that it cannot make the unit fail.
+ * The work that passive feeds have done inside one unit of work. Such a feed has its own limits so that it cannot make the unit
+ * fail.
  */
 interface Passive {
   steps: number;
@@ -340,10 +340,7 @@ export class Budget implements Meter {
    * differences: the same work increases it by the same amount on all replicas.
    */
   stepsUsed = 0;
-  /**
-   * The part of `stepsUsed` that passive change captures have used. Such a capture records changes of keys, as a feed does, and
-   * cannot make the command that changes them fail.
-   */
+  /** The part of `stepsUsed` that passive feeds have used. Such a feed cannot make the command fail. */
   passiveSteps = 0;
   /**
    * The total bytes by which records have grown in this process, even if the growth was undone. It counts writes only while
@@ -364,8 +361,8 @@ export class Budget implements Meter {
   /** The budget of the running unit of work. */
   #unit: UnitBudget;
   /**
-   * The budget to which work is charged now. Normally it is `#unit`, the budget of the running unit of work. While a feed or
-   * another passive change capture records a change of a key, it is that capture's separate budget.
+   * The budget to which work is charged now. Normally it is `#unit`, the budget of the running unit of work. While a passive feed
+   * records a change of a key, it is that feed's separate budget.
    */
   #meter: UnitBudget;
   /**
@@ -432,8 +429,7 @@ export class Budget implements Meter {
   }
 
   /**
-   * The steps that the running unit of work has used itself, without those that passive change captures (such as feeds) have used
-   * to record its changes.
+   * The steps that the running unit of work has used itself, without those that passive feeds have used to record its changes.
    */
   get ownSteps(): number {
     const { passive, steps, stepsGranted } = this.#unit;
@@ -650,16 +646,16 @@ export class Budget implements Meter {
   }
 
   /**
-   * Returns the steps and bytes that one passive change capture (such as a feed) has used to record the changes of the running
-   * unit of work. `rank` is the position of the capture among those of its database.
+   * Returns the steps and bytes that one passive feed has used to record the changes of the running unit of work. `rank` is the
+   * position of the feed among those of its database.
    */
   usedByCapture(rank: number): Cost {
     return this.#unit.passive?.byRank[rank] ?? NO_COST;
   }
 
   /**
-   * Calls `run` with a separate meter. It is for a passive change capture: code that records changes of keys, as a feed does, and
-   * must not make the running unit of work fail. `rank` is the position of the capture among those of its database.
+   * Calls `run` with a separate meter. It is for a passive feed, which must not make the running unit of work fail. `rank` is the
+   * position of the feed among those of its database.
    *
    * `most` limits the steps and bytes that `run` may use; omit it only for work of a fixed size. If `run` needs more, the method
    * returns undefined, and the caller must undo the changes that `run` has made.

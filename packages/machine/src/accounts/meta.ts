@@ -42,19 +42,19 @@ export interface DerivedIndex {
   readonly module: string;
   readonly name: ByteString;
   /**
-   * The type of the keys that the index covers; they must also begin with one of `prefixes`. With `all`, the index is a change
-   * capture: it records the changes of keys of every type, as a feed does.
+   * The type of the keys that the index covers; they must also begin with one of `prefixes`. With `all`, the index is a feed: it
+   * records the changes of keys of every type.
    */
   readonly type: KeyType | "all";
   readonly prefixes: readonly ByteString[];
   /** The log time at which the index's scheduled work is due; 0 if it has none. */
   readonly dueAt: Millis;
-  /** State that the module keeps with this definition, if the index records changes of keys, as a feed does. */
+  /** State that the module keeps with this definition, if the index is a feed. */
   readonly state?: ByteString;
   /**
-   * The stream to which a feed, or a similar derived index, appends the changes of keys. `key` is the stream's key, and `bytes`
-   * is the size of its entries that is exempt from `maxmemory` and quotas. An index with such a stream is called a passive change
-   * capture: recording a change in it never makes the command fail that made the change.
+   * The stream to which a feed appends the changes of keys. `key` is the stream's key, and `bytes` is the size of its entries
+   * that is exempt from `maxmemory` and quotas. An index with such a stream is called a passive feed: recording a change in it
+   * never makes the command fail that made the change.
    */
   readonly output?: { readonly key: ByteString; readonly bytes: number } | undefined;
 }

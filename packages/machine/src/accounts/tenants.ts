@@ -4,7 +4,7 @@
 //   y n name            database of a tenant
 //   y d database        name and quotas
 //   y w database        bucket of its steps
-//   y j database        the same for its change captures
+//   y j database        the same for its feeds
 
 import type { Millis } from "@quorate/core";
 import { accessErrors } from "../base/access-errors.ts";
@@ -42,8 +42,8 @@ const NAMES = "yn";
 const tenantKey = (database: number): ByteString => `yd${u48(database)}`;
 const stepsKey = (database: number): ByteString => `yw${u48(database)}`;
 /**
- * Returns the key of the token bucket that limits the steps of a tenant's change captures, such as feeds. This bucket is separate
- * from that for the tenant's commands, and has the same size, so that the captures cannot use up the steps of the commands.
+ * Returns the key of the token bucket that limits the steps of a tenant's feeds. This bucket is separate from that for the
+ * tenant's commands, and has the same size, so that the feeds cannot use up the steps of the commands.
  */
 const captureStepsKey = (database: number): ByteString => `yj${u48(database)}`;
 
@@ -161,8 +161,8 @@ export class Tenants {
   }
 
   /**
-   * The log time from which the step quota of the selected database's tenant allows more work for that tenant's change captures,
-   * such as feeds. It is 0 if there is no step quota.
+   * The log time from which the step quota of the selected database's tenant allows more work for that tenant's feeds. It is 0 if
+   * there is no step quota.
    */
   get capturesReadyAt(): Millis {
     const { database } = this.#meta;
@@ -172,8 +172,8 @@ export class Tenants {
 
   /**
    * Charges the `used` steps of a finished command to a tenant's step quota, even if the command was undone. `ofCaptures` is the
-   * part of `used` that was spent on recording the command's changes in change captures, such as feeds. That part is taken from a
-   * separate token bucket of the tenant.
+   * part of `used` that was spent on recording the command's changes in feeds. That part is taken from a separate token bucket of
+   * the tenant.
    */
   spend(tenant: Tenant, used: number, time: Millis, isQuery: boolean, ofCaptures = 0): void {
     const { database, steps } = tenant;

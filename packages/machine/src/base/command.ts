@@ -173,8 +173,8 @@ export interface CommandFacts {
   /** Whether a command with the flag `grows` may run with these arguments even if `maxmemory` is reached. */
   ignoresMemoryLimit?(args: Arguments): boolean;
   /**
-   * Whether the command adds no data itself, but can make a feed or another change capture store a copy of a whole value. An
-   * example is RENAME. Set it only on commands without the flag `grows`.
+   * Whether the command adds no data itself, but can make a feed store a copy of a whole value. An example is RENAME. Set it only
+   * on commands without the flag `grows`.
    */
   readonly growsCaptures?: boolean;
   /**

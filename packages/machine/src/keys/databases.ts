@@ -168,9 +168,9 @@ export class Databases {
   }
 
   /**
-   * Deletes the streams to which the selected database's change captures, such as feeds, write. SWAPDB calls it because it moves
-   * the keys, including these streams, to the other database, but leaves the captures where they are. A stream is exempt from
-   * `maxmemory` and quotas only while it belongs to a capture, so a moved stream would suddenly count against them.
+   * Deletes the streams to which the selected database's feeds write. SWAPDB calls it because it moves the keys, including these
+   * streams, to the other database, but leaves the feeds where they are. A stream is exempt from `maxmemory` and quotas only
+   * while it belongs to a feed, so a moved stream would suddenly count against them.
    */
   #removeOutputs(): void {
     for (const { output } of this.#derivedIndexes.all)

@@ -6,14 +6,14 @@
 //
 // Work that does not fit into a command is scheduled, and runs as background work (run/scheduled-work.ts).
 //
-// A change capture is a derived index of the keys of all types, such as a feed. It stores nothing itself. It emits change records,
-// which the module gets back at the end of the commit, unless their command was undone. A change capture stays with the number of
-// its database after a flush or SWAPDB.
+// A feed is a derived index of the keys of all types, which names in the code call a `capture`. It stores nothing itself. It
+// emits change records, which the module gets back at the end of the commit, unless their command was undone. A feed stays with
+// the number of its database after a flush or SWAPDB.
 //
-// A change capture with an `output` is passive: it cannot make a command fail. It has a meter of its own, and the entries of
-// its output count neither for `maxmemory` nor for the quota of a tenant.
+// A feed with an `output` is passive: it cannot make a command fail. It has a meter of its own, and the entries of its output
+// count neither for `maxmemory` nor for the quota of a tenant.
 //
-//   d d keyspace id         module, name, type, prefixes, the time of scheduled work, and the output and state of a change capture
+//   d d keyspace id         module, name, type, prefixes, the time of scheduled work, and the output and state of a feed
 //   d r keyspace id         size of the records
 //   d r keyspace id key     record
 
@@ -51,9 +51,8 @@ interface Report extends Pick<IndexedChange, "key" | "entry" | "kind"> {
 }
 
 /**
- * A change of a key, as it is passed to a change capture: a derived index, such as a feed, that records the changes of keys of
- * all types. `edits` are the changes of elements that turn the old value (`before`) into the new one (`entry`). They are
- * undefined if the value was replaced as a whole.
+ * A change of a key, as it is passed to a feed. `edits` are the changes of elements that turn the old value (`before`) into the
+ * new one (`entry`). They are undefined if the value was replaced as a whole.
  */
 export interface CaptureChange extends Omit<Report, "edited"> {
   /**
@@ -72,10 +71,7 @@ export interface ChangeRecord {
   readonly words: readonly ByteString[];
   /** A number that is equal for all change records of one transaction. It is unique only within a commit. */
   readonly transaction: number;
-  /**
-   * The total size of the change records that the same feed, or other change capture, has emitted in this commit, including this
-   * one.
-   */
+  /** The total size of the change records that the same feed has emitted in this commit, including this one. */
   readonly total: number;
 }
 
@@ -117,14 +113,14 @@ interface DerivedIndexParts {
 
 const DEFINITIONS = "dd";
 /**
- * The fixed steps for storing the state of a change capture, such as a feed. They pay for encoding and decoding the state, and
- * for copying the table of all derived indexes.
+ * The fixed steps for storing the state of a feed. They pay for encoding and decoding the state, and for copying the table of all
+ * derived indexes.
  */
 const KEEP_STEPS = 40;
 /**
- * The steps that a command such as FLUSHDB, which replaces all keys of a database, pays for each feed or other change capture of
- * that database. The command must detach each capture and attach it again, which takes time. Without this charge, a script could
- * repeat the command for a minute before it reached its step limit.
+ * The steps that a command such as FLUSHDB, which replaces all keys of a database, pays for each feed of that database. The
+ * command must detach each feed and attach it again, which takes time. Without this charge, a script could repeat the command for
+ * a minute before it reached its step limit.
  */
 const DETACH_STEPS = 4;
 const CHANGE_RECORD_STEPS = 12;
@@ -139,28 +135,27 @@ const RECORD_BYTES = 24;
  */
 const REMOVAL_SHARE = 1 / 4;
 /**
- * The fraction of a command's step limit that a passive change capture may use in addition to the command's own steps.
- * `PASSIVE_BYTES_SHARE` is the same for the byte limit. A passive change capture, such as a feed, records changes of keys and
- * cannot make the command fail.
+ * The fraction of a command's step limit that a passive feed may use in addition to the command's own steps.
+ * `PASSIVE_BYTES_SHARE` is the same for the byte limit. A passive feed cannot make the command fail.
  *
- * The nth capture of a database gets 1/n of these fractions, so adding a capture never lowers the limits of the earlier ones.
- * Recording one change may use half of what the capture has left.
+ * The nth feed of a database gets 1/n of these fractions, so adding a feed never lowers the limits of the earlier ones. Recording
+ * one change may use half of what the feed has left.
  */
 const PASSIVE_STEPS_SHARE = 1 / 2;
 const PASSIVE_BYTES_SHARE = 1 / 4;
 /**
- * The largest fraction of a command's memory limit that the first passive change capture of a database may use to record the
- * command's changes. Such a capture, for example a feed, records changes of keys and cannot make the command fail.
+ * The largest fraction of a command's memory limit that the first passive feed of a database may use to record the command's
+ * changes. Such a feed cannot make the command fail.
  *
- * The fraction is small because the memory of all captures must fit together with the command's own records. The nth capture gets
- * 1/n of this fraction, so 16 captures together get 3.4 times the fraction. Writing the recorded changes to the captures' streams
- * then makes a second copy of them.
+ * The fraction is small because the memory of all feeds must fit together with the command's own records. The nth feed gets 1/n
+ * of this fraction, so 16 feeds together get 3.4 times the fraction. Writing the recorded changes to the feeds' streams then
+ * makes a second copy of them.
  */
 const PASSIVE_MEMORY_SHARE = 1 / 20;
 /**
- * The steps that a change capture, such as a feed, may still use to record the changes of one command after its tenant's step
- * quota for captures is used up. On top of that, the first capture of the database may use as many steps as the command itself
- * has used, the second capture half as many, the third a third, and so on.
+ * The steps that a feed may still use to record the changes of one command after its tenant's step quota for feeds is used up. On
+ * top of that, the first feed of the database may use as many steps as the command itself has used, the second feed half as many,
+ * the third a third, and so on.
  */
 const PASSIVE_STEPS_MIN = 64;
 const OVERFLOW_STEPS = 100;
@@ -181,15 +176,15 @@ export class DerivedIndexes {
    */
   transaction = 0;
   /**
-   * The total size of the change records that feeds and other change captures have emitted in this process, including undone
-   * ones. The total differs between replicas; only its increase during the same work is equal on all of them.
+   * The total size of the change records that feeds have emitted in this process, including undone ones. The total differs
+   * between replicas; only its increase during the same work is equal on all of them.
    */
   changeRecordBytes = 0;
   #changeRecords = new Map<number, ChangeRecord[]>();
   /**
-   * The undo log for change records, in which feeds and other change captures note the keys that this commit has changed. Each
-   * capture collects its records in its own list. This array has one element for each added record: the list that received it. So
-   * the additions can be undone in reverse order.
+   * The undo log for change records, in which feeds note the keys that this commit has changed. Each feed collects its records in
+   * its own list. This array has one element for each added record: the list that received it. So the additions can be undone in
+   * reverse order.
    */
   readonly #changeRecordOrder: ChangeRecord[][] = [];
   readonly #parts: DerivedIndexParts;
@@ -277,8 +272,8 @@ export class DerivedIndexes {
   }
 
   /**
-   * Emits a change record, which describes one change of a key for a change capture such as a feed. The module gets the record
-   * back at the end of the commit. The running command is charged as if it had stored the record. Returns the work in steps.
+   * Emits a change record, which describes one change of a key for a feed. The module gets the record back at the end of the
+   * commit. The running command is charged as if it had stored the record. Returns the work in steps.
    */
   addChangeRecord({ id, output }: DerivedIndex, words: readonly ByteString[]): number {
     const { budget } = this.#parts;
@@ -288,7 +283,7 @@ export class DerivedIndexes {
       bytes += word.length + CHANGE_RECORD_WORD_BYTES;
     }
     budget.write(bytes);
-    // The end of the commit copies the record. The share of a passive capture already leaves room for that.
+    // The end of the commit copies the record. The share of a passive feed already leaves room for that.
     if (output === undefined && budget.isInCommand) budget.tally.hold(bytes);
     budget.step(words.length >>> 1);
     this.changeRecordBytes += bytes;
@@ -301,8 +296,8 @@ export class DerivedIndexes {
   }
 
   /**
-   * Returns the change records that this derived index has emitted in the current commit. Only a change capture, such as a feed,
-   * emits such records. Each of them describes a change of a key.
+   * Returns the change records that this derived index has emitted in the current commit. Only a feed emits such records. Each of
+   * them describes a change of a key.
    */
   changeRecordsOf({ id }: DerivedIndex): readonly ChangeRecord[] {
     return this.#changeRecords.get(id) ?? [];
@@ -320,10 +315,7 @@ export class DerivedIndexes {
     while (this.#changeRecordOrder.length > count) this.#changeRecordOrder.pop()!.pop();
   }
 
-  /**
-   * Removes and returns the change records of this commit, grouped by the id of the change capture, such as a feed, that has
-   * emitted them.
-   */
+  /** Removes and returns the change records of this commit, grouped by the id of the feed that has emitted them. */
   takeChangeRecords(): ReadonlyMap<number, readonly ChangeRecord[]> {
     const changeRecords = this.#changeRecords;
     this.#changeRecords = new Map();
@@ -331,7 +323,7 @@ export class DerivedIndexes {
     return changeRecords;
   }
 
-  /** Replaces the state that a module keeps with one of its change captures, such as a feed. */
+  /** Replaces the state that a module keeps with one of its feeds. */
   keep({ id }: DerivedIndex, state: ByteString): void {
     const { budget, meta } = this.#parts;
     checkBytes(state, "the state of a change capture");
@@ -343,8 +335,8 @@ export class DerivedIndexes {
   }
 
   /**
-   * Sets how many bytes of a change capture's output, such as the stream of a feed, are exempt from `maxmemory` and from quotas.
-   * If the stream shrinks later, the exempt amount is lowered automatically.
+   * Sets how many bytes of a feed's output are exempt from `maxmemory` and from quotas. If the stream shrinks later, the exempt
+   * amount is lowered automatically.
    */
   exempt({ id }: DerivedIndex, bytes: number): void {
     const capture = this.all.find((each) => each.id === id)!;
@@ -356,7 +348,7 @@ export class DerivedIndexes {
   }
 
   /**
-   * Returns the maximum size of the stream to which a change capture, such as a feed, writes.
+   * Returns the maximum size of the stream to which a feed writes.
    *
    * These streams do not count against `maxmemory` or a tenant's quota, but have limits of their own. All streams together may
    * use as many bytes as `maxmemory`, and all streams of a tenant as many as its quota.
@@ -384,11 +376,11 @@ export class DerivedIndexes {
   }
 
   /**
-   * Removes the change captures, such as feeds, from the selected database, and returns them.
+   * Removes the feeds from the selected database, and returns them.
    *
    * Call this method before FLUSHDB or SWAPDB replaces the database's keys, and pass its result to `attachCaptures` afterwards,
-   * so that the captures stay with their database. Before that second call, the streams to which the captures write must have
-   * been removed.
+   * so that the feeds stay with their database. Before that second call, the streams to which the feeds write must have been
+   * removed.
    */
   detachCaptures(): readonly DerivedIndex[] {
     const captures = this.all.filter(isCapture);
@@ -450,9 +442,8 @@ export class DerivedIndexes {
   }
 
   /**
-   * Passes a change of a key to a change capture, which is a derived index that records such changes, as a feed does. Returns the
-   * work in steps. `rank` is the capture's position among the captures of its database, counted from 1. The higher the rank, the
-   * fewer steps and bytes the capture may use to record the change.
+   * Passes a change of a key to a feed. Returns the work in steps. `rank` is the feed's position among the feeds of its database,
+   * counted from 1. The higher the rank, the fewer steps and bytes the feed may use to record the change.
    */
   #tell(capture: DerivedIndex, rank: number, change: CaptureChange | undefined): number {
     const { budget, meta } = this.#parts;
@@ -484,9 +475,8 @@ export class DerivedIndexes {
   }
 
   /**
-   * Writes to the store the definitions of those change captures, such as feeds, that were created or changed in this commit, and
-   * deletes those of removed captures. Call it at the end of each commit. The writes wait until then so that no command is
-   * charged for them.
+   * Writes to the store the definitions of those feeds that were created or changed in this commit, and deletes those of removed
+   * feeds. Call it at the end of each commit. The writes wait until then so that no command is charged for them.
    */
   seal(): void {
     const { batch, meta } = this.#parts;
@@ -519,9 +509,9 @@ export class DerivedIndexes {
 }
 
 /**
- * Converts a reported change of a key to the form that change captures, such as feeds, get. If the key is a collection, the
- * collection's list of edited elements is moved to the result, and so emptied. Otherwise a command that saves the same collection
- * twice would report those edits twice.
+ * Converts a reported change of a key to the form that feeds get. If the key is a collection, the collection's list of edited
+ * elements is moved to the result, and so emptied. Otherwise a command that saves the same collection twice would report those
+ * edits twice.
  */
 function captureChange({ key, before, entry, kind, event, edited }: Report, isOfCommand: boolean): CaptureChange {
   let edits = kind === "expiry" ? [] : (edited?.scores ?? edited?.index)?.edits?.splice(0);

@@ -140,7 +140,7 @@ function sampleKeys({ keys, derivedIndexes }: EvictionParts, random: Random, wan
     const fromStart = after.length < SAMPLE ? keys.walk("", SAMPLE - after.length).keys : [];
     for (const [key, entry] of [...after, ...fromStart]) sample.set(key, entry);
   }
-  // The output of a change capture does not count as data, so evicting it would make no room.
+  // The output of a feed does not count as data, so evicting it would make no room.
   return [...sample].filter(([key]) => !derivedIndexes.all.some(({ output }) => output?.key === key));
 }
 

@@ -38,7 +38,7 @@ export class FieldExpiries {
 
   /**
    * Returns the fields whose expiry has changed since the last call. The result is empty unless the underlying tree records its
-   * changes, which it does if the database has a change capture, such as a feed.
+   * changes, which it does if the database has a feed.
    */
   takeEdited(): readonly ByteString[] {
     const edits = this.#tree.edits?.splice(0) ?? [];

@@ -156,7 +156,7 @@ export class Keyspace {
     drop: (prefix, node, height) => this.#garbage.add({ kind: "subtree", prefix, node, height }),
     isLimited: () => {
       const { database, dataBytesMax, keyspace, derivedIndexes } = this.#meta;
-      // The output of a change capture has a limit of its own.
+      // The output of a feed has a limit of its own.
       return (
         isTenant(database) || dataBytesMax > 0 || derivedIndexes.get(keyspace)?.some(({ output }) => output) === true
       );
@@ -482,8 +482,8 @@ export class Keyspace {
   }
 
   /**
-   * Makes a collection's tree record its changes if the database has a change capture, such as a feed, which needs to know the
-   * changed elements. Returns the tree.
+   * Makes a collection's tree record its changes if the database has a feed, which needs to know the changed elements. Returns
+   * the tree.
    */
   #capturing(tree: CountedIndex): CountedIndex {
     if (this.#meta.derivedIndexes.size > 0 && this.#derivedIndexes.all.some(isCapture)) tree.edits = [];

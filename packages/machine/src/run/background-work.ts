@@ -110,8 +110,8 @@ export function garbageSources(context: KernelContext): readonly Source[] {
 }
 
 /**
- * Passes the key changes that feeds and other change captures have recorded in this commit to their modules. The changes of a
- * capture that was dropped, or is suspended after a failure, are lost.
+ * Passes the key changes that feeds have recorded in this commit to their modules. The changes of a feed that was dropped, or is
+ * suspended after a failure, are lost.
  */
 export function* deliverChangeRecords(context: KernelContext): Steps {
   const { commands } = context;

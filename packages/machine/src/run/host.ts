@@ -143,10 +143,7 @@ export type HostRecords = Pick<
   "get" | "range" | "put" | "delete" | "drop" | "ownerOf" | "usageOf" | "setDeadline" | "clearDeadline"
 >;
 
-/**
- * The derived indexes of the selected database. They include its change captures, which record the changes of keys of all types,
- * as feeds do.
- */
+/** The derived indexes of the selected database. They include its feeds. */
 export type HostDerivedIndexes = Pick<
   DerivedIndexes,
   | "all"

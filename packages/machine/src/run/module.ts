@@ -120,8 +120,7 @@ export interface Module<Context = CommandContext> {
    */
   nextWork?(context: Context, derivedIndex: DerivedIndex): ScheduledWork | undefined;
   /**
-   * The hooks of a module that creates change captures: derived indexes that record the changes of keys of all types, as feeds
-   * do. For those, the kernel calls these hooks instead of `onKeyChange` and `nextWork`.
+   * The hooks of a module that creates feeds. For those, the kernel calls these hooks instead of `onKeyChange` and `nextWork`.
    */
   readonly captures?: CaptureHooks;
 }
@@ -220,29 +219,26 @@ export interface Turn {
 // biome-ignore lint/suspicious/noConfusingVoidType: most kinds return nothing
 export type Progress = { readonly hasMore?: boolean } | void;
 
-/**
- * The hooks of a change capture, which is a derived index that records the changes of keys of all types, as a feed does. While
- * they run, the capture's database is selected. They must not call commands.
- */
+/** The hooks of a feed. While they run, the feed's database is selected. They must not call commands. */
 export interface CaptureHooks {
   /**
-   * Runs after each change of a key that the change capture covers. Like `Module.onKeyChange`, it returns the number of steps
-   * that its work has cost. `change` is undefined if FLUSHDB, FLUSHALL or SWAPDB has replaced all keys of the database.
+   * Runs after each change of a key that the feed covers. Like `Module.onKeyChange`, it returns the number of steps that its work
+   * has cost. `change` is undefined if FLUSHDB, FLUSHALL or SWAPDB has replaced all keys of the database.
    */
   onChange(context: CommandContext, capture: DerivedIndex, change: CaptureChange | undefined): number;
   /**
-   * Called if the hook `onChange` has exceeded its limits and was undone, so that the change capture (such as a feed) has not
-   * recorded the change of the key. This happens only to a passive capture: one that has an `output`, and must not make the
-   * command that changed the key fail. This hook must do a small, fixed amount of work.
+   * Called if the hook `onChange` has exceeded its limits and was undone, so that the feed has not recorded the change of the
+   * key. This happens only to a passive feed: one that has an `output`, and must not make the command that changed the key fail.
+   * This hook must do a small, fixed amount of work.
    */
   onOverflow(context: CommandContext, capture: DerivedIndex, change: CaptureChange | undefined): number;
-  /** Returns the next scheduled work of a change capture, or undefined if it has none, like `Module.nextWork`. */
+  /** Returns the next scheduled work of a feed, or undefined if it has none, like `Module.nextWork`. */
   nextWork(context: CommandContext, capture: DerivedIndex): ScheduledWork | undefined;
   /**
    * A hook that runs at the end of a commit. It receives the change records (notes on changed keys) that the hook `onChange` has
    * emitted for `capture` during that commit. If there are many records, the hook is called several times, and `next` is the
-   * first record that the next call will receive. The hook may write only keys that no change capture, such as a feed, covers.
-   * Otherwise its writes are undone, and `capture` is suspended.
+   * first record that the next call will receive. The hook may write only keys that no feed covers. Otherwise its writes are
+   * undone, and `capture` is suspended.
    */
   onChangeRecords(
     context: CommandContext,
@@ -250,14 +246,14 @@ export interface CaptureHooks {
     changeRecords: readonly ChangeRecord[],
     next: ChangeRecord | undefined,
   ): void;
-  /** Returns the statistics of a change capture, for metrics. */
+  /** Returns the statistics of a feed, for metrics. */
   countsOf(capture: DerivedIndex): CaptureCounts;
 }
 
 export interface CaptureCounts {
   /**
-   * The number of entries that a change capture, such as a feed, has emitted since its creation. Each such entry (a change
-   * record) describes one change of a key.
+   * The number of entries that a feed has emitted since its creation. Each such entry (a change record) describes one change of a
+   * key.
    */
   readonly changeRecords: number;
   readonly isStopped: boolean;

@@ -199,8 +199,8 @@ export class Runner implements Executor {
   #units = 0;
   /**
    * The limits for the commands that the running deadline or hook calls. Both are thresholds for running totals of this process:
-   * the steps that it has used, and the bytes of the key changes that it has recorded for feeds and other change captures. Once
-   * either total reaches its threshold, the deadline or hook may call no more commands.
+   * the steps that it has used, and the bytes of the key changes that it has recorded for feeds. Once either total reaches its
+   * threshold, the deadline or hook may call no more commands.
    */
   #callsEnd = { steps: 0, changeRecordBytes: 0 };
   #chainDigest = "";
@@ -577,7 +577,7 @@ export class Runner implements Executor {
    * depends on data and functions that clients have chosen.
    *
    * All commands of one deadline or hook together also have a limit. It is needed because clients can multiply the work of these
-   * commands: they can create many feeds or other change captures, each of which records every write.
+   * commands: they can create many feeds, each of which records every write.
    */
   #callFromBackground(words: readonly ByteString[], found: TableEntry | undefined): Reply {
     const { changeRecordBytes, steps } = this.#callsEnd;

@@ -9,9 +9,9 @@ import type { KernelContext } from "./kernel-context.ts";
 import type { Attempt, ScheduledWork } from "./module.ts";
 
 /**
- * The time after which the paused background work of a derived index is tried again. For a change capture, such as a feed, the
- * shorter `CAPTURE_PAUSE_MS` applies, because its readers often free the space that it waits for. Other work can continue only
- * when a limit is raised, which is rare.
+ * The time after which the paused background work of a derived index is tried again. For a feed, the shorter `CAPTURE_PAUSE_MS`
+ * applies, because its readers often free the space that it waits for. Other work can continue only when a limit is raised, which
+ * is rare.
  */
 const PAUSE_MS = 1000;
 const CAPTURE_PAUSE_MS = 250;

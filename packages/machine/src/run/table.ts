@@ -141,7 +141,7 @@ export function mayGrow(commands: CommandTable, command: BuiltInCommand, args: A
 
 /**
  * Whether the command, or a command inside it, has the flag `growsCaptures`. Such a command, for example RENAME, adds no data
- * itself, but can make a feed or another change capture record the whole value of a key.
+ * itself, but can make a feed record the whole value of a key.
  */
 export function mayGrowCaptures(commands: CommandTable, command: BuiltInCommand, args: Arguments): boolean {
   return [{ command }, ...commandsWithin(commands, command, args)].some((each) => each.command?.growsCaptures);

@@ -36,7 +36,7 @@ function retry(context: KernelContext, suspension: Suspension): void {
     context.databases.visit(derivedIndex.database, () => {
       context.derivedIndexes.wake(derivedIndex);
       if (!isCapture(derivedIndex)) return;
-      // The capture has lost change records, so it starts again as after a flush.
+      // The feed has lost change records, so it starts again as after a flush.
       const capture = context.derivedIndexes.all.find(({ id }) => id === derivedIndex.id)!;
       moduleOfDerivedIndex(commands, capture).captures!.onOverflow(context, capture, undefined);
     });

@@ -3,7 +3,7 @@ import { accessErrors } from "../../base/access-errors.ts";
 import type { Runner } from "../runner.ts";
 import { refusal, type Stage } from "../work.ts";
 
-/** The value of `Work.kind` for the scheduled background work of a change capture, such as a feed. */
+/** The value of `Work.kind` for the scheduled background work of a feed. */
 export const CAPTURE = "change-capture";
 
 /**
