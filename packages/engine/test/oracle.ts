@@ -98,7 +98,7 @@ export class Oracle {
 
   /** Returns the author of the last two blocks with commands, or -1. */
   #loneWriter(commits: readonly OracleCommit[]): number {
-    const [last, before] = commits.flatMap(({ blocks }) => blocks.filter(({ isClockUpdate }) => !isClockUpdate)).reverse();
+    const [last, before] = commits.flatMap(({ blocks }) => blocks.filter(({ isTick }) => !isTick)).reverse();
     return this.#committee.fault.byzantine === 0 && before && last!.author === before.author ? before.author : -1;
   }
 

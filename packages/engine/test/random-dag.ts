@@ -61,7 +61,7 @@ export function randomDag(rng: Rng, committee: Committee, { rounds, weakDepth }:
         sameRoundVotes: [...present.keys()].filter(() => rng.chance(listing)),
         weakParents,
         hasCommands: rng.chance(author === writer ? 0.9 : commandShare),
-        isClockUpdate: rng.chance(0.2),
+        isTick: rng.chance(0.2),
         previous: recovered ? 0 : (own?.round ?? 0),
         recovered,
         time: clocks[author]!,

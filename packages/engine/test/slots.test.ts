@@ -55,7 +55,7 @@ describe("the lone writer", () => {
   it("loses the first slot if another member has commands, but not if it has a tick", () => {
     const text = `${opening.replace("B2:", "B2*:")} | ${third}`;
     expect(anchorsOf(text)).toBe("A1 B2 A2");
-    expect(anchorsOf(text, (block) => ({ ...block, isClockUpdate: block.author === 1 }))).toBe("A1 B2 A2 A3");
+    expect(anchorsOf(text, (block) => ({ ...block, isTick: block.author === 1 }))).toBe("A1 B2 A2 A3");
   });
 
   it("does not get the first slot in Byzantine mode", () => {
@@ -78,7 +78,7 @@ describe("the lone writer", () => {
   it.each([3, 5])("delays a write of one of %i members by at most two rounds if it stops", (size) => {
     const all = Array.from({ length: size }, (_, member) => member);
     /** Member 0 stops before `round`, in which `next` writes. Returns the round that commits that write. */
-    const committedIn = (round: number, next: number, isClockUpdate: boolean): number => {
+    const committedIn = (round: number, next: number, isTick: boolean): number => {
       const replica = new DagLog(committeeOf(size, size >> 1));
       const present = (at: number) => all.filter((member) => at > 0 && (member > 0 || at < round));
       for (let at = 1; at < round + 10; at++) {
@@ -89,7 +89,7 @@ describe("the lone writer", () => {
             strongParents: present(at - 1),
             sameRoundVotes: [],
             hasCommands: author === 0 || (author === next && at === round),
-            isClockUpdate,
+            isTick,
             previous: at - 1,
           });
         replica.advance();

@@ -31,7 +31,7 @@ export interface BlockSpec extends BlockName {
   /** Whether the block has commands. */
   readonly hasCommands: boolean;
   /** Whether a tick takes the place of those commands. */
-  readonly isClockUpdate?: boolean;
+  readonly isTick?: boolean;
   /** Round of the author's previous block; 0 if there is none. */
   readonly previous: Round;
   readonly time?: Millis;
@@ -74,7 +74,7 @@ function makeBlock(spec: BlockSpec, members: number): Block {
     author,
     weakParents = [],
     hasCommands,
-    isClockUpdate = false,
+    isTick = false,
     previous,
     recovered = false,
     round,
@@ -87,7 +87,7 @@ function makeBlock(spec: BlockSpec, members: number): Block {
   if (previous > 0 && previous === round - 1) addMember(parents, author);
   for (const other of [author, ...sameRoundVotes]) addMember(votes, other);
   const bytes = new Uint8Array(headerBytesMax(members));
-  const [commands, tick] = [Number(hasCommands && !isClockUpdate), hasCommands && isClockUpdate];
+  const [commands, tick] = [Number(hasCommands && !isTick), hasCommands && isTick];
   const header = { epoch: 0, author, round, previous, time, commands, recovered, tick };
   const start = writeHeader(
     bytes,
