@@ -2,7 +2,7 @@ import { bytesOf, CommandError } from "@quorate/machine";
 import { scaled, waitUntil } from "@quorate/test-kit";
 import { createSoloReplica } from "@quorate/test-kit/solo-replica";
 import fc from "fast-check";
-import { describe, expect, it, vi } from "vitest";
+import { describe, expect, it, onTestFinished, vi } from "vitest";
 import { OPEN } from "../../../services/redis/test/server/open-server.ts";
 import type { Access } from "../src/access/access.ts";
 import type { Outcome } from "../src/replica-api.ts";
@@ -195,6 +195,30 @@ describe("Connection", () => {
     expect(answers).toEqual([]);
     send("SET b 1", "GET b");
     expect(manual.open.map(({ way, name }) => `${way} ${name}`)).toEqual(["log SET b 1", "log GET b"]);
+  });
+
+  it.each([
+    { what: "behind a slow read", readMs: 900, blocks: 0, backlogMs: 0, errorAt: 1900 },
+    { what: "whose parts have waited in a backlog", readMs: 0, blocks: 2, backlogMs: 1500, errorAt: 4500 },
+  ])("extends the time-out of a write $what as far as its expiry", ({ backlogMs, blocks, errorAt, readMs }) => {
+    const solo = createSoloReplica();
+    let now = 0;
+    const clock = vi.spyOn(performance, "now").mockImplementation(() => now);
+    vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout"] });
+    onTestFinished(() => {
+      vi.useRealTimers();
+      clock.mockRestore();
+    });
+    vi.spyOn(solo, "pausedMs").mockImplementation((ms) => Math.max(0, Math.min(now, backlogMs) - (now - ms)));
+    const manual = new ManualReplica(solo);
+    const { answers, send } = connect(manual.replica, { deadlineMs: 1000 });
+    send("GET a", `SET a x${"x".repeat(blocks * solo.genesis.limits.payloadBytesMax)}`);
+    while (answers.length < 2 && now < 10_000) {
+      if (now === readMs) manual.settle(manual.open[0]!, replied("OK"));
+      now += 100;
+      vi.advanceTimersByTime(100);
+    }
+    expect(now).toBe(errorAt);
   });
 
   it("lets commands expire a few seconds after the deadline", async () => {

@@ -104,6 +104,8 @@ export class Entry implements PendingCommand {
   writes = false;
   /** The monotonic time at which the command times out, and is answered with an error. */
   dueAt: Millis = Infinity;
+  /** The additional time that `dueAt` includes for the parts of a large command. */
+  partsMs: Millis = 0;
   reply: Reply | undefined;
   ending: Ending = "done";
   index: CommitIndex = 0;

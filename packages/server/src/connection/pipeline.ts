@@ -335,6 +335,8 @@ export class Pipeline implements HandlerPipeline {
     const before = this.#state;
     const proceed = (): void => {
       this.#state = before;
+      // The command's expiry counts from now. With an earlier time-out, it could be applied long after its error.
+      this.startDeadline(entry);
       this.#submit(entry, command);
     };
     this.#state = { kind: "behind-reads", entry, proceed };
@@ -350,6 +352,7 @@ export class Pipeline implements HandlerPipeline {
     if (blocks > 0.5) this.holdLater(entry);
     const partsMs = Math.min(PAUSE_MS_MAX, BLOCK_MS * Math.floor(blocks));
     entry.dueAt += partsMs;
+    entry.partsMs = partsMs;
     (this.#options.settings.hasKeyUser ? this.#shared.signedCommands : this.#replica).submit(
       {
         // A signature covers the words. The machine selects the database of a tenant by itself.
@@ -538,7 +541,7 @@ export class Pipeline implements HandlerPipeline {
     const now = performance.now();
     for (const entry of this.queue.started()) {
       if (entry.reply !== undefined || entry.dueAt === Infinity) continue;
-      const waitedMs = now - entry.dueAt + this.#options.deadlineMs;
+      const waitedMs = now - entry.dueAt + this.#options.deadlineMs + entry.partsMs;
       const dueAt = entry.dueAt + Math.min(PAUSE_MS_MAX, this.#replica.pausedMs(waitedMs));
       if (dueAt > now) {
         this.#timer = setTimeout(() => this.#expire(), Math.ceil(dueAt - now)).unref();
