@@ -397,13 +397,16 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
   /**
    * Whether to drop a proposal while this member waits for the outcome of its waiver. `#isFull` does not apply then, because the
    * outcome needs further blocks. But an honest member that waits too proposes at most its queue of commands.
+   * Blocks without commands do not count, because another member can cause any number of them. `Backpressure.waits` limits those.
    */
   #isFlooding(from: AuthorIndex, block: Block): boolean {
     if (this.#progress !== "waiting" || !this.#vouchers.awaitsOutcome || !isProposal(block.bytes!)) return false;
     const { blockBytesMax, waitingBytesMax } = this.#options.tuning;
     const { dag } = this.#core;
     if (dag.bytes <= 2 * blockBytesMax) return false;
-    const waiting = dag.blocksOf(from).filter(({ round }) => round > this.#appliedPoint.round);
+    const waiting = dag
+      .blocksOf(from)
+      .filter(({ commands, round }) => commands > 0 && round > this.#appliedPoint.round);
     return waiting.reduce((sum, { size }) => sum + size, 0) > 2 * waitingBytesMax;
   }
 
@@ -565,6 +568,7 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
     this.#now = loop.now();
     const time = this.#clock.time(this.#now, loop.wall());
     if (this.#core.own.isLogShort) this.#recovery.begin();
+    this.#core.backpressure.waits(this.#vouchers.stage);
     this.#checkAvailability(time);
     for (let isSynced = true, syncs = 0; isSynced && this.#isRunning; syncs++) {
       if (syncs === REQUESTED_ROUNDS_MAX) this.#core.wantRounds(false);

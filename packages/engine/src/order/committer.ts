@@ -128,8 +128,10 @@ export class Committer {
   orderRemaining(commits: EngineCommit[]): void {
     const { members } = this.#dag;
     const blocks = this.unordered.splice(0).sort((a, b) => a.round - b.round);
+    // The commit of an older block would replace the order of the round that is partly passed.
+    const [begun, begunOrder] = [this.undecidedRound, this.#orderOf(this.undecidedRound)];
     for (const round of new Set(blocks.map((block) => block.round))) {
-      const order = this.#orderOf(round);
+      const order = round === begun ? begunOrder : this.#orderOf(round);
       // Members without a slot come last.
       const rankOf = ({ author }: Block): number => (order.indexOf(author) + members + 1) % (members + 1);
       for (const block of blocks.filter((each) => each.round === round).sort((a, b) => rankOf(a) - rankOf(b)))

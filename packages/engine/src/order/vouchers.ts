@@ -60,6 +60,8 @@ export class Vouchers {
   /** The last commit for which this member has made each motion, and the last one whose waivers the log has ended. */
   readonly #moved: Record<Motion, CommitIndex> = { waive: 0, count: 0 };
   #lifted: CommitIndex = 0;
+  /** The last commit for which this member has made any motion, even one that has failed. */
+  #lastMoved: CommitIndex = 0;
   /** The newest report of each other member on its current link. */
   readonly #reports: (CounterReport | undefined)[];
   /** The end of each member's waiver. It outlasts the link, as the member's answer to a recovery does. */
@@ -114,6 +116,12 @@ export class Vouchers {
     return this.#record.waiver.until === this.#machine.index + 1;
   }
 
+  /** Identifies the wait for an outcome, and is 0 without one. It changes with the commit, and with the first own motion for it. */
+  get stage(): number {
+    const { until } = this.#record.waiver;
+    return this.awaitsOutcome ? 2 * until + Number(this.#lastMoved === until) : 0;
+  }
+
   reported(member: AuthorIndex, report: CounterReport | undefined): void {
     this.#reports[member] = report;
     if (report === undefined || this.#machine.isUnrecorded !== true) return;
@@ -159,7 +167,7 @@ export class Vouchers {
 
   #move(motion: Motion, index: CommitIndex): void {
     if (this.#moved[motion] === index) return;
-    this.#moved[motion] = index;
+    this.#moved[motion] = this.#lastMoved = index;
     this.#ports.submit(encodeMotion(motion, index), () => void (this.#moved[motion] = 0));
   }
 

@@ -41,6 +41,7 @@ export interface Draft {
   /** Whether the block has a tick, which makes it count as not empty even without commands. */
   readonly tick?: boolean;
   readonly checkpoint?: boolean;
+  readonly commands?: 0 | 1;
   /** The block's timestamp. Tests vary it to make two different blocks for the same author and round. */
   readonly time?: number;
 }
@@ -164,7 +165,8 @@ export class ScriptedCluster {
       ...rest,
     };
     const bytes = new Uint8Array(headerBytesMax(members));
-    const content = bytes.subarray(writeHeader(bytes, bytes.length, header, members));
+    const payload = Uint8Array.from(header.commands === 0 ? [] : [1, 0, 0, 0, 1]);
+    const content = concatBytes([bytes.subarray(writeHeader(bytes, bytes.length, header, members)), payload]);
     return this.#isByzantine ? withSignatures(content, NO_SIGNATURES) : content;
   }
 

@@ -5,7 +5,7 @@ import { CounterRecord } from "../../src/counter-record.ts";
 import { encodeMotion, type Motion } from "../../src/order/motions.ts";
 import { type CounterReport, Vouchers } from "../../src/order/vouchers.ts";
 import type { Commit, StateMachine } from "../../src/ports.ts";
-import { ScriptedCluster } from "./scripted-cluster.ts";
+import { ScriptedCluster, type Setup } from "./scripted-cluster.ts";
 
 const NEXT = 10;
 const WAITING: CounterReport = {
@@ -89,17 +89,33 @@ it.each([
   expect(conductOf("waived waived down", { hasOtherCounts: false, isUnrecorded: true, motions })).toBe(conduct);
 });
 
+function awaitingOutcome(setup: Setup): ScriptedCluster {
+  const cluster = new ScriptedCluster(setup);
+  Object.assign(cluster.machine, { lacksCounts: true, hasOtherCounts: true });
+  cluster.machine.counterRecord.waive({ after: 0, until: 1, isApplied: false });
+  return cluster;
+}
+
 it.each([
-  { waitingBytesMax: 100_000, signs: true },
-  { waitingBytesMax: 100, signs: false },
-])(
-  "a member that awaits the outcome of its waiver signs only as many blocks as an honest author can have: %j",
-  ({ signs, waitingBytesMax }) => {
-    const cluster = new ScriptedCluster({ byzantine: true, tuning: { blockBytesMax: 0, waitingBytesMax } });
-    Object.assign(cluster.machine, { lacksCounts: true, hasOtherCounts: true });
-    cluster.machine.counterRecord.waive({ after: 0, until: 1, isApplied: false });
-    cluster.sendRounds(1, 8, { tick: true });
+  { commands: 1, waitingBytesMax: 100_000, signs: true },
+  { commands: 1, waitingBytesMax: 100, signs: false },
+  { commands: 0, waitingBytesMax: 100, signs: true },
+] as const)(
+  "a member that awaits an outcome signs only as many commands as an honest author can have: %j",
+  ({ commands, signs, waitingBytesMax }) => {
+    const cluster = awaitingOutcome({ byzantine: true, tuning: { blockBytesMax: 0, waitingBytesMax } });
+    cluster.sendRounds(1, 8, { commands, tick: true });
     expect([cluster.machine.index, cluster.head(1)]).toEqual([0, 8]);
     expect(cluster.signs(1, cluster.proposal(1, 9))).toBe(signs);
   },
 );
+
+it("a member that awaits an outcome makes ever fewer blocks, until that wait ends", () => {
+  const cluster = awaitingOutcome({});
+  cluster.sendRounds(1, 400, { tick: true });
+  const { length } = cluster.ownRounds;
+  expect(length).toBeLessThan(300);
+  cluster.machine.lacksCounts = false;
+  cluster.sendRounds(401, 410, { tick: true });
+  expect(cluster.ownRounds.length).toBeGreaterThanOrEqual(length + 10);
+});

@@ -49,7 +49,7 @@ const STEPS_PER_FIELD = 200;
 const BYTES_PER_EARNING_STEP = 64;
 /** The fewest steps that a turn gets, unless fewer are left. They suffice for the expiry of one key. */
 const TURN_STEPS_MIN = 50;
-/** The records that are hashed again while the digester changes. A record takes about 8 µs. */
+/** The records that are hashed again while the digester changes. A record takes about 8 µs. Other values need a feature level. */
 const REHASHED = { perCommit: 128, perMs: 8 };
 
 /**
