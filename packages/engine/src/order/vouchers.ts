@@ -116,10 +116,14 @@ export class Vouchers {
     return this.#record.waiver.until === this.#machine.index + 1;
   }
 
-  /** Identifies the wait for an outcome, and is 0 without one. It changes with the commit, and with the first own motion for it. */
+  /**
+   * Identifies a wait for an outcome, or a long wait for vouchers, and is otherwise 0. It changes with the commit, and with the
+   * first own motion for that commit.
+   */
   get stage(): number {
-    const { until } = this.#record.waiver;
-    return this.awaitsOutcome ? 2 * until + Number(this.#lastMoved === until) : 0;
+    const next = this.#machine.index + 1;
+    const waits = this.awaitsOutcome || (this.#warned === next && !this.needsState);
+    return waits ? 2 * next + Number(this.#lastMoved === next) : 0;
   }
 
   reported(member: AuthorIndex, report: CounterReport | undefined): void {

@@ -1,4 +1,4 @@
-// Slows down the blocks of a member whose state waits for its disk, or for the outcome of a waiver.
+// Slows down the blocks of a member whose state waits for its disk, or for vouchers.
 //
 // A member can vote for commits long before it has applied them, but it holds the commands of its own clients until it has. Without
 // backpressure, the clients of the member with the fastest disk would set the pace of the cluster. The other members would fall
@@ -25,7 +25,7 @@ const ROUNDS_PER_BLOCK = 2;
  * not stop the cluster.
  */
 const PAUSE_MS_MAX: Millis = 250;
-/** The blocks that a member makes at full speed in one stage of a waiver. Each further block waits `PAUSE_GROWTH_MS` longer. */
+/** The blocks that a member makes at full speed in one stage of a wait. Each further block waits `PAUSE_GROWTH_MS` longer. */
 const FREE_BLOCKS = 256;
 const PAUSE_GROWTH_MS: Millis = 10;
 
@@ -50,7 +50,7 @@ export class Backpressure {
   }
 
   /**
-   * Reports `Vouchers.stage`. A member that waits for the outcome of its waiver keeps all rounds in memory, and must go on voting.
+   * Reports `Vouchers.stage`. A member that cannot count its next commit keeps all rounds in memory, and must go on voting.
    * A Byzantine member can prolong that wait and start rounds, so the pauses grow: a day has about 4,400 rounds.
    */
   waits(stage: number): void {

@@ -110,11 +110,18 @@ it.each([
   },
 );
 
-it("a member that awaits an outcome makes ever fewer blocks, until that wait ends", () => {
+it.each(["an outcome", "vouchers"])("a member that awaits %s makes ever fewer blocks, until that wait ends", (what) => {
   const cluster = awaitingOutcome({});
-  cluster.sendRounds(1, 400, { tick: true });
+  if (what === "vouchers") {
+    // A member that has made a decision cannot waive.
+    cluster.machine.counterRecord.lift();
+    cluster.machine.counterRecord.decided(1);
+  }
+  cluster.sendRounds(1, 4, { tick: true });
+  cluster.run(6000);
+  cluster.sendRounds(5, 400, { tick: true });
   const { length } = cluster.ownRounds;
-  expect(length).toBeLessThan(300);
+  expect(length).toBeLessThan(310);
   cluster.machine.lacksCounts = false;
   cluster.sendRounds(401, 410, { tick: true });
   expect(cluster.ownRounds.length).toBeGreaterThanOrEqual(length + 10);
