@@ -568,7 +568,7 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
     this.#now = loop.now();
     const time = this.#clock.time(this.#now, loop.wall());
     if (this.#core.own.isLogShort) this.#recovery.begin();
-    this.#core.backpressure.waits(this.#vouchers.stage);
+    this.#core.backpressure.waits(this.#progress === "waiting" ? this.#vouchers.stage : 0);
     this.#checkAvailability(time);
     for (let isSynced = true, syncs = 0; isSynced && this.#isRunning; syncs++) {
       if (syncs === REQUESTED_ROUNDS_MAX) this.#core.wantRounds(false);

@@ -578,7 +578,7 @@ export class Replica implements Endpoint {
         const replyInOrder = (result: Reply): void => {
           invariant(number > answered, "a command was applied after one that was submitted later");
           // The report of a build is never postponed, so a feeder's upstream can apply it before the commands of clients.
-          if (!byteString(command).includes("LEVEL.SUPPORT")) answered = number;
+          if (!byteString(command.subarray(0, 64)).includes("LEVEL.SUPPORT")) answered = number;
           reply(result);
         };
         this.#submit(command, { fail, reply: replyInOrder });
