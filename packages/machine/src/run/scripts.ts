@@ -5,6 +5,7 @@
 // build the text of each script would fill the state.
 
 import type { MemberNumber } from "@quorate/core";
+import { spend } from "@quorate/counters";
 import { userNameOf } from "../access/principals.ts";
 import type { Budget } from "../accounts/budget.ts";
 import type { Meta } from "../accounts/meta.ts";
@@ -26,6 +27,8 @@ const RECENT_MAX = 500;
  * whole text several times.
  */
 const FOUND_BYTES_PER_STEP = 512;
+/** The ops for reading the number of scripts, which costs no steps. */
+const COUNT_OPS = 32;
 
 const SCRIPTS: RecordsName = { name: "scripts", isForTenants: true };
 const COUNTERS_KEY = "c";
@@ -120,6 +123,7 @@ export class Scripts {
 
   /** The number of stored scripts. */
   get count(): number {
+    spend(COUNT_OPS);
     return this.#counters.count;
   }
 
