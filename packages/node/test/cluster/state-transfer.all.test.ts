@@ -57,9 +57,12 @@ class Content {
   }
 }
 
-/** Returns the number of the oldest segment of a member's block log that the member has not deleted yet. */
-const oldestSegment = (cluster: LocalCluster, index: number): number =>
-  Number.parseInt(readdirSync(join(cluster.directoryOf(index), "log-1")).sort()[0]!, 10);
+/** Returns the numbers of the segments of a member's block log that the member has not deleted yet, oldest first. */
+const segmentsOf = (cluster: LocalCluster, index: number): number[] =>
+  readdirSync(join(cluster.directoryOf(index), "log-1"))
+    .filter((name) => /^\d+\.log$/.test(name))
+    .sort()
+    .map((name) => Number.parseInt(name, 10));
 
 describe.each([
   { name: "a cluster of three", replicas: 3, byzantine: 0 },
@@ -99,11 +102,12 @@ describe.each([
     for (let times = 0; times < 5; times++) await content.write(cluster.replicas.map((_, at) => cluster.replica(at)));
     await cluster.kill(away);
     const others = cluster.replicas.flatMap((replica) => (replica === undefined ? [] : [replica]));
-    const reclaim = async (segments: number): Promise<void> => {
-      const wanted = others.map((_, index) => oldestSegment(cluster, index) + segments);
-      while (wanted.some((oldest, index) => oldestSegment(cluster, index) < oldest)) await content.write(others);
+    /** Writes until the others have deleted the segment that is now at this place of their logs. */
+    const reclaim = async (place: 0 | -1): Promise<void> => {
+      const doomed = others.map((_, index) => segmentsOf(cluster, index).at(place)!);
+      while (doomed.some((segment, index) => segmentsOf(cluster, index)[0]! <= segment)) await content.write(others);
     };
-    await reclaim(1);
+    await reclaim(0);
 
     const powerless = (): void => {
       disk.losePower(() => 0, cluster.directoryOf(away));
@@ -123,7 +127,7 @@ describe.each([
     // After the restore: at once, while the records are written, and when they are durable.
     for (const turns of [0, 1, 4, 30]) {
       // The member can continue from the state of the last turn, until the others have deleted the blocks after it.
-      if (turns > 0) await reclaim(3);
+      if (turns > 0) await reclaim(-1);
       onRestored = () => {
         let left = turns;
         const wait = (): void => {
