@@ -3,8 +3,7 @@
 // The first line names the key. The first frame is the header of the stream. The hash at the end lets a program without the key
 // check that a copy is complete.
 import { createHash } from "node:crypto";
-import { createWriteStream } from "node:fs";
-import { pipeline } from "node:stream/promises";
+import { writeFile } from "node:fs/promises";
 import { viaDraft } from "../base/draft.ts";
 import { StorageError } from "../base/storage-error.ts";
 import { type EncryptionKey, type EncryptionKeys, findKey } from "../crypto/encryption-key.ts";
@@ -238,6 +237,7 @@ function* withHash(chunks: Generator<Buffer, void>, expected: string, path: stri
 export async function reencryptBackup(path: string, keys: EncryptionKeys, trust?: BackupTrust): Promise<boolean> {
   if (backupKeyId(path) === keys[0].id) return false;
   const bytes = encryptBackup(plainChunks(path, keys, trust), keys[0]);
-  await viaDraft(path, (draft) => pipeline(bytes, createWriteStream(draft, { mode: 0o600, flush: true })));
+  // A stream opens its file in the background, so after an early error it could create the draft after its removal.
+  await viaDraft(path, (draft) => writeFile(draft, bytes, { mode: 0o600, flush: true }));
   return true;
 }
