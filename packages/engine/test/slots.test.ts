@@ -121,6 +121,16 @@ describe("after a change of owners", () => {
   });
 });
 
+it("a decision is discarded if new owners give its slot another anchor", () => {
+  const text = `C1* | B1* | C2*: B1 C1 | B2*: B1 C1 | C3*: B2 C2 | B3*: B2 C2
+    | B4*: B3 C3 | C4*: B3 C3 | A5*: B4 C4 | C5*: B4 C4 | B5*: B4 C4 | C6*: B5 C5
+    | B6*: A5 B5 | A6*: A5 B5 | A7*: A6 C6 | B7*: A6 B6 | B8*: A7 B7 | C8*: A7 B7`;
+  const { commits } = blockLogOf(parseBlocks(text, LETTERS), { slotDrop: 1, slotRegain: 3 });
+  expect(commits.map(({ point }) => name(point) + (point.ownersChanged ? "!" : "")).join(" ")).toBe(
+    "B1 C1 B2 C2 B3 C3 C4! B5",
+  );
+});
+
 it("rounds below the horizon do not count: replicas may hold different blocks there", () => {
   const range = (from: number, to: number, line: (round: number) => string) =>
     Array.from({ length: to - from + 1 }, (_, at) => line(from + at)).join(" | ");
