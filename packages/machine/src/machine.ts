@@ -182,6 +182,8 @@ export class Machine {
   readonly build: Build;
   /** The counts that are in force for the next commit, or for the one that is partly applied; undefined during an upgrade. */
   countsInForce: Counts | undefined;
+  /** The feature level and the reports of the builds, after the last complete commit. It changes together with `countsInForce`. */
+  levels!: LevelRecord;
   readonly #options: MachineOptions;
   readonly #modules: readonly Module[];
   readonly #store: Store;
@@ -251,7 +253,8 @@ export class Machine {
       moduleOfDerivedIndex(commands, capture).captures!.onChange(runner, capture, change);
     derivedIndexes.onCaptureOverflow = (capture, change) =>
       moduleOfDerivedIndex(commands, capture).captures!.onOverflow(runner, capture, change);
-    this.countsInForce = countsInForce(parts.levels.sealed, parts.members.roster);
+    this.levels = parts.levels.sealed;
+    this.countsInForce = countsInForce(this.levels, parts.members.roster);
     return { index: this.#store.index, parts, runner, queries };
   }
 
@@ -314,11 +317,6 @@ export class Machine {
   /** The feature level of the next commit, or of the one that is partly applied. */
   get level(): Level {
     return this.#runner.level;
-  }
-
-  /** The feature level and the members' reports of their levels, after the last commit. */
-  get levels(): LevelRecord {
-    return this.#parts.levels.sealed;
   }
 
   /**
@@ -565,6 +563,7 @@ export class Machine {
       this.#reopen();
     } else if ((isChangingDigester && parts.digests.move(context.index, digester, records)) || isRaised) this.#reopen();
     this.#index = context.index;
+    this.levels = parts.levels.sealed;
     this.countsInForce = nextCounts;
     this.messages = parts.messages.splice(0);
     this.commandCount = runner.commandCount;

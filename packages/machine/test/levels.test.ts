@@ -209,3 +209,13 @@ it("a restored cluster has no reports of the old members", () => {
   restoreAsNew(store, fastDigester, report(build(NEW), NEW, 0, 1, 2).snapshot().pieces);
   expect(build(NEW, { store }).cli(RAISE)).toContain("r1, r2, r3");
 });
+
+it("a patched member still owes its counts at each pause of the commit that turns the counters off", () => {
+  const driver = build(OLD, { counts: "1".repeat(16) });
+  const isOwed: boolean[] = [];
+  driver.paused = () => isOwed.push(driver.machine.levelToReport(0) !== undefined);
+  const first = ["LEVEL.SUPPORT", String(OLD), driver.machine.levelToReport(0)!.counts, signatureOf(1)];
+  driver.commit([first]);
+  expect(driver.machine.isUpgrading).toBe(true);
+  expect(new Set(isOwed)).toEqual(new Set([true]));
+});
