@@ -22,9 +22,10 @@ describe.each(POWER_KINDS.map((kind, place) => ({ ...kind, place })))("$name", (
   const rounds = ROUNDS[place]!;
 
   it("keep all acknowledged writes when all of them lose power at once under load", async () => {
-    const { counts, problems } = await runPowerRounds({ seed, rounds, replicas, byzantine, commandsMax: 150 });
+    const options = { seed, rounds, indeterminateMin: rounds + 1, replicas, byzantine, commandsMax: 150 };
+    const { counts, problems } = await runPowerRounds(options);
     expect(problems).toEqual([]);
-    expect(counts).toMatchObject({ rounds });
+    expect(counts["rounds"]).toBeGreaterThanOrEqual(rounds);
     expect(counts["indeterminate"]).toBeGreaterThan(rounds);
   });
 

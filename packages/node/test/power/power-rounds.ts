@@ -23,6 +23,11 @@ export const POWER_KINDS = [
 export interface PowerOptions {
   readonly seed: number;
   readonly rounds: number;
+  /**
+   * Further rounds follow until power losses have left this many writes with an unknown outcome. A commit answers most clients at
+   * once, so a power loss right after it interrupts no write.
+   */
+  readonly indeterminateMin?: number;
   readonly replicas: number;
   readonly byzantine: number;
   /** Whether the simulated disk confirms syncs without making the writes durable. */
@@ -107,9 +112,10 @@ class Outages {
   }
 
   async run(): Promise<PowerReport> {
-    const { commandsMax = 300, ignoreSyncs = false, rounds } = this.#options;
+    const { commandsMax = 300, ignoreSyncs = false, indeterminateMin = 0, rounds } = this.#options;
     this.#disk.ignoreSyncs = ignoreSyncs;
-    while (this.#rounds < rounds && this.#problems.length === 0) {
+    const needsMore = (): boolean => this.#rounds < rounds || this.#load.counts.indeterminate < indeterminateMin;
+    while (needsMore() && this.#problems.length === 0) {
       await this.#loadFor(20 + this.#rng.integer(commandsMax));
       await this.#losePower();
       await this.#restart();
