@@ -1,5 +1,5 @@
 // Writes the files of this build's highest feature level: its commands, errors and vectors, and for each fault model a data
-// directory and a backup. The log in crash mode has the examples of all commands, and two epochs.
+// directory and a backup. The log in crash mode has the examples of all commands, and two changes of the members.
 import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { concatBytes, LEVEL_MAX } from "@quorate/core";
@@ -62,6 +62,19 @@ async function runExamples(replicas: readonly RunningReplica[]): Promise<void> {
   }
 }
 
+/** Removes a member while the state is too large to hash at once. The digest then depends on the pace of the hashing. */
+async function removeMember(replica: RunningReplica): Promise<void> {
+  await submit(replica, `MSET ${numbers(4000)}`);
+  await submit(replica, "SETRANGE large 2500000 end");
+  const replies: string[] = [];
+  do replies.push(await submit(replica, "MEMBER.REMOVE r3 FORCE"));
+  while (replies.at(-1)!.includes("PREPARING"));
+  if (replies.length === 1 || replies.at(-1)!.startsWith("(error)"))
+    throw new Error(`the removal must succeed after a preparation, but its replies are: ${replies.join(", ")}`);
+  // The return to the fast checksum takes about as many commits.
+  for (let count = 0; count < 2 * replies.length; count++) await submit(replica, "FLUSHALL");
+}
+
 async function keep(mode: (typeof MODES)[number], scratch: string, folder: string): Promise<void> {
   const byzantine = mode === "crash" ? 0 : 1;
   const genesis = newGenesis({
@@ -78,8 +91,11 @@ async function keep(mode: (typeof MODES)[number], scratch: string, folder: strin
   let replies: Facts["replies"];
   try {
     await Promise.all(replicas.map((replica) => whenReady(replica)));
-    if (mode === "crash") await runExamples(replicas);
     const first = replicas[0]!;
+    if (mode === "crash") {
+      await runExamples(replicas);
+      await removeMember(first);
+    }
     const written = await Promise.all(DATA.map(([write]) => submit(first, write)));
     replies = repliesOf(
       first,
