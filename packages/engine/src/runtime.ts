@@ -164,6 +164,8 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
    * the oldest of the commits that wait to be applied.
    */
   #progress: Progress = "done";
+  /** For each member, the lowest round that it has proposed while the limit of `#isFlooding` applied. */
+  readonly #limitedFrom = new Map<AuthorIndex, Round>();
   /** Log time of the last checkpoint. */
   #checkpointTime: Millis = Number.NEGATIVE_INFINITY;
   /** Bytes of the blocks that were committed since the last checkpoint. */
@@ -398,15 +400,18 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
    * Whether to drop a proposal while this member waits for the outcome of its waiver. `#isFull` does not apply then, because the
    * outcome needs further blocks. But an honest member that waits too proposes at most its queue of commands.
    * Blocks without commands do not count, because another member can cause any number of them. `Backpressure.waits` limits those.
+   * Blocks from before the wait do not count either, because a replayed log can have any number of an honest member's commands.
    */
   #isFlooding(from: AuthorIndex, block: Block): boolean {
     if (this.#progress !== "waiting" || !this.#vouchers.awaitsOutcome || !isProposal(block.bytes!)) return false;
     const { blockBytesMax, waitingBytesMax } = this.#options.tuning;
     const { dag } = this.#core;
     if (dag.bytes <= 2 * blockBytesMax) return false;
+    const first = Math.min(block.round, this.#limitedFrom.get(from) ?? block.round);
+    this.#limitedFrom.set(from, first);
     const waiting = dag
       .blocksOf(from)
-      .filter(({ commands, round }) => commands > 0 && round > this.#appliedPoint.round);
+      .filter(({ commands, round }) => commands > 0 && round >= first && round > this.#appliedPoint.round);
     return waiting.reduce((sum, { size }) => sum + size, 0) > 2 * waitingBytesMax;
   }
 

@@ -104,11 +104,22 @@ it.each([
   "a member that awaits an outcome signs only as many commands as an honest author can have: %j",
   ({ commands, signs, waitingBytesMax }) => {
     const cluster = awaitingOutcome({ byzantine: true, tuning: { blockBytesMax: 0, waitingBytesMax } });
-    cluster.sendRounds(1, 8, { commands, tick: true });
+    for (let round = 1; round <= 8; round++) {
+      cluster.send(1, cluster.proposal(1, round, { commands, tick: true }));
+      cluster.sendRounds(round, round, { commands, tick: true });
+    }
     expect([cluster.machine.index, cluster.head(1)]).toEqual([0, 8]);
     expect(cluster.signs(1, cluster.proposal(1, 9))).toBe(signs);
   },
 );
+
+it("a member that awaits an outcome signs a motion, however many commands of its author the log replays", () => {
+  const cluster = awaitingOutcome({ byzantine: true, tuning: { blockBytesMax: 0, waitingBytesMax: 100 } });
+  cluster.sendRounds(1, 8, { commands: 1 });
+  cluster.restart("kill");
+  expect([cluster.machine.index, cluster.head(1)]).toEqual([0, 8]);
+  expect(cluster.signs(1, cluster.proposal(1, 9, { commands: 1 }))).toBe(true);
+});
 
 it.each(["an outcome", "vouchers"])("a member that awaits %s makes ever fewer blocks, until that wait ends", (what) => {
   const cluster = awaitingOutcome({});
