@@ -90,6 +90,8 @@ const VOUCHER_POLL_MS = 25;
  * because waiting commits use memory.
  */
 const WAITING_COMMITS_MAX = 256;
+/** The most blocks that the rounds after the last applied commit may hold while the state waits. Even an empty one takes 1 kB of heap. */
+const WAITING_BLOCKS_MAX = 128 * 1024;
 /**
  * The number of rounds that one iteration makes for a recovering member or for a read. A member whose stake is a quorum needs no
  * other block for a round. Without a limit, it would never read its sockets, and so never learn that the rounds suffice.
@@ -417,11 +419,13 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
 
   /**
    * Whether the replica must drop new blocks to limit its memory. That is the case if commits cannot be applied until the state
-   * is written to disk, and the blocks in the DAG have meanwhile grown too large in total.
+   * is written to disk, and the blocks in the DAG have meanwhile become too large or too many.
    */
   get #isFull(): boolean {
     if (this.#progress !== "waiting" || this.#vouchers.awaitsOutcome) return false;
-    return this.#core.dag.bytes > 2 * this.#options.tuning.blockBytesMax;
+    const { bytes, members, top } = this.#core.dag;
+    const blocks = members * (top - this.#appliedPoint.round);
+    return bytes > 2 * this.#options.tuning.blockBytesMax || blocks > WAITING_BLOCKS_MAX;
   }
 
   stateDurable(index: CommitIndex): void {

@@ -154,3 +154,20 @@ it.each(ITEMS)("a read waits for each block that an answer votes for, after %i e
   cluster.sendRounds(last + 2, last + 8);
   expect(seen?.toSorted()).toEqual(ITEMS);
 });
+
+it("a member whose state waits keeps a limited number of rounds, even if their blocks are empty", () => {
+  // With many members, few rounds reach the limit. Member 1 is a quorum by itself.
+  const cluster = new ScriptedCluster({ stakes: Array.from({ length: 64 }, (_, member) => (member === 1 ? 100 : 1)) });
+  const blockOf = (round: number) => cluster.proposal(1, round, { parents: round === 1 ? [] : [1], tick: round === 1 });
+  cluster.machine.progress = "waiting";
+  for (let round = 1; round <= 2100; round++) {
+    cluster.post(1, blockOf(round));
+    if (round === 300) cluster.run();
+  }
+  expect(cluster.head(1)).toBe(2049);
+  cluster.machine.progress = "done";
+  cluster.runtime.stateDurable(0);
+  cluster.run();
+  cluster.send(1, blockOf(2050));
+  expect(cluster.head(1)).toBe(2050);
+});
