@@ -80,6 +80,11 @@ const ALLOCATION_SHARE_MIN = 1 / 8;
  * command fail.
  */
 const PASSIVE_ALLOCATION_MIN = 1024 * 1024;
+/**
+ * The bytes of large records that a passive feed may read for one step. The read limit of a command cannot bound these reads,
+ * because the feed must not make the command fail. A refused record counts too, because the store may have loaded it.
+ */
+const PASSIVE_READ_BYTES_PER_STEP = 256;
 
 /** The number of steps after which a command counts as long, and the budget calls `onLong`. */
 const LONG_STEPS = 100_000;
@@ -682,7 +687,8 @@ export class Budget implements Meter {
       throw error;
     } finally {
       this.#meter = outer;
-      const [usedSteps, usedBytes] = [this.#endTally(meter), bytes - Math.max(0, meter.bytes)];
+      const readSteps = Math.floor((bytes - meter.readBytes) / PASSIVE_READ_BYTES_PER_STEP);
+      const [usedSteps, usedBytes] = [this.#endTally(meter) + readSteps, bytes - Math.max(0, meter.bytes)];
       const before = this.usedByCapture(rank);
       passive.byRank[rank] = { steps: before.steps + usedSteps, bytes: before.bytes + usedBytes };
       passive.steps += usedSteps;

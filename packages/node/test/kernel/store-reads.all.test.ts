@@ -63,3 +63,20 @@ it.for(FAMILIES)("no read of %s makes a commit load its large records again and 
   }
   expect(problems).toEqual([]);
 });
+
+// A passive feed gets a new meter for each change, and the command continues if that meter refuses a record.
+it.each([
+  ["a feed", "PING", "redis.call('FEED.CREATE', 'f', 'PREFIX', 'b')", "redis.call('FEED.DROP', 'f')"],
+  ["the feed for replicas of Redis", "SYNC.OPEN 7f", "", ""],
+])("the step limit bounds the large records that %s loads for one command", (_, setup, before, after) => {
+  const [store, elementBytes, stepsPerCommand] = [new OffHeapStore(), 1_000_000, 50_000];
+  const limits = { readBytesPerCommit: 2 * elementBytes, recordBytesPerCommand: 4 * elementBytes, stepsPerCommand };
+  const world = new World(limits, store);
+  for (let list = 1; list <= 4; list++) world.all("mallory", [["RPUSH", `a${list}`, "x".repeat(elementBytes)]]);
+  world.must("root", setup);
+  world.machine.flush();
+  store.readBytes = 0;
+  const renames = "for i = 1, 4 do redis.call('RENAME', 'a'..i, 'b'..i) redis.call('RENAME', 'b'..i, 'a'..i) end";
+  world.must("mallory", `EVAL "for _ = 1, ${PASSES} do ${before} ${renames} ${after} end" 0`);
+  expect(store.readBytes).toBeLessThan(256 * stepsPerCommand);
+});
