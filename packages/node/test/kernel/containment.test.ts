@@ -1,12 +1,11 @@
 // Work that throws at any call of its meter stops no replica, and changes nothing for another tenant.
 
-import { commandTable } from "@quorate/machine";
 import { Budget } from "@quorate/machine/internals";
 import { SEED, scaled } from "@quorate/test-kit";
 import { afterEach, expect, it } from "vitest";
-import { EXAMPLES, type Example, FAMILIES, userOf } from "./examples.ts";
+import { COMMANDS, EXAMPLES, type Example, FAMILIES, userOf } from "./examples.ts";
 import { BACKGROUND_LOADS, DEADLINE_LOADS, hostileUserOf, type Load } from "./loads.ts";
-import { DUE_MS, MODULES, World } from "./world.ts";
+import { DUE_MS, World } from "./world.ts";
 
 const { begin, end, step } = Budget.prototype;
 afterEach(() => void Object.assign(Budget.prototype, { begin, end, step }));
@@ -57,7 +56,7 @@ const viewOfAnn = (world: World): string[] => [
 
 it("each registered family of commands, and each kind of deadline, hook and derived index has an input", () => {
   expect(FAMILIES.filter((family) => !EXAMPLES.some(({ command }) => command.family === family))).toEqual([]);
-  expect(Object.keys(DEADLINE_LOADS).sort()).toEqual([...commandTable(MODULES).deadlines.keys()].sort());
+  expect(Object.keys(DEADLINE_LOADS).sort()).toEqual([...COMMANDS.deadlines.keys()].sort());
   const { modules } = new World().machine.commands;
   const hooks = modules.flatMap(({ name, endCommit }) => (endCommit ? `${name}.endCommit` : []));
   expect(Object.keys(BACKGROUND_LOADS)).toEqual(expect.arrayContaining(hooks));

@@ -108,6 +108,14 @@ const WRITTEN: Readonly<Record<string, Load>> = {
       world.as("root", "USER.DROP gone");
     },
   },
+  "redis.sync": {
+    isOutsideTenants: true,
+    arm(world, user, count) {
+      // Only an administrator can add a reader. The end of the last reader removes all bytes of the feed.
+      world.many(user && "root", count, (name) => ["SYNC.OPEN", name.slice(1)]);
+      world.many(user, count, (name) => ["SET", name, world.filler]);
+    },
+  },
   "etcd.deletion": {
     arm(world, user, count) {
       // The first 256 keys of a deletion need no deadline.

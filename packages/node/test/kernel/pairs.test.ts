@@ -1,5 +1,5 @@
 // Tests how features interact, with pairs of loads, pairs of commands, and pairs of users.
-import { keysOf, MemoryStore, printReply, varint } from "@quorate/machine";
+import { DATABASES, keysOf, MemoryStore, printReply, varint } from "@quorate/machine";
 import { SEED, scaled } from "@quorate/test-kit";
 import { encoded } from "@quorate/test-kit/driver";
 import { expect, it } from "vitest";
@@ -86,7 +86,8 @@ it.each(Object.entries(EVENTS))("pairs of loads leave a consistent state after %
       if (event === "a removed tenant") expect(keys.filter(isOfTenant), what).toEqual([]);
       if (event === "a removed tenant" || event === "namesakes") {
         expect(keys.filter(isOfFirstUsers), what).toEqual([]);
-        expect(world.machine.stats.captures, what).toEqual([]);
+        // The feed for replicas of Redis belongs to no dropped user, and has a capture in each database.
+        expect(world.machine.stats.captures, what).toHaveLength(what.includes("redis.sync") ? DATABASES : 0);
       }
       if (event === "namesakes") expect(world.read("eve", "TIMER.LIST"), what).toBe("(empty array)");
       world.passDeadlines(11 * DUE_MS);
