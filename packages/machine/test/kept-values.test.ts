@@ -106,3 +106,13 @@ describe("long errors have the limits of replies", () => {
     expect(sizeOf(driver.apply([encoded(failing(100_000), { user: "ann", session })]))).toBeLessThan(10_000);
   });
 });
+
+it("a module that appends to an empty reply does not change the replies of later commands", () => {
+  const driver = driverWith((context) => {
+    const reply = context.call(["LRANGE", "missing", "0", "-1"]);
+    if (reply.kind === "array") (reply.items as Reply[]).push(OK);
+    return reply;
+  });
+  driver.run("FAULTY.RUN");
+  expect(driver.cli("LRANGE other 0 -1")).toBe("(empty array)");
+});

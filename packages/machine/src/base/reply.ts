@@ -55,7 +55,8 @@ export interface ErrorReply {
 export const OK: Reply = { kind: "simple", text: "OK" };
 export const NULL: Reply = { kind: "null" };
 export const NULL_ARRAY: Reply = { kind: "null-array" };
-export const EMPTY_ARRAY: Reply = { kind: "array", items: [] };
+/** It is frozen, because a module could append to the reply of a command that it calls, even in a query on one replica. */
+export const EMPTY_ARRAY: Reply = Object.freeze({ kind: "array", items: Object.freeze([]) });
 
 export function simple(text: string): Reply {
   return { kind: "simple", text: joined(text) };
