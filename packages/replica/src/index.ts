@@ -42,6 +42,7 @@ export { viaDraft } from "./base/draft.ts";
 export { writeNewFile } from "./base/new-file.ts";
 export { deviceError, isErrorOfPath, REPEAT, StorageError, type StorageErrorCode } from "./base/storage-error.ts";
 export { syncPath, syncWithParents } from "./base/sync-path.ts";
+export { writeStream } from "./base/write-stream.ts";
 export type { Cipher } from "./crypto/cipher.ts";
 export { type EncryptionKeys, makeEncryptionKey, parseEncryptionKeys } from "./crypto/encryption-key.ts";
 export {

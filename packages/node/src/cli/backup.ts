@@ -1,9 +1,8 @@
 // `quorate backup`: copies the state of a running cluster, or of a stopped replica, into a file.
-import { createWriteStream, existsSync, statSync } from "node:fs";
+import { existsSync, statSync } from "node:fs";
 import { access, constants } from "node:fs/promises";
 import { dirname } from "node:path";
 import { Readable } from "node:stream";
-import { pipeline } from "node:stream/promises";
 import type { Command } from "@commander-js/extra-typings";
 import { genesisHash } from "@quorate/core";
 import {
@@ -24,6 +23,7 @@ import {
   statePaths,
   verifyStates,
   viaDraft,
+  writeStream,
 } from "@quorate/replica";
 import { loadConfig } from "../config/load-config.ts";
 import { readReplicaFiles } from "../config/replica-files.ts";
@@ -96,7 +96,7 @@ async function write(source: Readable, path: string, context: Context): Promise<
   });
   const timer = setInterval(() => context.stderr(`${(bytes / 2 ** 20).toFixed(0)} MiB\n`), PROGRESS_MS);
   try {
-    await pipeline(source, createWriteStream(path, { mode: 0o600, flush: true }));
+    await writeStream(path, source);
   } finally {
     clearInterval(timer);
   }

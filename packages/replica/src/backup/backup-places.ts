@@ -1,10 +1,10 @@
 // The places of backups and archives: a folder, or a folder in S3. A file appears under its name only when it is complete.
-import { createReadStream, createWriteStream } from "node:fs";
+import { createReadStream } from "node:fs";
 import { mkdir, readdir, rm, stat, statfs } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { Readable } from "node:stream";
-import { pipeline } from "node:stream/promises";
 import { DRAFT, viaDraft } from "../base/draft.ts";
+import { writeStream } from "../base/write-stream.ts";
 import { isArchiveName } from "./names.ts";
 import { printS3Url, type S3Location } from "./s3/location.ts";
 import type { S3Objects } from "./s3/objects.ts";
@@ -67,9 +67,7 @@ export function folderPlace(directory: string, signal?: AbortSignal): BackupPlac
     async write(name, bytes) {
       await create();
       const source = Readable.from(bytes instanceof Uint8Array ? [bytes] : bytes);
-      await viaDraft(join(directory, name), (draft) =>
-        pipeline(source, createWriteStream(draft, { mode: 0o600, flush: true }), signal ? { signal } : {}),
-      );
+      await viaDraft(join(directory, name), (draft) => writeStream(draft, source, signal));
     },
     async remove(names) {
       // One at a time, because the block log needs the same few threads.

@@ -3,9 +3,9 @@
 // The first line names the key. The first frame is the header of the stream. The hash at the end lets a program without the key
 // check that a copy is complete.
 import { createHash } from "node:crypto";
-import { writeFile } from "node:fs/promises";
 import { viaDraft } from "../base/draft.ts";
 import { StorageError } from "../base/storage-error.ts";
+import { writeStream } from "../base/write-stream.ts";
 import { type EncryptionKey, type EncryptionKeys, findKey } from "../crypto/encryption-key.ts";
 import { sodium } from "../crypto/sodium.ts";
 import { ByteReader, fileChunks } from "./byte-reader.ts";
@@ -237,7 +237,6 @@ function* withHash(chunks: Generator<Buffer, void>, expected: string, path: stri
 export async function reencryptBackup(path: string, keys: EncryptionKeys, trust?: BackupTrust): Promise<boolean> {
   if (backupKeyId(path) === keys[0].id) return false;
   const bytes = encryptBackup(plainChunks(path, keys, trust), keys[0]);
-  // A stream opens its file in the background, so after an early error it could create the draft after its removal.
-  await viaDraft(path, (draft) => writeFile(draft, bytes, { mode: 0o600, flush: true }));
+  await viaDraft(path, (draft) => writeStream(draft, bytes));
   return true;
 }

@@ -1,7 +1,5 @@
 // Makes the backup from which `quorate restore` creates a cluster, from a scheduled backup and its archive.
-import { createWriteStream } from "node:fs";
 import { join } from "node:path";
-import { pipeline } from "node:stream/promises";
 import type { Genesis } from "@quorate/core";
 import type { Module } from "@quorate/machine";
 import {
@@ -17,6 +15,7 @@ import {
   replayArchive,
   StorageError,
   type Until,
+  writeStream,
 } from "@quorate/replica";
 import { readGenesis } from "../../config/genesis-file.ts";
 import { allModules } from "../../services/services.ts";
@@ -50,7 +49,7 @@ export async function rewind(
   const backup = place.kind === "directory" ? source : join(folder, plan.backup.name);
   context.stderr(`${backup === source ? "reading" : "downloading"} ${source}\n`);
   if (backup !== source)
-    await pipeline(place.read(plan.backup), createWriteStream(backup, { mode: 0o600 })).catch((error: unknown) => {
+    await writeStream(backup, place.read(plan.backup)).catch((error: unknown) => {
       throw deviceError(`write ${backup}`, error, REPEAT);
     });
   if (until === undefined) {

@@ -1,10 +1,9 @@
 // Lets `quorate backup` and `quorate restore` take a URL of S3 instead of a file.
 //
 // The verbs work on a temporary file. So a backup is checked before its upload, and read only once for all members.
-import { createReadStream, createWriteStream, mkdtempSync, rmSync } from "node:fs";
+import { createReadStream, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, posix } from "node:path";
-import { pipeline } from "node:stream/promises";
 import type { CommandUnknownOpts } from "@commander-js/extra-typings";
 import {
   isS3Endpoint,
@@ -19,6 +18,7 @@ import {
   S3Objects,
   s3Place,
   scheduledName,
+  writeStream,
 } from "@quorate/replica";
 import { variableOf } from "../../config/settings.ts";
 import { UsageError } from "./exit-code.ts";
@@ -62,7 +62,7 @@ export function addS3(program: CommandUnknownOpts, context: Context): () => void
       const object = await findBackup(objects, location);
       context.stderr(`downloading ${printS3Url(object)}\n`);
       const path = (args[at] = temporaryFile(object));
-      await pipeline(objects.read(object), createWriteStream(path, { mode: 0o600 }));
+      await writeStream(path, objects.read(object));
     });
     verb.hook("postAction", () => upload?.());
   }

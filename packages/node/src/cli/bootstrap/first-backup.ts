@@ -1,7 +1,6 @@
 // Copies the backup of `join.restore` to the volume. With encryption, a plain backup is refused before it reaches the volume.
-import { createReadStream, createWriteStream } from "node:fs";
+import { createReadStream } from "node:fs";
 import { dirname, join } from "node:path";
-import { pipeline } from "node:stream/promises";
 import {
   type Backup,
   checkBackup,
@@ -11,6 +10,7 @@ import {
   S3Objects,
   StorageError,
   viaDraft,
+  writeStream,
 } from "@quorate/replica";
 import { readEncryptionKeys } from "../../config/encryption-keys.ts";
 import type { FirstBackup } from "../../config/join-config.ts";
@@ -47,8 +47,7 @@ export async function copyFirstBackup(
 
 async function copy(from: FirstBackup, to: string, keys: EncryptionKeys | undefined, signal: AbortSignal) {
   const bytes = from.kind === "file" ? createReadStream(from.path) : await download(from, signal);
-  const file = createWriteStream(to, { mode: 0o600, flush: true });
-  await pipeline(keys === undefined ? bytes : onlyEncrypted(bytes, to), file, { signal });
+  await writeStream(to, keys === undefined ? bytes : onlyEncrypted(bytes, to), signal);
   return await checkBackup(to, keys);
 }
 

@@ -2,10 +2,9 @@
 // file is complete or missing after a crash, so a repetition only adds the missing ones.
 //
 // The member keeps its key. A returning member of the old cluster recognizes that key, and so learns that its cluster has ended.
-import { createWriteStream, existsSync } from "node:fs";
+import { existsSync } from "node:fs";
 import { mkdir, readdir, readFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
-import { pipeline } from "node:stream/promises";
 import {
   checkBackup,
   nodeFiles,
@@ -16,6 +15,7 @@ import {
   successorOf,
   viaDraft,
   writePrivateKey,
+  writeStream,
 } from "@quorate/replica";
 import type { Survivor } from "@quorate/replica/open";
 import { printAddress } from "@quorate/server";
@@ -85,9 +85,7 @@ export async function writeSuccessor(member: Member, survivor: Survivor, directo
 
 async function writeBackup(path: string, { encryptionKeys, genesis }: Member, { machine }: Survivor): Promise<void> {
   const backup = openBackup(machine.snapshot(), machine, genesis, encryptionKeys);
-  await viaDraft(path, (draft) =>
-    pipeline(backup.bytes, createWriteStream(draft, { mode: 0o600, flush: true })),
-  ).finally(() => backup.close());
+  await viaDraft(path, (draft) => writeStream(draft, backup.bytes)).finally(() => backup.close());
 }
 
 /**

@@ -3,14 +3,13 @@
 // The replay compares each result that the archive has recorded: the failed commands and the counters' decisions of each commit,
 // and the digests of the state. At the first difference it stops, and writes no backup.
 import { randomBytes } from "node:crypto";
-import { createWriteStream } from "node:fs";
 import { join } from "node:path";
-import { pipeline } from "node:stream/promises";
 import { setImmediate } from "node:timers/promises";
 import { type Digest, type Genesis, genesisHash, LevelError } from "@quorate/core";
 import { commandsOf } from "@quorate/engine";
 import { COUNTS, type Machine, type Module, SnapshotError } from "@quorate/machine";
 import { deviceError, REPEAT, StorageError } from "../../base/storage-error.ts";
+import { writeStream } from "../../base/write-stream.ts";
 import { Cipher } from "../../crypto/cipher.ts";
 import { type EncryptionKeys, KEY_BYTES } from "../../crypto/encryption-key.ts";
 import { createNodeCrypto } from "../../crypto/node-crypto.ts";
@@ -204,7 +203,7 @@ class Replay {
   async write(path: string): Promise<Replayed> {
     const machine = this.#machine;
     const backup = openBackup(machine.snapshot(), machine, this.#cluster.genesis, this.#options.keys);
-    await pipeline(backup.bytes, createWriteStream(path, { mode: 0o600 })).finally(() => backup.close());
+    await writeStream(path, backup.bytes).finally(() => backup.close());
     return { path, last: this.trusted, commands: this.#commands, digests: this.#digests };
   }
 
