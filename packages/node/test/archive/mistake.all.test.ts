@@ -204,6 +204,17 @@ describe.each(["plain", "encrypted"] as const)("a %s archive", (kind) => {
     });
   });
 
+  it("is not replaced by an old backup that has a later name", async () => {
+    const { folder } = copyArchive();
+    const backup = filesIn(folder, ".backup")[0]!;
+    cpSync(backup, join(dirname(backup), "quorate-2999-01-01T00-00-00Z.backup"));
+    expect(await restore([folder, ...keyFlags], keys)).toMatchObject({
+      code: EXIT.corruption,
+      stderr: expect.stringContaining(`give --until ${states[2]!.index}`),
+      written: [],
+    });
+  });
+
   it("is not replaced by a newer backup of another cluster that has no archive", async () => {
     const { files, folder } = copyArchive();
     cpSync(filesIn(foreign, ".backup")[0]!, join(dirname(dirname(files[0]!)), "quorate-2999-01-01T00-00-00Z.backup"));

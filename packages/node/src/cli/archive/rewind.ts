@@ -53,14 +53,21 @@ export async function rewind(
       throw deviceError(`write ${backup}`, error, REPEAT);
     });
   if (until === undefined) {
-    const { cluster } = (await checkBackup(backup, keys)).facts;
+    const { cluster, index, time } = (await checkBackup(backup, keys)).facts;
     const owner = clusterOfPlace(place) ?? cluster;
     if (owner !== cluster)
       throw new StorageError(
         "corruption",
         `${source} belongs to the cluster ${cluster}, but is in the folder of the cluster ${owner}; move it away`,
       );
-    context.stderr("the backup has no archive, so later writes are missing\n");
+    // The plan has trusted the time in the name, which a wrong clock or an attacker can have chosen.
+    const archived = Math.max(...catalog.ranges.map(({ to }) => to.index));
+    if (index < archived)
+      throw new StorageError(
+        "corruption",
+        `${source} has the newest name, but ends at commit ${index}, before the end of the archive; give --until ${archived}, or name that file to restore it`,
+      );
+    context.stderr(`the backup has no archive, so writes after ${time} (commit ${index}) are missing\n`);
     return backup;
   }
   const bar = new ProgressBar(files[0]!.index, until.kind === "commit" ? until.index : files.at(-1)!.index, context);
