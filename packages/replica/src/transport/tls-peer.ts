@@ -121,7 +121,7 @@ export class TlsPeer {
 
   accept({ attempt, boot, channel }: Hello, wire: Wire): void {
     let link = this.newest;
-    if (link === undefined || link.isOutgoing || link.boot !== boot || link.attempt !== attempt) {
+    if (link === undefined || link.isEnded || link.isOutgoing || link.boot !== boot || link.attempt !== attempt) {
       // The peer connects again only if it has lost the earlier link.
       const earlier = link;
       this.#dialer.stop();

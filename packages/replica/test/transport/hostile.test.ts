@@ -392,6 +392,19 @@ describe("a member", () => {
     await until(() => eventLog.events.at(-1) === "down 0", "down");
   });
 
+  it("cannot keep connections open by adding them to a link whose end is not reported yet", async () => {
+    const old = await linkAsZero(1);
+    await until(() => eventLog.events.includes("up 0"), "up");
+    const next = await Promise.all([rawTls(victim.port, cluster.keys[0]), rawTls(victim.port, cluster.keys[0])]);
+    await advance(20);
+    for (const socket of next) socket.resume().write(framed(encodeHello(hello(), clusterInfo)));
+    const frame = Buffer.alloc(1_000_000);
+    for (let bytes = 0; bytes <= TUNING.queueBytesMax; bytes += frame.length) victim.send(0, "blocks", frame);
+    await Promise.all(old.map(closed));
+    await until(() => next.every((socket) => socket.closed), "both connections are closed");
+    expect(eventLog.events).toEqual(["up 2", "up 0", "down 0"]);
+  });
+
   it("loses its link if it is silent", async () => {
     const [blocks, bulk] = await linkAsZero(1);
     for (const socket of [blocks, bulk]) socket.resume();
