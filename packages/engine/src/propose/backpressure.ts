@@ -25,8 +25,10 @@ const ROUNDS_PER_BLOCK = 2;
  * not stop the cluster.
  */
 const PAUSE_MS_MAX: Millis = 250;
-/** The blocks that a member makes at full speed in one stage of a wait. Each further block waits `PAUSE_GROWTH_MS` longer. */
-const FREE_BLOCKS = 256;
+/** The blocks that a member makes at full speed in each stage of a wait, to commit a motion. */
+const STAGE_BLOCKS = 16;
+/** The extra blocks that it makes at full speed in all stages together. Each further one waits `PAUSE_GROWTH_MS` longer. */
+const FREE_BLOCKS = 240;
 const PAUSE_GROWTH_MS: Millis = 10;
 
 export class Backpressure {
@@ -36,10 +38,12 @@ export class Backpressure {
   #blockAt: Millis = Number.NEGATIVE_INFINITY;
   #stage = 0;
   #blocksInStage = 0;
+  #extraBlocks = 0;
 
   /** The time from which the member may make its next block. */
   get allowedAt(): Millis {
-    if (this.#blocksInStage > FREE_BLOCKS) return this.#blockAt + PAUSE_GROWTH_MS * (this.#blocksInStage - FREE_BLOCKS);
+    if (this.#blocksInStage > STAGE_BLOCKS && this.#extraBlocks > FREE_BLOCKS)
+      return this.#blockAt + PAUSE_GROWTH_MS * (this.#extraBlocks - FREE_BLOCKS);
     return this.#credit >= 1 ? Number.NEGATIVE_INFINITY : this.#blockAt + PAUSE_MS_MAX;
   }
 
@@ -47,11 +51,12 @@ export class Backpressure {
     this.#credit = Math.max(0, this.#credit - 1);
     this.#blockAt = now;
     if (this.#stage > 0) this.#blocksInStage += 1;
+    if (this.#blocksInStage > STAGE_BLOCKS) this.#extraBlocks += 1;
   }
 
   /**
    * Reports `Vouchers.stage`. A member that cannot count its next commit keeps all rounds in memory, and must go on voting.
-   * A Byzantine member can prolong that wait and start rounds, so the pauses grow: a day has about 4,400 rounds.
+   * A Byzantine member can prolong that wait and start rounds, so the pauses grow: a day has about 4,400 extra rounds.
    */
   waits(stage: number): void {
     if (stage !== this.#stage) this.#blocksInStage = 0;

@@ -137,3 +137,14 @@ it.each(["an outcome", "vouchers"])("a member that awaits %s makes ever fewer bl
   cluster.sendRounds(401, 410, { tick: true });
   expect(cluster.ownRounds.length).toBeGreaterThanOrEqual(length + 10);
 });
+
+it("a member that has waited long makes only a few blocks at full speed for each further waived commit", () => {
+  const cluster = awaitingOutcome({});
+  cluster.sendRounds(1, 400, { tick: true });
+  const { length } = cluster.ownRounds;
+  cluster.machine.counterRecord.waive({ after: 0, until: 2, isApplied: false });
+  cluster.sendRounds(401, 500, { tick: true });
+  expect(cluster.machine.index).toBe(1);
+  expect(cluster.ownRounds.length - length).toBeGreaterThan(16);
+  expect(cluster.ownRounds.length - length).toBeLessThan(60);
+});
