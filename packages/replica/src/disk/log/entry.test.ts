@@ -3,7 +3,7 @@ import { expect, it } from "vitest";
 import { ENTRY_HEADER_BYTES, type EntryKind, findStrayEntries, readEntryHeader, writeEntry } from "./entry.ts";
 
 const BYTES = 200;
-const SALT = 7;
+const SALT = { sum: 7, tag: 0x01020301 };
 const LAST_OFFSET = BYTES - ENTRY_HEADER_BYTES;
 
 const entries = fc.array(
@@ -11,13 +11,13 @@ const entries = fc.array(
     offset: fc.nat(LAST_OFFSET),
     kind: fc.constantFrom<EntryKind>("record", "mark", "instance", "stop"),
     durable: fc.nat(100),
-    salt: fc.constantFrom(SALT, SALT + 1),
+    salt: fc.constantFrom(SALT, { ...SALT, sum: 8 }),
   }),
   { maxLength: 5 },
 );
 /**
- * Generates random bytes with values up to 5. The byte that gives the kind of a log entry has such values too, so many places in
- * this data look like the start of an entry.
+ * Generates random bytes with values up to 5. The kind and the tag of an entry have such bytes too, so some places in
+ * this data look like an entry.
  */
 const noise = fc.uint8Array({ minLength: BYTES, maxLength: BYTES, max: 5 });
 
@@ -37,6 +37,18 @@ it("findStrayEntries finds the same headers as a check of each offset", () => {
     }),
     { numRuns: 1_000 },
   );
+});
+
+it("old bytes of a client are no entry, even if they have guessed the checksum", () => {
+  const segment = Buffer.alloc(BYTES);
+  writeEntry(
+    segment,
+    0,
+    { ...SALT, tag: 0 },
+    { kind: "mark", durable: 9, sequence: 9, round: 1, bytes: new Uint8Array(0) },
+  );
+  expect(readEntryHeader(segment, 0, SALT)).toBeUndefined();
+  expect(findStrayEntries(segment, 0, SALT)).toEqual({ end: 0, durable: 0 });
 });
 
 it("an entry keeps any safe integer as its round", () => {

@@ -1,11 +1,11 @@
 // Entries of a segment. Layout, little-endian:
 //
-//   0   checksum of bytes 4 to 31    4   checksum of the payload   8   payload bytes   12  round (low 32 bits)
+//   0   checksum of bytes 4 to 35    4   checksum of the payload   8   payload bytes   12  round (low 32 bits)
 //   16  sequence (48 bits)           22  kind                      23  zero            24  sequence − durable
-//   28  round (high bits)            32  payload
+//   28  round (high bits)            32  tag of the segment        36  payload
 //
-// Both checksums start from the salt of the segment, so that bytes of another segment or of a client are never taken
-// for an entry. The header has its own checksum, so that corruption of a payload leaves the following entries
+// The checksums and the tag depend on the salt of the segment, so that bytes of another segment or of a client are never
+// taken for an entry. The header has its own checksum, so that corruption of a payload leaves the following entries
 // readable.
 //
 // `durable` is the newest record that was durable when the entry was written. It distinguishes corruption from a torn
@@ -13,9 +13,21 @@
 import { crc32 } from "node:zlib";
 import type { Round } from "@quorate/core";
 
-export const ENTRY_HEADER_BYTES = 32;
+export const ENTRY_HEADER_BYTES = 36;
+const TAG_AT = 32;
 const LOW_ROUNDS = 2 ** 32;
 export const SEQUENCE_MAX: number = 2 ** 48 - 1;
+
+/**
+ * The 64 unpredictable bits of a segment. 32 would be too few: a recycled segment still has old values of clients, which can hold
+ * millions of guesses.
+ */
+export interface Salt {
+  /** The value from which the checksums of the entries start. */
+  readonly sum: number;
+  /** The value that each entry repeats. */
+  readonly tag: number;
+}
 
 /** A record that the block log stores for the engine. Sequence numbers begin with 1 and have no gaps. */
 export interface LogRecord {
@@ -58,9 +70,9 @@ export interface EntryHeader {
 }
 
 /** Encodes an entry into `target` at `offset`, and returns the offset after the entry. */
-export function writeEntry(target: Buffer, offset: number, salt: number, entry: Entry): number {
+export function writeEntry(target: Buffer, offset: number, salt: Salt, entry: Entry): number {
   const { kind, sequence, round, durable, bytes } = entry;
-  target.writeUInt32LE(crc32(bytes, salt), offset + 4);
+  target.writeUInt32LE(crc32(bytes, salt.sum), offset + 4);
   target.writeUInt32LE(bytes.length, offset + 8);
   target.writeUInt32LE(round % LOW_ROUNDS, offset + 12);
   target.writeUInt32LE(Math.floor(round / LOW_ROUNDS), offset + 28);
@@ -68,18 +80,19 @@ export function writeEntry(target: Buffer, offset: number, salt: number, entry: 
   target[offset + 22] = KINDS.indexOf(kind) + 1;
   target[offset + 23] = 0;
   target.writeUInt32LE(Math.min(sequence - durable, 0xffff_ffff), offset + 24);
-  target.writeUInt32LE(crc32(target.subarray(offset + 4, offset + ENTRY_HEADER_BYTES), salt), offset);
+  target.writeUInt32LE(salt.tag, offset + TAG_AT);
+  target.writeUInt32LE(crc32(target.subarray(offset + 4, offset + ENTRY_HEADER_BYTES), salt.sum), offset);
   target.set(bytes, offset + ENTRY_HEADER_BYTES);
   return offset + ENTRY_HEADER_BYTES + bytes.length;
 }
 
 /** Decodes the header of the entry at `offset`. Returns undefined if there is no valid header. */
-export function readEntryHeader(source: Buffer, offset: number, salt: number): EntryHeader | undefined {
+export function readEntryHeader(source: Buffer, offset: number, salt: Salt): EntryHeader | undefined {
   if (offset + ENTRY_HEADER_BYTES > source.length) return undefined;
   const kind = KINDS[source[offset + 22]! - 1];
-  if (kind === undefined) return undefined;
+  if (kind === undefined || source.readUInt32LE(offset + TAG_AT) !== salt.tag) return undefined;
   const sum = source.readUInt32LE(offset);
-  if (crc32(source.subarray(offset + 4, offset + ENTRY_HEADER_BYTES), salt) !== sum) return undefined;
+  if (crc32(source.subarray(offset + 4, offset + ENTRY_HEADER_BYTES), salt.sum) !== sum) return undefined;
   const sequence = source.readUIntLE(offset + 16, 6);
   return {
     kind,
@@ -92,11 +105,11 @@ export function readEntryHeader(source: Buffer, offset: number, salt: number): E
 }
 
 /** Returns a view of the payload; undefined if it is corrupt. */
-export function readPayload(source: Buffer, offset: number, salt: number, header: EntryHeader): Buffer | undefined {
+export function readPayload(source: Buffer, offset: number, salt: Salt, header: EntryHeader): Buffer | undefined {
   const start = offset + ENTRY_HEADER_BYTES;
   if (start + header.payloadBytes > source.length) return undefined;
   const payload = source.subarray(start, start + header.payloadBytes);
-  return crc32(payload, salt) === header.payloadSum ? payload : undefined;
+  return crc32(payload, salt.sum) === header.payloadSum ? payload : undefined;
 }
 
 /**
@@ -109,19 +122,18 @@ export function readPayload(source: Buffer, offset: number, salt: number, header
 export function findStrayEntries(
   source: Buffer,
   from: number,
-  salt: number,
+  salt: Salt,
 ): { readonly end: number; readonly durable: number } {
   let end = from;
   let durable = 0;
   // Each start searches all spare segments. `indexOf` does that many times faster than a loop over the bytes.
-  for (let kind = 1; kind <= KINDS.length; kind++) {
-    const wanted = Uint8Array.of(kind, 0);
-    for (let at = source.indexOf(wanted, from + 22); at >= 0; at = source.indexOf(wanted, at + 1)) {
-      const header = readEntryHeader(source, at - 22, salt);
-      if (header === undefined) continue;
-      end = Math.max(end, at - 22 + ENTRY_HEADER_BYTES);
-      durable = Math.max(durable, header.durable);
-    }
+  const tag = Buffer.alloc(4);
+  tag.writeUInt32LE(salt.tag);
+  for (let at = source.indexOf(tag, from + TAG_AT); at >= 0; at = source.indexOf(tag, at + 1)) {
+    const header = readEntryHeader(source, at - TAG_AT, salt);
+    if (header === undefined) continue;
+    end = at - TAG_AT + ENTRY_HEADER_BYTES;
+    durable = Math.max(durable, header.durable);
   }
   return { end, durable };
 }

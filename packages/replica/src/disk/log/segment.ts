@@ -6,7 +6,7 @@ import { crc32 } from "node:zlib";
 import { FORMAT_VERSION, fromHex, type Round } from "@quorate/core";
 import { StorageError } from "../../base/storage-error.ts";
 import type { Cipher } from "../../crypto/cipher.ts";
-import { ENTRY_HEADER_BYTES, type LogRecord, readEntryHeader, readPayload } from "./entry.ts";
+import { ENTRY_HEADER_BYTES, type LogRecord, readEntryHeader, readPayload, type Salt } from "./entry.ts";
 import type { OpenFile } from "./files.ts";
 
 /**
@@ -30,6 +30,7 @@ export interface LogIdentity {
 export const SEGMENT_HEADER_BYTES = 128;
 const MAGIC = Buffer.from("quorate\n", "latin1");
 const REBUILD = "start the replica with --rebuild to recover from its peers";
+const NONCE_AT = 72;
 const ENCRYPTED_AT = 80;
 const SUM_AT = SEGMENT_HEADER_BYTES - 4;
 
@@ -47,14 +48,17 @@ export function encodeSegmentHeader(identity: LogIdentity, number: number): Buff
   header.set(fromHex(identity.clusterId), 24);
   header.set(identity.genesisHash, 40);
   // The nonce is unpredictable, so that no payload of a client can look like an entry of this segment.
-  header.set(randomBytes(8), 72);
+  header.set(randomBytes(8), NONCE_AT);
   header[ENCRYPTED_AT] = Number(identity.cipher !== undefined);
   header.writeUInt32LE(crc32(header.subarray(0, SUM_AT)), SUM_AT);
   return header;
 }
 
-/** Returns the salt of a segment, which is the checksum of its header. The checksums of its entries start from this value. */
-export const saltOf = (header: Buffer): number => header.readUInt32LE(SUM_AT);
+/** Returns the salt of a segment: the checksum of its header, which covers the whole nonce, and half of the nonce. */
+export const saltOf = (header: Buffer): Salt => ({
+  sum: header.readUInt32LE(SUM_AT),
+  tag: header.readUInt32LE(NONCE_AT),
+});
 
 export type HeaderState = "valid" | "corrupt" | "stale";
 
@@ -100,7 +104,7 @@ export class Segment {
   readonly path: string;
   readonly file: OpenFile;
   readonly bytes: number;
-  readonly salt: number;
+  readonly salt: Salt;
   /** The cipher of the segment's records; undefined if they are not encrypted. */
   readonly cipher: Cipher | undefined;
   /** The sequence number of the record before this segment's first record. */
@@ -202,8 +206,8 @@ export class Segment {
 
   async #checkHeader(): Promise<void> {
     const header = await this.#read(0, SEGMENT_HEADER_BYTES);
-    const isValid = header.length === SEGMENT_HEADER_BYTES && crc32(header.subarray(0, SUM_AT)) === this.salt;
-    if (!isValid || header.readUInt32LE(SUM_AT) !== this.salt) {
+    const isValid = header.length === SEGMENT_HEADER_BYTES && crc32(header.subarray(0, SUM_AT)) === this.salt.sum;
+    if (!isValid || header.readUInt32LE(SUM_AT) !== this.salt.sum) {
       throw new StorageError("corruption", `the header of ${this.path} is corrupt; ${REBUILD}`);
     }
   }
