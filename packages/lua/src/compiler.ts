@@ -93,6 +93,10 @@ const FRAME_BYTES_MAX = 64 * 1024;
 /** The number of hidden variables that a `for` loop needs in addition to its locals. */
 const LOOP_VARIABLES = 8;
 const TOKENS_PER_STEP = 8;
+/** The further variables of a generic `for` loop that cost one step. Each pass assigns all of them. */
+const LOOP_NAMES_PER_STEP = 2;
+/** The bytes of a function's frame that cost one step. Each call clears all variables, even those of blocks that do not run. */
+const FRAME_BYTES_PER_STEP = 4096;
 const TOO_COMPLEX = "function or expression too complex";
 
 /** The left and right priority of each binary operator. */
@@ -219,7 +223,8 @@ class Compiler {
     const bytes = FRAME_BYTES + VARIABLE_BYTES * state.variables + OPERANDS_BYTES * state.deepest;
     if (bytes > FRAME_BYTES_MAX) throw this.#lexer.error(TOO_COMPLEX);
     this.#largestFrameBytes = Math.max(this.#largestFrameBytes, bytes);
-    return `function(${names.join(",")}){const D=enter(${bytes});let t;${code}R.stack=D;return N}`;
+    const paid = charged(Math.floor(bytes / FRAME_BYTES_PER_STEP), code);
+    return `function(${names.join(",")}){const D=enter(${bytes});let t;${paid}R.stack=D;return N}`;
   }
 
   /** Makes a local visible from here to the end of its block. Returns its name in JavaScript. */
@@ -265,7 +270,7 @@ class Compiler {
     const code = parse();
     const steps = Math.floor((this.#lexer.count - this.#meteredTokens - before) / TOKENS_PER_STEP);
     this.#meteredTokens += steps * TOKENS_PER_STEP;
-    return steps === 0 ? code : `R.work(${steps});${code}`;
+    return charged(steps, code);
   }
 
   /**
@@ -395,7 +400,7 @@ class Compiler {
     const site = this.#site(line);
     const code = this.#loop(() => {
       const [control, ...others] = names.map((name) => this.#declare(name));
-      const body = this.#block();
+      const body = charged(Math.floor(others.length / LOOP_NAMES_PER_STEP), this.#block());
       const rest = others.map((local, at) => `${local}=Array.isArray(r)?r[${at + 1}]:undefined`);
       const locals = [`${control}=one(r)`, ...rest].join(",");
       return `step();const r=call2(f${id},${site},s${id},c${id});let ${locals};if(${control}===undefined)break;c${id}=${control};${body}`;
@@ -765,6 +770,10 @@ function parserBytes(code: string): number {
     else if (char === '"') for (at++; code[at] !== '"'; at++) if (code[at] === "\\") at++;
   }
   return most;
+}
+
+function charged(steps: number, code: string): string {
+  return steps === 0 ? code : `R.work(${steps});${code}`;
 }
 
 function single({ code, kind }: Expression): string {

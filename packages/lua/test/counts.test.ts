@@ -2,7 +2,7 @@
 import { serialize } from "node:v8";
 import { Tally } from "@quorate/counters";
 import { expect, it, onTestFinished } from "vitest";
-import { LuaEngine, type LuaValue } from "../src/index.ts";
+import { LimitError, LuaEngine, type LuaValue } from "../src/index.ts";
 import { SHOW, SNIPPETS } from "./snippets.ts";
 
 const OPTIONS = { limits: { steps: 200_000, memoryBytes: 50_000_000 }, seed: () => 1, globals: {} };
@@ -92,4 +92,17 @@ it("a function of the string library counts what its callback keeps", () => {
 it("a string that a script builds from a key takes one byte for each character", () => {
   const text = run(new LuaEngine(), "return next({ ['1234567890123456'] = 1 }):rep(100)");
   expect(serialize(text).length).toBeLessThan(1700);
+});
+
+const NAMES = Array.from({ length: 190 }, (_, at) => `v${at}`).join();
+
+it.for([
+  ["each pass of a loop", `for ${NAMES} in ("x"):rep(10000):gmatch(".") do end`],
+  [
+    "each call of a function",
+    `local function f() if false then ${`do local ${NAMES} end `.repeat(25)} end end for i = 1, 20000 do f() end`,
+  ],
+] as const)("%s costs steps for its many variables", ([, source]) => {
+  expect(() => run(new LuaEngine(), source.replaceAll(NAMES, "v"))).not.toThrow();
+  expect(() => run(new LuaEngine(), source)).toThrow(LimitError);
 });
