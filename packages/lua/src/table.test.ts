@@ -55,3 +55,9 @@ it("a key that moves to the array again and again is not deleted from the map, w
   }
   expect([cleared, table.size, table.get(2)]).toEqual([[1, 2, "first"], 0, undefined]);
 });
+
+it("a traversal continues after a fractional key that lies between two keys of the array", () => {
+  const table = new LuaTable();
+  for (const key of [1, 2, 1.5, "last"]) table.set(key, true);
+  expect(table.next(1.5, () => {})).toEqual(["last", true]);
+});

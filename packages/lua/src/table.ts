@@ -43,7 +43,8 @@ export class LuaTable {
   #key: LuaValue;
 
   get(key: LuaValue): LuaValue {
-    if (typeof key === "number") {
+    // V8 would convert any other number to the name of a property, which is slow.
+    if (typeof key === "number" && key >= 1 && key <= this.array.length && Number.isInteger(key)) {
       const value = this.array[key - 1];
       if (value !== undefined) return value;
     }
@@ -108,14 +109,14 @@ export class LuaTable {
   next(key: LuaValue, count: () => void): Entry | undefined {
     const { array } = this;
     let at = 0;
-    if (typeof key === "number" && key >= 1 && key <= array.length && Number.isInteger(key)) at = key;
+    const isInArray = typeof key === "number" && key >= 1 && key <= array.length && Number.isInteger(key);
+    if (isInArray) at = key;
     else if (key !== undefined) at = array.length;
     for (; at < array.length; at++) {
       if (array[at] !== undefined) return [at + 1, array[at]];
       count();
     }
-    const isInMap = key !== undefined && !(typeof key === "number" && key >= 1 && key <= array.length);
-    return this.#nextInMap(isInMap ? key : undefined, count);
+    return this.#nextInMap(isInArray ? undefined : key, count);
   }
 
   /** Number of keys with a value. */
