@@ -257,4 +257,6 @@ export interface CaptureCounts {
    */
   readonly changeRecords: number;
   readonly isStopped: boolean;
+  /** Whether the module has created the feed for its own use. Such a feed is not in the metric `feeds`. */
+  readonly isInternal?: boolean;
 }

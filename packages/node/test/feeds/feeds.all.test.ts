@@ -248,7 +248,8 @@ it("the gauges count feeds, stopped feeds and entries", async () => {
     return replica.close();
   });
   metrics.watch({ status: () => replica.status(), stats: () => driver.machine.stats, transport: () => undefined });
-  for (const line of ["FEED.CREATE g PREFIX a", "XADD quorate:feed:f * x y", "SET a 1"]) driver.cli(line);
+  for (const line of ["FEED.CREATE g PREFIX a", "XADD quorate:feed:f * x y", "SET a 1", "SYNC.OPEN 1"])
+    driver.cli(line);
   const { text } = await metrics.instruments.scrape();
   expect(text.match(/^quorate_feed.*/gm)).toEqual([
     "quorate_feeds 2",

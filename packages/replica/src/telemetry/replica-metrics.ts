@@ -68,7 +68,11 @@ export function addStateMetrics({ counterOf, gauge }: Instruments, stats: () => 
   );
   count("indexes", "Search indexes of all databases.", ({ derivedIndexes }) => derivedIndexes.count);
   count("index_bytes", "Size of the search indexes.", ({ derivedIndexes }) => derivedIndexes.bytes);
-  count("feeds", "Feeds of all databases.", ({ captures = [] }) => captures.length);
+  count(
+    "feeds",
+    "Feeds of all databases.",
+    ({ captures = [] }) => captures.filter(({ isInternal }) => !isInternal).length,
+  );
   count(
     "feeds_stopped",
     "Feeds that have stopped and missed a change.",

@@ -227,7 +227,7 @@ export const syncHooks: CaptureHooks = {
   onOverflow: (context, capture) => add(context, capture, [RESET]),
   nextWork: () => undefined,
   onChangeRecords,
-  countsOf: () => ({ changeRecords: 0, isStopped: false }),
+  countsOf: () => ({ changeRecords: 0, isStopped: false, isInternal: true }),
 };
 
 const readersOf = (context: CommandContext) =>
