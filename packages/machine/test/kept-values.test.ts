@@ -116,3 +116,10 @@ it("a module that appends to an empty reply does not change the replies of later
   driver.run("FAULTY.RUN");
   expect(driver.cli("LRANGE other 0 -1")).toBe("(empty array)");
 });
+
+it.for<Reply>([
+  { kind: "bulk", value: "constant" },
+  { kind: "simple", text: "constant" },
+])("a module may return a frozen reply of the kind $kind", (reply) => {
+  expect(driverWith(() => Object.freeze(reply)).run("FAULTY.RUN")).toEqual(reply);
+});

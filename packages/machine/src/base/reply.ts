@@ -1,6 +1,6 @@
 // The replies of commands, independent of the protocol. Servers encode them as RESP2, RESP3 or JSON. The kinds are
 // those of RESP3; where RESP2 differs, the kind says how.
-import { type ByteString, copyOf, joined } from "./byte-string.ts";
+import { type ByteString, joined } from "./byte-string.ts";
 
 export type Reply =
   /** A status in ASCII, such as OK. */
@@ -146,24 +146,4 @@ function sumBytes(replies: readonly Reply[], enough: number): number {
     if (bytes > enough) break;
   }
   return bytes;
-}
-
-/**
- * Replaces the strings of a reply by equal copies, in place. A substring keeps its whole source string in memory, so only with
- * copies does the reply use no more memory than `replyBytes` reports. Check the reply's size first: it may reference one long
- * string many times, and each reference gets its own copy.
- */
-export function copyStrings(reply: Reply, stringBytesMax: number = Infinity): void {
-  if (reply.kind === "bulk") {
-    if (reply.value.length <= stringBytesMax) (reply as { value: ByteString }).value = copyOf(reply.value);
-  } else if ("text" in reply) {
-    if (reply.text.length <= stringBytesMax) (reply as { text: ByteString }).text = copyOf(reply.text);
-    if (reply.kind === "error") for (const arg of reply.args ?? []) copyStrings(arg, stringBytesMax);
-  } else if ("items" in reply) {
-    for (const item of reply.items) copyStrings(item, stringBytesMax);
-  } else if ("entries" in reply) {
-    for (const pair of reply.entries) for (const item of pair) copyStrings(item, stringBytesMax);
-  } else if (reply.kind === "dual") {
-    for (const form of [reply.resp2, reply.resp3]) copyStrings(form, stringBytesMax);
-  }
 }

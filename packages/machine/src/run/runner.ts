@@ -41,7 +41,7 @@ import { errors, unknownCommand, wrongArity } from "../base/errors.ts";
 import { SMALL_RECORD_BYTES } from "../base/layout.ts";
 import { decodeLogged } from "../base/logged-command.ts";
 import { Random } from "../base/random.ts";
-import { copyStrings, OK, type Reply, replyBytes } from "../base/reply.ts";
+import { OK, type Reply, replyBytes } from "../base/reply.ts";
 import { runSteps } from "../base/steps.ts";
 import { checkBytes, checkWhole } from "../base/storable.ts";
 import type { Levels } from "../cluster/levels.ts";
@@ -58,6 +58,7 @@ import type { Savepoints } from "../keys/savepoints.ts";
 import { ContextAccess } from "./access.ts";
 import { authorize, isVotedUserChange } from "./authorize.ts";
 import { commandWork, loggedWork } from "./command-work.ts";
+import { copyStrings } from "./copy-strings.ts";
 import type { Access, Membership, UnpaidWork } from "./host.ts";
 import type {
   BuiltInCommand,
