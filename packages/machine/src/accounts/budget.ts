@@ -81,10 +81,10 @@ const ALLOCATION_SHARE_MIN = 1 / 8;
  */
 const PASSIVE_ALLOCATION_MIN = 1024 * 1024;
 /**
- * The bytes of large records that a passive feed may read for one step. The read limit of a command cannot bound these reads,
- * because the feed must not make the command fail. A refused record counts too, because the store may have loaded it.
+ * The bytes of large records that count as one step for work that gets a new read limit for each key: a passive feed, and the
+ * build of an index. A refused record counts too, because the store may have loaded it.
  */
-const PASSIVE_READ_BYTES_PER_STEP = 256;
+export const READ_BYTES_PER_STEP = 256;
 
 /** The number of steps after which a command counts as long, and the budget calls `onLong`. */
 const LONG_STEPS = 100_000;
@@ -489,6 +489,11 @@ export class Budget implements Meter {
     return this.#unit.commitBudget.readBytes <= 0;
   }
 
+  /** The bytes of large records that the finished commands of this commit have read, including those of background work. */
+  get usedReadBytes(): number {
+    return this.#config.readBytesPerCommit - this.#unit.commitBudget.readBytes;
+  }
+
   /**
    * Treats the last command as the "large" command of this commit, which is the one command of each commit that may exceed the
    * commit budget. After this call, no further command of the commit may exceed the budget.
@@ -687,7 +692,7 @@ export class Budget implements Meter {
       throw error;
     } finally {
       this.#meter = outer;
-      const readSteps = Math.floor((bytes - meter.readBytes) / PASSIVE_READ_BYTES_PER_STEP);
+      const readSteps = Math.floor((bytes - meter.readBytes) / READ_BYTES_PER_STEP);
       const [usedSteps, usedBytes] = [this.#endTally(meter) + readSteps, bytes - Math.max(0, meter.bytes)];
       const before = this.usedByCapture(rank);
       passive.byRank[rank] = { steps: before.steps + usedSteps, bytes: before.bytes + usedBytes };

@@ -199,11 +199,11 @@ export class Runner implements Executor {
   #outermost: Work;
   #units = 0;
   /**
-   * The limits for the commands that the running deadline or hook calls. Both are thresholds for running totals of this process:
-   * the steps that it has used, and the bytes of the key changes that it has recorded for feeds. Once either total reaches its
+   * The limits for the commands that the running deadline or hook calls. They are thresholds for running totals: the used steps,
+   * the bytes of the key changes that feeds have recorded, and the bytes read from large records. Once any total reaches its
    * threshold, the deadline or hook may call no more commands.
    */
-  #callsEnd = { steps: 0, changeRecordBytes: 0 };
+  #callsEnd = { steps: 0, changeRecordBytes: 0, readBytes: 0 };
   #chainDigest = "";
   #ordinal = 0;
   /** The current nesting depth of commands. */
@@ -387,6 +387,7 @@ export class Runner implements Executor {
       this.#callsEnd = {
         steps: this.budget.stepsUsed + BACKGROUND_LIMIT.steps,
         changeRecordBytes: this.derivedIndexes.changeRecordBytes + this.config.writtenBytesPerCommit,
+        readBytes: this.budget.usedReadBytes + this.config.readBytesPerCommit,
       };
     this.derivedIndexes.transaction++;
     this.#observer.begun?.(this.#ordinal, this.workKind);
@@ -578,14 +579,17 @@ export class Runner implements Executor {
    * depends on data and functions that clients have chosen.
    *
    * All commands of one deadline or hook together also have a limit. It is needed because clients can multiply the work of these
-   * commands: they can create many feeds, each of which records every write.
+   * commands: they can create many feeds, each of which records every write, or make each command load a large record.
    */
   #callFromBackground(words: readonly ByteString[], found: TableEntry | undefined): Reply {
-    const { changeRecordBytes, steps } = this.#callsEnd;
+    const { changeRecordBytes, readBytes, steps } = this.#callsEnd;
     // Outside of a background unit, `#callsEnd` belongs to an earlier unit.
     const hasEnd = this.#units > 0 && this.#outermost.budgetClass === "background";
-    if (hasEnd && (this.budget.stepsUsed >= steps || this.derivedIndexes.changeRecordBytes >= changeRecordBytes))
-      return errors.tooMuchInnerWork.reply();
+    const isAtEnd =
+      this.budget.stepsUsed >= steps ||
+      this.derivedIndexes.changeRecordBytes >= changeRecordBytes ||
+      this.budget.usedReadBytes >= readBytes;
+    if (hasEnd && isAtEnd) return errors.tooMuchInnerWork.reply();
     const work = this.#work;
     const limit = this.stepLimits.ofCommand(work.user, this.#outermost.payer ?? NO_MEMBER, found?.stepsMax);
     const { database } = this.meta;

@@ -2,6 +2,7 @@
 
 import type { MemberNumber, Millis } from "@quorate/core";
 import { SYSTEM } from "../access/principals.ts";
+import { READ_BYTES_PER_STEP } from "../accounts/budget.ts";
 import type { DerivedIndex } from "../accounts/meta.ts";
 import { NO_MEMBER } from "../cluster/rate-limits.ts";
 import { isCapture } from "../keys/derived-indexes.ts";
@@ -59,7 +60,7 @@ function isFull({ keys, meta, tenants }: KernelContext): boolean {
 
 function attempt(context: KernelContext, run: () => void): Attempt {
   const { budget, meta, stepLimits, tenants } = context;
-  const { stepsUsed } = budget;
+  const { stepsUsed, usedReadBytes } = budget;
   const [tenant, usage] = [tenants.at(meta.database), tenants.usageOf(meta.database)];
   const outcome = context.runTask({
     kind: "index",
@@ -70,7 +71,8 @@ function attempt(context: KernelContext, run: () => void): Attempt {
       if (tenant !== undefined) tenants.checkGrowth(tenant, usage, false);
     },
   });
-  return { isDone: outcome.kind === "done", steps: budget.stepsUsed - stepsUsed };
+  const readSteps = Math.floor((budget.usedReadBytes - usedReadBytes) / READ_BYTES_PER_STEP);
+  return { isDone: outcome.kind === "done", steps: Math.max(budget.stepsUsed - stepsUsed, readSteps) };
 }
 
 /**

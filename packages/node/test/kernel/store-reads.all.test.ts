@@ -1,6 +1,7 @@
 // The store counts no ops, so the search for unpaid work does not see its reads. A command pays for a large record once in a commit,
 // which is right only while the cache has the record. These tests let each command cycle over as many records as fit, and over more.
 import { expect, it } from "vitest";
+import { LOGGER, word } from "../../../../services/ledger/test/wallet.ts";
 import { copiesOf, EXAMPLES, FAMILIES, userOf, type Words } from "./examples.ts";
 import { OffHeapStore } from "./off-heap-store.ts";
 import { World } from "./world.ts";
@@ -79,4 +80,35 @@ it.each([
   const renames = "for i = 1, 4 do redis.call('RENAME', 'a'..i, 'b'..i) redis.call('RENAME', 'b'..i, 'a'..i) end";
   world.must("mallory", `EVAL "for _ = 1, ${PASSES} do ${before} ${renames} ${after} end" 0`);
   expect(store.readBytes).toBeLessThan(256 * stepsPerCommand);
+});
+
+// Each command of a hook gets a new read limit.
+it("the commands of a hook do not load large records again and again", () => {
+  const [store, nameBytes, events] = [new OffHeapStore(), 500_000, 100];
+  const world = new World({ readBytesPerCommit: 3 * nameBytes }, store);
+  for (const stream of "abcd") {
+    // The common prefix of the names makes the root of the stream large.
+    for (const end of "12")
+      world.all("mallory", [["XGROUP", "CREATE", stream, "x".repeat(nameBytes) + end, "$", "MKSTREAM"]]);
+    world.must("mallory", `ETH.FOLLOW ${LOGGER} * ${stream}`);
+  }
+  world.machine.flush();
+  store.readBytes = 0;
+  world.must("mallory", `ETH.SEND ${world.wallet.sign({ to: LOGGER, data: word(events) }).raw}`);
+  expect(store.readBytes).toBeLessThan(10 * nameBytes);
+  expect(world.must("mallory", "XLEN a")).not.toBe("(integer) 0");
+});
+
+it("the build of an index spreads the reads of large hashes over several commits", () => {
+  const [store, valueBytes, hashes] = [new OffHeapStore(), 1_000_000, 16];
+  const world = new World({ writtenBytesPerCommit: valueBytes, stepsPerCommit: 100_000 }, store);
+  for (let hash = 0; hash < hashes; hash++)
+    world.all("mallory", [["HSET", `h${hash}`, "blob", "x".repeat(valueBytes)]]);
+  world.machine.flush();
+  const restarted = new World(world.machine.config, store);
+  store.readBytes = 0;
+  restarted.time = world.time + 1000;
+  restarted.must("mallory", "FT.CREATE index SCHEMA price NUMERIC");
+  expect(store.readBytes).toBeGreaterThan(valueBytes);
+  expect(store.readBytes).toBeLessThan(5 * valueBytes);
 });
