@@ -60,6 +60,25 @@ describe("with one Byzantine replica", () => {
     for (let at = 0; at < 3; at++) expect(await client.get("a")).toBe("true");
   });
 
+  it("a number that JSON prints as null or 0 does not count as that reply", async () => {
+    const { byzantine } = await startByzantine();
+    const client = connectInOrder({
+      async fetch(url, init) {
+        const isByzantine = String(url).startsWith(`${byzantine.url}/`);
+        // The first of the equal answers supplies the value.
+        if (!isByzantine) await pause(10);
+        const response = await fetch(url, init);
+        if (!isByzantine) return response;
+        const text = await response.text();
+        return new Response(text.replace('"reply":null', '"reply":1e999').replace('"reply":0', '"reply":-0'), response);
+      },
+    });
+    await client.set("owner", "ann");
+    expect.soft(await client.set("owner", "bob", { ifMissing: true })).toBe(false);
+    expect.soft(await client.get("missing")).toBeNull();
+    expect.soft(await client.del("missing")).toBe(0);
+  });
+
   const rejection = { outcome: "rejected", code: "ERR", message: "no" };
   const faults: Record<string, Partial<FakeReplica>> = {
     "reports a commit and does not apply the write": {

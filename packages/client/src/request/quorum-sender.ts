@@ -282,8 +282,20 @@ function recordAnswer(pending: PendingCommand, { url }: Replica, answer: Command
   else pending.recordAttempt(url, `${answer.code} ${answer.message}`.trim());
 }
 
+/**
+ * Returns a text that is equal only for equal replies. `JSON.stringify` prints the parsed numbers `1e999` and `-0` as `null` and
+ * `0`, so correct replicas would seem to confirm them. No correct replica sends such a number, and this function throws for it.
+ */
+function exactText(reply: JsonReply): string {
+  return JSON.stringify(reply, (_, value: unknown) => {
+    if (typeof value === "number" && (!Number.isFinite(value) || Object.is(value, -0)))
+      throw new Error("the reply contains an invalid number");
+    return value;
+  });
+}
+
 function textOfOperation(answer: OperationAnswer): string {
-  if (answer.state === "applied") return JSON.stringify([answer.state, answer.reply]);
+  if (answer.state === "applied") return exactText([answer.state, answer.reply]);
   return JSON.stringify(answer.state === "rejected" ? [answer.state, answer.code, answer.message] : [answer.state]);
 }
 
@@ -294,7 +306,7 @@ function textOfOperation(answer: OperationAnswer): string {
 function toReplicaAnswer(answer: CommandAnswer): ReplicaAnswer<CommandAnswer> {
   if (answer.outcome === "none") return { kind: "none", reason: answer.reason };
   if (answer.outcome === "committed")
-    return { kind: "answer", value: answer, text: JSON.stringify(["committed", answer.reply]) };
+    return { kind: "answer", value: answer, text: exactText(["committed", answer.reply]) };
   if (answer.outcome === "indeterminate" || isTemporary(answer.code))
     return { kind: "none", reason: `${answer.code} ${answer.message}` };
   return { kind: "answer", value: answer, text: JSON.stringify(["rejected", answer.code, answer.message]) };
