@@ -65,6 +65,11 @@ export async function startHttpServer(options: HttpServerOptions): Promise<Clien
 }
 
 const SOCKET_PATH = "/v1/ws";
+/**
+ * The maximum number of fragments of a WebSocket message, and of the received chunks of one fragment. Each one takes about 200 bytes
+ * of the heap until the message is complete, even if it has only one byte and the client has not signed in.
+ */
+const MESSAGE_PARTS_MAX = 1024;
 
 type SocketClient = ClientSocket | RouteClient | TunnelClient;
 
@@ -170,6 +175,8 @@ class HttpServer implements ClientServer {
       noServer: true,
       clientTracking: false,
       maxPayload: this.#limits.socketMessageBytesMax,
+      maxFragments: MESSAGE_PARTS_MAX,
+      maxBufferedChunks: MESSAGE_PARTS_MAX,
       perMessageDeflate: false,
     });
   }

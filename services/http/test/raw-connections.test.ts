@@ -1,6 +1,7 @@
 // Clients that write raw bytes: pipelined requests of all kinds, tiny chunks, and WebSockets that ignore a close frame.
 import { once } from "node:events";
 import type { Socket } from "node:net";
+import { setImmediate as nextTurn } from "node:timers/promises";
 import { atScale, scaled, usedBytes } from "@quorate/test-kit";
 import fc from "fast-check";
 import { expect, it, onTestFinished } from "vitest";
@@ -152,4 +153,22 @@ it("a WebSocket cannot take a connection that is reserved for probes", async () 
   expect(await answerTo(REQUESTS.socket)).toMatch(/^HTTP.1.1 101/);
   expect(await answerTo(REQUESTS.socket)).toMatch(/^HTTP.1.1 503/);
   expect(await answerTo(REQUESTS.probe)).toMatch(/^HTTP.1.1 200/);
+});
+
+it.each([
+  // Each frame has one byte, and a mask of zeros.
+  ["fragments", Buffer.of(1, 0x81, 0, 0, 0, 0, 32), Buffer.of(0, 0x81, 0, 0, 0, 0, 32)],
+  // The frame announces 65,535 bytes.
+  ["packets", Buffer.of(0x81, 0xfe, 0xff, 0xff, 0, 0, 0, 0), Buffer.of(32)],
+])("a WebSocket is closed when a message arrives in thousands of tiny %s", async (_, start, piece) => {
+  const { connect } = await openServer();
+  const socket = connect().setNoDelay();
+  socket.write(REQUESTS.socket);
+  await once(socket, "data");
+  socket.resume().write(start);
+  for (let sent = 0; sent < 8000 && socket.writable; sent++) {
+    socket.write(piece);
+    await nextTurn();
+  }
+  await expect.poll(() => socket.writable).toBe(false);
 });
