@@ -95,6 +95,7 @@ it("errors have the codes and words of geth", async () => {
     [new Array(1001).fill(1), { code: -32600 }],
     [request("eth_getProof"), { code: -32601, message: "the method eth_getProof does not exist/is not available" }],
     [request("eth_subscribe", ["newHeads"]), { code: -32601 }],
+    [request("eth_newFilter", [{ fromBlock: Array(5000).fill({}) }]), { code: -32602 }],
     [request("eth_getBalance", ["0x1"]), { code: -32602 }],
     [`{"id":1,"method":"eth_call","params":${"[".repeat(50_000)}${"]".repeat(50_000)}}`, { code: -32602 }],
     [request("eth_sendRawTransaction", ["0xzz"]), { code: -32602 }],
@@ -223,4 +224,19 @@ it("a batch of slow calls ends at its limit of time (L6)", async () => {
     Array.from({ length: 1000 }, () => request("eth_call", [{ to: SLOWEST }])),
   );
   expect((await response.text()).match(/send smaller batches/g)?.length).toBe(997);
+});
+
+it("a WebSocket with large filters is closed when the subscriptions of all clients reach their memory limit", async () => {
+  const { url } = await start();
+  const subscribe = async (count: number, filter: object): Promise<WebSocket> => {
+    const { socket, messages } = await openSocket(url);
+    socket.send(JSON.stringify(Array(count).fill(request("eth_subscribe", ["logs", filter]))));
+    await waitUntil(() => messages.length > 0 || socket.readyState === socket.CLOSED, "the subscriptions");
+    return socket;
+  };
+  const small = await subscribe(1, { address: Array(360).fill(COUNTER) });
+  const large: WebSocket[] = [];
+  while (large.length < 14) large.push(await subscribe(64, { fromBlock: Array(360).fill(COUNTER) }));
+  await waitUntil(() => large.some((socket) => socket.readyState === socket.CLOSED), "a closed WebSocket");
+  expect(small.readyState).toBe(small.OPEN);
 });

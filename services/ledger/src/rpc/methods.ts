@@ -4,6 +4,7 @@ import type { CertificateCollector } from "../stake/certify.ts";
 import type { Caller } from "./caller.ts";
 import { Cursor, type Interest } from "./cursor.ts";
 import type { Filters } from "./filters.ts";
+import { countValues } from "./json-memory.ts";
 import type { NewBlocks } from "./new-blocks.ts";
 import { INVALID_PARAMETERS, METHOD_NOT_FOUND, RECEIPT_TIMEOUT, RpcError, SERVER_ERROR } from "./rpc-error.ts";
 import type { Subscriptions } from "./subscriptions.ts";
@@ -11,6 +12,8 @@ import type { Subscriptions } from "./subscriptions.ts";
 const RECEIPT_WAIT_MS = 20_000;
 /** The maximum size of a log filter in JSON. It is limited because a filter stays in memory. */
 const FILTER_BYTES_MAX = 16 * 1024;
+/** The maximum number of values in a log filter. Fewer addresses or topics fit into `FILTER_BYTES_MAX`. */
+const FILTER_VALUES_MAX = 400;
 
 export interface MethodContext {
   readonly host: RouteHost;
@@ -97,10 +100,16 @@ function interestIn(kind: unknown, option: unknown): Interest {
 }
 
 function logsOf(filter: unknown): Interest {
-  if (typeof filter !== "object" || filter === null || json(filter).length > FILTER_BYTES_MAX)
+  const text = json(filter);
+  if (
+    typeof filter !== "object" ||
+    filter === null ||
+    text.length > FILTER_BYTES_MAX ||
+    countValues(text) > FILTER_VALUES_MAX
+  )
     throw new RpcError(
       INVALID_PARAMETERS,
-      `invalid argument: the filter must be an object of at most ${FILTER_BYTES_MAX} bytes`,
+      `invalid argument: the filter must be an object of at most ${FILTER_BYTES_MAX} bytes and ${FILTER_VALUES_MAX} values`,
     );
   return { kind: "logs", filter: filter as Record<string, unknown> };
 }

@@ -1,8 +1,9 @@
 // JSON-RPC 2.0 at `/eth`: single requests and batches, over HTTP and WebSocket.
-import { HELD_BYTES_MAX, type Route, type RouteHost, type RouteSession } from "@quorate/server";
+import { ClientMemory, HELD_BYTES_MAX, type Route, type RouteHost, type RouteSession } from "@quorate/server";
 import { CertificateCollector } from "../stake/certify.ts";
 import { Caller } from "./caller.ts";
 import { Filters } from "./filters.ts";
+import { countValues, VALUE_BYTES } from "./json-memory.ts";
 import { type InTurn, type MethodContext, OTHERS, SENDS } from "./methods.ts";
 import { NewBlocks } from "./new-blocks.ts";
 import { ReadShares } from "./read-shares.ts";
@@ -46,7 +47,8 @@ const WAITING_BYTES_MAX = 32 * 1024 * 1024;
  */
 const OWN_BYTES = 16 * 1024;
 const REQUEST_BYTES = 1024;
-const VALUE_BYTES = 64;
+/** The memory limit for the subscriptions of all clients. Beyond it, the WebSocket whose subscriptions take the most is closed. */
+const SUBSCRIBED_BYTES_MAX = 32 * 1024 * 1024;
 /** The maximum nesting depth of objects and arrays in the parameters. It is limited because `JSON.stringify` is recursive. */
 const DEPTH_MAX = 8;
 
@@ -54,6 +56,7 @@ export function createRpcRoute(host: RouteHost): Route {
   const { instruments, replica } = host;
   const blocks = new NewBlocks(replica);
   const filters = new Filters();
+  const subscribed = new ClientMemory(SUBSCRIBED_BYTES_MAX);
   const readers = { shares: new ReadShares(), partsBytes: 0 };
   const certificates = new CertificateCollector(replica);
   const total = { bytes: 0, waitingBytes: 0 };
@@ -74,7 +77,7 @@ export function createRpcRoute(host: RouteHost): Route {
     need: "rules",
     open(signIn, socket) {
       const caller = new Caller(host, readers, signIn);
-      const subscriptions = socket && new Subscriptions(socket, caller, blocks);
+      const subscriptions = socket && new Subscriptions(socket, caller, blocks, subscribed);
       return new RpcSession({ host, caller, blocks, filters, certificates, subscriptions, count }, total);
     },
   };
@@ -223,14 +226,9 @@ class RpcSession implements RouteSession {
   }
 }
 
-/**
- * Estimates the memory of a parsed message, without its strings. It counts the values by the comma or opening bracket that
- * precedes each one.
- */
+/** Estimates the memory of a parsed message, without its strings. */
 function memoryOf(text: string, requests: number): number {
-  let values = 0;
-  for (const marks = /[,[{]/g; marks.test(text); ) values++;
-  return REQUEST_BYTES * requests + VALUE_BYTES * values;
+  return REQUEST_BYTES * requests + VALUE_BYTES * countValues(text);
 }
 
 function atMost(count: number, parameters: readonly unknown[]): readonly unknown[] {

@@ -1,26 +1,35 @@
 // The subscriptions of one WebSocket. Each one gets every block once and in order, or the WebSocket is closed.
-import type { RouteSocket } from "@quorate/server";
+import type { ClientMemory, MemoryUser, RouteSocket } from "@quorate/server";
 import type { Caller } from "./caller.ts";
 import type { Cursor } from "./cursor.ts";
 import { newId } from "./filters.ts";
+import { countValues, VALUE_BYTES } from "./json-memory.ts";
 import type { NewBlocks } from "./new-blocks.ts";
 import { LIMIT_EXCEEDED, RpcError } from "./rpc-error.ts";
 
 const SUBSCRIPTIONS_MAX = 64;
 
-export class Subscriptions {
+function memoryOf({ interest }: Cursor): number {
+  const text = JSON.stringify(interest);
+  return text.length + VALUE_BYTES * countValues(text);
+}
+
+export class Subscriptions implements MemoryUser {
   readonly #socket: RouteSocket;
   readonly #caller: Caller;
   readonly #blocks: NewBlocks;
   readonly #cursors = new Map<unknown, Cursor>();
+  readonly #memory: ClientMemory;
+  #bytes = 0;
   #stopListening: (() => void) | undefined;
   #isSending = false;
   #isClosed = false;
 
-  constructor(socket: RouteSocket, caller: Caller, blocks: NewBlocks) {
+  constructor(socket: RouteSocket, caller: Caller, blocks: NewBlocks, memory: ClientMemory) {
     this.#socket = socket;
     this.#caller = caller;
     this.#blocks = blocks;
+    this.#memory = memory;
   }
 
   add(cursor: Cursor): string {
@@ -35,18 +44,34 @@ export class Subscriptions {
     if (this.#isClosed) return id;
     this.#cursors.set(id, cursor);
     this.#stopListening ??= this.#blocks.listen(send);
+    this.#hold(memoryOf(cursor));
     send();
     return id;
   }
 
   remove(id: unknown): boolean {
+    const cursor = this.#cursors.get(id);
+    if (cursor !== undefined) this.#hold(-memoryOf(cursor));
     return this.#cursors.delete(id);
   }
 
   close(): void {
     this.#isClosed = true;
     this.#cursors.clear();
+    this.#hold(-this.#bytes);
     this.#stopListening?.();
+  }
+
+  disconnect(): void {
+    this.close();
+    this.#socket.close(
+      "the subscriptions of all clients take too much memory; use smaller filters, or another replica",
+    );
+  }
+
+  #hold(bytes: number): void {
+    this.#bytes += bytes;
+    this.#memory.reserve(this, this.#bytes);
   }
 
   async #send(): Promise<void> {
