@@ -42,7 +42,10 @@ const HEADER_BYTES = 9;
 const READ_BYTES = 256 * 1024;
 /** A longer string does not fit into a string of Node.js. Strings above the cluster's limit are read, so that their keys are reported. */
 const STRING_BYTES_MAX = 500 * 1024 * 1024;
-const LIMITS = { config: { valueBytesMax: STRING_BYTES_MAX }, meter: { step() {}, chargeScan() {} } };
+const LIMITS = {
+  config: { valueBytesMax: STRING_BYTES_MAX, replyBytesMax: Infinity },
+  meter: { step() {}, chargeScan() {} },
+};
 const COPY_AGAIN = "save or download the file again";
 
 export class RdbFile {

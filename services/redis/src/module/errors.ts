@@ -19,6 +19,7 @@ const WORDS = {
   sortScore: "ERR One or more scores can't be converted into double",
   badFormat: "ERR Bad data format",
   dumpType: "ERR Bad data format: Quorate has no type {0}",
+  dumpTooLarge: "ERR the dump is larger than {0} bytes after decompression; copy the value in parts",
   dumpChecksum: "ERR DUMP payload version or checksum are wrong",
   noSuchKey: "ERR no such key",
   invalidExpire: "ERR invalid expire time in '{0}' command",

@@ -35,6 +35,13 @@ describe("RESTORE", () => {
   const integers = compressed(littleEndian(2, 4) + littleEndian(ELEMENTS, 4), "\x01\x01", COPIES);
   const stream = (node: string): string => `\x13\x01${dumpString("\0".repeat(16))}${node}`;
 
+  it("decompresses no more bytes than DUMP can return", () => {
+    const driver = new Driver({ config: { replyBytesMax: 1_000_000 } });
+    const list = (count: number) => sealed(`\x01${dumpLength(count)}${compressed("", "x", COPIES).repeat(count)}`);
+    expect(errorOf(driver.run("RESTORE", "k", "0", list(20)))).toContain("1000000 bytes after decompression");
+    expect(errorOf(driver.run("RESTORE", "k", "0", list(2)))).toBe("simple");
+  });
+
   it("accepts no changed byte of a stream with which later commands fail for a defect", () => {
     const driver = new Driver();
     for (const id of [1, 2, 3, 4, 5]) driver.cli(`XADD model ${id}-1 f v`);

@@ -75,13 +75,14 @@ const EXPANSION_MAX = 88;
 
 /** The limits of a `DumpReader`. A command passes its context. */
 interface DumpLimits {
-  readonly config: { readonly valueBytesMax: number };
+  readonly config: { readonly valueBytesMax: number; readonly replyBytesMax: number };
   readonly meter: Pick<Meter, "chargeScan" | "step">;
 }
 
 /** Reads the lengths and strings of a dump or an RDB file. */
 export class DumpReader extends ByteReader {
   readonly #context: DumpLimits;
+  #expandedBytes = 0;
 
   constructor(bytes: ByteString, context: DumpLimits, refill?: Refill) {
     super(bytes, refill);
@@ -111,7 +112,7 @@ export class DumpReader extends ByteReader {
   }
 
   string(): ByteString {
-    const { valueBytesMax } = this.#context.config;
+    const { replyBytesMax, valueBytesMax } = this.#context.config;
     this.count();
     const { length, encoding } = this.#lengthOrEncoding();
     if (encoding === undefined) {
@@ -125,6 +126,9 @@ export class DumpReader extends ByteReader {
     const size = this.length();
     if (size > Math.min(valueBytesMax, EXPANSION_MAX * compressed)) throw errors.badFormat();
     this.#context.meter.chargeScan(size);
+    // The step limit alone allows more bytes than a small heap has, and the counters are off during an upgrade.
+    this.#expandedBytes += size;
+    if (this.#expandedBytes > replyBytesMax) throw errors.dumpTooLarge(replyBytesMax);
     return decompress(this.take(compressed), size);
   }
 
