@@ -34,8 +34,8 @@ from the one in the URL. With --match or a database, functions are not copied. T
 before the first write. Each key that cannot be copied is printed with the reason. Users, scripts, indexes and settings are not
 copied.
 
-If the import is interrupted, run it again: it continues with the keys that are missing. Keys that change meanwhile are copied
-in their old or new state. For an exact copy, stop all writers first, or use --follow.
+If the import is interrupted, run it again: it continues with the keys that are missing. A large key is read in parts, so if it
+changes meanwhile, its copy can mix old and new data. For an exact copy, stop all writers first, or use --follow.
 
 With --follow, the import acts as a replica of Redis. It needs a cluster without keys, or --replace to delete them all, and suspends
 expiry and eviction in the cluster. After any failure, run it again: it continues at the next command. To switch, block the writers
