@@ -33,7 +33,7 @@ export interface EpochCommit<T extends Ticket = Ticket> extends Commit<T> {
    * commits after which all replicas compute a digest.
    */
   readonly stateDigest?: Digest | undefined;
-  readonly blocks: readonly (CommittedBlock<T> & { tickets: readonly T[] | undefined })[];
+  readonly blocks: readonly (CommittedBlock<T> & { payload: Uint8Array; tickets: readonly T[] | undefined })[];
 }
 
 /** A commit point, together with the epoch to whose DAG it belongs. */
@@ -240,7 +240,13 @@ export class History<T extends Ticket> {
 
   #add(commit: EpochCommit<T>): void {
     let weight = 0;
-    for (const { payload } of commit.blocks) weight += BLOCK_WEIGHT + payload.length;
+    for (const block of commit.blocks) {
+      const { payload } = block;
+      weight += BLOCK_WEIGHT + payload.length;
+      // A view keeps its whole buffer in memory, and a peer can fill the rest of that buffer with other frames.
+      if (this.isFollowed && payload.buffer.byteLength > BLOCK_WEIGHT + payload.length)
+        block.payload = new Uint8Array(payload);
+    }
     const weightMax = this.isFollowed ? this.#followedWeightMax : RECENT_WEIGHT_MAX;
     while (this.#weight > weightMax) {
       this.#weight -= this.#entries[this.#first]!.weight;
