@@ -78,3 +78,28 @@ it("a follower needs a snapshot, although a Byzantine member supplies old commit
   expect(history.index).toBeGreaterThan(5);
   expect(follower.needsState).toBe(true);
 });
+
+it.each([
+  { result: "accepts full pieces of a large last claim", claimsMiB: [1, 8], pieceBytes: 256 * 1024, blames: 0 },
+  { result: "refuses a short piece that is not the last", claimsMiB: [1], pieceBytes: 1, blames: 1 },
+  { result: "refuses an offer of several large claims", claimsMiB: [2, 2, 2], pieceBytes: 256 * 1024, blames: 1 },
+])("a follower $result", ({ blames, claimsMiB, pieceBytes }) => {
+  const blamed: number[] = [];
+  const follower = new Follower({
+    epochs: { epoch: { epoch: 1, fault: { crash: 0, byzantine: 1 } } },
+    history: { index: 5 },
+    sources: () => [FAULTY],
+    send: () => undefined,
+    trace: () => undefined,
+    misbehaved: (member: number) => blamed.push(member),
+  } as never);
+  const [first, ...later] = claimsMiB.map((size, at) => ({
+    claim: { first: 6, last: 6 + at, digest: "", bytes: size * 2 ** 20, point: new Uint8Array(0) },
+    signatures: new Map(),
+  }));
+  follower.isProven = () => true;
+  follower.run(0, 1_000);
+  follower.received(FAULTY, { kind: OFFER, id: 1, ...first!, later, isNewest: false, isLast: true, ageMs: 0 }, 1);
+  follower.received(FAULTY, { kind: PIECE, id: 1, piece: 0, isLast: false, bytes: new Uint8Array(pieceBytes) }, 1);
+  expect(blamed).toHaveLength(blames);
+});

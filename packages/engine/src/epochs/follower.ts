@@ -14,8 +14,8 @@ import { type EpochChain, stakeOf } from "./epoch-chain.ts";
 import type { Attested, Claim, Frame, FrameOf } from "./frames.ts";
 import type { Handover } from "./handover.ts";
 import { decodeCommits, type EpochCommit, type EpochPoint, type History, pointOf } from "./history.ts";
-import type { Batch } from "./relay.ts";
-import { HOLD_MS } from "./source.ts";
+import { type Batch, OFFER_BYTES_MAX } from "./relay.ts";
+import { HOLD_MS, PIECE_BYTES } from "./source.ts";
 
 const SILENCE_MS = 5000;
 /**
@@ -360,6 +360,7 @@ export class Follower<T extends Ticket> {
     };
     if (transfer.offered !== undefined || !all.every(fits) || !all.every((each) => this.isProven(each))) return false;
     const missingBytes = all.reduce((sum, { claim }) => sum + claim.bytes, 0);
+    if (missingBytes - all.at(-1)!.claim.bytes > OFFER_BYTES_MAX) return false;
     transfer.offered = { offer, epoch: this.#ports.epochs.epoch.epoch, pieces: [], missingBytes };
     return true;
   }
@@ -367,7 +368,8 @@ export class Follower<T extends Ticket> {
   #take(transfer: Transfer, { bytes, isLast, piece }: FrameOf<typeof PIECE>, now: Millis): boolean {
     const { offered } = transfer;
     if (offered === undefined || piece !== transfer.received++) return false;
-    if (bytes.length === 0 || bytes.length > offered.missingBytes) return false;
+    // A short piece takes far more memory than its length.
+    if (bytes.length < (isLast ? 1 : PIECE_BYTES) || bytes.length > offered.missingBytes) return false;
     transfer.bytes += bytes.length;
     offered.missingBytes -= bytes.length;
     offered.pieces.push(bytes);

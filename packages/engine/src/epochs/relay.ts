@@ -13,7 +13,8 @@ export interface Batch extends Attested {
 
 /** The approximate memory that a stored batch of commits uses in addition to the encoded commits, in bytes. */
 const BATCH_WEIGHT = 2048;
-const OFFER_BYTES_MAX = 2 * 1024 * 1024;
+/** The size limit of an offer. Its last batch does not count. */
+export const OFFER_BYTES_MAX: number = 2 * 1024 * 1024;
 
 export class Relay {
   readonly #epochs: EpochChain;

@@ -29,7 +29,8 @@ import type { Relay } from "./relay.ts";
 export const HOLD_MS: Millis = 1000;
 /** The shortest time between two batches of commits that a source sends to one follower. */
 const OFFER_EVERY_MS = 10;
-const PIECE_BYTES = 256 * 1024;
+/** The size of each piece of an offer, except the last one. */
+export const PIECE_BYTES: number = 256 * 1024;
 /**
  * The maximum number of data frames (pieces) that a source has sent and its follower has not acknowledged. This many pieces fill
  * at most half of a link's send queue.
