@@ -9,9 +9,8 @@ import type { FrameOf } from "../epochs/frames.ts";
 import type { Peers } from "../epochs/peers.ts";
 import { type FORWARD, FORWARDED } from "../frame-kinds.ts";
 import type { Forwarded, Supervisor, SupervisorPorts } from "../supervisor-interface.ts";
-import { REPLY_BYTES_MAX, SENT_MAX, SHORT_BYTES } from "./forwarder.ts";
+import { PIECE_BYTES, REPLY_BYTES_MAX, SENT_MAX, SHORT_BYTES } from "./forwarder.ts";
 
-const PIECE_BYTES = 1024 * 1024;
 const UNCONFIRMED_BYTES_MAX = 4 * 1024 * 1024;
 /**
  * The maximum total size of the unsent replies to all observers. Above this limit, further large replies are dropped, and their

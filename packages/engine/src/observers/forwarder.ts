@@ -12,6 +12,13 @@ import type { Forwarded } from "../supervisor-interface.ts";
 
 export const SENT_MAX = 4096;
 export const REPLY_BYTES_MAX: number = 12 * 1024 * 1024;
+/** The size of each piece of a reply, except the last one. */
+export const PIECE_BYTES: number = 1024 * 1024;
+/**
+ * The maximum total size of the replies that wait for their commits. Above this limit, further large replies are dropped, and their
+ * outcome is `unknown`.
+ */
+const ANSWERED_BYTES_MAX = 128 * 1024 * 1024;
 /**
  * The size up to which a piece of the reply to a forwarded request is sent without flow control. The observer acknowledges only
  * longer pieces. Short replies need no flow control, because even the maximum number of them (`SENT_MAX`) fits into the send
@@ -62,6 +69,7 @@ export class Forwarder {
   #queued: Request[] = [];
   readonly #sent = new Map<number, Request>();
   #answered: { readonly request: Request; readonly index: CommitIndex; readonly reply: Uint8Array }[] = [];
+  #answeredBytes = 0;
   #pieces: Uint8Array[] = [];
   #lastId = 0;
   /** The forwarded requests that the receiving peer has refused, with their ids. They are retried once no request is in flight. */
@@ -106,7 +114,7 @@ export class Forwarder {
     if (request === undefined) return;
     this.#pieces.push(bytes);
     if (outcome === "more") {
-      if (bytes.length === 0 || bytes.length * this.#pieces.length > REPLY_BYTES_MAX) this.linkDown(from);
+      if (bytes.length !== PIECE_BYTES || bytes.length * this.#pieces.length > REPLY_BYTES_MAX) this.linkDown(from);
       return;
     }
     const reply = concatBytes(this.#pieces.splice(0));
@@ -115,9 +123,12 @@ export class Forwarder {
     if (outcome === "done" || outcome === "unknown") this.#taken(id, request);
     if (outcome === "refused" && !request.isRepeated) this.#refused.push([id, request]);
     else if (outcome !== "done") this.#finish(request, { kind: outcome });
+    else if (reply.length > SHORT_BYTES && this.#answeredBytes >= ANSWERED_BYTES_MAX)
+      this.#finish(request, { kind: "unknown" });
     else {
       this.#ports.setClock(time, aheadMs);
       this.#answered.push({ request, index, reply });
+      this.#answeredBytes += reply.length;
     }
   }
 
@@ -139,6 +150,7 @@ export class Forwarder {
   stop(): void {
     if (this.#upstream !== undefined) this.linkDown(this.#upstream);
     for (const [, request] of this.#refused.splice(0)) this.#finish(request, { kind: "refused" });
+    this.#answeredBytes = 0;
     for (const { request } of this.#answered.splice(0)) this.#finish(request, { kind: "unknown" });
     for (const request of this.#queued.splice(0)) this.#finish(request, { kind: "refused" });
   }
@@ -222,6 +234,7 @@ export class Forwarder {
         request.reads.shift()!.ready();
       }
       this.#answered.shift();
+      this.#answeredBytes -= reply.length;
       this.#isDraining ||= !isApplied;
       this.#finish(request, isApplied ? { kind: "done", index, reply } : { kind: "unknown" });
     }
