@@ -97,6 +97,8 @@ const TOKENS_PER_STEP = 8;
 const LOOP_NAMES_PER_STEP = 2;
 /** The bytes of a function's frame that cost one step. Each call clears all variables, even those of blocks that do not run. */
 const FRAME_BYTES_PER_STEP = 4096;
+/** The tokens of a function that cost one step when an error ends a call of it; see `Runtime.unwindSteps`. */
+const UNWOUND_TOKENS_PER_STEP = 2;
 const TOO_COMPLEX = "function or expression too complex";
 
 /** The left and right priority of each binary operator. */
@@ -131,6 +133,8 @@ const HELPERS: Readonly<Record<string, string>> = {
 /** The start of every compiled script, which takes the helper functions from the runtime. */
 const PRELUDE =
   '"use strict";const{add,assign,call,call0,call1,call2,call3,concat,div,enter,eq,ge,globals,gt,index,le,len,loopNumber,lt,made,method,mod,mul,neg,pow,spread,sub,table,step}=R;';
+/** The code before each return of a function, which undoes `Runtime.enter`. */
+const LEAVE = "R.stack=D;R.unwindSteps=U;";
 
 /**
  * Compiles Lua source text to JavaScript. `chunk` names the source in error messages. `stackBytes` is the stack that this
@@ -150,6 +154,8 @@ class Compiler {
   readonly #locals = new Map<string, Local[]>();
   /** The number of source tokens whose cost the generated code already charges to the script's step limit. */
   #meteredTokens = 0;
+  /** The number of source tokens in the bodies of the functions that are already compiled. */
+  #functionTokens = 0;
   #names = 0;
   #level = 0;
   #largestFrameBytes = 0;
@@ -218,13 +224,17 @@ class Compiler {
     this.#functions.push(state);
     const names = parameters.map((name) => this.#declare(name));
     if (isVariadic) names.push("...V");
+    const before = this.#lexer.count - this.#functionTokens;
     const code = this.#closeScope(this.#metered(body));
+    const ownTokens = this.#lexer.count - this.#functionTokens - before;
+    this.#functionTokens += ownTokens;
     this.#functions.pop();
     const bytes = FRAME_BYTES + VARIABLE_BYTES * state.variables + OPERANDS_BYTES * state.deepest;
     if (bytes > FRAME_BYTES_MAX) throw this.#lexer.error(TOO_COMPLEX);
     this.#largestFrameBytes = Math.max(this.#largestFrameBytes, bytes);
     const paid = charged(Math.floor(bytes / FRAME_BYTES_PER_STEP), code);
-    return `function(${names.join(",")}){const D=enter(${bytes});let t;${paid}R.stack=D;return N}`;
+    const enter = `const U=R.unwindSteps,D=enter(${bytes},${Math.floor(ownTokens / UNWOUND_TOKENS_PER_STEP)});`;
+    return `function(${names.join(",")}){${enter}let t;${paid}${LEAVE}return N}`;
   }
 
   /** Makes a local visible from here to the end of its block. Returns its name in JavaScript. */
@@ -354,7 +364,7 @@ class Compiler {
       case "return": {
         this.#lexer.next();
         const results = this.#isBlockEnd() || this.#is(";") ? [] : this.#expressions();
-        return `t=${resultsOf(results)};R.stack=D;return t;`;
+        return `t=${resultsOf(results)};${LEAVE}return t;`;
       }
       case "break":
         if (this.#current.loops === 0) throw this.#lexer.error("no loop to break");

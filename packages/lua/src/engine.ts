@@ -114,6 +114,8 @@ export class LuaEngine {
     try {
       return one(main());
     } finally {
+      // This is 0 unless an error has ended the script.
+      runtime.steps -= runtime.unwindSteps;
       // The closure of the seed can keep the script's arguments in memory.
       this.#random.pendingSeed = undefined;
       uncounted(() => {

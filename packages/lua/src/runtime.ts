@@ -116,6 +116,11 @@ export class Runtime {
   stack: number = STACK_BYTES;
   /** The bytes of stack that must stay free. A call that would leave less fails with a stack overflow. */
   #reserved = 0;
+  /**
+   * The steps for an error that ends all running calls. To find the position of a call in baseline code, V8 reads the bytecode of
+   * the function from its start. So the time grows with the length of each function, including the blocks that have not run.
+   */
+  unwindSteps = 0;
   /** The source location from which the script called the function that is now running. */
   site: Site = NOWHERE;
   chunk = "";
@@ -134,6 +139,7 @@ export class Runtime {
     this.memory = limits.memoryBytes;
     this.stack = STACK_BYTES;
     this.#reserved = 0;
+    this.unwindSteps = 0;
     this.site = NOWHERE;
   }
 
@@ -237,10 +243,12 @@ export class Runtime {
 
   /**
    * Charges the script one step and `bytes` of stack for entering one of its functions. Returns the free stack from before the
-   * call, to which the field `stack` must be restored when the function returns.
+   * call, to which the field `stack` must be restored when the function returns. The field `unwindSteps` must be restored too.
    */
-  readonly enter = (bytes: number): number => {
+  readonly enter = (bytes: number, unwindSteps: number): number => {
     if (--this.steps < this.#longAt) this.#passed();
+    // No limit can interrupt the unwinding, so the script must be able to pay for it in advance.
+    if ((this.unwindSteps += unwindSteps) > this.steps) throw new LimitError("steps");
     return this.#descend(bytes);
   };
 
@@ -458,7 +466,7 @@ export class Runtime {
    */
   callback(callee: LuaValue, args: readonly LuaValue[]): LuaResult {
     const { site } = this;
-    const before = this.enter(CALLBACK_BYTES);
+    const before = this.enter(CALLBACK_BYTES, 0);
     const result = this.call(callee, NOWHERE, args);
     keepAll();
     this.stack = before;
@@ -591,14 +599,16 @@ export class Runtime {
 
   /** Runs a function. Returns its results, or the error that it raised. */
   attempt(run: () => LuaResult): { readonly results: readonly LuaValue[] } | { readonly error: LuaValue } {
-    const { site, stack } = this;
+    const { site, stack, unwindSteps } = this;
     try {
       return { results: many(run()) };
     } catch (error) {
       if (!(error instanceof LuaError)) throw error;
       // The error has skipped the end of `callback`, and the script may have kept objects before it failed.
       keepAll();
-      this.work(FAILURE_STEPS + ((stack - this.stack) >> UNWOUND_BYTES_PER_STEP_LOG2));
+      const unwound = this.unwindSteps - unwindSteps;
+      this.unwindSteps = unwindSteps;
+      this.work(FAILURE_STEPS + unwound + ((stack - this.stack) >> UNWOUND_BYTES_PER_STEP_LOG2));
       return { error: typeof error.value === "string" ? this.string(error.value) : error.value };
     } finally {
       this.stack = stack;
