@@ -12,3 +12,4 @@ export {
   type TallyHost,
   uncounted,
 } from "./tally.ts";
+export { parseUntrustedJson } from "./untrusted-json.ts";

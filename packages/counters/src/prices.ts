@@ -5,6 +5,7 @@
 // one. Such a method has counted code of its own, and is called as it is.
 import { ARRAY_BYTES, ENTRY_BYTES, POINTER_BYTES, PUSHED_BYTES, STRING_BYTES, textBytes, VIEW_BYTES } from "./sizes.ts";
 import { charge, counters, runningTally } from "./tally.ts";
+import { parseUntrustedJson } from "./untrusted-json.ts";
 
 export { counters, empty } from "./tally.ts";
 
@@ -448,7 +449,7 @@ export function entriesOf(value: object): [string, unknown][] {
  */
 export function parseJson(text: string, reviver?: Any): unknown {
   create(16 * lengthOf(text), 32 * lengthOf(text));
-  return JSON.parse(text, reviver);
+  return reviver === undefined ? parseUntrustedJson(text) : JSON.parse(text, reviver);
 }
 
 const ESCAPED = /[^ !#-[\]-\ud7ff]/;

@@ -4,6 +4,7 @@
 import { isUtf8 } from "node:buffer";
 import type { IncomingMessage, ServerResponse } from "node:http";
 import type { Fault, MemberCondition } from "@quorate/client/api";
+import { parseUntrustedJson } from "@quorate/counters";
 import {
   type Access,
   type ClientMemory,
@@ -313,7 +314,7 @@ export function parseJson<T>(bytes: Buffer, schema: SchemaOf<T>): T {
   if (bytes.length > VALUES_MAX) countValues(bytes);
   let value: unknown;
   try {
-    value = JSON.parse(bytes.toString("utf8"));
+    value = parseUntrustedJson(bytes.toString("utf8"));
   } catch (error) {
     throw badRequest(`the body is not JSON: ${(error as Error).message}`);
   }

@@ -4,6 +4,7 @@
 // The server stops reading from a client that has too many unanswered commands or unread answers. Answers to commands that
 // it has already read may still grow, up to a limit at which the client is disconnected.
 import type { ChangeStreamEnd, ChangeStreamEvent, SocketRequest, SocketResponse } from "@quorate/client/api";
+import { parseUntrustedJson } from "@quorate/counters";
 import { CommandError, type Reply, utf8 } from "@quorate/machine";
 import type { MemoryUser, SignIn } from "@quorate/server";
 import { auditTo, Connection, type LocalOptions } from "@quorate/server";
@@ -394,7 +395,7 @@ export class ClientSocket implements MemoryUser {
 /** The id of an invalid message, if it has one. */
 function idOf(bytes: Buffer): number | undefined {
   try {
-    const { id } = JSON.parse(bytes.toString("utf8")) as { readonly id?: unknown };
+    const { id } = parseUntrustedJson(bytes.toString("utf8")) as { readonly id?: unknown };
     return typeof id === "number" && Number.isSafeInteger(id) && id >= 0 ? id : undefined;
   } catch {
     return undefined;

@@ -4,6 +4,7 @@
 // Replicas with the join secret need no genesis: both sides prove the secret instead, and then trust each other.
 import { connect } from "node:net";
 import type { TLSSocket } from "node:tls";
+import { parseUntrustedJson } from "@quorate/counters";
 import { type Address, printAddress } from "@quorate/server";
 import type { Refusal } from "./facts.ts";
 import { decodeAnswer, encodeInquiryHello, encodeSecretHello, HELLO_BYTES_MAX } from "./hello.ts";
@@ -106,7 +107,7 @@ export function encodeJson(value: unknown): Uint8Array {
 /** Parses bytes as JSON. Returns undefined if they are not valid JSON. */
 export function decodeJson(bytes: Uint8Array): unknown {
   try {
-    return JSON.parse(new TextDecoder().decode(bytes));
+    return parseUntrustedJson(new TextDecoder().decode(bytes));
   } catch {
     return undefined;
   }

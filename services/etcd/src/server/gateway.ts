@@ -1,5 +1,6 @@
 // etcd's JSON gateway: the methods of gRPC as POST requests. A stream is a sequence of JSON objects in both directions.
 import type { Readable, Writable } from "node:stream";
+import { parseUntrustedJson } from "@quorate/counters";
 import protojson from "protobufjs/ext/protojson.js";
 import { decodeRequest, type RequestLimits, tooManyFields } from "../wire/decode.ts";
 import { Collector, type Splitter } from "../wire/frames.ts";
@@ -101,7 +102,7 @@ const LONG_INTEGER = /^-?[1-9]\d{15,}$/;
  */
 function parseExactly(text: string) {
   const quoted = (token: string): string => (LONG_INTEGER.test(token) ? `"${token}"` : token);
-  return JSON.parse(/\d{16}/.test(text) ? text.replace(STRING_OR_NUMBER, quoted) : text);
+  return parseUntrustedJson(/\d{16}/.test(text) ? text.replace(STRING_OR_NUMBER, quoted) : text);
 }
 
 const COMMA = Buffer.from(",");

@@ -1,4 +1,6 @@
 // JSON-RPC 2.0 at `/eth`: single requests and batches, over HTTP and WebSocket.
+
+import { parseUntrustedJson } from "@quorate/counters";
 import { ClientMemory, HELD_BYTES_MAX, type Route, type RouteHost, type RouteSession } from "@quorate/server";
 import { CertificateCollector } from "../stake/certify.ts";
 import { Caller } from "./caller.ts";
@@ -116,7 +118,7 @@ class RpcSession implements RouteSession {
   async answer(text: string): Promise<string | undefined> {
     let message: unknown;
     try {
-      message = JSON.parse(text);
+      message = parseUntrustedJson(text);
     } catch {
       return failure(null, new RpcError(PARSE_ERROR, "parse error"));
     }

@@ -1,0 +1,63 @@
+import fc from "fast-check";
+import { expect, it, vi } from "vitest";
+import { hashesDigitsByValue, parseByTokens } from "./untrusted-json.ts";
+
+const STRINGS = ['"7"', '"07"', '"\\u00317"', '"\\u003a"', '"\\"1"', '"\\\\"', '"__proto__"', '"],"', '"12345678901"'];
+const string = fc.constantFrom(...STRINGS);
+const { valid } = fc.letrec<{ valid: string }>((tie) => ({
+  valid: fc.oneof(
+    { maxDepth: 3 },
+    fc.constantFrom(...STRINGS, "-0 ", "1e999", "\ttrue", "null\r\n"),
+    fc.json({ maxDepth: 1 }),
+    fc.array(tie("valid"), { maxLength: 3 }).map((items) => `[ ${items}]`),
+    fc
+      .array(fc.tuple(string, tie("valid")), { maxLength: 3 })
+      .map((pairs) => `{${pairs.map((pair) => pair.join(" :"))}}`),
+  ),
+}));
+const damaged = fc
+  .tuple(valid, fc.nat(20), fc.constantFrom("", ...'"\\1,]'))
+  .map(([text, at, character]) => text.slice(0, at) + character + text.slice(at + 1));
+
+function outcomeOf(parse: (text: string) => unknown, text: string): unknown {
+  try {
+    // The printed text shows the order of the keys.
+    return [parse(text), JSON.stringify(parse(text))];
+  } catch (error) {
+    return (error as Error).name;
+  }
+}
+
+it("parseByTokens agrees with JSON.parse on valid and damaged texts", () => {
+  fc.assert(
+    fc.property(fc.oneof(valid, damaged), (text) => {
+      expect(outcomeOf(parseByTokens, text)).toEqual(outcomeOf(JSON.parse, text));
+    }),
+    { numRuns: 2000 },
+  );
+});
+
+it("parseByTokens lets JSON.parse create no string of digits", () => {
+  const spy = vi.spyOn(JSON, "parse");
+  parseByTokens('["7",{"8":"\\u00319"},"a"]');
+  const parsed = spy.mock.results.map(({ value }) => value);
+  spy.mockRestore();
+  expect(parsed).toEqual([["x7", { x8: "x19" }, "a"], "a"]);
+});
+
+it("parseByTokens accepts any depth", () => {
+  expect(Array.isArray(parseByTokens(`${"[".repeat(100_000)}"1"${"]".repeat(100_000)}`))).toBe(true);
+});
+
+it("parseByTokens allocates no array for a numeric key", () => {
+  const before = process.memoryUsage().heapUsed;
+  const objects = parseByTokens(`[${Array(20_000).fill('{"1000":1}')}]`) as object[];
+  expect((process.memoryUsage().heapUsed - before) / objects.length).toBeLessThan(4000);
+});
+
+it("only the versions of Node.js before the repair count as vulnerable", () => {
+  const vulnerable = ["20.19.6", "20.20.1", "21.7.3", "22.9.0", "23.11.1", "24.14.0"];
+  expect([...vulnerable, "20.20.2", "22.23.0", "24.16.0", "26.0.0-pre"].filter(hashesDigitsByValue)).toEqual(
+    vulnerable,
+  );
+});
