@@ -3,6 +3,7 @@ import { execFileSync } from "node:child_process";
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
+import { transformSync } from "esbuild";
 import { expect, it } from "vitest";
 import { MUTATIONS, mutate } from "./mutations.ts";
 
@@ -23,8 +24,10 @@ const SOURCES = execFileSync(
   .split("\n")
   .map(read);
 
-it.each(MUTATIONS)("the mutation $name applies, and names a file of npm test", (mutation) => {
-  expect(mutate(read(mutation.file), mutation)).not.toBe(read(mutation.file));
+it.each(MUTATIONS)("the mutation $name applies, compiles, and names a file of npm test", (mutation) => {
+  const mutated = mutate(read(mutation.file), mutation);
+  expect(mutated).not.toBe(read(mutation.file));
+  expect(() => transformSync(mutated, { loader: "ts" })).not.toThrow();
   expect([existsSync(join(ROOT, mutation.test)), mutation.test.endsWith(".all.test.ts")]).toEqual([true, false]);
 });
 

@@ -64,7 +64,8 @@ export const MUTATIONS: readonly Mutation[] = [
     name: "lost-own-parent-not-awaited",
     file: `${ENGINE}/dag/block-manager.ts`,
     from: "if (before?.[member] === undefined) reach(round - 1, member);\n      else parents.push(before[member]!);",
-    to: "if (before?.[member] !== undefined) parents.push(before[member]!);\n      else if (member !== this.#self) reach(round - 1, member);",
+    // The block manager does not know its own member, which is member 0 in the test.
+    to: "if (before?.[member] !== undefined) parents.push(before[member]!);\n      else if (member !== 0) reach(round - 1, member);",
     test: `${SAFETY}/graph.test.ts`,
   },
   {
