@@ -79,6 +79,17 @@ describe("with one Byzantine replica", () => {
     expect.soft(await client.del("missing")).toBe(0);
   });
 
+  it("a write succeeds when the reply to SESSION.OPEN is nested deeply", async () => {
+    const { byzantine } = await startByzantine();
+    const body = `{"outcome":"committed","reply":${"[".repeat(50_000)}${"]".repeat(50_000)}}`;
+    const headers = { "content-type": "application/json" };
+    const client = connectInOrder({
+      fetch: async (url, init) =>
+        String(url).startsWith(`${byzantine.url}/`) ? new Response(body, { headers }) : await fetch(url, init),
+    });
+    expect(await client.incr("n")).toBe(1);
+  });
+
   const rejection = { outcome: "rejected", code: "ERR", message: "no" };
   const faults: Record<string, Partial<FakeReplica>> = {
     "reports a commit and does not apply the write": {

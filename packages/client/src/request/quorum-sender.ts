@@ -195,7 +195,9 @@ export class QuorumSender implements RequestSender {
         return { kind: "committed", value: new Session(String(id), sessionMs, signer), index: undefined };
       }
       if (isBound === undefined) continue;
-      log({ kind: "contradicted", url: replica.url, claim: `${JSON.stringify(id)} is a new session of this client` });
+      // Printing any other value could throw, because it may be nested deeply.
+      const name = typeof id === "string" ? JSON.stringify(id) : "a reply without text";
+      log({ kind: "contradicted", url: replica.url, claim: `${name} is a new session of this client` });
       this.#http.replicas.recordFailure(replica, "returned a session that is not bound to the client's key", sentAt);
     }
     pending.giveUp(`no ${this.#needed} replicas confirmed a session in time`);
