@@ -3,6 +3,7 @@
 import { afterPrefix, type ByteString, type Reply } from "@quorate/machine";
 import { type KeyRange, rangeOf } from "../module/key-range.ts";
 import { NO_LEASE } from "../module/store.ts";
+import { shortBound } from "../module/words.ts";
 import { itemsIn, type KeyValue, keyValueIn, numberIn, textIn } from "../replies.ts";
 import { openingWords, type WatchEvent } from "../watch/watches.ts";
 import { bytesOfText, type Int64, textOfBytes } from "../wire/messages.ts";
@@ -25,7 +26,8 @@ interface Proclamation {
 const DEFAULT_TTL = 60;
 
 function contendersOf(name: Uint8Array): KeyRange & { readonly to: ByteString } {
-  const from = `${textOfBytes(name)}/`;
+  // No limit counts the bounds that an observer keeps. A truncated name is still too long for any key.
+  const from = `${shortBound(textOfBytes(name))}/`;
   return { from, to: afterPrefix(from)! };
 }
 

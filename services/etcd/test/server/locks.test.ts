@@ -1,3 +1,4 @@
+import { usedBytes } from "@quorate/test-kit";
 import { expect, it } from "vitest";
 import { openServer } from "./open-server.ts";
 
@@ -58,4 +59,15 @@ it("a call that gives up leaves the key of a repeated call with the same lease",
   await expect.poll(() => metric("calls")).toBe(1);
   await client.call("Unlock", { key });
   expect((await repeated).key).toBe("job/b");
+});
+
+it("an observer of a very long name keeps no copies of it, and a lock of that name is refused", async () => {
+  const { client, metric } = await withLeases();
+  const name = "n".repeat(1e6);
+  const before = usedBytes();
+  for (let opened = 0; opened < 10; opened++) client.open("Observe", { name }, true);
+  await expect.poll(() => metric("watchers")).toBe(10);
+  // The requests themselves take 10 MB, which count against the limit for clients.
+  expect(usedBytes() - before).toBeLessThan(25e6);
+  await expect(client.call("Lock", { name, lease: 10 })).rejects.toThrow(/key/);
 });
