@@ -88,4 +88,5 @@ export type { GenesisSection, InitialMember, RouteHost, ServerDefinition, Server
 export { addressSchema, commaList, listenSchema, MEMBER_ADDRESSES, type Setting } from "./settings.ts";
 export { SiteGuard } from "./site-guard.ts";
 export { onInput } from "./socket-input.ts";
+export { BoundedResponse, joinUnreadChunks } from "./unread-input.ts";
 export { isPassingRefusal, OPENING_MS, Opening, repeatRefused } from "./waiting.ts";

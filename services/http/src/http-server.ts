@@ -8,6 +8,7 @@ import { createServer as createTlsServer } from "node:https";
 import type { AddressInfo, Socket } from "node:net";
 import type { Duplex } from "node:stream";
 import {
+  BoundedResponse,
   ClientMemory,
   type ClientServer,
   type Counter,
@@ -157,6 +158,7 @@ class HttpServer implements ClientServer {
     };
     const { headBytesMax, headTimeoutMs, requestTimeoutMs } = this.#limits;
     const serverOptions = {
+      ServerResponse: BoundedResponse,
       maxHeaderSize: headBytesMax,
       headersTimeout: Math.min(headTimeoutMs, requestTimeoutMs),
       requestTimeout: requestTimeoutMs,

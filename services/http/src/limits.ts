@@ -102,6 +102,9 @@ export const DEFAULT_HTTP_LIMITS: HttpLimits = {
   closeGraceMs: 5000,
 };
 
+/** The heap memory of a WebSocket message that waits to be processed. One read can contain thousands of messages. */
+export const RECEIVED_MESSAGE_BYTES = 128;
+
 /** The number of connections that are accepted beyond `connectionsMax`. They serve only health checks and requests for metrics. */
 const RESERVED_CONNECTIONS = 32;
 

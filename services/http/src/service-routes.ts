@@ -2,6 +2,7 @@
 import type { MemoryUser, Route, RouteSession, SignIn } from "@quorate/server";
 import type { RawData, WebSocket } from "ws";
 import type { Exchange, ServerContext } from "./exchange.ts";
+import { RECEIVED_MESSAGE_BYTES } from "./limits.ts";
 import { problem } from "./problem.ts";
 
 /**
@@ -83,6 +84,7 @@ export class RouteClient implements MemoryUser {
 
   disconnect(): void {
     this.#server.refusals.add("memory", {});
+    this.#received.length = 0;
     this.terminate();
   }
 
@@ -105,7 +107,7 @@ export class RouteClient implements MemoryUser {
     if (!this.#isStarting && this.#hasCapacity()) socket.resume();
     else socket.pause();
     if (this.#isEnding && this.#pending === 0) socket.close(GOING_AWAY, "this replica is stopping");
-    this.#server.memory.reserve(this, socket.bufferedAmount + this.#pendingBytes);
+    this.#accountMemory();
   }
 
   *#startReceived(): Generator<undefined, void> {
@@ -153,7 +155,12 @@ export class RouteClient implements MemoryUser {
       this.#process();
     });
     if (socket.bufferedAmount > this.#server.limits.responseBytesMax) this.disconnect();
-    else this.#server.memory.reserve(this, socket.bufferedAmount + this.#pendingBytes);
+    else this.#accountMemory();
+  }
+
+  #accountMemory(): void {
+    const receivedBytes = RECEIVED_MESSAGE_BYTES * this.#received.length;
+    this.#server.memory.reserve(this, this.#socket.bufferedAmount + this.#pendingBytes + receivedBytes);
   }
 
   #fail(reason: string): void {

@@ -12,6 +12,7 @@ import type { RawData, WebSocket } from "ws";
 import { parseJson, type ServerContext } from "./exchange.ts";
 import { keepSignedIn } from "./guard.ts";
 import { jsonBytes } from "./json-bytes.ts";
+import { RECEIVED_MESSAGE_BYTES } from "./limits.ts";
 import { badRequest, HttpProblem, WRONG_SECRET } from "./problem.ts";
 import { type FinishedCommand, prepareCommand, toAnswer } from "./run-commands.ts";
 import { socketRequest } from "./schemas.ts";
@@ -379,7 +380,8 @@ export class ClientSocket implements MemoryUser {
 
   #accountMemory(): void {
     if (this.#socket.readyState !== this.#socket.OPEN) return;
-    this.#server.memory.reserve(this, this.#socket.bufferedAmount + this.#connection.heldBytes);
+    const receivedBytes = RECEIVED_MESSAGE_BYTES * this.#received.length;
+    this.#server.memory.reserve(this, this.#socket.bufferedAmount + this.#connection.heldBytes + receivedBytes);
   }
 
   /** Releases the connection, the memory and the watches of this socket. May be called twice. */

@@ -172,3 +172,32 @@ it.each([
   }
   await expect.poll(() => socket.writable).toBe(false);
 });
+
+it.each([
+  ["chunks of an unread body", `${POST}Transfer-Encoding: chunked\r\n\r\n${"1\r\n \r\n".repeat(10_000)}`],
+  ["refused requests", REQUESTS.probe.repeat(1500)],
+  ["requests that Node.js refuses", REQUESTS.withoutHost.repeat(1500)],
+])("thousands of %s take little memory while they wait behind a watch", async (_, bytes) => {
+  const { connect, fetch } = await openServer();
+  await fetch("/livez");
+  const before = usedBytes();
+  for (let opened = 0; opened < 10; opened++) {
+    const socket = connect();
+    socket.write(REQUESTS.watch + bytes);
+    await once(socket, "data");
+  }
+  expect(usedBytes() - before).toBeLessThan(8e6);
+});
+
+it("tiny WebSocket messages count against the memory limit before they are processed", async () => {
+  const { connect, lines } = await openServer({ limits: { heldBytesMax: 500_000 } });
+  const socket = connect();
+  socket.write(REQUESTS.socket);
+  await once(socket, "data");
+  const frame = (text: string) => Buffer.of(0x81, 0x80 + text.length, 0, 0, 0, 0, ...Buffer.from(text));
+  // The server stops processing after 256 unanswered messages.
+  const unanswered = [JSON.stringify({ id: 0, kind: "command", ...BLOCKING }), ...Array(300).fill('{"id":1}')];
+  socket.write(Buffer.concat([...unanswered, ...Array(7000).fill(" ")].map(frame)));
+  await expect.poll(() => lines.join()).toContain('"memory"');
+  socket.destroy();
+});

@@ -6,6 +6,8 @@ import { createServer as createHttp2Server, type Http2Session, type ServerHttp2S
 import { type AddressInfo, createServer, type Server, type Socket } from "node:net";
 import { createServer as createTlsServer, type TLSSocket } from "node:tls";
 import {
+  BoundedResponse,
+  joinUnreadChunks,
   type Listen,
   listenAt,
   type Opening,
@@ -63,7 +65,11 @@ function partsOf(target: string): Pick<Request, "path" | "query"> {
 export class Listener {
   readonly #options: ListenerOptions;
   readonly #server: Server;
-  readonly #http1 = createHttp1Server({ maxHeaderSize: HEADERS_BYTES_MAX, keepAliveTimeout: 0 });
+  readonly #http1 = createHttp1Server({
+    maxHeaderSize: HEADERS_BYTES_MAX,
+    keepAliveTimeout: 0,
+    ServerResponse: BoundedResponse,
+  });
   readonly #http2 = createHttp2Server(HTTP2_OPTIONS);
   readonly #sessions = new Set<Http2Session>();
   /**
@@ -185,6 +191,7 @@ export class Listener {
         const bytes = raw.reduce((sum, text) => sum + 2 * text.length, STREAM_BYTES);
         stream.on("error", ignore).on("close", () => client.hold(-bytes));
         client.hold(bytes);
+        joinUnreadChunks(stream);
         const request = { client, method: String(headers[":method"]), ...partsOf(String(headers[":path"])), headers };
         if (headers["content-type"]?.startsWith("application/grpc") === true) return onGrpc(request, stream);
         const begin = (status: number, type = JSON_TYPE): boolean => {

@@ -2,7 +2,7 @@
 import { once } from "node:events";
 import { type ClientHttp2Session, connect, constants } from "node:http2";
 import { connect as connectTcp, type Socket } from "node:net";
-import { atEnd, scaled } from "@quorate/test-kit";
+import { atEnd, scaled, usedBytes } from "@quorate/test-kit";
 import fc from "fast-check";
 import { expect, it } from "vitest";
 import type { ClientLimits } from "../../src/server/clients.ts";
@@ -244,4 +244,31 @@ it("a late request of any method, and a stream of renewals, end with the passwor
     const [{ "grpc-status": status }] = await once(stream.end(encoded("Put", ALL)), "response");
     expect(status).toBe("16");
   }
+});
+
+it("DATA frames of one byte take little memory while their call is paused", async () => {
+  const opened = await openServer();
+  const frame = (type: number, flags: number, stream: number, payload: Buffer): Buffer =>
+    Buffer.concat([Buffer.of(0, 0, payload.length, type, flags, 0, 0, 0, stream), payload]);
+  const headers = Object.entries({
+    ...{ ":method": "POST", ":scheme": "http", ":authority": "localhost" },
+    ...{ ":path": "/grpc.health.v1.Health/Watch", "content-type": "application/grpc" },
+  }).flatMap(([name, value]) => [0, name.length, ...Buffer.from(name), value.length, ...Buffer.from(value)]);
+  const [DATA, HEADERS, SETTINGS, PING, END_HEADERS] = [0, 1, 4, 6, 4];
+  const bytes = Buffer.concat([
+    Buffer.from("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"),
+    frame(SETTINGS, 0, 0, Buffer.alloc(0)),
+    frame(HEADERS, END_HEADERS, 1, Buffer.from(headers)),
+    Buffer.alloc(650_000, frame(DATA, 0, 1, Buffer.of(0))),
+    frame(PING, 0, 0, Buffer.from("all read")),
+  ]);
+  await opened.client.put("before", "1");
+  const before = usedBytes();
+  let answer = "";
+  const socket = socketOf(opened).on("data", (chunk) => (answer += chunk));
+  socket.write(bytes);
+  await expect.poll(() => answer).toContain("all read");
+  expect(usedBytes() - before).toBeLessThan(3e6);
+  socket.destroy();
+  await expectUnharmed(opened);
 });

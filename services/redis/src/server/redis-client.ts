@@ -27,6 +27,7 @@ import {
   auditTo,
   Connection,
   clientCertificate,
+  joinUnreadChunks,
   type Opening,
   onInput,
   type Words,
@@ -237,6 +238,7 @@ export class RedisClient implements ClientView {
     this.transaction = transactions.current;
     this.blocking = blocking;
     onInput(socket, (bytes) => this.#receive(bytes));
+    joinUnreadChunks(socket);
     socket.on("end", () => {
       this.#isHalfClosed = true;
       this.blocking.leave();

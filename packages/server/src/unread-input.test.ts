@@ -1,0 +1,34 @@
+import { once } from "node:events";
+import { Readable } from "node:stream";
+import { setImmediate as nextTurn } from "node:timers/promises";
+import fc from "fast-check";
+import { expect, it } from "vitest";
+import { joinUnreadChunks } from "./unread-input.ts";
+
+it("a stream with joined chunks delivers all bytes in order, and stops and restarts its source", async () => {
+  const step = fc.oneof(fc.uint8Array({ maxLength: 5 }), fc.constantFrom("pause", "resume", "wait"));
+  const property = fc.asyncProperty(fc.array(step, { size: "medium" }), fc.boolean(), async (steps, endsEarly) => {
+    let isReading = true;
+    const stream = new Readable({ highWaterMark: 8, read: () => (isReading = true) });
+    joinUnreadChunks(stream);
+    const [sent, received]: [number[], number[]] = [[], []];
+    stream.on("data", (chunk: Buffer) => {
+      if (received.push(...chunk) % 3 === 0) stream.pause();
+    });
+    for (const each of steps) {
+      if (each === "wait") await nextTurn();
+      else if (typeof each === "string") stream[each]();
+      else if (isReading) {
+        sent.push(...each);
+        isReading = stream.push(Buffer.from(each));
+      }
+      expect(sent.length - received.length).toBeLessThan(30);
+    }
+    if (endsEarly) stream.push(null);
+    stream.on("data", () => stream.resume()).resume();
+    await (endsEarly ? once(stream, "end") : nextTurn());
+    expect(received).toEqual(sent);
+    expect(isReading || endsEarly).toBe(true);
+  });
+  await fc.assert(property);
+});
