@@ -4,7 +4,7 @@
 import { isUtf8 } from "node:buffer";
 import type { IncomingMessage, ServerResponse } from "node:http";
 import type { Fault, MemberCondition } from "@quorate/client/api";
-import { parseUntrustedJson } from "@quorate/counters";
+import { parseUntrustedJson } from "@quorate/machine";
 import {
   type Access,
   type ClientMemory,

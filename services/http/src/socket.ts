@@ -4,8 +4,7 @@
 // The server stops reading from a client that has too many unanswered commands or unread answers. Answers to commands that
 // it has already read may still grow, up to a limit at which the client is disconnected.
 import type { ChangeStreamEnd, ChangeStreamEvent, SocketRequest, SocketResponse } from "@quorate/client/api";
-import { parseUntrustedJson } from "@quorate/counters";
-import { CommandError, type Reply, utf8 } from "@quorate/machine";
+import { CommandError, parseUntrustedJson, type Reply, utf8 } from "@quorate/machine";
 import type { MemoryUser, SignIn } from "@quorate/server";
 import { auditTo, Connection, type LocalOptions } from "@quorate/server";
 import type { RawData, WebSocket } from "ws";

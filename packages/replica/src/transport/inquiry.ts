@@ -4,7 +4,7 @@
 // Replicas with the join secret need no genesis: both sides prove the secret instead, and then trust each other.
 import { connect } from "node:net";
 import type { TLSSocket } from "node:tls";
-import { parseUntrustedJson } from "@quorate/counters";
+import { parseUntrustedJson } from "@quorate/machine";
 import { type Address, printAddress } from "@quorate/server";
 import type { Refusal } from "./facts.ts";
 import { decodeAnswer, encodeInquiryHello, encodeSecretHello, HELLO_BYTES_MAX } from "./hello.ts";

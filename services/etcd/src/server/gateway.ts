@@ -1,6 +1,6 @@
 // etcd's JSON gateway: the methods of gRPC as POST requests. A stream is a sequence of JSON objects in both directions.
 import type { Readable, Writable } from "node:stream";
-import { parseUntrustedJson } from "@quorate/counters";
+import { parseUntrustedJson } from "@quorate/machine";
 import protojson from "protobufjs/ext/protojson.js";
 import { decodeRequest, type RequestLimits, tooManyFields } from "../wire/decode.ts";
 import { Collector, type Splitter } from "../wire/frames.ts";

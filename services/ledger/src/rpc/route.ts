@@ -1,6 +1,6 @@
 // JSON-RPC 2.0 at `/eth`: single requests and batches, over HTTP and WebSocket.
 
-import { parseUntrustedJson } from "@quorate/counters";
+import { parseUntrustedJson } from "@quorate/machine";
 import { ClientMemory, HELD_BYTES_MAX, type Route, type RouteHost, type RouteSession } from "@quorate/server";
 import { CertificateCollector } from "../stake/certify.ts";
 import { Caller } from "./caller.ts";
