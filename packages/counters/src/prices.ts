@@ -449,7 +449,20 @@ export function entriesOf(value: object): [string, unknown][] {
  */
 export function parseJson(text: string, reviver?: Any): unknown {
   create(16 * lengthOf(text), 32 * lengthOf(text));
-  return reviver === undefined ? parseUntrustedJson(text) : JSON.parse(text, reviver);
+  const value = parseUntrustedJson(text);
+  return typeof reviver === "function" ? revive({ "": value }, "", reviver) : value;
+}
+
+/** Applies a reviver to a field and its parts, as `JSON.parse` does. */
+function revive(holder: Any, name: string, reviver: Any): unknown {
+  const field = holder[name];
+  if (typeof field === "object" && field !== null)
+    for (const key of Object.keys(field)) {
+      const value = revive(field, key, reviver);
+      if (value === undefined) Reflect.deleteProperty(field, key);
+      else Reflect.defineProperty(field, key, { value, writable: true, enumerable: true, configurable: true });
+    }
+  return reviver.call(holder, name, field);
 }
 
 const ESCAPED = /[^ !#-[\]-\ud7ff]/;

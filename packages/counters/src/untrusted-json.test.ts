@@ -1,8 +1,10 @@
 import fc from "fast-check";
 import { expect, it, vi } from "vitest";
+import { parseJson } from "./prices.ts";
 import { hashesDigitsByValue, parseByTokens } from "./untrusted-json.ts";
 
-const STRINGS = ['"7"', '"07"', '"\\u00317"', '"\\u003a"', '"\\"1"', '"\\\\"', '"__proto__"', '"],"', '"12345678901"'];
+// A key of only a backslash would make `JSON.parse` of Node.js 24 misread later keys.
+const STRINGS = ['"7"', '"07"', '"\\u00317"', '"\\u003a"', '"\\"1"', '"a\\\\"', '"__proto__"', '"],"', '"12345678901"'];
 const string = fc.constantFrom(...STRINGS);
 const { valid } = fc.letrec<{ valid: string }>((tie) => ({
   valid: fc.oneof(
@@ -43,6 +45,27 @@ it("parseByTokens lets JSON.parse create no string of digits", () => {
   const parsed = spy.mock.results.map(({ value }) => value);
   spy.mockRestore();
   expect(parsed).toEqual([["x7", { x8: "x19" }, "a"], "a"]);
+});
+
+it.for(["\\n", '\\"', "\\\\", "\\u0041b"])("JSON.parse creates no object of the result if a key has %s", (key) => {
+  for (const reviver of [undefined, (_: string, value: unknown) => value]) {
+    const spy = vi.spyOn(JSON, "parse");
+    const object = parseJson(`{"first":1,"${key}"\n:2}`, reviver);
+    const parsed = spy.mock.results.map(({ value }) => value);
+    spy.mockRestore();
+    expect(parsed).not.toContain(object);
+    expect(object).toEqual({ first: 1, [JSON.parse(`"${key}"`)]: 2 });
+  }
+});
+
+it("a reviver has the same effect as in JSON.parse", () => {
+  const [own, native] = [parseJson, JSON.parse].map((parse) => {
+    let calls = 0;
+    return parse('{"b":[1,null,{}],"__proto__":2,"7":3,"c":null}', function (this: object, key, value) {
+      return value === null ? undefined : [calls++, Object.keys(this), key, value];
+    } satisfies Parameters<typeof JSON.parse>[1]);
+  });
+  expect(own).toStrictEqual(native);
 });
 
 it("parseByTokens accepts any depth", () => {

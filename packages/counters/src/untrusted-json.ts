@@ -2,11 +2,16 @@
 //
 // `JSON.parse` puts each string of up to 10 characters into a hash table. Older versions of Node.js hash a string of digits by its
 // value (CVE-2026-21717), so a megabyte of chosen numbers takes half a minute. On these versions, such strings bypass `JSON.parse`.
+//
+// From Node.js 24 on, `JSON.parse` can replace a key that has an escape by a key of an earlier text (nodejs/node#63785). Replicas
+// would then differ, so on all versions, such keys are parsed separately.
 
 /** For each major version, the first release with a seeded hash. All releases from version 26 on have one. */
 const REPAIRED = ["20.20.2", "22.22.2", "24.14.1", "25.8.2"];
 const SHORT_NUMBER = /"(?:\d|\\u003\d){1,10}"/;
 const ONLY_SHORT_NUMBER = /^"(?:\d|\\u003\d){1,10}"$/;
+/** Matches from the last escape of a key to its colon. */
+const ESCAPED_KEY = /\\.[^"\\]*"\s*:/;
 const HUGE_INDEX = 2 ** 30;
 const SEPARATORS = ",: \t\r\n";
 
@@ -20,9 +25,10 @@ export function hashesDigitsByValue(nodeVersion: string): boolean {
 const NODE_VERSION = (globalThis as { process?: { versions?: { node?: string } } }).process?.versions?.node;
 const IS_VULNERABLE = NODE_VERSION !== undefined && hashesDigitsByValue(NODE_VERSION);
 
-/** Returns the same value as `JSON.parse`, and throws a `SyntaxError` for the same texts. */
+/** Returns the value that `JSON.parse` should return, and throws a `SyntaxError` for the same texts. */
 export function parseUntrustedJson(text: string): unknown {
-  return IS_VULNERABLE && SHORT_NUMBER.test(text) ? parseByTokens(String(text)) : JSON.parse(text);
+  const needsTokens = ESCAPED_KEY.test(text) || (IS_VULNERABLE && SHORT_NUMBER.test(text));
+  return needsTokens ? parseByTokens(String(text)) : JSON.parse(text);
 }
 
 /** Parses JSON without passing a string of digits to `JSON.parse`. It does not recurse, so no result depends on the stack. */

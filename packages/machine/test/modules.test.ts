@@ -67,6 +67,21 @@ describe("a module", () => {
     expect(driver.cli('auction.bid "\\xff" 1')).toMatch(/not UTF-8/);
   });
 
+  it("stores the same keys whatever JSON its process has parsed before", () => {
+    const tags = defineModule({
+      name: "tags",
+      commands: {
+        add: (state, [tag = ""]) => void state.set("all", { ...state.get<Record<string, Json>>("all"), [tag]: 1 }),
+        list: (state) => Object.keys(state.get("all")!).join(),
+      },
+    });
+    const earlier = JSON.parse('{"first":1,"x\\\\":1}');
+    const driver = new Driver({ modules: [tags] });
+    for (const tag of ["first", "x\n", "y"]) driver.run("tags.add", tag);
+    expect(driver.cli("tags.list")).toBe('"first,x\\n,y"');
+    expect(Object.keys(earlier)).toEqual(["first", "x\\"]);
+  });
+
   it("limits the nesting of values", () => {
     const nested = (depth: number): Json =>
       depth === 0 ? 1 : depth % 2 === 0 ? [nested(depth - 1)] : { n: nested(depth - 1) };
