@@ -2,9 +2,18 @@
 //
 // The result is exact if no client writes. Otherwise a key counts as different only if it stays the same on both sides, and
 // different between them, over several reads.
+
 import { createHash } from "node:crypto";
 import { setTimeout as pause } from "node:timers/promises";
-import { type ByteString, byteString, CommandError, DATABASES, parseDouble, quote } from "@quorate/machine";
+import {
+  type ByteString,
+  byteString,
+  CommandError,
+  DATABASES,
+  parseDouble,
+  parseUntrustedJson,
+  quote,
+} from "@quorate/machine";
 import { ForwardError } from "../forward/sides.ts";
 import { unpackSketch } from "../module/commands/hyperloglog.ts";
 import { isBookkeeping } from "../module/feeds/format.ts";
@@ -216,7 +225,7 @@ class Content {
   add([command = "", ...args]: readonly ByteString[]): void {
     const elements = args.slice(1);
     if (command === "SET") this.#append([registersOf(elements[0]!) ?? elements[0]!]);
-    else if (command === "JSON.SET") this.#append([JSON.stringify(JSON.parse(elements[1]!))]);
+    else if (command === "JSON.SET") this.#append([JSON.stringify(parseUntrustedJson(elements[1]!))]);
     else if (command === "RPUSH") for (const element of elements) this.#append([element]);
     else if (command === "SADD") for (const member of elements) this.#include([member]);
     else if (command === "ZADD")
