@@ -67,7 +67,7 @@ describe("a module", () => {
     expect(driver.cli('auction.bid "\\xff" 1')).toMatch(/not UTF-8/);
   });
 
-  it("stores the same keys whatever JSON its process has parsed before", () => {
+  it("keeps an escaped key even if its process has parsed a similar key before", () => {
     const tags = defineModule({
       name: "tags",
       commands: {
