@@ -1,3 +1,4 @@
+import { setFlagsFromString } from "node:v8";
 import fc from "fast-check";
 import { expect, it, vi } from "vitest";
 import { parseJson } from "./prices.ts";
@@ -66,6 +67,16 @@ it("a reviver has the same effect as in JSON.parse", () => {
     } satisfies Parameters<typeof JSON.parse>[1]);
   });
   expect(own).toStrictEqual(native);
+});
+
+it("parseByTokens gives a large object no shapes, which repeated keys would rebuild", () => {
+  setFlagsFromString("--allow-natives-syntax");
+  const hasShape = new Function("object", "return %HasFastProperties(object)");
+  const text = `{${[0, 0.5].flatMap((value) => STRINGS.map((key) => `${key}:${value}`))}}`;
+  const object = parseByTokens(text);
+  expect(hasShape(object)).toBe(false);
+  expect(Object.getPrototypeOf(object)).toBe(Object.prototype);
+  expect(outcomeOf(parseByTokens, text)).toEqual(outcomeOf(JSON.parse, text));
 });
 
 it("parseByTokens accepts any depth", () => {

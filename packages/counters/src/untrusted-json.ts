@@ -13,6 +13,7 @@ const ONLY_SHORT_NUMBER = /^"(?:\d|\\u003\d){1,10}"$/;
 /** Matches from the last escape of a key to its colon. */
 const ESCAPED_KEY = /\\.[^"\\]*"\s*:/;
 const HUGE_INDEX = 2 ** 30;
+const SHAPED_KEYS_MAX = 8;
 const SEPARATORS = ",: \t\r\n";
 
 export function hashesDigitsByValue(nodeVersion: string): boolean {
@@ -54,7 +55,9 @@ export function parseByTokens(text: string): unknown {
 }
 
 function objectOf(keysAndValues: readonly unknown[]): object {
-  const object: Record<string, unknown> = {};
+  // V8 rebuilds the shapes of an object when a repeated key changes the type of a field, which takes seconds for 1,000 keys.
+  // An object that starts without a prototype is a table and has no shapes, but it takes too much memory for a few keys.
+  const object: Record<string, unknown> = keysAndValues.length > 2 * SHAPED_KEYS_MAX ? Object.create(null) : {};
   if (keysAndValues.some((item, at) => at % 2 === 0 && /^\d/.test(item as string))) {
     // After such an index, V8 keeps the numeric keys of the object in a table. Otherwise the key "1000" would allocate 12 kB.
     object[HUGE_INDEX] = 0;
@@ -65,7 +68,7 @@ function objectOf(keysAndValues: readonly unknown[]): object {
     const property = { value: keysAndValues[at + 1], writable: true, enumerable: true, configurable: true };
     Object.defineProperty(object, keysAndValues[at] as string, property);
   }
-  return object;
+  return Object.setPrototypeOf(object, Object.prototype);
 }
 
 function endOfString(text: string, from: number): number {
