@@ -2,7 +2,7 @@ import { setFlagsFromString } from "node:v8";
 import fc from "fast-check";
 import { expect, it, vi } from "vitest";
 import { parseJson } from "./prices.ts";
-import { hashesDigitsByValue, parseByTokens } from "./untrusted-json.ts";
+import { parseUntrustedJson } from "./untrusted-json.ts";
 
 // A key of only a backslash would make `JSON.parse` of Node.js 24 misread later keys.
 const STRINGS = ['"7"', '"07"', '"\\u00317"', '"\\u003a"', '"\\"1"', '"a\\\\"', '"__proto__"', '"],"', '"12345678901"'];
@@ -19,7 +19,7 @@ const { valid } = fc.letrec<{ valid: string }>((tie) => ({
   ),
 }));
 const damaged = fc
-  .tuple(valid, fc.nat(20), fc.constantFrom("", ...'"\\1,]'))
+  .tuple(valid, fc.nat(20), fc.constantFrom("", ...'"\\01,:[]{}-+.eu \n\0\u00a0'))
   .map(([text, at, character]) => text.slice(0, at) + character + text.slice(at + 1));
 
 function outcomeOf(parse: (text: string) => unknown, text: string): unknown {
@@ -31,21 +31,21 @@ function outcomeOf(parse: (text: string) => unknown, text: string): unknown {
   }
 }
 
-it("parseByTokens agrees with JSON.parse on valid and damaged texts", () => {
+it("parseUntrustedJson agrees with JSON.parse on valid and damaged texts", () => {
   fc.assert(
     fc.property(fc.oneof(valid, damaged), (text) => {
-      expect(outcomeOf(parseByTokens, text)).toEqual(outcomeOf(JSON.parse, text));
+      expect(outcomeOf(parseUntrustedJson, text)).toEqual(outcomeOf(JSON.parse, text));
     }),
     { numRuns: 2000 },
   );
 });
 
-it("parseByTokens lets JSON.parse create no string of digits", () => {
+it("parseUntrustedJson lets JSON.parse create no string of digits", () => {
   const spy = vi.spyOn(JSON, "parse");
-  parseByTokens('["7",{"8":"\\u00319"},"a"]');
+  parseUntrustedJson('["7",{"8":"\\u00319"},"\\n"]');
   const parsed = spy.mock.results.map(({ value }) => value);
   spy.mockRestore();
-  expect(parsed).toEqual([["x7", { x8: "x19" }, "a"], "a"]);
+  expect(parsed).toEqual(["\n"]);
 });
 
 it.for(["\\n", '\\"', "\\\\", "\\u0041b"])("JSON.parse creates no object of the result if a key has %s", (key) => {
@@ -69,29 +69,36 @@ it("a reviver has the same effect as in JSON.parse", () => {
   expect(own).toStrictEqual(native);
 });
 
-it("parseByTokens gives a large object no shapes, which repeated keys would rebuild", () => {
+it("parseUntrustedJson gives a large object no shapes, which repeated keys would rebuild", () => {
   setFlagsFromString("--allow-natives-syntax");
   const hasShape = new Function("object", "return %HasFastProperties(object)");
   const text = `{${[0, 0.5].flatMap((value) => STRINGS.map((key) => `${key}:${value}`))}}`;
-  const object = parseByTokens(text);
+  const object = parseUntrustedJson(text);
   expect(hasShape(object)).toBe(false);
   expect(Object.getPrototypeOf(object)).toBe(Object.prototype);
-  expect(outcomeOf(parseByTokens, text)).toEqual(outcomeOf(JSON.parse, text));
+  expect(outcomeOf(parseUntrustedJson, text)).toEqual(outcomeOf(JSON.parse, text));
 });
 
-it("parseByTokens accepts any depth", () => {
-  expect(Array.isArray(parseByTokens(`${"[".repeat(100_000)}"1"${"]".repeat(100_000)}`))).toBe(true);
+it("parseUntrustedJson accepts any depth", () => {
+  expect(Array.isArray(parseUntrustedJson(`${"[".repeat(100_000)}"1"${"]".repeat(100_000)}`))).toBe(true);
 });
 
-it("parseByTokens allocates no array for a numeric key", () => {
+it("parseUntrustedJson allocates no array for a numeric key", () => {
   const before = process.memoryUsage().heapUsed;
-  const objects = parseByTokens(`[${Array(20_000).fill('{"1000":1}')}]`) as object[];
+  const objects = parseUntrustedJson(`[${Array(20_000).fill('{"1000":1}')}]`) as object[];
   expect((process.memoryUsage().heapUsed - before) / objects.length).toBeLessThan(4000);
 });
 
-it("only the versions of Node.js before the repair count as vulnerable", () => {
-  const vulnerable = ["20.19.6", "20.20.1", "21.7.3", "22.9.0", "23.11.1", "24.14.0"];
-  expect([...vulnerable, "20.20.2", "22.23.0", "24.16.0", "26.0.0-pre"].filter(hashesDigitsByValue)).toEqual(
-    vulnerable,
-  );
+it.for([
+  ["", "a value at position 0"],
+  ["[1,]", "a value at position 3"],
+  ["[nul]", "a value at position 1"],
+  ["[1}", '"]" at position 2'],
+  ['{"a":1,}', "a string at position 7"],
+  ['{"a" 1}', '":" at position 5'],
+  [' "\\x"', "a valid string at position 1"],
+  ['"a\\"', "a complete string at position 0"],
+  ["01", "the end at position 1"],
+] as const)("the error for '%s' does not depend on the version of Node.js", ([text, what]) => {
+  expect(() => parseUntrustedJson(text)).toThrow(new SyntaxError(`expected ${what} of the JSON text`));
 });

@@ -1,84 +1,160 @@
-// Parses JSON of clients and peers in a time that its length bounds, so that its price and its size limits hold.
+// Parses JSON of clients and peers with the same result in all processes, and in a time that the length of the text bounds.
+// `JSON.parse` does neither, so it only decodes single strings here:
 //
-// `JSON.parse` puts each string of up to 10 characters into a hash table. Older versions of Node.js hash a string of digits by its
-// value (CVE-2026-21717), so a megabyte of chosen numbers takes half a minute. On these versions, such strings bypass `JSON.parse`.
-//
-// From Node.js 24 on, `JSON.parse` can replace a key that has an escape by a key of an earlier text (nodejs/node#63785). Replicas
-// would then differ, so on all versions, such keys are parsed separately.
+// - From Node.js 24 on, it can replace a key that has an escape by a key of an earlier text (nodejs/node#63785).
+// - Its error messages differ between versions, and a module may store them.
+// - It puts each string of up to 10 characters into a hash table. Older versions hash a string of digits by its value
+//   (CVE-2026-21717), so a megabyte of chosen numbers takes half a minute.
+// - A megabyte of objects with repeated keys takes it more than a second.
 
-/** For each major version, the first release with a seeded hash. All releases from version 26 on have one. */
-const REPAIRED = ["20.20.2", "22.22.2", "24.14.1", "25.8.2"];
-const SHORT_NUMBER = /"(?:\d|\\u003\d){1,10}"/;
-const ONLY_SHORT_NUMBER = /^"(?:\d|\\u003\d){1,10}"$/;
-/** Matches from the last escape of a key to its colon. */
-const ESCAPED_KEY = /\\.[^"\\]*"\s*:/;
+const NUMBER = /-?(?:0|[1-9]\d*)(?:\.\d+)?(?:[eE][+-]?\d+)?/y;
+/** Matches a string without escapes that V8 copies when it is sliced. A longer slice would keep the whole text in memory. */
+const SHORT_PLAIN_STRING = /"[ !#-[\]-\uffff]{0,12}"/y;
+const SHORT_STRING_OF_DIGITS = /"(?:\d|\\u003\d){1,10}"/y;
 const HUGE_INDEX = 2 ** 30;
 const SHAPED_KEYS_MAX = 8;
-const SEPARATORS = ",: \t\r\n";
-
-export function hashesDigitsByValue(nodeVersion: string): boolean {
-  const rankOf = (version: string): number =>
-    version.split(".", 3).reduce((rank, part) => 1000 * rank + Number.parseInt(part, 10), 0);
-  const repaired = REPAIRED.find((version) => version.split(".")[0] === nodeVersion.split(".")[0]) ?? "26.0.0";
-  return rankOf(nodeVersion) < rankOf(repaired);
-}
-
-const NODE_VERSION = (globalThis as { process?: { versions?: { node?: string } } }).process?.versions?.node;
-const IS_VULNERABLE = NODE_VERSION !== undefined && hashesDigitsByValue(NODE_VERSION);
 
 /** Returns the value that `JSON.parse` should return, and throws a `SyntaxError` for the same texts. */
 export function parseUntrustedJson(text: string): unknown {
-  const needsTokens = ESCAPED_KEY.test(text) || (IS_VULNERABLE && SHORT_NUMBER.test(text));
-  return needsTokens ? parseByTokens(String(text)) : JSON.parse(text);
-}
-
-/** Parses JSON without passing a string of digits to `JSON.parse`. It does not recurse, so no result depends on the stack. */
-export function parseByTokens(text: string): unknown {
-  // This checks the syntax. The added letter is inside a string, or else the text is invalid with and without it.
-  JSON.parse(text.replace(/"(?=\d|\\u003)/g, '"x'));
-  /** The keys and values of all unfinished arrays and objects. */
+  const reader = new TokenReader(`${text}`);
+  /** The keys and values of all unfinished arrays and objects. The parser does not recurse, so no result depends on the stack. */
   const items: unknown[] = [];
+  /** For each unfinished array or object, the index of its first item, and the bracket that ends it. */
   const starts: number[] = [];
-  for (let at = 0; at < text.length; ) {
-    const first = text[at++]!;
-    if (first === "[" || first === "{") starts.push(items.length);
-    else if (first === "]") items.push(items.splice(starts.pop()!));
-    else if (first === "}") items.push(objectOf(items.splice(starts.pop()!)));
-    else if (!SEPARATORS.includes(first)) {
-      const start = at - 1;
-      at = first === '"' ? endOfString(text, at) : endOfLiteral(text, at);
-      const token = text.slice(start, at);
-      items.push(ONLY_SHORT_NUMBER.test(token) ? token.slice(1, -1).replaceAll("\\u003", "") : JSON.parse(token));
+  const brackets: string[] = [];
+  do {
+    if (brackets.at(-1) === "}") {
+      items.push(reader.string());
+      reader.expect(":");
     }
-  }
+    if (reader.accept("[")) {
+      starts.push(items.length);
+      brackets.push("]");
+      if (reader.peek() !== "]") continue;
+    } else if (reader.accept("{")) {
+      starts.push(items.length);
+      brackets.push("}");
+      if (reader.peek() !== "}") continue;
+    } else items.push(reader.primitive());
+
+    while (brackets.length > 0 && !reader.accept(",")) {
+      const bracket = brackets.pop()!;
+      reader.expect(bracket);
+      const parts = items.splice(starts.pop()!);
+      items.push(bracket === "]" ? parts : objectOf(parts));
+    }
+  } while (brackets.length > 0);
+  reader.expectEnd();
   return items[0];
 }
 
 function objectOf(keysAndValues: readonly unknown[]): object {
   // V8 rebuilds the shapes of an object when a repeated key changes the type of a field, which takes seconds for 1,000 keys.
   // An object that starts without a prototype is a table and has no shapes, but it takes too much memory for a few keys.
-  const object: Record<string, unknown> = keysAndValues.length > 2 * SHAPED_KEYS_MAX ? Object.create(null) : {};
-  if (keysAndValues.some((item, at) => at % 2 === 0 && /^\d/.test(item as string))) {
-    // After such an index, V8 keeps the numeric keys of the object in a table. Otherwise the key "1000" would allocate 12 kB.
-    object[HUGE_INDEX] = 0;
-    delete object[HUGE_INDEX];
-  }
+  const isTable = keysAndValues.length > 2 * SHAPED_KEYS_MAX;
+  const object: Record<string, unknown> = isTable ? Object.create(null) : {};
+  let hasNumericKey = false;
   for (let at = 0; at < keysAndValues.length; at += 2) {
-    // An assignment would treat the key `__proto__` specially.
-    const property = { value: keysAndValues[at + 1], writable: true, enumerable: true, configurable: true };
-    Object.defineProperty(object, keysAndValues[at] as string, property);
+    const key = keysAndValues[at] as string;
+    const value = keysAndValues[at + 1];
+    if (!hasNumericKey && /^\d/.test(key)) {
+      // After such an index, V8 keeps the numeric keys of the object in a table. Otherwise the key "1000" would allocate 12 kB.
+      object[HUGE_INDEX] = 0;
+      delete object[HUGE_INDEX];
+      hasNumericKey = true;
+    }
+    // An assignment is faster, but would treat an inherited key such as `__proto__` specially.
+    if (key in Object.prototype)
+      Object.defineProperty(object, key, { value, writable: true, enumerable: true, configurable: true });
+    else object[key] = value;
   }
-  return Object.setPrototypeOf(object, Object.prototype);
+  return isTable ? Object.setPrototypeOf(object, Object.prototype) : object;
 }
 
-function endOfString(text: string, from: number): number {
-  let at = from;
-  while (text[at] !== '"') at += text[at] === "\\" ? 2 : 1;
-  return at + 1;
-}
+/** Reads the tokens of a JSON text. Each public method skips the white space before its token. */
+class TokenReader {
+  readonly #text: string;
+  #at = 0;
 
-function endOfLiteral(text: string, from: number): number {
-  let at = from;
-  while (at < text.length && !",]}".includes(text[at]!)) at++;
-  return at;
+  constructor(text: string) {
+    this.#text = text;
+  }
+
+  /** Returns the first character of the next token, or undefined at the end of the text. */
+  peek(): string | undefined {
+    for (; this.#at < this.#text.length; this.#at++) {
+      const next = this.#text[this.#at];
+      if (next !== " " && next !== "\n" && next !== "\r" && next !== "\t") return next;
+    }
+    return undefined;
+  }
+
+  accept(character: string): boolean {
+    const isNext = this.peek() === character;
+    if (isNext) this.#at++;
+    return isNext;
+  }
+
+  expect(character: string): void {
+    if (!this.accept(character)) throw this.#missing(`"${character}"`);
+  }
+
+  expectEnd(): void {
+    if (this.peek() !== undefined) throw this.#missing("the end");
+  }
+
+  primitive(): unknown {
+    const first = this.peek();
+    if (first === '"') return this.string();
+    if (first === "t") return this.#literal("true", true);
+    if (first === "f") return this.#literal("false", false);
+    if (first === "n") return this.#literal("null", null);
+    const start = this.#at;
+    if (!this.#skip(NUMBER)) throw this.#missing("a value");
+    return Number(this.#text.slice(start, this.#at));
+  }
+
+  string(): string {
+    if (this.peek() !== '"') throw this.#missing("a string");
+    const start = this.#at;
+    if (this.#skip(SHORT_PLAIN_STRING)) return this.#text.slice(start + 1, this.#at - 1);
+    if (this.#skip(SHORT_STRING_OF_DIGITS)) return this.#text.slice(start + 1, this.#at - 1).replaceAll("\\u003", "");
+    const end = this.#endOfString();
+    try {
+      const value = JSON.parse(this.#text.slice(start, end));
+      this.#at = end;
+      return value;
+    } catch (error) {
+      throw error instanceof SyntaxError ? this.#missing("a valid string") : error;
+    }
+  }
+
+  /** Returns the position after the closing quote of the string that begins here. */
+  #endOfString(): number {
+    for (let quote = this.#at; ; ) {
+      quote = this.#text.indexOf('"', quote + 1);
+      if (quote < 0) throw this.#missing("a complete string");
+      let backslashes = 0;
+      while (this.#text[quote - backslashes - 1] === "\\") backslashes++;
+      if (backslashes % 2 === 0) return quote + 1;
+    }
+  }
+
+  #literal(word: string, value: unknown): unknown {
+    if (!this.#text.startsWith(word, this.#at)) throw this.#missing("a value");
+    this.#at += word.length;
+    return value;
+  }
+
+  /** Moves past the match of a sticky pattern. Returns false if it does not match here. */
+  #skip(pattern: RegExp): boolean {
+    pattern.lastIndex = this.#at;
+    const matches = pattern.test(this.#text);
+    if (matches) this.#at = pattern.lastIndex;
+    return matches;
+  }
+
+  #missing(what: string): SyntaxError {
+    return new SyntaxError(`expected ${what} at position ${this.#at} of the JSON text`);
+  }
 }
