@@ -27,6 +27,16 @@ const on = (inputs: string | readonly string[], ...expressions: string[]): Price
 const block = (statements: string): string => `{ ${statements} }`;
 const words = (text: string): string[] => text.split(" ");
 
+/**
+ * Returns an input with the JSON text of objects that have `count` keys twice: first with an integer, and then with a fraction,
+ * which changes the type of each field. The first key of each object is unique, and has the placeholder `#`.
+ */
+const repeatedKeys = (count: number): string => `{
+  const keysOf = (object) => Array.from({ length: ${count} }, (_, at) => at === 0 ? "\\u0100#-" + object : String.fromCharCode(256 + at));
+  const fieldsOf = (object) => [0, 0.5].flatMap((value) => keysOf(object).map((key) => '"' + key + '":' + value));
+  return { runs: 0, text: "[" + Array.from({ length: ${Math.ceil(1000 / count)} }, (_, object) => "{" + fieldsOf(object) + "}") + "]" };
+}`;
+
 const OPERATORS = [
   ...on([TEXT, WIDE], "x + i", `\`\${x}\${i}\``, `String.raw\`\${x}\${i}\``, "x.concat(i)", "[...x]"),
   ...on(
@@ -150,6 +160,15 @@ const TEXTS = [
     [`"[" + "[],".repeat(${N}) + "0]"`, `"[" + "{},".repeat(${N}) + "0]"`, `JSON.stringify(${OBJECT})`],
     "JSON.parse(x)",
   ),
+  ...on(
+    [
+      `"[".repeat(${N}) + "]".repeat(${N})`,
+      ...[1, 34, 1000].map((key) => `'{"${key}":'.repeat(${N}) + 0 + "}".repeat(${N})`),
+    ],
+    "JSON.parse(x)",
+  ),
+  // Each run needs new keys, because V8 keeps the shapes of earlier runs.
+  ...on([4, 63, 1000].map(repeatedKeys), "JSON.parse(x.text.replaceAll('#', x.runs++))"),
   ...on(
     "Array(9999).fill(97)",
     "String.fromCharCode(...x)",
