@@ -444,11 +444,11 @@ export function entriesOf(value: object): [string, unknown][] {
 }
 
 /**
- * Calls `JSON.parse`, and charges for its time and memory. The charge per character is high, because the two characters `[]` make
- * an array of 56 bytes.
+ * Replaces `JSON.parse`, and charges for its time and memory. The charge per character is high, because seven characters can make
+ * an object that takes 344 bytes with its own shape and its table for numeric keys.
  */
 export function parseJson(text: string, reviver?: Any): unknown {
-  create(16 * lengthOf(text), 32 * lengthOf(text));
+  create(16 * lengthOf(text), 50 * lengthOf(text));
   const value = parseUntrustedJson(text);
   return typeof reviver === "function" ? revive({ "": value }, "", reviver) : value;
 }

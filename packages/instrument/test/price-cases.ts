@@ -170,6 +170,10 @@ const TEXTS = [
   // Each run needs new keys, because V8 keeps the shapes of earlier runs.
   ...on([4, 63, 1000].map(repeatedKeys), "JSON.parse(x.text.replaceAll('#', x.runs++))"),
   ...on(
+    `Array.from({ length: ${N} }, (_, at) => '{"1' + String.fromCharCode(256 + at) + '":').join("") + 0 + "}".repeat(${N})`,
+    "JSON.parse(x)",
+  ),
+  ...on(
     "Array(9999).fill(97)",
     "String.fromCharCode(...x)",
     "String.fromCodePoint(...x)",

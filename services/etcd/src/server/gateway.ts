@@ -109,7 +109,7 @@ const COMMA = Buffer.from(",");
 const [QUOTE, BACKSLASH, OPEN, CLOSE, SPACE, LIST] = Buffer.from('"\\{} [');
 
 /**
- * A splitter that divides a request body into JSON objects by matching their braces. `JSON.parse` checks the rest. A body without
+ * A splitter that divides a request body into JSON objects by matching their braces. The parser checks the rest. A body without
  * an object counts as `{}`.
  */
 class ObjectSplitter implements Splitter {
