@@ -6,6 +6,7 @@ import {
   RUN_EVENTS,
   randomFatalScenario,
   randomForgeryScenario,
+  randomIncidentScenario,
   randomMachineScenario,
   randomMemberScenario,
   randomOutageScenario,
@@ -174,6 +175,14 @@ export const fatal: Campaign = {
   report: reportSeeds,
 };
 
+export const incidents: Campaign = {
+  about: "fatal work, two builds, changes of the members, lost disks and losses of power together",
+  to: 3_000,
+  size: 100,
+  run: (from, to) => runSeeds(from, to, randomIncidentScenario),
+  report: reportSeeds,
+};
+
 export const log: Campaign = {
   about: "the engine's log against the oracle, on random DAGs in random order",
   to: 100_000,
@@ -301,6 +310,7 @@ function runSeeds(from: number, to: number, scenarioOf: (seed: number) => Scenar
     const kind = kindOf(scenario);
     if (verdict !== "held") problems.push(`seed ${seed}: ${verdict}: ${reasons.join("; ")}`);
     count("seeds");
+    count("seeds in Byzantine mode", Number(stats.fault.byzantine > 0));
     count("rounds", stats.rounds);
     count("commits", stats.commits);
     count("operations", stats.operations);

@@ -155,15 +155,21 @@ export {
 } from "./ports.ts";
 export { isRejection, printRejection, type Rejection } from "./rejection.ts";
 export {
+  COUNTERS,
+  COUNTERS_OFF,
+  COUNTERS_ONCE,
   compareSkips,
+  endsWithSkip,
   NO_SKIPS,
-  PLACE_MAX,
   parseSkip,
   printSkip,
   readSkips,
+  recordedSkips,
   SKIPS_MAX,
   type Skip,
   type Skips,
+  skippedWork,
+  skipsCounters,
   writeSkips,
 } from "./skips.ts";
 export { signInStatement, userCommandStatement } from "./user-statements.ts";

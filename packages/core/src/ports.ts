@@ -61,10 +61,8 @@ export interface ApplyContext {
   readonly chainDigest: Digest;
   /** Whether this commit ends the epoch because the epoch has reached its round limit, even if the members do not change. */
   readonly endsEpoch?: boolean;
-  /** The work that this commit leaves out, because it has ended the replicas. Default: none. */
+  /** The work or the counters that the members have agreed to leave out of this commit. Default: none. */
   readonly skips?: Skips | undefined;
-  /** Whether the counters must decide nothing in this commit, because other replicas have applied it without such a decision. */
-  readonly isUncounted?: boolean;
 }
 
 /** The interval, in log time, at which replicas under load compare the digests of their states. */

@@ -7,7 +7,6 @@ export {
   type BootstrapStep,
   type BootstrapWait,
 } from "./bootstrap.ts";
-export { CounterRecord, isAppliedUnder } from "./counter-record.ts";
 export { Block, DIGEST_BYTES, isProposal } from "./dag/block.ts";
 export { commandsOf, isPayload } from "./dag/payload.ts";
 export { type Replayed, replayLog } from "./epochs/replay.ts";

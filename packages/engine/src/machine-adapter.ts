@@ -17,7 +17,6 @@ import {
   type Millis,
   type Skips,
 } from "@quorate/core";
-import { CounterRecord } from "./counter-record.ts";
 import { commandsOf } from "./dag/payload.ts";
 import type { Commit, Progress, StateRestore, StateSnapshot, Ticket } from "./ports.ts";
 import type { WorkMark } from "./skips/work-mark.ts";
@@ -77,8 +76,6 @@ interface Restoration {
 export interface MachineHooks<Reply> {
   /** The mark in which the adapter records the running work. The supervisor's `SkipPorts` must have the same one. */
   readonly mark?: WorkMark | undefined;
-  /** Default: a record that ends with the process. */
-  readonly counterRecord?: CounterRecord | undefined;
   /**
    * Returns the monotonic time. The adapter reads it repeatedly while it applies a commit, to limit how long it blocks the event
    * loop.
@@ -86,8 +83,8 @@ export interface MachineHooks<Reply> {
   now(): Millis;
   /** Whether the next commit must wait until the changes of earlier commits are on disk, which `Runtime.stateDurable` reports. */
   isFull?(): boolean;
-  /** Called before the state machine begins to apply the commit `index`. */
-  begin?(index: CommitIndex): void;
+  /** Called before the state machine begins to apply a commit. */
+  begin?(commit: Commit): void;
   /** Called when the state includes the commit, before any client has its reply. */
   applied?(commit: Commit, replies: AppliedCommit<Reply>["replies"]): void;
   /** Called after the clients have their replies. `tookMs` is the time that the machine worked on the commit. */
@@ -123,7 +120,6 @@ interface PartialCommit<Reply> {
 export class MachineAdapter<Reply> implements SupervisedMachine<ReplyTicket<Reply>> {
   readonly #machine: Machine<Reply>;
   readonly #hooks: MachineHooks<Reply>;
-  readonly counterRecord: CounterRecord;
   nextDeadline: Millis;
   upgradeBeganAt: CommitIndex = 0;
   #current: PartialCommit<Reply> | undefined;
@@ -131,7 +127,6 @@ export class MachineAdapter<Reply> implements SupervisedMachine<ReplyTicket<Repl
   constructor(machine: Machine<Reply>, hooks: MachineHooks<Reply>) {
     this.#machine = machine;
     this.#hooks = hooks;
-    this.counterRecord = hooks.counterRecord ?? new CounterRecord();
     this.nextDeadline = machine.nextDeadline ?? Number.POSITIVE_INFINITY;
     const { mark } = hooks;
     if (mark === undefined) return;
@@ -160,11 +155,6 @@ export class MachineAdapter<Reply> implements SupervisedMachine<ReplyTicket<Repl
   }
 
   get lacksCounts(): boolean {
-    const machine = this.#machine;
-    return machine.lacksCounts || (machine.index < this.counterRecord.waiver.until && !machine.isUpgrading);
-  }
-
-  get hasOtherCounts(): boolean {
     return this.#machine.lacksCounts;
   }
 
@@ -197,7 +187,7 @@ export class MachineAdapter<Reply> implements SupervisedMachine<ReplyTicket<Repl
 
   #begin(commit: Commit<ReplyTicket<Reply>>): PartialCommit<Reply> {
     const { blocks, digest, endsEpoch, index, skips, time } = commit;
-    this.#hooks.begin?.(index);
+    this.#hooks.begin?.(commit);
     this.#hooks.mark?.begin(index, skips?.length ?? 0);
     const groups = blocks.map((block) => ({
       author: block.author,
@@ -205,12 +195,7 @@ export class MachineAdapter<Reply> implements SupervisedMachine<ReplyTicket<Repl
       aheadMs: block.aheadMs,
       payload: commandsOf(block.payload),
     }));
-    // The members may have waived their counters for a commit in which those of this follower would decide (rule 33).
-    const isUncounted = this.lacksCounts || commit.hasCounterDecided === false;
-    const steps = this.#machine.applyInSteps(
-      { index, time, chainDigest: digest, endsEpoch, skips, isUncounted },
-      groups,
-    );
+    const steps = this.#machine.applyInSteps({ index, time, chainDigest: digest, endsEpoch, skips }, groups);
     return { commit, steps, wasUpgrading: this.#machine.isUpgrading, tookMs: 0 };
   }
 
@@ -223,7 +208,7 @@ export class MachineAdapter<Reply> implements SupervisedMachine<ReplyTicket<Repl
       if (done !== true && tookMs < msMax) continue;
       current.tookMs += tookMs;
       // Rule 32 covers a pause too, because a stale read can then see the results so far.
-      if (this.#machine.hasCounterDecided) this.counterRecord.decided(current.commit.index);
+      if (this.#machine.hasCounterDecided) hooks.mark?.decided(current.commit.index);
       if (done !== true) {
         hooks.mark?.pause();
         return "working";
@@ -252,9 +237,6 @@ export class MachineAdapter<Reply> implements SupervisedMachine<ReplyTicket<Repl
     this.#current = undefined;
     this.#hooks.mark?.reached(commit.index);
     if (!wasUpgrading && this.#machine.isUpgrading) this.upgradeBeganAt = commit.index;
-    const { isApplied, until } = this.counterRecord.waiver;
-    // While the member lacks the counts, its waiver for the next commit records this, and saves a sync.
-    if (until === commit.index && !isApplied && !this.lacksCounts) this.counterRecord.waiverApplied();
     this.nextDeadline = nextDeadline ?? Number.POSITIVE_INFINITY;
     this.#hooks.applied?.(commit, replies);
     for (const [place, { author, round, tickets }] of commit.blocks.entries()) {
@@ -322,6 +304,7 @@ export class MachineAdapter<Reply> implements SupervisedMachine<ReplyTicket<Repl
         }
         this.#current = undefined;
         this.upgradeBeganAt = 0;
+        hooks.mark?.decided(index);
         hooks.mark?.reached(index);
         this.nextDeadline = machine.nextDeadline ?? Number.POSITIVE_INFINITY;
         hooks.restored?.(index, digest);

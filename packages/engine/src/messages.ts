@@ -117,10 +117,7 @@ export function encodeMessage(message: Message): Uint8Array {
       writer.varint(message.counters.appliedIndex);
       writer.varint(message.counters.counterDecidedAt);
       writer.flag(message.counters.lacksCounts);
-      writer.flag(message.counters.isUnsure);
-      writer.varint(message.counters.waiver.after);
-      writer.varint(message.counters.waiver.until);
-      writer.flag(message.counters.waiver.isApplied);
+      writer.flag(message.counters.isStuck);
       writer.varint(message.digestIndex);
       writer.sizedHex(message.digest);
       break;
@@ -187,8 +184,7 @@ function readMessage(reader: Reader, members: number): Message | undefined {
           appliedIndex: reader.varint(),
           counterDecidedAt: reader.varint(),
           lacksCounts: reader.flag(),
-          isUnsure: reader.flag(),
-          waiver: { after: reader.varint(), until: reader.varint(), isApplied: reader.flag() },
+          isStuck: reader.flag(),
         },
         digestIndex: reader.varint(),
         digest: reader.sizedHex(64),

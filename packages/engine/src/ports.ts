@@ -3,7 +3,6 @@
 // Production, the simulator and tests implement these interfaces; the runtime is the same in all of them. No port may call
 // the runtime back from inside one of these methods, except where the method says so.
 import type { AuthorIndex, CommitIndex, Digest, Millis, Round, Skips } from "@quorate/core";
-import type { CounterRecord } from "./counter-record.ts";
 import type { Tracer } from "./trace-events.ts";
 
 /**
@@ -177,7 +176,7 @@ export interface Commit<T extends Ticket = Ticket> {
   readonly digest: Digest;
   /** Whether the epoch has reached its round limit, so that the state machine must end the epoch with this commit. */
   readonly endsEpoch: boolean;
-  /** The work that the commit leaves out, because it has ended the replicas. The graph does not decide that, so a runtime sets none. */
+  /** The work or the counters that the commit leaves out. The graph does not decide that, so a runtime sets none. */
   readonly skips?: Skips;
   /** Whether a counter has decided in this commit, as its source has attested. Undefined if this replica has derived the commit. */
   readonly hasCounterDecided?: boolean;
@@ -217,6 +216,20 @@ export interface StateRestore {
  */
 export type Progress = "done" | "working" | "waiting";
 
+/** Where the agreement on skips stands for the next commit (`skips/agreement.ts`). */
+export interface Agreement {
+  /** Whether the replica has promised not to apply the commit. It then refuses clients. */
+  readonly isHeld: boolean;
+  /** Whether the replica may not apply the commit, and can copy a later state instead. */
+  readonly needsState: boolean;
+  /** Whether an earlier process of this member has finished the commit, and no counter has decided in it. */
+  readonly isVouched: boolean;
+  /** Whether the member knows that it has released neither the commit, nor the decision of a counter in it. */
+  readonly maySkipCounters: boolean;
+  /** Promises not to apply the commit, because no member can count it. */
+  promiseForCounters(): void;
+}
+
 export interface StateMachine<T extends Ticket = Ticket> {
   /** The last commit that the state reflects; 0 for an empty state. */
   readonly index: CommitIndex;
@@ -227,24 +240,13 @@ export interface StateMachine<T extends Ticket = Ticket> {
   /** Whether the state includes the last commit of the epoch. If so, the runtime discards later commits. */
   readonly isSealed?: boolean;
   /**
-   * Whether this replica cannot count its next commit, because the counts of another build are in force, or because it has waived
-   * its counters. It then depends on the other members (`order/vouchers.ts`).
+   * Whether this replica cannot count its next commit, because the counts of another build are in force. It then depends on the
+   * other members (`order/vouchers.ts`).
    */
   readonly lacksCounts?: boolean;
-  /** Whether the counts of another build are in force. */
-  readonly hasOtherCounts?: boolean;
   /** The last commit in which the counters in counted code have stopped a unit of work or raised its cost; 0 if there is none. */
   readonly counterDecidedAt?: CommitIndex;
-  readonly counterRecord?: CounterRecord | undefined;
-  /** Whether the state lacks the id of this member's block log, as after a lost disk. */
-  readonly isUnrecorded?: boolean;
-  /**
-   * Whether the replica has promised not to apply the next commit, because work of that commit has ended it. The replica then
-   * refuses clients (`skips/agreement.ts`).
-   */
-  readonly isHeld?: boolean;
-  /** Whether the replica may not apply the next commit, and can copy a later state instead. */
-  readonly needsState?: boolean;
+  readonly agreement?: Agreement;
   /** Whether the next commit may be applied now. If not, the runtime asks again after `Runtime.wake`. Default: true. */
   mayApply?(commit: Commit<T>): boolean;
   /**

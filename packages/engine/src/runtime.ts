@@ -166,8 +166,6 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
    * the oldest of the commits that wait to be applied.
    */
   #progress: Progress = "done";
-  /** For each member, the lowest round that it has proposed while the limit of `#isFlooding` applied. */
-  readonly #limitedFrom = new Map<AuthorIndex, Round>();
   /** Log time of the last checkpoint. */
   #checkpointTime: Millis = Number.NEGATIVE_INFINITY;
   /** Bytes of the blocks that were committed since the last checkpoint. */
@@ -199,9 +197,7 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
     this.#checkpoints = checkpoints;
     const readDone = () => this.#schedule();
     this.#answers = new Answers(core, ports, { budgets, bytesMax: tuning.bulkBytesMax, checkpoints, readDone }, send);
-    const submit = (motion: Uint8Array, fail: () => void): void =>
-      this.#submissions.force(motion, { reply: () => undefined, fail } as Ticket as T);
-    this.#vouchers = new Vouchers(committee, self, { machine, submit, trace });
+    this.#vouchers = new Vouchers(committee, self, machine, trace);
     this.#comparison = new Comparison(core, { blockLog, machine }, () => this.#progress === "working");
     if (crypto === undefined) return;
     const signatures = new Signatures(committee.members.length, self, crypto, this.counters);
@@ -247,7 +243,7 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
 
   /** Whether the replica needs a snapshot because it cannot apply its next commit. */
   get #isStuck(): boolean {
-    return this.#vouchers.needsState || this.#ports.machine.needsState === true;
+    return this.#vouchers.needsState || this.#ports.machine.agreement?.needsState === true;
   }
 
   get stateIndexMin(): CommitIndex {
@@ -392,29 +388,9 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
 
   #receiveBlock(from: AuthorIndex, block: Block): void {
     this.counters.blocks += 1;
-    if (this.#isFlooding(from, block)) return;
     this.#catchUp.progress(from, this.#now);
     if (this.#certifier === undefined) this.#core.blockManager.offer(block, from);
     else this.#certifier.receive(block, from, this.#now);
-  }
-
-  /**
-   * Whether to drop a proposal while this member waits for the outcome of its waiver. `#isFull` does not apply then, because the
-   * outcome needs further blocks. But an honest member that waits too proposes at most its queue of commands.
-   * Blocks without commands do not count, because another member can cause any number of them. `Backpressure.waits` limits those.
-   * Blocks from before the wait do not count either, because a replayed log can have any number of an honest member's commands.
-   */
-  #isFlooding(from: AuthorIndex, block: Block): boolean {
-    if (this.#progress !== "waiting" || !this.#vouchers.awaitsOutcome || !isProposal(block.bytes!)) return false;
-    const { blockBytesMax, waitingBytesMax } = this.#options.tuning;
-    const { dag } = this.#core;
-    if (dag.bytes <= 2 * blockBytesMax) return false;
-    const first = Math.min(block.round, this.#limitedFrom.get(from) ?? block.round);
-    this.#limitedFrom.set(from, first);
-    const waiting = dag
-      .blocksOf(from)
-      .filter(({ commands, round }) => commands > 0 && round >= first && round > this.#appliedPoint.round);
-    return waiting.reduce((sum, { size }) => sum + size, 0) > 2 * waitingBytesMax;
   }
 
   /**
@@ -422,7 +398,7 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
    * is written to disk, and the blocks in the DAG have meanwhile become too large or too many.
    */
   get #isFull(): boolean {
-    if (this.#progress !== "waiting" || this.#vouchers.awaitsOutcome) return false;
+    if (this.#progress !== "waiting") return false;
     const { bytes, members, top } = this.#core.dag;
     const blocks = members * (top - this.#appliedPoint.round);
     return bytes > 2 * this.#options.tuning.blockBytesMax || blocks > WAITING_BLOCKS_MAX;
@@ -577,7 +553,6 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
     this.#now = loop.now();
     const time = this.#clock.time(this.#now, loop.wall());
     if (this.#core.own.isLogShort) this.#recovery.begin();
-    this.#core.backpressure.waits(this.#progress === "waiting" ? this.#vouchers.stage : 0);
     this.#checkAvailability(time);
     for (let isSynced = true, syncs = 0; isSynced && this.#isRunning; syncs++) {
       if (syncs === REQUESTED_ROUNDS_MAX) this.#core.wantRounds(false);
@@ -696,7 +671,7 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
         backpressure.release();
         break;
       }
-      if (isNew && !this.#vouchers.mayApply(commits, this.#now)) {
+      if (isNew && !this.#vouchers.mayApply(this.#now)) {
         this.#progress = "waiting";
         this.#keepAliveAt = Math.min(this.#keepAliveAt, this.#now + VOUCHER_POLL_MS);
         // This wait may end only with an own block, which reports the build of this member.
@@ -908,7 +883,7 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
     if (this.#quorumLostAt > this.#now) this.#patienceMs = QUORUM_PATIENCE_MS;
     // While commits wait for the state machine, more commands would only make them wait longer. Commits that wait for a voucher are
     // the exception, because the report of this member's build ends their wait.
-    const { isHeld, isSealed, lacksCounts } = this.#ports.machine;
+    const { agreement, isSealed, lacksCounts } = this.#ports.machine;
     const isBehind = this.#core.commits.length > 1 && lacksCounts !== true;
     const isBusy = this.#submissions.setBehind(isBehind, this.#now) || isSealed === true;
     this.#submissions.isHeld = this.#quorumLostAt <= this.#now || isBusy || this.#commandsAllowedAt > this.#now;
@@ -920,7 +895,7 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
     }
     const wasRecovering = this.availability === "recovering";
     if (this.#comparison.divergence !== undefined) this.availability = "diverged";
-    else if (this.#recovery.isActive || this.#isRestoring || isHeld === true || this.#vouchers.isBlocked)
+    else if (this.#recovery.isActive || this.#isRestoring || agreement?.isHeld === true || this.#vouchers.isBlocked)
       this.availability = "recovering";
     else if (this.#now >= this.#quorumLostAt + this.#patienceMs) this.availability = "no-quorum";
     else this.availability = this.#submissions.isOverloaded ? "overloaded" : "ready";

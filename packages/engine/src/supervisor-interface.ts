@@ -129,11 +129,13 @@ export interface SkipPorts {
   discardState(index: CommitIndex): void;
 }
 
-/** A commit that this replica may not apply, because its work ends replicas. */
+/** A commit that this replica may not apply, because its work ends replicas, or because no member can count it. */
 export interface FatalWork {
   readonly index: CommitIndex;
   /** The name of the skip that an operator would force. */
   readonly name: string;
+  /** Whether this replica has promised because no member can count the commit, and not because work has ended it. */
+  readonly isForCounters: boolean;
   /** Whether an honest member has finished the commit, so that this replica copies a later state. */
   readonly isCopying: boolean;
   /** Whether this member has signed a forced skip. */

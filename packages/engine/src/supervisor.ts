@@ -1243,17 +1243,14 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
     const { rules, tuning } = this.#options;
     const origin = last && { index: epoch.start, time: last.time, digest: last.digest };
     const isCurrent = (): boolean => this.#phase === running;
-    const disk = {
-      isDurable: (index: CommitIndex) => this.#durable.includes(index),
-      isUnrecorded: () => this.#isUnrecorded,
-    };
+    const isDurable = (index: CommitIndex): boolean => this.#durable.includes(index);
     const runtime = createRuntime(
       { committee, self: epoch.members.indexOf(self), rules, tuning, origin, level: machine.levelOfEpoch(epoch.epoch) },
       {
         loop: loopOf(loop, (time, run) => isCurrent() && this.#timer.wakeRuntimeAt(time, run)),
         blockLog: blockLogOf(epoch, blockLog, (bytes) => void (this.#stateSource.logBytes += bytes)),
         links: linksOf(epoch, links, isCurrent),
-        machine: machineOf(epoch, machine, this.#history, this.#skips, disk, (timeBefore, at) => {
+        machine: machineOf(epoch, machine, this.#history, this.#skips, isDurable, (timeBefore, at) => {
           if (this.#stateSource.isWaiting) this.#stateSource.applied(timeBefore, at, loop.now());
         }),
         accepted: this.#ports.accepted,

@@ -106,9 +106,9 @@ export const TRACE_EVENTS: Readonly<Record<TraceEvent, TraceLine>> = {
   "follower-refused": warn("the commits of a source lack a valid proof: trying the next source"),
   "follower-falls-back": info("the feeders supply no commits, or their regular check is due: following the members"),
   "follower-removed": info("a commit has removed this observer"),
-  "skip-promised": warn("work of this commit ends replicas: waiting for the other members instead of applying it"),
-  "skip-proposed": warn("proposing to leave out the work that ends the replicas"),
-  "skip-decided": warn("the members have agreed to leave out the work that ends the replicas"),
+  "skip-promised": warn("this replica cannot run a commit: waiting for the other members instead of applying it"),
+  "skip-proposed": warn("proposing to skip the part of a commit that the members cannot run"),
+  "skip-decided": warn("the members have agreed to skip the part of a commit that they cannot run"),
   "skip-overrules-state": warn(
     "an operator has skipped work that this replica has applied: discarding the state, whose replies may have been false",
   ),

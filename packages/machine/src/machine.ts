@@ -27,8 +27,10 @@ import {
   type MachineSnapshot,
   type MemberNumber,
   type Millis,
+  NO_SKIPS,
   type SignInStamp,
   type Skips,
+  skipsCounters,
 } from "@quorate/core";
 import { principalOf } from "./access/principals.ts";
 import { POSTPONED } from "./accounts/postponed.ts";
@@ -522,8 +524,9 @@ export class Machine {
     const isFlushDue = context.index % COMMITS_MAX === 0 || isDigestDue(parts.meta.time, context.time);
     const elapsedMs = context.time - parts.meta.time;
     parts.meta.time = context.time;
+    const { skips = NO_SKIPS } = context;
     const hasCounts = this.countsInForce === this.build.counts;
-    runner.beginCommit(context, groups.at(-1)?.aheadMs ?? 0, hasCounts && context.isUncounted !== true);
+    runner.beginCommit(context, groups.at(-1)?.aheadMs ?? 0, hasCounts && !skipsCounters(skips));
     if (context.index === 1) {
       createFirstOperators(runner);
       createFirstUsers(runner);
@@ -531,7 +534,7 @@ export class Machine {
     }
     if (context.endsEpoch === true) parts.members.beginEpoch(context.index, parts.members.roster);
     const replies = yield* this.#runWork(context, groups);
-    if (runner.skips.length > 0) keepSkips(runner);
+    if (skips.length > 0) keepSkips(runner, skips);
     for (const watcher of runner.watchers.values()) watcher.endCommit();
     const { counts, hasCounterDecided, usedSteps } = parts.budget;
     if (hasCounterDecided) parts.levels.noteCounterDecision(context.index);

@@ -2,6 +2,7 @@
 // so no data in the directory change. The caller holds the lock of the directory.
 import { basename, join } from "node:path";
 import {
+  COUNTERS,
   type CommitIndex,
   concatBytes,
   decodeEpochCertificate,
@@ -9,17 +10,10 @@ import {
   printSkip,
   type Skip,
   type Skips,
+  skippedWork,
+  skipsCounters,
 } from "@quorate/core";
-import {
-  CounterRecord,
-  divergenceIn,
-  isAppliedUnder,
-  type LogRecord,
-  MachineAdapter,
-  type Replayed,
-  replayLog,
-  SkipRecords,
-} from "@quorate/engine";
+import { divergenceIn, type LogRecord, MachineAdapter, type Replayed, replayLog, SkipRecords } from "@quorate/engine";
 import type { Machine, Module, Reply } from "@quorate/machine";
 import { StorageError } from "./base/storage-error.ts";
 import { sha256 } from "./crypto/node-crypto.ts";
@@ -28,8 +22,8 @@ import { statePaths } from "./disk/log/data-directory.ts";
 import { checkLevelFile } from "./disk/log/level-file.ts";
 import { readMeta } from "./disk/log/meta.ts";
 import { nodeFiles } from "./disk/log/node-files.ts";
-import { RecordFile, type RecordFileName } from "./disk/log/record-file.ts";
 import { scanLog } from "./disk/log/scan.ts";
+import { SkipFile } from "./disk/log/skip-file.ts";
 import { clusterOf, type OpenedState } from "./disk/state/open-state.ts";
 import { type Cluster, openStopped, verifyStates } from "./disk/state/stopped-states.ts";
 import { rulesOf } from "./ports/prepare.ts";
@@ -120,13 +114,12 @@ export async function replayStopped(
   const { genesis, genesisHash } = options;
   const path = join(options.directory, `log-${incarnation}`);
   let applying: CommitIndex | undefined;
-  const counterRecord = new CounterRecord(readRecords(options, "counters", problems)[0]);
+  const skipsOf = readSkips(options, problems);
   let hasGuessed = false;
   const adapter: MachineAdapter<Reply> = new MachineAdapter(machine, {
-    counterRecord,
     now: () => 0,
-    begin(index) {
-      if (!adapter.lacksCounts || isAppliedUnder(counterRecord.waiver, index) || hasGuessed) return;
+    begin({ index, skips = [] }) {
+      if (!adapter.lacksCounts || skipsCounters(skips) || hasGuessed) return;
       // The counters of a lost member may have refused a command of this commit (safety.md, rule 31).
       const what = `commit ${index} of ${path} may follow the limits of another version of Quorate`;
       if (options.uncounted !== true)
@@ -149,7 +142,6 @@ export async function replayStopped(
   try {
     const hash = (bytes: Uint8Array): Uint8Array => sha256(concatBytes([genesisHash, bytes]));
     const { first } = clusterOf(options);
-    const skipsOf = readSkips(options, problems);
     const replayed = replayLog({
       first,
       rules: rulesOf(genesis),
@@ -178,26 +170,24 @@ export async function replayStopped(
  */
 function readSkips(options: SurvivorOptions, problems: string[]): (index: CommitIndex) => Skips {
   const { skips = [] } = options;
-  const records = new SkipRecords(readRecords(options, "skips", problems));
+  const records = new SkipRecords(readRecords(options, problems));
   return (index) => {
     const added = skips.flatMap((each) => (each.index === index ? [each.skip] : []));
     if (added.length === 0 && records.isHeld(index)) {
       const { place, proposal } = records.promises.get(index)!;
-      added.push(proposal?.skips.at(-1) ?? { place: Math.max(1, place), isRest: place === 0 });
+      if (proposal !== undefined) added.push(proposal.skips.at(-1)!);
+      // Without this member's signature, another member may have counted the commit.
+      else if (place !== COUNTERS) added.push({ place: Math.max(1, place), isRest: place === 0 });
     }
-    for (const skip of added)
+    for (const skip of skippedWork(added))
       problems.push(`the work ${printSkip(index, skip)} is left out, although another member may have applied it`);
     return [...records.skipsOf(index), ...added];
   };
 }
 
-function readRecords(
-  { directory, genesisHash }: SurvivorOptions,
-  name: RecordFileName,
-  problems: string[],
-): readonly Uint8Array[] {
+function readRecords({ directory, genesisHash }: SurvivorOptions, problems: string[]): readonly Uint8Array[] {
   try {
-    return new RecordFile(directory, name, genesisHash).records;
+    return new SkipFile(directory, genesisHash).records;
   } catch (error) {
     return noted(problems)(error) ?? [];
   }

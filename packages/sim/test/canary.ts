@@ -39,6 +39,21 @@ export function replace<Owner extends object, Name extends keyof Owner>(
   replaced.push(() => Object.defineProperty(owner, name, original));
 }
 
+/** Replaces a getter of `owner` by one that computes its value, for as long as `replace` does. */
+export function replaceGetter<Owner extends object, Name extends keyof Owner>(
+  owner: Owner,
+  name: Name,
+  read: (instance: Owner) => Owner[Name],
+): void {
+  const original = Object.getOwnPropertyDescriptor(owner, name)!;
+  Object.defineProperty(owner, name, {
+    get(this: Owner) {
+      return read(this);
+    },
+  });
+  replaced.push(() => Object.defineProperty(owner, name, original));
+}
+
 /** Returns the first seed whose run detects the canary; undefined if none does. */
 export function detect(
   { broken, report, sabotage, scenario, verdict: expected = "safety" }: Canary,

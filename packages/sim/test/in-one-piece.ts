@@ -14,6 +14,7 @@ export const {
   interruptTransfer,
   randomFatalScenario,
   randomForgeryScenario,
+  randomIncidentScenario,
   missedEvents,
   randomMachineScenario,
   randomMemberScenario,

@@ -52,8 +52,9 @@ const SAMPLE = [
   "skip-promise-on-broken-link",
   // The rules for upgrades.
   "refused-then-patched",
-  "waived-then-rolled-back",
-  "waiver-lost-with-disk",
+  "counter-skip-rolled-back",
+  "counter-skip-lost-with-disk",
+  "byzantine-patch-after-reboot",
 ];
 
 const sample = SCENARIOS.filter(({ name }) => SAMPLE.includes(name));

@@ -1,8 +1,9 @@
 // Broken rules for work that ends replicas.
 import { SkipAgreement } from "@quorate/engine/internals";
 import { randomFatalScenario } from "../src/scenario/fatal-work.ts";
+import { randomIncidentScenario } from "../src/scenario/random-incidents.ts";
 import { equalStakes } from "../src/scenario/scenario.ts";
-import { type Canary, replace } from "./canary.ts";
+import { type Canary, replace, replaceGetter } from "./canary.ts";
 
 export const SKIP_CANARIES: readonly Canary[] = [
   {
@@ -15,5 +16,20 @@ export const SKIP_CANARIES: readonly Canary[] = [
     }),
     sabotage: () => replace(SkipAgreement.prototype, "stakeToSkip", 2),
     report: /the logs differ/,
+  },
+  {
+    name: "skip-and-patch-wait",
+    about: "the members that work has ended, and those without the counts, wait for each other",
+    scenario: randomIncidentScenario,
+    sabotage() {
+      const { get } = Object.getOwnPropertyDescriptor(SkipAgreement.prototype, "maySkipCounters")!;
+      replaceGetter(
+        SkipAgreement.prototype,
+        "maySkipCounters",
+        (owner) => owner.fatalWork?.isForCounters !== false && get!.call(owner),
+      );
+    },
+    verdict: "no-progress",
+    report: /not quiet/,
   },
 ];

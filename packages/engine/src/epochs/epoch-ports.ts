@@ -1,24 +1,24 @@
 // The ports of one epoch's runtime. They turn author indexes into member numbers, and rounds into those of the shared block log.
 
-import type { CommitIndex, Epoch, EpochMember, Millis, Round, Skips } from "@quorate/core";
+import {
+  type CommitIndex,
+  type Epoch,
+  type EpochMember,
+  type Millis,
+  type Round,
+  type Skips,
+  skipsCounters,
+} from "@quorate/core";
 import type { EngineCommit } from "../order/commit.ts";
-import type { BlockLog, Commit, Crypto, Links, LogRecord, Loop, StateMachine, Ticket } from "../ports.ts";
+import type { Agreement, BlockLog, Commit, Crypto, Links, LogRecord, Loop, StateMachine, Ticket } from "../ports.ts";
 import { FOREIGN_RECORD } from "../record-kinds.ts";
 import type { Keys, SupervisedMachine } from "../supervisor-interface.ts";
 import type { EpochCommit, EpochPoint, History } from "./history.ts";
 
 /** What a runtime needs to know of the agreement on skips (`skips/agreement.ts`). */
-interface SkipGate {
-  readonly isHeld: boolean;
-  readonly needsState: boolean;
+interface SkipGate extends Agreement {
   skipsOf(index: CommitIndex): Skips;
   mayApply(commit: Commit, skips: Skips): boolean;
-}
-
-interface DiskFacts {
-  /** Whether the state on the disk includes this commit. If not, the call requests a flush. */
-  isDurable(index: CommitIndex): boolean;
-  isUnrecorded(): boolean;
 }
 
 const EPOCH_ROUNDS = 2 ** 31;
@@ -122,14 +122,14 @@ export function commitOf<T extends Ticket>(
 
 /**
  * Wraps the state machine in the interface that the runtime of one epoch uses. `applied` is called after each commit, with the
- * log time from before that commit.
+ * log time from before that commit. `isDurable` says whether the state on the disk includes a commit, and otherwise requests a flush.
  */
 export function machineOf<T extends Ticket>(
   epoch: Epoch,
   machine: SupervisedMachine<T>,
   history: History<T>,
   skips: SkipGate,
-  { isDurable, isUnrecorded }: DiskFacts,
+  isDurable: (index: CommitIndex) => boolean,
   applied: (timeBefore: Millis, at: EpochPoint) => void,
 ): StateMachine<T> {
   return {
@@ -140,17 +140,10 @@ export function machineOf<T extends Ticket>(
       return machine.nextDeadline;
     },
     get lacksCounts() {
-      return machine.lacksCounts === true;
-    },
-    get hasOtherCounts() {
-      return machine.hasOtherCounts === true;
+      return machine.lacksCounts === true && !skipsCounters(skips.skipsOf(history.index + 1));
     },
     get counterDecidedAt() {
       return machine.counterDecidedAt ?? 0;
-    },
-    counterRecord: machine.counterRecord,
-    get isUnrecorded() {
-      return isUnrecorded();
     },
     get bytesPerSecond() {
       return machine.bytesPerSecond;
@@ -158,12 +151,7 @@ export function machineOf<T extends Ticket>(
     get isSealed() {
       return history.membership.epoch > epoch.epoch;
     },
-    get isHeld() {
-      return skips.isHeld;
-    },
-    get needsState() {
-      return skips.needsState;
-    },
+    agreement: skips,
     // A restart must not need the earlier build for one commit and the later build for another, because neither could get through.
     mayApply: (commit) => isDurable(machine.upgradeBeganAt) && skips.mayApply(commit, skips.skipsOf(commit.index)),
     apply(commit) {

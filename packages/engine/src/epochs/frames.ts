@@ -519,7 +519,7 @@ function readFrame(reader: Reader): Frame | undefined {
         const [promise, isAsking] = [readPromise(reader), reader.flag()];
         return { promise, isAsking, signature: reader.take(promise.proposal === undefined ? 0 : SIGNATURE_BYTES) };
       };
-      return { kind, epoch: number(), applied: number(), reports: Array.from({ length: reader.count(2, 1) }, report) };
+      return { kind, epoch: number(), applied: number(), reports: Array.from({ length: reader.count(3, 1) }, report) };
     }
     case SKIP_DECISION:
       return { kind, decision: readDecision(reader) };

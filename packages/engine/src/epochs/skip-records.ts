@@ -1,12 +1,12 @@
 // The promises and the decisions about skips, and their encodings in frames and on the disk.
 import {
+  COUNTERS,
   type CommitIndex,
   compareSkips,
   concatBytes,
   encodeUtf8,
   invariant,
   NO_SKIPS,
-  PLACE_MAX,
   Reader,
   readSignatures,
   readSkips,
@@ -28,12 +28,14 @@ export interface Proposal {
 export interface SkipPromise {
   readonly index: CommitIndex;
   readonly skips: Skips;
-  /** The unit of work that has ended the replica; 0 if that is not known. */
+  /** The unit of work that has ended the replica; 0 if that is not known. It is `COUNTERS` if the replica lacks the counts. */
   readonly place: number;
   /** The last unit whose results a stale read may have seen. */
   readonly seen: number;
   /** Whether the replica knows that it has released nothing of the commit beyond the unit `seen`. */
   readonly isSure: boolean;
+  /** Whether a counter may have decided in the units up to `seen`. */
+  readonly hasCounterDecided: boolean;
   /** The member's signed proposal. The promise then also excludes all skips below those of the proposal. */
   readonly proposal: Proposal | undefined;
 }
@@ -71,10 +73,12 @@ function writeProposal(writer: Writer, { isForced, skips }: Proposal): void {
 
 const readProposal = (reader: Reader): Proposal => ({ skips: readSkips(reader), isForced: reader.flag() });
 
-export function writePromise(writer: Writer, { index, isSure, place, proposal, seen, skips }: SkipPromise): void {
+export function writePromise(writer: Writer, promise: SkipPromise): void {
+  const { hasCounterDecided, index, isSure, place, proposal, seen, skips } = promise;
   for (const value of [index, place, seen]) writer.varint(value);
   writeSkips(writer, skips);
   writer.flag(isSure);
+  writer.flag(hasCounterDecided);
   writer.flag(proposal !== undefined);
   if (proposal !== undefined) writeProposal(writer, proposal);
 }
@@ -82,10 +86,12 @@ export function writePromise(writer: Writer, { index, isSure, place, proposal, s
 export function readPromise(reader: Reader): SkipPromise {
   return {
     index: reader.varint(),
-    place: reader.varintUpTo(PLACE_MAX, "too-large"),
-    seen: reader.varintUpTo(PLACE_MAX - 1, "too-large"),
+    place: reader.varintUpTo(COUNTERS, "too-large"),
+    // The members may skip the place after this one, which must not be that of the counters.
+    seen: reader.varintUpTo(COUNTERS - 2, "too-large"),
     skips: readSkips(reader),
     isSure: reader.flag(),
+    hasCounterDecided: reader.flag(),
     proposal: reader.flag() ? readProposal(reader) : undefined,
   };
 }

@@ -1,4 +1,4 @@
-// Slows down the blocks of a member whose state waits for its disk, or for vouchers.
+// Slows down the blocks of a member whose state waits for its disk.
 //
 // A member can vote for commits long before it has applied them, but it holds the commands of its own clients until it has. Without
 // backpressure, the clients of the member with the fastest disk would set the pace of the cluster. The other members would fall
@@ -25,42 +25,21 @@ const ROUNDS_PER_BLOCK = 2;
  * not stop the cluster.
  */
 const PAUSE_MS_MAX: Millis = 250;
-/** The blocks that a member makes at full speed in each stage of a wait, to commit a motion. */
-const STAGE_BLOCKS = 16;
-/** The extra blocks that it makes at full speed in all stages together. Each further one waits `PAUSE_GROWTH_MS` longer. */
-const FREE_BLOCKS = 240;
-const PAUSE_GROWTH_MS: Millis = 10;
 
 export class Backpressure {
   /** The number of blocks that the member may still make; infinite without backpressure. */
   #credit = Number.POSITIVE_INFINITY;
   /** The time at which this member made its last block. */
   #blockAt: Millis = Number.NEGATIVE_INFINITY;
-  #stage = 0;
-  #blocksInStage = 0;
-  #extraBlocks = 0;
 
   /** The time from which the member may make its next block. */
   get allowedAt(): Millis {
-    if (this.#blocksInStage > STAGE_BLOCKS && this.#extraBlocks > FREE_BLOCKS)
-      return this.#blockAt + PAUSE_GROWTH_MS * (this.#extraBlocks - FREE_BLOCKS);
     return this.#credit >= 1 ? Number.NEGATIVE_INFINITY : this.#blockAt + PAUSE_MS_MAX;
   }
 
   madeBlock(now: Millis): void {
     this.#credit = Math.max(0, this.#credit - 1);
     this.#blockAt = now;
-    if (this.#stage > 0) this.#blocksInStage += 1;
-    if (this.#blocksInStage > STAGE_BLOCKS) this.#extraBlocks += 1;
-  }
-
-  /**
-   * Reports `Vouchers.stage`. A member that cannot count its next commit keeps all rounds in memory, and must go on voting.
-   * A Byzantine member can prolong that wait and start rounds, so the pauses grow: a day has about 4,400 extra rounds.
-   */
-  waits(stage: number): void {
-    if (stage !== this.#stage) this.#blocksInStage = 0;
-    this.#stage = stage;
   }
 
   /**

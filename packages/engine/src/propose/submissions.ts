@@ -204,11 +204,11 @@ export class Submissions<T extends Ticket> implements CommandWriter<T>, PayloadS
   carry({ payload, tickets }: OwnCommands<T>): void {
     let at = 0;
     for (const ticket of tickets)
-      this.force(payload.subarray(at + COMMAND_OVERHEAD, (at = commandEnd(payload, at))), ticket);
+      this.#force(payload.subarray(at + COMMAND_OVERHEAD, (at = commandEnd(payload, at))), ticket);
   }
 
   /** Queues a command even if the queue is closed or full. */
-  force(command: Uint8Array, ticket: T): void {
+  #force(command: Uint8Array, ticket: T): void {
     this.#reserve(COMMAND_OVERHEAD + command.length);
     const offset = this.#end + COMMAND_OVERHEAD;
     this.buffer.set(command, offset);

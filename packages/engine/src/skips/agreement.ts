@@ -5,12 +5,18 @@
 //                            ├── an operator forces a skip ───────► proposed ── a quorum has signed ──┘
 //                            └── an honest member has finished the commit ──► copies that member's state
 //
+// If no member can run a commit, a member that lacks its counts promises too, and the members skip the counters (rule 32).
+//
 // No step depends on a clock. A member proposes only after it has seen the promises of all members. So if it then loses its disk,
 // each member that answers its recovery tells it of the commit, and it promises again before it could apply that commit.
 import {
+  COUNTERS,
+  COUNTERS_OFF,
+  COUNTERS_ONCE,
   type CommitIndex,
   compareSkips,
   createCommittee,
+  endsWithSkip,
   invariant,
   isSigned,
   type MemberNumber,
@@ -19,6 +25,7 @@ import {
   SKIPS_MAX,
   type Skip,
   type Skips,
+  skippedWork,
 } from "@quorate/core";
 import { type EpochChain, stakeOf } from "../epochs/epoch-chain.ts";
 import type { Frame, FrameOf } from "../epochs/frames.ts";
@@ -32,7 +39,7 @@ import {
   skipStatement,
 } from "../epochs/skip-records.ts";
 import { SKIP_DECISION, SKIP_STATUS } from "../frame-kinds.ts";
-import type { Commit, Read, Ticket } from "../ports.ts";
+import type { Agreement, Commit, Read, Ticket } from "../ports.ts";
 import type { FatalWork, ForceRefusal, Keys, SkipPorts, SupervisedMachine } from "../supervisor-interface.ts";
 import type { TraceFacts, Tracer } from "../trace-events.ts";
 import type { Failure, WorkMark } from "./work-mark.ts";
@@ -81,7 +88,7 @@ interface AgreementPorts<T extends Ticket> {
   changed(isDecided: boolean): void;
 }
 
-export class SkipAgreement<T extends Ticket> {
+export class SkipAgreement<T extends Ticket> implements Agreement {
   readonly #ports: AgreementPorts<T>;
   readonly #records: SkipRecords;
   readonly #exchanges = new Map<MemberNumber, Exchange>();
@@ -122,6 +129,25 @@ export class SkipAgreement<T extends Ticket> {
     this.#promise({ index, skips, place, seen: mark.seen, isSure }, isSure);
   }
 
+  get isVouched(): boolean {
+    return this.#ports.host?.mark.vouchesFor(this.#ports.history.index + 1) === true;
+  }
+
+  get maySkipCounters(): boolean {
+    const [mark, index] = [this.#ports.host?.mark, this.#ports.history.index + 1];
+    if (!this.isHeld) return mark?.isUnreleased(index) === true && !mark.mayHaveDecided(index);
+    const { hasCounterDecided, isSure } = this.#records.promises.get(index)!;
+    return isSure && !hasCounterDecided;
+  }
+
+  promiseForCounters(): void {
+    const { changed, history, host } = this.#ports;
+    const index = history.index + 1;
+    invariant(this.maySkipCounters && !this.isHeld, "rule 32: a member gives up counters that may have decided");
+    this.#promise({ index, skips: this.skipsOf(index), place: COUNTERS, seen: host!.mark.seen, isSure: true }, true);
+    changed(false);
+  }
+
   skipsOf(index: CommitIndex): Skips {
     return this.#records.skipsOf(index);
   }
@@ -135,7 +161,8 @@ export class SkipAgreement<T extends Ticket> {
   mayApply(commit: Commit, skips: Skips): boolean {
     const { index } = commit;
     if (this.#records.mayApply(index, skips)) return true;
-    if (this.#reported !== index) this.#ports.host?.held(commit, this.#records.promises.get(index)?.place ?? 0);
+    const place = this.#records.promises.get(index)?.place ?? 0;
+    if (this.#reported !== index && place !== COUNTERS) this.#ports.host?.held(commit, place);
     this.#reported = index;
     return false;
   }
@@ -178,6 +205,7 @@ export class SkipAgreement<T extends Ticket> {
     return {
       index: promise.index,
       name: printSkip(promise.index, this.#skipToForce(promise)),
+      isForCounters: promise.place === COUNTERS,
       isCopying: epochs.self === undefined || (this.#isHonestAmong(finished) && !this.isBound),
       isForced: promise.proposal?.isForced === true,
       silent: numbers.filter((member) => !promises.has(member) && !finished.includes(member)),
@@ -187,13 +215,14 @@ export class SkipAgreement<T extends Ticket> {
   }
 
   /** Proposes a skip at the request of an operator. Returns the reason if this member cannot sign it. */
-  force(index: CommitIndex, skip: Skip): ForceRefusal | undefined {
+  force(index: CommitIndex, asked: Skip): ForceRefusal | undefined {
+    // The state must record a forced skip, so that a missing member can see that it is overruled.
+    const skip = asked.place === COUNTERS ? COUNTERS_OFF : asked;
     const own = this.#pending.find((promise) => promise.index === index);
     if (own === undefined || !this.#isMemberFor(index)) return "not-held";
     // The members must sign the same list, although only some of them may know the last decision.
     const signed = this.#trusted(own, ({ proposal }) => (proposal?.isForced ? proposal.skips : undefined));
-    const isSameWork = (list: Skips): boolean =>
-      compareSkips(list.slice(-1), [skip]) === 0 && compareSkips(list, own.skips) > 0;
+    const isSameWork = (list: Skips): boolean => endsWithSkip(list, skip) && compareSkips(list, own.skips) > 0;
     const refusal = this.#force(own, signed.findLast(isSameWork) ?? [...own.skips, skip]);
     if (refusal !== undefined) return refusal;
     for (const exchange of this.#exchanges.values()) exchange.asked = index;
@@ -223,7 +252,7 @@ export class SkipAgreement<T extends Ticket> {
     const { history, host, isUnrecorded } = this.#ports;
     if (reports.length === 0 || host?.mark.isKnown !== false || !isUnrecorded()) return;
     this.#heard.set(from, reports);
-    for (const { index } of reports.map(({ promise }) => promise)) {
+    for (const { index, place } of reports.map(({ promise }) => promise)) {
       const work = { index, skips: this.skipsOf(index) };
       const others = [...this.#heard].filter(([, heard]) => heard.some(({ promise }) => excludes(promise, work)));
       if (
@@ -231,7 +260,7 @@ export class SkipAgreement<T extends Ticket> {
         !this.#records.isHeld(index) &&
         this.#isHonestAmong(others.map(([member]) => member))
       )
-        this.#promise({ ...work, place: 0, seen: 0, isSure: false }, true);
+        this.#promise({ ...work, place: place === COUNTERS ? place : 0, seen: 0, isSure: false }, true);
     }
   }
 
@@ -286,7 +315,10 @@ export class SkipAgreement<T extends Ticket> {
     }
     const { epoch, self } = epochs;
     if (self === undefined || peerEpoch !== epoch.epoch || stakeOf(epoch, [peer]) === 0) return;
-    const own = this.#pending.map((promise) => ({ promise, isAsking: exchange.asked === promise.index }));
+    const own = [...this.#pending, ...this.#consents].map((promise) => ({
+      promise,
+      isAsking: exchange.asked === promise.index,
+    }));
     const passed = (exchange.status?.reports ?? [])
       .map(({ promise }) => promise.index)
       .filter((at) => at <= history.index);
@@ -344,6 +376,29 @@ export class SkipAgreement<T extends Ticket> {
       .filter((_, position, all) => position === 0 || position === all.length - 1);
   }
 
+  /**
+   * The proposal, if any, to leave out the counters of a commit that this member has finished without the decision of a counter. That
+   * skip does not change the result, so the member signs it without a promise (safety.md, rule 32).
+   */
+  get #consents(): readonly SkipPromise[] {
+    const { history, machine, reader } = this.#ports;
+    for (const { promise } of this.#statuses.flatMap(([, { reports }]) => reports)) {
+      const { index } = promise;
+      const isVouched = index <= history.index && index > (machine.counterDecidedAt ?? 0);
+      if (!isVouched || !this.#isMemberFor(index) || reader() === undefined) continue;
+      const skips = machine.skipsOf(index);
+      const proposal = { skips: [...skips, COUNTERS_ONCE], isForced: false };
+      // Each decision stays on the disk, so Byzantine members alone must not cause one.
+      const signers = this.#reportsFor({ index, skips }).filter((report) => isSame(report.promise.proposal, proposal));
+      if (
+        compareSkips(this.skipsOf(index), proposal.skips) < 0 &&
+        this.#isHonestAmong(signers.map(({ member }) => member))
+      )
+        return [{ index, skips, place: COUNTERS, seen: 0, isSure: false, hasCounterDecided: false, proposal }];
+    }
+    return [];
+  }
+
   #isHonestAmong(members: readonly MemberNumber[]): boolean {
     const { epoch } = this.#ports.epochs;
     return stakeOf(epoch, members) > epoch.fault.byzantine;
@@ -353,11 +408,12 @@ export class SkipAgreement<T extends Ticket> {
     const { history, machine } = this.#ports;
     const { partial } = history;
     const applied = index <= history.index ? machine.skipsOf(index) : partial?.index === index ? partial.skips : skips;
-    return compareSkips(applied, skips) < 0;
+    return compareSkips(applied, skips) < 0 && !endsWithSkip(skips, COUNTERS_ONCE);
   }
 
   #discardState(index: CommitIndex): void {
     this.#ports.trace("skip-overrules-state", { commit: index });
+    this.#ports.host?.mark.overruled(index);
     this.#ports.host?.discardState(index);
   }
 
@@ -417,9 +473,11 @@ export class SkipAgreement<T extends Ticket> {
 
   /** Returns the skip that an operator should force. A Byzantine member must not choose it, because it could name innocent work. */
   #skipToForce(own: SkipPromise): Skip {
-    const failedAt = ({ place }: SkipPromise) => (isNew(own.skips, place) ? [{ place, isRest: false }] : undefined);
+    const failedAt = ({ place }: SkipPromise) =>
+      isNew(skippedWork(own.skips), place) ? [{ place, isRest: false }] : undefined;
     const list = this.#trusted(own, ({ proposal }) => proposal?.skips).at(-1) ?? this.#trusted(own, failedAt).at(-1);
     const skip = list?.at(-1);
+    if (skip?.place === COUNTERS) return COUNTERS_OFF;
     // The place from which the members leave out all commands can come from a Byzantine member, and lie after the fatal work.
     return skip === undefined || (skip.isRest && own.proposal?.isForced !== true) ? ALL_COMMANDS : skip;
   }
@@ -440,32 +498,46 @@ export class SkipAgreement<T extends Ticket> {
     return skipStatement(this.#ports.cluster, this.#ports.epochs.epoch.epoch, index, proposal);
   }
 
-  #promise(promise: Omit<SkipPromise, "proposal">, isDurable: boolean): void {
-    const [records, whole] = [this.#records, { ...promise, proposal: undefined }];
+  #promise(promise: Omit<SkipPromise, "hasCounterDecided" | "proposal">, isDurable: boolean): void {
+    // A loss of power destroys the mark, but not the promise.
+    const hasCounterDecided = this.#ports.host!.mark.mayHaveDecided(promise.index);
+    const [records, whole] = [this.#records, { ...promise, hasCounterDecided, proposal: undefined }];
     if (isDurable) records.addPromise(whole);
     else records.promises.set(promise.index, whole);
-    this.#ports.trace("skip-promised", { commit: promise.index, place: promise.place, sure: String(promise.isSure) });
+    const place = promise.place === COUNTERS ? "counters" : promise.place;
+    this.#ports.trace("skip-promised", { commit: promise.index, place, sure: String(promise.isSure) });
   }
 
   /** Signs a proposal if all members have promised, or in crash mode if another member's operator has forced one. */
   #propose(own: SkipPromise): void {
-    const { committee, epoch } = this.#ports.epochs;
+    const { epoch } = this.#ports.epochs;
     // In Byzantine mode, each operator decides for their own member.
     for (const { isAsking, promise } of epoch.fault.byzantine === 0 ? this.#reportsFor(own) : [])
       if (isAsking && promise.proposal?.isForced && this.#force(own, promise.proposal.skips) === undefined) return;
-    const promises = this.#promisesFor(own);
-    const sure = [...promises].filter(([, { isSure, skips }]) => isSure && compareSkips(skips, own.skips) === 0);
-    const stake = (members: typeof sure): number =>
-      stakeOf(
-        epoch,
-        members.map(([member]) => member),
-      );
-    if (own.proposal !== undefined || !own.isSure || stake(sure) < this.stakeToSkip) return;
-    const isAgreed = (place: number): boolean =>
-      stake(sure.filter(([, each]) => each.place === place)) >= committee.thresholds.quorum;
-    const place = sure.find(([, each]) => isAgreed(each.place))?.[1].place ?? 0;
-    const skip = nextSkip(own.skips, place, Math.max(...sure.map(([, { seen }]) => seen)));
+    const skip =
+      own.proposal === undefined && own.isSure && own.skips.length < SKIPS_MAX ? this.#agreedSkip(own) : undefined;
     if (skip !== undefined) this.#sign(own, { skips: [...own.skips, skip], isForced: false });
+  }
+
+  /** Returns the skip that follows from the promises of all members; undefined if one is missing, or if no skip can help. */
+  #agreedSkip(own: SkipPromise): Skip | undefined {
+    const { committee, epoch } = this.#ports.epochs;
+    const sure = [...this.#promisesFor(own)].filter(
+      ([, { isSure, skips }]) => isSure && compareSkips(skips, own.skips) === 0,
+    );
+    const promised = sure.map(([member]) => member);
+    const stoppedAt = (place: number) => sure.flatMap(([member, each]) => (each.place === place ? [member] : []));
+    const areAll = (members: readonly MemberNumber[]): boolean => stakeOf(epoch, members) >= this.stakeToSkip;
+    // The counters go first, even if work has ended some members, because the other build may have repaired that defect.
+    if (this.#isHonestAmong(stoppedAt(COUNTERS))) {
+      if (own.hasCounterDecided) return undefined;
+      if (areAll(promised)) return COUNTERS_OFF;
+      const finished = this.#finished(own.index);
+      return areAll([...promised, ...finished]) && !this.#isHonestAmong(finished) ? COUNTERS_ONCE : undefined;
+    }
+    if (!areAll(promised)) return undefined;
+    const agreed = sure.find(([, { place }]) => stakeOf(epoch, stoppedAt(place)) >= committee.thresholds.quorum);
+    return nextSkip(skippedWork(own.skips), agreed?.[1].place ?? 0, Math.max(...sure.map(([, { seen }]) => seen)));
   }
 
   #force(own: SkipPromise, skips: Skips): ForceRefusal | undefined {
@@ -494,14 +566,12 @@ export class SkipAgreement<T extends Ticket> {
     if (proposal === undefined) return;
     const { epochs, keys } = this.#ports;
     const { epoch, self } = epochs;
-    const isSame = ({ promise }: PromiseReport): boolean =>
-      promise.index === index &&
-      promise.proposal?.isForced === proposal.isForced &&
-      compareSkips(promise.proposal.skips, proposal.skips) === 0;
+    const isSigning = ({ promise }: PromiseReport): boolean =>
+      promise.index === index && isSame(promise.proposal, proposal);
     const statement = this.#statement(index, proposal);
     const signatures = new Map<MemberNumber, Uint8Array>();
     for (const [member, { reports }] of this.#statuses) {
-      const [report, { verified }] = [reports.find(isSame), this.#exchangeWith(member)];
+      const [report, { verified }] = [reports.find(isSigning), this.#exchangeWith(member)];
       if (report === undefined) continue;
       const { publicKey } = epoch.members.find(({ number }) => number === member)!;
       if (!verified.has(report)) verified.set(report, keys.verify(publicKey, statement, report.signature));
@@ -513,6 +583,7 @@ export class SkipAgreement<T extends Ticket> {
   }
 
   #decide(decision: SkipDecision): void {
+    if (decision.isForced) this.#ports.host?.mark.overruled(decision.index);
     this.#records.addDecision(decision);
     this.#ports.trace("skip-decided", factsOf(decision.index, decision));
     this.checkState();
@@ -525,6 +596,9 @@ const factsOf = (index: CommitIndex, { isForced, skips }: Proposal): TraceFacts 
   skips: skips.length,
   forced: String(isForced),
 });
+
+const isSame = (one: Proposal | undefined, other: Proposal): boolean =>
+  one?.isForced === other.isForced && compareSkips(one.skips, other.skips) === 0;
 
 /** Whether a promise forbids to apply this work. */
 const excludes = (promise: SkipPromise, { index, skips }: Work): boolean =>
@@ -539,7 +613,6 @@ const isNew = (skips: Skips, place: number): boolean =>
  * none. Units up to `seen` must stay as they are, because a stale read may have seen their results.
  */
 function nextSkip(skips: Skips, place: number, seen: number): Skip | undefined {
-  if (skips.length >= SKIPS_MAX) return undefined;
   const hasRest = skips.some(({ isRest }) => isRest);
   if (place > seen && isNew(skips, place) && (hasRest || skips.length < SINGLE_SKIPS_MAX))
     return { place, isRest: false };

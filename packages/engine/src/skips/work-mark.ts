@@ -1,7 +1,8 @@
 // The mark: a few numbers that tell the next process which commit this process was applying, and which results may have left it.
 //
-// The mark is written without a sync, because it changes twice for each commit. So it survives the end of the process, but not that
-// of the machine. A replica without a mark does not know what it has released, until `confirm` is called (safety.md, rule 29).
+// The mark is written without a sync, because it changes twice for each commit. So it survives the end of the process, but that of the
+// machine only after a clean stop. A replica without a mark does not know what it has released, until `confirm` is called (safety.md,
+// rule 29).
 //
 // A process that dies, for example with a full heap, cannot record why. So its commit only becomes *suspect*. The next process
 // writes the mark before each unit of work of that commit. If it dies there too, the mark names the unit.
@@ -25,9 +26,11 @@ export const MARK = {
   suspect: 6,
   /** A number that changes with each step of the running commit; 0 while the process does other work. */
   step: 7,
+  /** The last commit in which a counter may have decided. The member has applied the later ones, up to `released`, by itself. */
+  decided: 8,
 } as const;
 
-export const MARK_NUMBERS = 8;
+export const MARK_NUMBERS = 9;
 
 /** The work that has ended the previous process. */
 export interface Failure {
@@ -77,10 +80,34 @@ export class WorkMark {
     return this.isKnown && this.#numbers[MARK.released]! < index;
   }
 
+  /** Whether this member may have released the decision of a counter in the commit `index`. */
+  mayHaveDecided(index: CommitIndex): boolean {
+    return this.#numbers[MARK.decided]! >= index;
+  }
+
+  /** Whether this member has finished the commit `index` without the decision of a counter (safety.md, rule 31). */
+  vouchesFor(index: CommitIndex): boolean {
+    return index <= this.#numbers[MARK.released]! && !this.mayHaveDecided(index);
+  }
+
+  /** Records that a counter may have decided in the commit `index`. Call it before a result of that decision leaves the replica. */
+  decided(index: CommitIndex): void {
+    if (this.mayHaveDecided(index)) return;
+    this.#numbers[MARK.decided] = index;
+    this.#write();
+  }
+
+  /** Stops vouching if the member has released the commit `index`, because the commits from there on get other results. */
+  overruled(index: CommitIndex): void {
+    const released = this.#numbers[MARK.released]!;
+    if (released >= index) this.decided(released);
+  }
+
   /** Continues the mark of the previous process. `index` is the last commit of the state. */
   resume(index: CommitIndex): void {
     const numbers = this.#numbers;
     numbers[MARK.suspect] = numbers[MARK.running]! || numbers[MARK.suspect]!;
+    if (index > numbers[MARK.released]!) this.decided(index);
     this.reached(index);
   }
 

@@ -2,7 +2,6 @@
 // put the member into the one situation in which a rule matters. The disk keeps only synced records across a loss of power.
 import { type AuthorIndex, type Committee, concatBytes, createCommittee, type Round } from "@quorate/core";
 import { createToyCrypto } from "@quorate/sim";
-import { CounterRecord } from "../../src/counter-record.ts";
 import { Block, headerBytesMax, isProposal, NO_DIGEST, withSignatures, writeHeader } from "../../src/dag/block.ts";
 import { encodeSignatures, isFor } from "../../src/dag/certificate.ts";
 import { addMember, hasMember, type Mask, makeMask } from "../../src/dag/mask.ts";
@@ -56,7 +55,6 @@ class Machine {
   progress: Progress = "done";
   lacksCounts = false;
   hasOtherCounts = false;
-  readonly counterRecord = new CounterRecord();
 
   get isSealed(): boolean {
     return this.index >= this.sealedAt;

@@ -1,150 +1,186 @@
-// Rules 31 to 33 of docs/safety.md: when a member applies a commit that it cannot count.
-import { createCommittee, equalBytes } from "@quorate/core";
+// Rules 31 and 32 of docs/safety.md: when a member applies a commit that it cannot count, and when it skips the counters.
+import { COUNTERS, COUNTERS_OFF, COUNTERS_ONCE, createCommittee, printSkip, type Skip } from "@quorate/core";
 import { expect, it } from "vitest";
-import { CounterRecord } from "../../src/counter-record.ts";
-import { encodeMotion, type Motion } from "../../src/order/motions.ts";
+import { decodeFrame, encodeFrame, type Frame } from "../../src/epochs/frames.ts";
+import type { SkipPromise } from "../../src/epochs/skip-records.ts";
+import { SKIP_STATUS } from "../../src/frame-kinds.ts";
 import { type CounterReport, Vouchers } from "../../src/order/vouchers.ts";
-import type { Commit, StateMachine } from "../../src/ports.ts";
-import { ScriptedCluster, type Setup } from "./scripted-cluster.ts";
+import type { StateMachine } from "../../src/ports.ts";
+import { SkipAgreement } from "../../src/skips/agreement.ts";
+import { MARK, MARK_NUMBERS, WorkMark } from "../../src/skips/work-mark.ts";
+import { ScriptedCluster } from "./scripted-cluster.ts";
 
 const NEXT = 10;
-const WAITING: CounterReport = {
-  appliedIndex: NEXT - 1,
-  counterDecidedAt: 0,
-  lacksCounts: true,
-  isUnsure: false,
-  waiver: new CounterRecord().waiver,
+const SIGNATURE = new Uint8Array(64);
+const members = [0, 1, 2, 3].map((number) => ({ name: `m${number}`, number, stake: 1, publicKey: new Uint8Array(0) }));
+const epoch = { epoch: 0, start: 0, members, fault: { crash: 0, byzantine: 1 } };
+const committee = createCommittee(epoch);
+const nothing = (): undefined => undefined;
+
+type Mark = Partial<Record<keyof typeof MARK, number>>;
+const FAILED: Mark = { running: NEXT, suspect: NEXT, place: 3, seen: 2 };
+const REBOOTED: Mark = { isKnown: 0, released: 0 };
+
+/** Starts the agreement of the first of four members, of which one may be Byzantine. */
+function startMember(found: Mark = {}, { counterDecidedAt = 0, index = NEXT - 1, records = [] as Uint8Array[] } = {}) {
+  const numbers = new Float64Array(MARK_NUMBERS);
+  for (const [name, value] of Object.entries({ isKnown: 1, released: index, ...found }))
+    numbers[MARK[name as keyof Mark]] = value;
+  const sent: Frame[] = [];
+  const agreement = new SkipAgreement({
+    cluster: "",
+    epochs: { committee, epoch, self: members[0], at: () => epoch, epochOf: () => 0 },
+    history: { index },
+    keys: { sign: () => SIGNATURE, verify: () => true },
+    machine: { counterDecidedAt, skipsOf: () => [] },
+    host: { mark: new WorkMark(numbers, nothing), records, keep: (record: Uint8Array) => records.push(record) },
+    trace: nothing,
+    changed: nothing,
+    send: (_: number, frame: Frame) => sent.push(frame),
+    isUnrecorded: () => false,
+    reader: () => ({ read: nothing }),
+  } as never);
+  agreement.start();
+  /** Returns the name of the skip that the member signs after these statuses of the others. */
+  const signs = (others: string): string => {
+    for (const [at, name] of others.split(" ").entries()) agreement.reported(at + 1, STATUSES[name]!);
+    agreement.run(0);
+    agreement.inform(1, 0);
+    const last = sent.at(-1);
+    const skip = last?.kind === SKIP_STATUS ? last.reports[0]?.promise.proposal?.skips.at(-1) : undefined;
+    return skip === undefined ? "nothing" : printSkip(NEXT, skip);
+  };
+  return { agreement, records, signs };
+}
+
+function statusWith(parts: Partial<SkipPromise>) {
+  const usual = {
+    index: NEXT,
+    skips: [],
+    place: COUNTERS,
+    seen: 0,
+    isSure: true,
+    hasCounterDecided: false,
+    proposal: undefined,
+  };
+  const reports = [{ promise: { ...usual, ...parts }, isAsking: false, signature: SIGNATURE }];
+  return { kind: SKIP_STATUS, epoch: 0, applied: NEXT - 1, reports } as const;
+}
+const signing = (skip: Skip) => statusWith({ proposal: { skips: [skip], isForced: false } });
+const STATUSES: Readonly<Record<string, ReturnType<typeof statusWith>>> = {
+  lacking: statusWith({}),
+  failed: statusWith({ place: 3 }),
+  unsure: statusWith({ isSure: false }),
+  silent: { ...statusWith({}), reports: [] },
+  finished: { ...statusWith({}), applied: NEXT, reports: [] },
+  once: signing(COUNTERS_ONCE),
+  off: signing(COUNTERS_OFF),
 };
+
+const WAITING: CounterReport = { appliedIndex: NEXT - 1, counterDecidedAt: 0, lacksCounts: true, isStuck: true };
 const REPORTS: Readonly<Record<string, CounterReport | undefined>> = {
   down: undefined,
   waiting: WAITING,
+  failed: { ...WAITING, lacksCounts: false },
   behind: { ...WAITING, appliedIndex: NEXT - 2 },
-  counting: { ...WAITING, lacksCounts: false },
-  unsure: { ...WAITING, isUnsure: true },
-  decided: { ...WAITING, counterDecidedAt: NEXT },
-  waived: { ...WAITING, waiver: { after: 0, until: NEXT, isApplied: false } },
+  counting: { ...WAITING, lacksCounts: false, isStuck: false },
+  unsure: { ...WAITING, isStuck: false },
   applied: { ...WAITING, appliedIndex: NEXT },
-  vouching: { ...WAITING, appliedIndex: NEXT, lacksCounts: false },
-  stopped: {
-    ...WAITING,
-    appliedIndex: NEXT,
-    counterDecidedAt: NEXT,
-    waiver: { after: NEXT, until: NEXT + 1, isApplied: false },
-  },
+  vouching: { ...WAITING, appliedIndex: NEXT, lacksCounts: false, isStuck: false },
+  stopped: { ...WAITING, appliedIndex: NEXT, counterDecidedAt: NEXT },
 };
 
-/** Returns a commit with motions for the commit `NEXT`, each given with its author, such as `1:waive`. */
-function commitOf(index: number, motions: string): Commit {
-  const blocks = [...motions.matchAll(/(\d):(\w+)/g)].map(([, author, motion]) => {
-    const bytes = encodeMotion(motion as Motion, NEXT);
-    return { author: Number(author), payload: Uint8Array.of(bytes.length, 0, 0, 0, ...bytes) };
-  });
-  return { index, blocks } as unknown as Commit;
-}
-
-/** Returns what the first of four members does with its next commit, if one member may be Byzantine. */
-function conductOf(others: string, { hasOtherCounts = true, isUnrecorded = false, motions = "" } = {}): string {
-  const members = [0, 1, 2, 3].map((at) => ({ name: `m${at}`, stake: 1, publicKey: new Uint8Array(0) }));
-  const committee = createCommittee({ members, fault: { crash: 0, byzantine: 1 } });
-  const counterRecord = new CounterRecord();
-  const machine = { index: NEXT - 1, lacksCounts: true, hasOtherCounts, counterRecord, isUnrecorded } as StateMachine;
-  const moved: Uint8Array[] = [];
-  const vouchers = new Vouchers(committee, 0, {
-    machine,
-    submit: (motion) => moved.push(motion),
-    trace: () => undefined,
-  });
+/** Returns what a member without the counts does with its next commit. */
+function conductOf(others: string, mark: Mark = {}): string {
+  const { agreement } = startMember(mark);
+  const machine: Partial<StateMachine> = { index: NEXT - 1, lacksCounts: true, agreement };
+  const vouchers = new Vouchers(committee, 0, machine as StateMachine, nothing);
   for (const [at, name] of others.split(" ").entries()) vouchers.reported(at + 1, REPORTS[name]);
-  const commits = [commitOf(NEXT, ""), commitOf(NEXT + 1, motions)];
-  if (vouchers.mayApply(commits, 0)) return counterRecord.waiver.until === NEXT - 1 ? "counts" : "applies";
-  if (moved.length > 0) return equalBytes(moved[0]!, encodeMotion("waive", NEXT)) ? "moves to waive" : "moves to count";
-  return counterRecord.waiver.until === NEXT ? "waives" : "waits";
+  if (vouchers.mayApply(0)) return "applies";
+  return agreement.isHeld ? "promises" : "waits";
 }
 
 it.each([
   ["applies", "applied applied down"],
-  ["moves to waive", "waived waived applied"],
-  ["waives", "waived waived waiting"],
+  ["promises", "waiting waiting waiting"],
+  ["promises", "waiting waiting applied"],
+  ["promises", "failed failed failed"],
   ["waits", "applied counting counting"],
   ["waits", "stopped stopped stopped"],
-  ...["down", "behind", "counting", "vouching", "unsure", "decided", "stopped"].map((last) => [
+  ...["down", "behind", "counting", "vouching", "unsure", "stopped"].map((last) => [
     "waits",
-    `waived waived ${last}`,
+    `waiting waiting ${last}`,
   ]),
 ])("a member without the counts %s if the other members are: %s", (conduct, others) => {
   expect(conductOf(others!)).toBe(conduct);
 });
 
-it("a member that has lost its disk takes over only the waiver of an honest member, and does not rely on it", () => {
-  const cases = ["waived waiting waiting", "waived waived down", "waived waived waived"];
-  expect(cases.map((others) => conductOf(others, { isUnrecorded: true }))).toEqual(["waits", "waives", "waives"]);
+it.each([
+  ["applies", { released: NEXT }],
+  ["waits", { released: NEXT, decided: NEXT }],
+  ["waits", { seen: 2, decided: NEXT }],
+  ["waits", REBOOTED],
+])("a member without the counts %s if all others wait, and its mark is %j", (conduct, mark) => {
+  expect(conductOf("waiting waiting waiting", mark)).toBe(conduct);
+});
+
+it("a mark does not vouch for the commits of a state that it has found", () => {
+  const mark = new WorkMark(new Float64Array(MARK_NUMBERS), nothing);
+  mark.resume(NEXT);
+  mark.reached(NEXT + 1);
+  expect([mark.vouchesFor(NEXT), mark.vouchesFor(NEXT + 1)]).toEqual([false, true]);
+});
+
+it("a mark does not vouch for commits that a forced skip has overruled", () => {
+  const { agreement } = startMember({ released: NEXT + 5 });
+  const signatures = new Map([1, 2, 3].map((member) => [member, SIGNATURE]));
+  expect(agreement.isVouched).toBe(true);
+  agreement.decided({ epoch: 0, index: NEXT, skips: [{ place: 3, isRest: false }], isForced: true, signatures }, true);
+  expect(agreement.isVouched).toBe(false);
 });
 
 it.each([
-  ["moves to count", ""],
-  ["moves to count", "1:waive 1:waive"],
-  ["applies", "1:waive 2:waive 3:count"],
-  ["counts", "1:waive 3:count 2:waive"],
-])("a member with a waiver and with the counts in force %s after the motions '%s'", (conduct, motions) => {
-  expect(conductOf("waived waived down", { hasOtherCounts: false, isUnrecorded: true, motions })).toBe(conduct);
+  ["10/3", "lacking failed failed"],
+  ["10/counters+", "lacking lacking failed"],
+  ["10/counters", "lacking lacking finished"],
+  ["nothing", "lacking lacking silent"],
+  ["nothing", "lacking lacking unsure"],
+  ["nothing", "failed failed finished"],
+])("a member that work has ended signs %s if the other members are: %s", (skip, others) => {
+  expect(startMember(FAILED).signs(others)).toBe(skip);
 });
 
-function awaitingOutcome(setup: Setup): ScriptedCluster {
-  const cluster = new ScriptedCluster(setup);
-  Object.assign(cluster.machine, { lacksCounts: true, hasOtherCounts: true });
-  cluster.machine.counterRecord.waive({ after: 0, until: 1, isApplied: false });
-  return cluster;
-}
+it.each([
+  ["10/counters+", 0],
+  ["nothing", NEXT],
+])("after a promise and a loss of power, a member signs %s if a counter last decided in commit %i", (skip, decided) => {
+  const { records } = startMember({ ...FAILED, decided });
+  expect(startMember(REBOOTED, { records }).signs("lacking lacking lacking")).toBe(skip);
+});
 
 it.each([
-  { commands: 1, waitingBytesMax: 100_000, signs: true },
-  { commands: 1, waitingBytesMax: 100, signs: false },
-  { commands: 0, waitingBytesMax: 100, signs: true },
-] as const)(
-  "a member that awaits an outcome signs only as many commands as an honest author can have: %j",
-  ({ commands, signs, waitingBytesMax }) => {
-    const cluster = awaitingOutcome({ byzantine: true, tuning: { blockBytesMax: 0, waitingBytesMax } });
-    for (let round = 1; round <= 8; round++) {
-      cluster.send(1, cluster.proposal(1, round, { commands, tick: true }));
-      cluster.sendRounds(round, round, { commands, tick: true });
-    }
-    expect([cluster.machine.index, cluster.head(1)]).toEqual([0, 8]);
-    expect(cluster.signs(1, cluster.proposal(1, 9))).toBe(signs);
+  ["10/counters", "once once silent", 0],
+  ["nothing", "once once once", NEXT],
+  ["nothing", "once finished finished", 0],
+  ["nothing", "off off off", 0],
+])(
+  "a member that has finished signs %s if the others are %s, and a counter last decided in commit %i",
+  (skip, others, counterDecidedAt) => {
+    expect(startMember({}, { counterDecidedAt, index: NEXT }).signs(others)).toBe(skip);
   },
 );
 
-it("a member that awaits an outcome signs a motion, however many commands of its author the log replays", () => {
-  const cluster = awaitingOutcome({ byzantine: true, tuning: { blockBytesMax: 0, waitingBytesMax: 100 } });
-  cluster.sendRounds(1, 8, { commands: 1 });
-  cluster.restart("kill");
-  expect([cluster.machine.index, cluster.head(1)]).toEqual([0, 8]);
-  expect(cluster.signs(1, cluster.proposal(1, 9, { commands: 1 }))).toBe(true);
+it("no promise can make the skip of the remaining commands a skip of the counters", () => {
+  expect(decodeFrame(encodeFrame(statusWith({ seen: COUNTERS - 1 })))).toBeUndefined();
 });
 
-it.each(["an outcome", "vouchers"])("a member that awaits %s makes ever fewer blocks, until that wait ends", (what) => {
-  const cluster = awaitingOutcome({});
-  if (what === "vouchers") {
-    // A member that has made a decision cannot waive.
-    cluster.machine.counterRecord.lift();
-    cluster.machine.counterRecord.decided(1);
-  }
-  cluster.sendRounds(1, 4, { tick: true });
-  cluster.run(6000);
-  cluster.sendRounds(5, 400, { tick: true });
-  const { length } = cluster.ownRounds;
-  expect(length).toBeLessThan(310);
+it("a member that waits for vouchers drops blocks at its memory limit, until that wait ends", () => {
+  const cluster = new ScriptedCluster({ tuning: { blockBytesMax: 0 } });
+  cluster.machine.lacksCounts = true;
+  cluster.sendRounds(1, 20, { commands: 1 });
+  expect(cluster.machine.index).toBe(0);
+  expect(cluster.head(1)).toBeLessThan(5);
   cluster.machine.lacksCounts = false;
-  cluster.sendRounds(401, 410, { tick: true });
-  expect(cluster.ownRounds.length).toBeGreaterThanOrEqual(length + 10);
-});
-
-it("a member that has waited long makes only a few blocks at full speed for each further waived commit", () => {
-  const cluster = awaitingOutcome({});
-  cluster.sendRounds(1, 400, { tick: true });
-  const { length } = cluster.ownRounds;
-  cluster.machine.counterRecord.waive({ after: 0, until: 2, isApplied: false });
-  cluster.sendRounds(401, 500, { tick: true });
-  expect(cluster.machine.index).toBe(1);
-  expect(cluster.ownRounds.length - length).toBeGreaterThan(16);
-  expect(cluster.ownRounds.length - length).toBeLessThan(60);
+  cluster.run(100);
+  expect(cluster.machine.index).toBeGreaterThan(0);
 });

@@ -46,8 +46,7 @@ const MESSAGES: Samples<messages.Message> = {
       appliedIndex: 201,
       counterDecidedAt: 7,
       lacksCounts: true,
-      isUnsure: false,
-      waiver: { after: 7, until: 9, isApplied: true },
+      isStuck: false,
     },
     digestIndex: 200,
     digest,
@@ -109,7 +108,11 @@ const FRAMES: Samples<frames.Frame> = {
     epoch: 1,
     applied: 299,
     reports: [
-      { promise: { index: 300, skips: [], place: 200, seen: 2, isSure: true, proposal }, isAsking: true, signature },
+      {
+        promise: { index: 300, skips: [], place: 200, seen: 2, isSure: true, hasCounterDecided: false, proposal },
+        isAsking: true,
+        signature,
+      },
     ],
   },
   SKIP_DECISION: { decision: { epoch: 1, index: 300, ...proposal, signatures: attested.signatures } },

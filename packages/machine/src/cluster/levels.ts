@@ -137,6 +137,15 @@ export class Levels {
     this.#write({ ...this.record, reports });
   }
 
+  /** Turns the counters off until the members have reported their builds again. */
+  forgetCounts({ members }: Epoch): void {
+    const { level, reports } = this.record;
+    const forgotten = members.map(
+      ({ number }) => [number, { level, count: 0, ...reports.get(number), counts: OTHER_COUNTS }] as const,
+    );
+    this.setReports(new Map([...reports, ...forgotten]));
+  }
+
   noteCounterDecision(commit: CommitIndex): void {
     this.#write({ ...this.record, counterDecidedAt: commit });
   }

@@ -11,6 +11,7 @@ import {
   NO_SKIPS,
   printRejection,
   type Skips,
+  skippedWork,
 } from "@quorate/core";
 import { type Counter, spend, uncounted } from "@quorate/counters";
 import type { Guard } from "../access/guard.ts";
@@ -260,7 +261,7 @@ export class Runner implements Executor {
    */
   beginCommit(context: ApplyContext, aheadMs: Millis, countersDecide: boolean): void {
     this.#begin(context, aheadMs);
-    this.skips = context.skips ?? NO_SKIPS;
+    this.skips = skippedWork(context.skips ?? NO_SKIPS);
     this.commandCount = 0;
     this.derivedIndexes.transaction = 0;
     this.replyBytesLeft = this.config.replyBytesPerCommit;

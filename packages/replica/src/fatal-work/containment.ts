@@ -1,9 +1,9 @@
 // The files and the thread with which a replica survives work that ends its process (docs/fatal-work.md).
 import type { CommitIndex } from "@quorate/core";
-import { type Commit, CounterRecord, type SkipPorts, type WorkMark } from "@quorate/engine";
+import type { Commit, SkipPorts, WorkMark } from "@quorate/engine";
 import { CorruptState, StorageError } from "../base/storage-error.ts";
 import type { DataDirectory } from "../disk/log/data-directory.ts";
-import { RecordFile, type RecordFileName } from "../disk/log/record-file.ts";
+import { SkipFile } from "../disk/log/skip-file.ts";
 import { UnusableData } from "../ports/distrust.ts";
 import type { InstanceOptions } from "../ports/instance-options.ts";
 import { MarkFile } from "./mark-file.ts";
@@ -13,18 +13,15 @@ import { encryptWorkReport, writeWorkReport } from "./work-report.ts";
 
 export class Containment {
   readonly #options: InstanceOptions;
-  readonly #skips: RecordFile;
+  readonly #skips: SkipFile;
   readonly #markFile: MarkFile;
-  readonly counterRecord: CounterRecord;
   readonly watchdog: Watchdog | undefined;
 
   constructor(options: InstanceOptions, { bootId, id, start }: DataDirectory) {
     const { currentKeys, directory, logger, name, watchdogMs } = options;
     const keys = currentKeys();
     this.#options = options;
-    this.#skips = readRecords(options, "skips", start.kind === "amnesia");
-    const counters = readRecords(options, "counters", start.kind === "amnesia");
-    this.counterRecord = new CounterRecord(counters.records[0], (record) => counters.write([record]));
+    this.#skips = readSkipFile(options, start.kind === "amnesia");
     if (keys !== undefined) encryptWorkReport(directory, keys);
     this.#markFile = new MarkFile({ directory, bootId, logId: id, isFresh: start.kind === "fresh" });
     if (watchdogMs !== undefined)
@@ -40,7 +37,7 @@ export class Containment {
     return {
       mark: this.mark,
       records: this.#skips.records,
-      keep: (record) => this.#skips.write([...this.#skips.records, record]),
+      keep: (record) => this.#skips.append(record),
       held: (commit, place) => this.#report(commit, place),
       discardState: (index: CommitIndex) =>
         fail(new CorruptState(`the state includes work of commit ${index} that an operator has skipped`)),
@@ -56,10 +53,12 @@ export class Containment {
     }
   }
 
-  async close(): Promise<void> {
+  /** Closes the files. After a clean stop, the mark survives a reboot. */
+  async close(isClean: boolean): Promise<void> {
     await this.watchdog?.stop();
     try {
       this.mark.cancel();
+      if (isClean) this.#markFile.seal();
     } finally {
       this.#markFile.close();
     }
@@ -80,13 +79,9 @@ export class Containment {
   }
 }
 
-function readRecords(
-  { directory, genesisHash, rebuild }: InstanceOptions,
-  name: RecordFileName,
-  isLogLost: boolean,
-): RecordFile {
+function readSkipFile({ directory, genesisHash, rebuild }: InstanceOptions, isLogLost: boolean): SkipFile {
   try {
-    return new RecordFile(directory, name, genesisHash, isLogLost);
+    return new SkipFile(directory, genesisHash, isLogLost);
   } catch (error) {
     const isCorrupt = error instanceof StorageError && error.code === "corruption";
     throw isCorrupt && rebuild ? new UnusableData({ part: "all", why: error.message }) : error;

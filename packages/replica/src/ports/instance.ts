@@ -122,7 +122,7 @@ async function closeParts(
   const errors: unknown[] = [];
   for (const close of [
     () => consensus?.stop(),
-    () => containment?.close(),
+    () => containment?.close(true),
     () => trial.end(),
     () => store?.close(),
     () => data.close(),
@@ -175,7 +175,9 @@ class OpenInstance implements Instance {
 
   abandon(): Promise<void> {
     this.#scrubber.stop();
-    this.#ending ??= Promise.all([this.consensus.stop(), this.store.abandon()]).then(() => this.#containment.close());
+    this.#ending ??= Promise.all([this.consensus.stop(), this.store.abandon()]).then(() =>
+      this.#containment.close(false),
+    );
     return this.#ending;
   }
 }

@@ -86,7 +86,6 @@ export function machineHooks(options: MachineOptions): ReplicaHooks {
   };
   return {
     mark: containment.mark,
-    counterRecord: containment.counterRecord,
     started() {
       isStarting = false;
     },

@@ -16,7 +16,7 @@ import {
   type Round,
   toHex,
 } from "@quorate/core";
-import { CounterRecord, DIGEST_BYTES, type LogRecord } from "@quorate/engine";
+import { DIGEST_BYTES, type LogRecord, MARK } from "@quorate/engine";
 import {
   BLOCK_KIND,
   Block,
@@ -208,11 +208,14 @@ export class Causes {
   released(replica: Replica, index: CommitIndex): void {
     const { hasCounterDecided, isApplying } = replica.machine;
     if (hasCounterDecided) {
-      const { decidedAt, waiver } = new CounterRecord(replica.disk.counters);
-      if (decidedAt < index)
-        this.#fail(replica, 32, `releases a counter's decision in commit ${index} before it is durable`);
-      if (waiver.until >= index || this.#decisions.get(index) === false)
-        this.#fail(replica, 33, `lets a counter decide in commit ${index}, for which the counters are waived`);
+      if ((replica.disk.mark?.[MARK.decided] ?? index) < index)
+        this.#fail(replica, 32, `releases a counter's decision in commit ${index} before its mark has it`);
+      if (this.#decisions.get(index) === false)
+        this.#fail(
+          replica,
+          32,
+          `lets a counter decide in commit ${index}, which another replica has applied without that`,
+        );
     }
     if (isApplying) return;
     if (!hasCounterDecided && this.#decisions.get(index) === true)

@@ -98,7 +98,11 @@ function statsOf(run: ScenarioRun): RunStats {
     faults: sortedCounts(run.nemesis.applied),
     adversaries: sortedCounts(world.coalition.acts),
     traceEvents: sortedCounts(recorder.traceEvents.counts),
-    counts: { ...run.clients.counts, ...(run.abandoned !== undefined && { [`ended early: ${run.abandoned}`]: 1 }) },
+    counts: {
+      ...run.clients.counts,
+      ...Object.fromEntries([...run.interventions].map((what) => [`needed the operator: ${what}`, 1])),
+      ...(run.abandoned !== undefined && { [`ended early: ${run.abandoned}`]: 1 }),
+    },
   };
 }
 

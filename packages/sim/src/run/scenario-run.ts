@@ -56,6 +56,8 @@ export class ScenarioRun implements WorkloadHost {
   probes: ProgressProbes | undefined;
   /** Why the script has ended the run before the cluster was quiet, if it has. Progress is then not checked. */
   abandoned: string | undefined;
+  /** The kinds of help that the simulated operator has had to give. */
+  readonly interventions: Set<string> = new Set();
   #open = true;
   #isPaused = false;
   #mustAnswer = false;
@@ -262,14 +264,16 @@ export class ScenarioRun implements WorkloadHost {
    * are up to date.
    *
    * Removed observers are stopped first, because they may be too far behind to learn of their removal. The other observers only
-   * need to reach the commit that is the newest at the time of this call, because Byzantine members may keep writing forever.
+   * need to reach the commit that is the newest at the time of this call, because Byzantine members may keep writing forever. The
+   * same holds for a member that is always a commit behind those writes, because it is far away or needs vouchers.
    */
   #settleObservers(): boolean {
     const { highest } = this.recorder;
     const observers = this.replicas.filter(({ runtime }) => runtime?.role === "observer");
-    if (observers.length === 0) return false;
+    const trailing = this.scenario.adversaries.members.length > 0 ? this.replicas : observers;
+    if (trailing.length === 0) return false;
     for (const observer of observers) if (this.nemesis.isGone(observer.self)) observer.crash();
-    const isQuiet = (): boolean => this.#isQuiet((replica) => observers.includes(replica) && replica.index >= highest);
+    const isQuiet = (): boolean => this.#isQuiet((replica) => trailing.includes(replica) && replica.index >= highest);
     this.world.events.runUntil(this.now + OBSERVER_LAG_MS, isQuiet);
     return isQuiet();
   }

@@ -1,5 +1,5 @@
 // Checks the rules for skipped work (safety.md, rules 29 and 30) against what the honest replicas have really applied.
-import { type AuthorIndex, type CommitIndex, parseSkip } from "@quorate/core";
+import { type AuthorIndex, COUNTERS_ONCE, type CommitIndex, endsWithSkip, parseSkip } from "@quorate/core";
 import type { TraceEvent, TraceFacts } from "@quorate/engine";
 import type { Replica } from "../world/replica.ts";
 
@@ -24,6 +24,8 @@ export class SkipChecks {
   traced(member: AuthorIndex, event: TraceEvent, { forced, skips, work }: TraceFacts, highest: CommitIndex): void {
     if ((event !== "skip-proposed" && event !== "skip-decided") || forced === "true") return;
     const { index, skip } = parseSkip(String(work))!;
+    // A replica may have applied such a commit. `Causes.released` checks that the results are equal.
+    if (endsWithSkip([skip], COUNTERS_ONCE)) return;
     if (event === "skip-proposed") this.#signed.set(`${member} ${index}`, Number(skips));
     else if (!this.#checked.has(`${index} ${skips}`)) {
       this.#checked.add(`${index} ${skips}`);

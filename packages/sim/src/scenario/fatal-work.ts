@@ -1,11 +1,11 @@
 // Work that ends replicas: any set of them fails at a unit, while the usual faults hit the members that agree on a skip.
-import { type AuthorIndex, type CommitIndex, type Millis, parseSkip } from "@quorate/core";
-import type { FatalWork, TraceEvent } from "@quorate/engine";
+import type { AuthorIndex, CommitIndex, Millis } from "@quorate/core";
+import type { TraceEvent } from "@quorate/engine";
 import { defineModule, type Machine } from "@quorate/machine";
 import type { Fault, TimedFault } from "../fault/fault.ts";
 import type { ExerciseFactory } from "../machine/exercise.ts";
 import { lists, registers } from "../machine/exercises/data.ts";
-import { machineWorkload } from "../machine/machine-workload.ts";
+import { type MachineWorkloadOptions, machineWorkload } from "../machine/machine-workload.ts";
 import { isSkipped, type Words } from "../machine/words.ts";
 import { createRng, type Rng } from "../rng.ts";
 import type { ScenarioRun } from "../run/scenario-run.ts";
@@ -15,6 +15,7 @@ import { expectEvents, expectNote, expectThat, when } from "./named/expect.ts";
 import { inOrder } from "./random-faults.ts";
 import { randomMemberScenario } from "./random-members.ts";
 import { type RandomOptions, randomScenario } from "./random-scenario.ts";
+import { forceSkip, keepForcing, stuckMembers } from "./runbook.ts";
 import { defineScenario, equalStakes, type Scenario } from "./scenario.ts";
 
 /** How the work ends a replica: with an error that the replica can record, or like a full heap, without a trace. */
@@ -24,7 +25,6 @@ type Ending = "error" | "death";
 export type Defect = (id: number, replica: Replica) => Ending | undefined;
 
 const RESTART_MS: Millis = 30;
-const OPERATOR_MS: Millis = 250;
 /** The number of commands with a defect in one run. Each costs all replicas a restart. */
 const DEFECTS_MAX = 3;
 
@@ -32,25 +32,27 @@ const DEFECTS_MAX = 3;
 export function withDefect(
   defect: (run: ScenarioRun) => Defect,
   script: (run: ScenarioRun) => void,
-  exercise?: ExerciseFactory,
+  exercises: readonly ExerciseFactory[] = [],
+  options: Pick<MachineWorkloadOptions, "countsDiffer" | "modulesOf"> = {},
 ): Pick<Scenario, "script" | "survivesFatalWork" | "uses"> {
   let end: (id: number, machine: Machine) => void = () => undefined;
   let newest: { machine?: Machine };
   return {
     survivesFatalWork: true,
     uses: machineWorkload({
-      exercises: [registers, registers, lists, ...(exercise === undefined ? [] : [exercise])].map((of) => ({
+      ...options,
+      exercises: [registers, registers, lists, ...exercises].map((of) => ({
         of,
         weight: 1,
       })),
-      modulesOf() {
+      modulesOf(build) {
         const own = (newest = {} as typeof newest);
         const run = (state: { set(key: string, value: number): void }, [id]: readonly string[]): string => {
           state.set("last", Number(id));
           end(Number(id), own.machine!);
           return "done";
         };
-        return [defineModule({ name: "fatal", commands: { run } })];
+        return [defineModule({ name: "fatal", commands: { run } }), ...(options.modulesOf?.(build) ?? [])];
       },
       prepare: (machine) => void (newest.machine = machine),
     }),
@@ -70,60 +72,6 @@ export function withDefect(
   };
 }
 
-/** Returns the running members that wait for a commit that they may not apply, and that cannot rely on a snapshot. */
-function stuckMembers(run: ScenarioRun): readonly (readonly [Replica, FatalWork])[] {
-  return run.replicas.flatMap((replica) => {
-    const work = replica.isPaused ? undefined : replica.runtime?.fatalWork;
-    if (work === undefined || (work.isCopying && replica.runtime!.role !== "member")) return [];
-    // A Byzantine member can say that it has finished, and then attest no snapshot.
-    return work.isCopying && isSupplied(run, replica, work.index) ? [] : [[replica, work] as const];
-  });
-}
-
-/** Runs `quorate skip` on one member in crash mode, and on all of them in Byzantine mode. Returns whether a member has signed. */
-function forceSkip(run: ScenarioRun, name: string): boolean {
-  const { index, skip } = parseSkip(name)!;
-  let isSigned = false;
-  for (const [replica] of stuckMembers(run)) {
-    if (isSigned && replica.runtime!.epoch.fault.byzantine === 0) break;
-    isSigned = replica.forceSkip(index, skip) || isSigned;
-  }
-  return isSigned;
-}
-
-/**
- * Simulates an operator who forces a skip after a random wait. If a replica has applied the commit, a forced skip would lose writes,
- * and the checkers would report that loss as a defect. So the operator then waits, and ends the run once no member can supply
- * the commit. `doomed` gets the commits of forced skips, at which all replicas must fail from then on.
- */
-function operate(run: ScenarioRun, rng: Rng, doomed: Set<CommitIndex>): void {
-  let [waitedMs, patienceMs] = [0, 0];
-  const check = (): void => {
-    run.after(OPERATOR_MS, check);
-    const [replica, work] = stuckMembers(run).toSorted(([, one], [, other]) => one.index - other.index)[0] ?? [];
-    if (work === undefined) [waitedMs, patienceMs] = [0, rng.pick([500, 3000, 3000])];
-    if (work === undefined || (waitedMs += OPERATOR_MS) < patienceMs) return;
-    if (run.recorder.highest >= work.index) {
-      if (run.now > run.healedAt + patienceMs && !isSupplied(run, replica!, work.index))
-        run.abandon("a forced skip would lose writes");
-    } else if (run.replicas.every(({ isUp, machine }) => !isUp || !machine.isApplying)) {
-      doomed.add(work.index);
-      // As docs/fatal-work.md advises, the operators give only the commit if the members name different work.
-      const differ = stuckMembers(run).some(([, { index, name }]) => index === work.index && name !== work.name);
-      forceSkip(run, differ ? String(work.index) : work.name);
-    }
-  };
-  check();
-}
-
-/** Whether honest members with more than f stake, which will keep running, have a state that includes the commit or can get one. */
-function isSupplied(run: ScenarioRun, { runtime }: Replica, index: CommitIndex): boolean {
-  const { fault, members } = runtime!.epoch;
-  const hasFinished = (number: AuthorIndex): boolean =>
-    run.remaining().some((replica) => replica.self === number && replica.index >= index);
-  return members.reduce((sum, { number, stake }) => sum + (hasFinished(number) ? stake : 0), 0) > fault.byzantine;
-}
-
 const SIZES = [3, 3, 4, 4, 4, 5, 5, 6, 7];
 const MARKS: readonly TraceEvent[] = ["skip-promised", "skip-proposed", "skip-proposed", "skip-decided"];
 
@@ -141,32 +89,28 @@ function blow(replicas: number, pauseMs: Millis, rng: Rng): readonly TimedFault[
   ]);
 }
 
-export function randomFatalScenario(seed: number | string, options: RandomOptions = {}): Scenario {
-  const rng = createRng(seed).fork("fatal");
-  // The agreement has no rule that needs a large cluster, and one such run takes as long as twenty small ones.
-  const size =
-    options.byzantine === undefined && options.crash === undefined ? { replicas: rng.fork("size").pick(SIZES) } : {};
-  const cluster = (rng.chance(0.4) ? randomMemberScenario : randomScenario)(seed, { ...size, ...options });
-  const { chaosMs, ending, spares, stakes } = cluster;
-  const replicas = stakes.length + spares;
-  const aims = Array.from({ length: rng.integer(4) }, (): TimedFault => {
-    const faults = blow(replicas, chaosMs[0] / 4, rng);
+/** Returns faults that hit the members while they agree on a skip. */
+export function aimsAtAgreement(replicas: number, chaosMs: Millis, rng: Rng): readonly TimedFault[] {
+  return Array.from({ length: rng.integer(4) }, (): TimedFault => {
+    const faults = blow(replicas, chaosMs / 4, rng);
     return { at: 0, fault: { verb: "aim", event: rng.pick(MARKS), times: 1 + rng.integer(2), faults } };
   });
-  // With all the usual faults, a member is nearly always missing, and the operator would decide each skip.
-  const isCalm = rng.chance(0.5);
-  const faults = cluster.faults.filter(({ fault }) => !isCalm || fault.verb === "change" || rng.chance(0.2));
-  const doomed = new Set<CommitIndex>();
-  const defects = new Map<number, Defect>();
-  const exercise: ExerciseFactory = (context) => {
+}
+
+/** Returns an exercise that sends fatal commands and timers until `untilMs`. It adds the defect of each one to `defects`. */
+export function fatalCommands(
+  defects: Map<number, Defect>,
+  untilMs: Millis,
+  draw: (rng: Rng) => Defect,
+): ExerciseFactory {
+  return (context) => {
     const counts = { "fatal commands skipped": 0, "fatal commands finished": 0 };
     return {
       counts,
       *run(client) {
-        if (defects.size >= DEFECTS_MAX || context.closing || context.now > chaosMs[0] || !client.rng.chance(0.5))
-          return;
+        if (defects.size >= DEFECTS_MAX || context.closing || context.now > untilMs || !client.rng.chance(0.5)) return;
         const id = context.unique();
-        defects.set(id, randomDefect(replicas, client.rng.fork(`defect ${id}`)));
+        defects.set(id, draw(client.rng.fork(`defect ${id}`)));
         const isTimer = client.rng.chance(0.25);
         const words: Words = [...(isTimer ? ["TIMER.SET", `timer:${id}`, 5] : []), "fatal.run", id];
         const result = yield* client.command(words, { raw: client.drawRaw() });
@@ -175,6 +119,22 @@ export function randomFatalScenario(seed: number | string, options: RandomOption
       },
     };
   };
+}
+
+export function randomFatalScenario(seed: number | string, options: RandomOptions = {}): Scenario {
+  const rng = createRng(seed).fork("fatal");
+  // The agreement has no rule that needs a large cluster, and one such run takes as long as twenty small ones.
+  const size =
+    options.byzantine === undefined && options.crash === undefined ? { replicas: rng.fork("size").pick(SIZES) } : {};
+  const cluster = (rng.chance(0.4) ? randomMemberScenario : randomScenario)(seed, { ...size, ...options });
+  const { chaosMs, ending, spares, stakes } = cluster;
+  const replicas = stakes.length + spares;
+  const aims = aimsAtAgreement(replicas, chaosMs[0], rng);
+  // With all the usual faults, a member is nearly always missing, and the operator would decide each skip.
+  const isCalm = rng.chance(0.5);
+  const faults = cluster.faults.filter(({ fault }) => !isCalm || fault.verb === "change" || rng.chance(0.2));
+  const doomed = new Set<CommitIndex>();
+  const defects = new Map<number, Defect>();
   return {
     ...cluster,
     name: "fatal",
@@ -187,15 +147,15 @@ export function randomFatalScenario(seed: number | string, options: RandomOption
       (run) => {
         doomed.clear();
         defects.clear();
-        operate(run, run.world.rng.fork("operator of skips"), doomed);
+        keepForcing(run, doomed);
       },
-      exercise,
+      [fatalCommands(defects, chaosMs[0], (each) => randomDefect(replicas, each))],
     ),
   };
 }
 
 /** Returns a defect that ends all replicas, a fixed set of them, those that still have their first disk, or any one by chance. */
-function randomDefect(replicas: number, rng: Rng): Defect {
+export function randomDefect(replicas: number, rng: Rng): Defect {
   const endings = Array.from({ length: replicas }, (): Ending => rng.pick(["error", "death"]));
   const share = rng.pick([0.3, 0.7]);
   const hit = endings.map(() => rng.chance(share));

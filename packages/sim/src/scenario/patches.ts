@@ -1,16 +1,20 @@
-// Patch releases: a build with the same feature level and other counts is installed and removed (safety.md, rules 31 to 33).
+// Patch releases: a build with the same feature level and other counts is installed and removed (safety.md, rules 31 and 32).
 import type { Build } from "@quorate/core";
-import { CounterRecord, type LogRecord } from "@quorate/engine";
+import type { LogRecord } from "@quorate/engine";
 import { decodeMessage, encodeMessage, HEADS } from "@quorate/engine/internals";
 import { byteString, DEFAULT_CONFIG } from "@quorate/machine";
 import { registers } from "../machine/exercises/data.ts";
+import { tallyOf } from "../machine/exercises/levels.ts";
+import type { Words } from "../machine/words.ts";
 import type { ScenarioRun } from "../run/scenario-run.ts";
 import { DEFAULT_WORKLOAD } from "../workload/workload.ts";
 import { FIRST_BUILD, PATCH_BUILD } from "../world/builds.ts";
 import { FAST_DISK } from "../world/disk.ts";
-import { expectEvents, expectNote, when } from "./named/expect.ts";
+import { withDefect } from "./fatal-work.ts";
+import { expectEvents, expectNote, expectThat, when } from "./named/expect.ts";
+import { install, installTogether, isReady, keepForcing, type Stop, stop } from "./runbook.ts";
 import { defineScenario, type Scenario } from "./scenario.ts";
-import { install, installTogether, isReady, upgradeWorkload } from "./upgrade.ts";
+import { upgradeWorkload } from "./upgrade.ts";
 
 /** A command that the counters of all builds stop. */
 const TOO_LARGE = ["tally.fill", DEFAULT_CONFIG.allocatedBytesPerCommand + 1, 0];
@@ -19,6 +23,7 @@ const LIGHT_LOAD = { ...DEFAULT_WORKLOAD, clients: 2, thinkMs: 100 };
 /** The parts of a scenario in which only the script exceeds a limit, and a crash loses the last second of the state. */
 const SCRIPTED: Partial<Scenario> = {
   uses: upgradeWorkload({ countsDiffer: true, exercises: [{ of: registers, weight: 1 }] }),
+  survivesFatalWork: true,
   workload: LIGHT_LOAD,
   disk: { ...FAST_DISK, flushEveryMs: 1_000 },
 };
@@ -51,6 +56,7 @@ const rollingPatch = (name: string, parts: Partial<Scenario>): Scenario =>
     name,
     about: "a patch is rolled in and out beside commands at the limit, and the counters return each time",
     uses: upgradeWorkload({ countsDiffer: true }),
+    survivesFatalWork: true,
     workload: LIGHT_LOAD,
     chaosMs: [12_000, 12_000],
     script(run) {
@@ -61,22 +67,28 @@ const rollingPatch = (name: string, parts: Partial<Scenario>): Scenario =>
     ...parts,
   });
 
-const refusedThenPatched = defineScenario({
-  name: "refused-then-patched",
-  about:
-    "all members crash after a counter has stopped a command: the patch waits until the earlier build has run again",
-  ...SCRIPTED,
-  chaosMs: [10_000, 10_000],
-  script(run) {
-    run.submit(0, TOO_LARGE, () => installTogether(run, PATCH_BUILD));
-    run.after(6_000, () => installTogether(run, FIRST_BUILD));
-    run.after(8_000, () => installTogether(run, PATCH_BUILD));
-    run.after(8_001, () => noteCounters(run, PATCH_BUILD, "stopped"));
-  },
-  check: (run) => [...expectEvents(run, "counts-lacking", 3), ...expectNote(run, "stopped", { least: 1 })],
-});
+const refusedThenPatched = (name: string, how: Stop): Scenario =>
+  defineScenario({
+    name,
+    about:
+      "all members crash after a counter has stopped a command: the patch waits until the earlier build has run again",
+    ...SCRIPTED,
+    chaosMs: [10_000, 10_000],
+    script(run) {
+      run.submit(0, TOO_LARGE, () => installTogether(run, PATCH_BUILD, how));
+      run.after(5_999, () => run.note("promises", run.recorder.traceEvents.counts.get("skip-promised") ?? 0));
+      run.after(6_000, () => installTogether(run, FIRST_BUILD));
+      run.after(8_000, () => installTogether(run, PATCH_BUILD));
+      run.after(8_001, () => noteCounters(run, PATCH_BUILD, "stopped"));
+    },
+    check: (run) => [
+      ...expectEvents(run, "counts-lacking", 3),
+      ...expectNote(run, "promises", { most: 0 }),
+      ...expectNote(run, "stopped", { least: 1 }),
+    ],
+  });
 
-const waivedThenRolledBack = (name: string, losesDisk: boolean, parts: Partial<Scenario>): Scenario =>
+const skippedThenRolledBack = (name: string, losesDisk: boolean, parts: Partial<Scenario>): Scenario =>
   defineScenario({
     name,
     about:
@@ -93,10 +105,9 @@ const waivedThenRolledBack = (name: string, losesDisk: boolean, parts: Partial<S
         () => first.disk.isSynced && first.disk.records.some(isWritten),
         () => installTogether(run, PATCH_BUILD),
       );
-      run.recorder.onCommit = ({ index, replies }) => {
+      run.recorder.onCommit = ({ replies }) => {
         if (!replies.flat().some((reply) => reply.kind === "bulk" && reply.value === "filled")) return;
-        const isWaived = run.replicas.every(({ disk }) => new CounterRecord(disk.counters).waiver.until === index);
-        run.note("applied without counters", Number(isWaived));
+        run.note("applied without counters", Number(run.recorder.traceEvents.counts.has("skip-decided")));
         // No state with this commit is durable yet, so the earlier build must apply the commit again.
         run.after(0, () => {
           installTogether(run, FIRST_BUILD);
@@ -109,10 +120,10 @@ const waivedThenRolledBack = (name: string, losesDisk: boolean, parts: Partial<S
     ...parts,
   });
 
-const invitedWaivers = defineScenario({
-  name: "invited-waivers",
+const invitedPromises = defineScenario({
+  name: "invited-promises",
   about:
-    "a member claims that it can waive, and never vouches: the rollback of the second upgraded member ends the wait",
+    "a member claims that it cannot count, and never vouches: the rollback of the second upgraded member ends the wait",
   ...SCRIPTED,
   ...BYZANTINE,
   chaosMs: [5_000, 5_000],
@@ -120,7 +131,7 @@ const invitedWaivers = defineScenario({
     const [first, second] = [run.replicas[0]!, run.replicas[1]!];
     install(run, first, PATCH_BUILD);
     run.after(1_500, () => {
-      const lie = { appliedIndex: run.recorder.highest, lacksCounts: true };
+      const lie = { appliedIndex: run.recorder.highest, lacksCounts: true, isStuck: true };
       run.world.network.tamper = (frame, from) => {
         const message = from === 3 && frame[0] === HEADS ? decodeMessage(frame, 4) : undefined;
         return message?.kind === HEADS
@@ -133,17 +144,18 @@ const invitedWaivers = defineScenario({
   },
 });
 
-const interruptedWaivers = (name: string, parts: Partial<Scenario>): Scenario =>
+const interruptedSkip = (name: string, parts: Partial<Scenario>): Scenario =>
   defineScenario({
     name,
-    about: "a member loses its disk while all waive their counters: the earlier build ends the waivers",
+    about: "a member loses its disk while all agree to skip the counters: the operator forces that skip",
     ...SCRIPTED,
-    chaosMs: [3_000, 3_000],
+    chaosMs: [6_000, 6_000],
     script(run) {
+      keepForcing(run);
       run.after(500, () => installTogether(run, PATCH_BUILD));
       when(
         run,
-        () => run.replicas.every(({ disk }) => disk.counters !== undefined),
+        () => run.replicas.every(({ disk }) => disk.skips.length > 0),
         () => {
           run.nemesis.apply({ verb: "wipe", member: 1, restartMs: 10 });
           installTogether(run, FIRST_BUILD);
@@ -155,13 +167,81 @@ const interruptedWaivers = (name: string, parts: Partial<Scenario>): Scenario =>
     ...parts,
   });
 
+const expectNoIncident = ({ replicas }: ScenarioRun) =>
+  expectThat(
+    replicas.every(({ machine }) => machine.stats.skips.count === 0),
+    "safety",
+    "the members have skipped work",
+  );
+
+const oneAhead = (name: string, how: Stop, parts: Partial<Scenario>): Scenario =>
+  defineScenario({
+    name,
+    about: "all members stop while one of them is a commit ahead, and start with a patch: they need no operator",
+    ...SCRIPTED,
+    chaosMs: [3_000, 3_000],
+    script(run) {
+      run.after(600, () => {
+        run.recorder.onCommit = () => {
+          run.recorder.onCommit = () => undefined;
+          run.after(0, () => {
+            run.note("ahead", run.replicas.filter(({ index }) => index === run.recorder.highest).length);
+            installTogether(run, PATCH_BUILD, how);
+            noteCounters(run, PATCH_BUILD, "stopped");
+          });
+        };
+      });
+    },
+    check: (run) => [
+      ...expectNote(run, "ahead", { most: 1 }),
+      ...expectNote(run, "stopped", { least: 1 }),
+      ...expectNoIncident(run),
+    ],
+    ...parts,
+  });
+
+/** `words` is the work that ends the first build. */
+const repairRolledIn = (name: string, words: (id: number) => Words, parts: Partial<Scenario>): Scenario =>
+  defineScenario({
+    name,
+    about:
+      "a defect fires while the first member is down for the patch that repairs it, and keeps firing: no operator helps",
+    workload: LIGHT_LOAD,
+    chaosMs: [6_000, 6_000],
+    ...withDefect(
+      () =>
+        (_, { build }) =>
+          build === FIRST_BUILD ? "error" : undefined,
+      (run) => {
+        run.after(300, () => {
+          stop(run.replicas[0]!, "clean");
+          for (const id of [1, 2, 3]) run.submit(1, words(id));
+          roll(run, PATCH_BUILD, () => noteCounters(run, PATCH_BUILD, "stopped"));
+        });
+      },
+      [],
+      { countsDiffer: true, modulesOf: (build) => [tallyOf(build)] },
+    ),
+    check: (run) => [...expectEvents(run, "skip-decided", 1), ...expectNote(run, "stopped", { least: 1 })],
+    ...parts,
+  });
+const command = (id: number): Words => ["fatal.run", id];
+const timer = (id: number): Words => ["TIMER.SET", `timer:${id}`, 50 * id, ...command(id)];
+
 export const PATCHES: readonly Scenario[] = [
   rollingPatch("rolling-patch", {}),
   rollingPatch("byzantine-patch", BYZANTINE),
-  refusedThenPatched,
-  invitedWaivers,
-  interruptedWaivers("interrupted-waivers", {}),
-  interruptedWaivers("byzantine-interrupted-waivers", BYZANTINE),
-  waivedThenRolledBack("waived-then-rolled-back", false, BYZANTINE),
-  waivedThenRolledBack("waiver-lost-with-disk", true, {}),
+  refusedThenPatched("refused-then-patched", "kill"),
+  refusedThenPatched("refused-then-rebooted", "power"),
+  invitedPromises,
+  interruptedSkip("interrupted-counter-skip", {}),
+  interruptedSkip("byzantine-interrupted-counter-skip", BYZANTINE),
+  skippedThenRolledBack("counter-skip-rolled-back", false, BYZANTINE),
+  skippedThenRolledBack("counter-skip-lost-with-disk", true, {}),
+  oneAhead("patch-after-reboot", "reboot", {}),
+  oneAhead("byzantine-patch-after-reboot", "reboot", BYZANTINE),
+  oneAhead("byzantine-patch-after-kill", "kill", BYZANTINE),
+  repairRolledIn("repair-rolled-in", command, {}),
+  repairRolledIn("repair-of-timers-rolled-in", timer, {}),
+  repairRolledIn("byzantine-repair-rolled-in", timer, BYZANTINE),
 ];

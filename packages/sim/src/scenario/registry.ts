@@ -30,6 +30,7 @@ import { STOLEN_KEYS } from "./named/stolen-keys.ts";
 import { TRANSITIONS } from "./named/transitions.ts";
 import { PATCHES } from "./patches.ts";
 import { randomForgeryScenario } from "./random-forgeries.ts";
+import { randomIncidentScenario } from "./random-incidents.ts";
 import { randomMemberScenario } from "./random-members.ts";
 import { randomOutageScenario } from "./random-outages.ts";
 import {
@@ -116,6 +117,11 @@ export const RANDOM_SCENARIOS: readonly RandomKind[] = [
   },
   { name: "upgrade", about: "the same while replicas change between two builds", create: randomUpgradeScenario },
   { name: "fatal", about: "the same with commands and timers that end replicas", create: randomFatalScenario },
+  {
+    name: "incidents",
+    about: "the same with fatal work, two builds and changes of the members together",
+    create: randomIncidentScenario,
+  },
 ];
 
 export function findScenario(name: string, seed: number | string, options: RandomOptions = {}): Scenario | undefined {

@@ -12,62 +12,19 @@ import type { Replica } from "../world/replica.ts";
 import { expectNote, expectThat, when } from "./named/expect.ts";
 import { randomMemberScenario } from "./random-members.ts";
 import { type RandomOptions, randomScenario } from "./random-scenario.ts";
+import { install, installTogether, isReady, keepCuring, keepForcing } from "./runbook.ts";
 import { defineScenario, type Scenario, type Violation } from "./scenario.ts";
 
 const RAISE = ["LEVEL.RAISE", NEXT_LEVEL];
 const RAISE_EVERY_MS = 25;
 const REPLAY_EVERY_MS = 50;
 const CURE_AFTER_MS = 4_000;
-const BUILDS = [FIRST_BUILD, PATCH_BUILD, NEXT_BUILD];
 
 export function upgradeWorkload(options: MachineWorkloadOptions = {}): Workload {
   const exercises = [registers, lists, levels, levels, ...(options.countsDiffer === true ? [limits] : [])].map(
     (of) => ({ of, weight: 1 }),
   );
   return machineWorkload({ exercises, modulesOf: (build) => [tallyOf(build)], ...options });
-}
-
-/** Installs a build on a simulated replica, and restarts the replica. A replica that is down gets it for its next start. */
-export function install(run: ScenarioRun, replica: Replica, build: Build): void {
-  run.world.trace.line("!", () => `replica ${replica.self} gets the build ${build.counts[0]} of level ${build.level}`);
-  if (build === NEXT_BUILD) run.note(`upgraded ${replica.self}`, 1);
-  replica.build = build;
-  if (!replica.isUp) return;
-  replica.crash();
-  replica.start();
-}
-
-/** Stops all replicas before it starts one with the build. After a clean stop, the disk has the whole state and the whole log. */
-export function installTogether(run: ScenarioRun, build: Build, isClean = false): void {
-  const running = run.world.replicas.filter(({ isUp }) => isUp);
-  for (const replica of running) {
-    const { disk, machine } = replica;
-    const { keepsUnsynced } = disk;
-    if (isClean && machine.index > 0 && !machine.isApplying && !disk.isFull) disk.write(machine.snapshot());
-    disk.keepsUnsynced ||= isClean;
-    replica.crash();
-    disk.keepsUnsynced = keepsUnsynced;
-  }
-  for (const replica of run.world.replicas) install(run, replica, build);
-  for (const replica of running) replica.start();
-}
-
-export const isReady = ({ machine, runtime, self }: Replica): boolean =>
-  runtime?.availability === "ready" && machine.levelToReport(self) === undefined;
-
-/** Follows docs/upgrades.md for a replica that keeps waiting for the other members: installs the build whose counts it lacks. */
-function keepCuring(run: ScenarioRun): void {
-  for (const replica of run.world.replicas) {
-    const { index, lacksCounts } = replica.machine;
-    const cure = (): void => {
-      const { machine } = replica;
-      const isWaiting = !isReady(replica) || replica.runtime!.status().commitIndex > index;
-      if (replica.isUp && machine.lacksCounts && machine.index === index && isWaiting)
-        install(run, replica, BUILDS.find(({ counts }) => counts === machine.countsInForce)!);
-    };
-    if (lacksCounts) run.after(CURE_AFTER_MS, cure);
-  }
-  run.after(CURE_AFTER_MS, () => keepCuring(run));
 }
 
 const isRaised = ({ replicas }: ScenarioRun): boolean => replicas.some(({ machine }) => machine.level === NEXT_LEVEL);
@@ -152,11 +109,12 @@ export function randomUpgradeScenario(seed: number | string, options: RandomOpti
       .map((at, step) => ({ at, build: step % 2 === 0 ? target : FIRST_BUILD, isClean: rng.chance(0.5) }));
   const together = rng.chance(0.4) ? drawInstalls() : [];
   const singly = Array.from({ length: together.length > 0 ? 0 : stakes.length + spares }, drawInstalls);
-  // With all the usual faults, a member is nearly always missing, and the members would rarely waive their counters.
+  // With all the usual faults, a member is nearly always missing, and the members would rarely skip their counters.
   const isCalm = rng.chance(0.5);
   return {
     ...cluster,
     name: "upgrade",
+    survivesFatalWork: true,
     about: "everything is drawn from the seed, and the replicas change between two builds",
     uses: upgradeWorkload({ countsDiffer: rng.chance(0.7) }),
     faults: cluster.faults.filter(({ fault }) => !isCalm || fault.verb === "change" || rng.chance(0.2)),
@@ -164,12 +122,14 @@ export function randomUpgradeScenario(seed: number | string, options: RandomOpti
       ? { fates: [] }
       : { ...ending, progressMs: ending.progressMs && ending.progressMs + 4 * CURE_AFTER_MS },
     script(run) {
-      for (const { at, build, isClean } of together) run.after(at, () => installTogether(run, build, isClean));
+      for (const { at, build, isClean } of together)
+        run.after(at, () => installTogether(run, build, isClean ? "reboot" : "kill"));
       for (const [member, installs] of singly.entries())
         for (const { at, build } of installs) run.after(at, () => install(run, run.world.replicas[member]!, build));
       if (target === NEXT_BUILD && byzantine === 0) keepRaising(run);
       keepReplaying(run);
-      keepCuring(run);
+      keepCuring(run, CURE_AFTER_MS);
+      keepForcing(run);
     },
     check: expectTrueReports,
   };

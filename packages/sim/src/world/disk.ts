@@ -49,10 +49,9 @@ export class Disk implements BlockLog {
   certificates: Uint8Array[] = [];
   /** The replica's durable promises and decisions about skipped work. */
   skips: Uint8Array[] = [];
-  /** The last `CounterRecord`. */
-  counters: Uint8Array | undefined;
-  /** The last mark of the running work. It is not synced, so a loss of power destroys it. */
+  /** The last mark of the running work. It is not synced, so a loss of power destroys it, unless a clean stop has sealed it. */
   mark: Float64Array | undefined;
+  isMarkSealed = false;
   /** The id of the block log on this disk. It changes when the disk is replaced. */
   directory = "";
   #directories = 0;
@@ -220,7 +219,6 @@ export class Disk implements BlockLog {
     this.records = [];
     this.certificates = [];
     this.skips = [];
-    this.counters = undefined;
     this.mark = undefined;
     this.renewDirectory();
     this.loseState();

@@ -16,7 +16,6 @@ import {
 } from "@quorate/core";
 import {
   type Channel,
-  CounterRecord,
   createSupervisor,
   type LogRecord,
   MARK,
@@ -198,6 +197,7 @@ export class Replica implements Endpoint {
   #afterCrash: () => void = () => undefined;
   /** Whether the process is dying without a chance to record why. */
   #isDying = false;
+  #mark: WorkMark | undefined;
 
   constructor(options: ReplicaOptions) {
     this.self = options.self;
@@ -263,7 +263,7 @@ export class Replica implements Endpoint {
    * failure.
    */
   crash({ silently = false }: { readonly silently?: boolean } = {}): void {
-    if (silently) this.disk.mark = undefined;
+    if (silently && !this.disk.isMarkSealed) this.disk.mark = undefined;
     if (!this.isUp) return;
     const { disk, observer, self, trace, wire } = this.#options;
     this.#stop();
@@ -272,6 +272,18 @@ export class Replica implements Endpoint {
     trace.add(EVENT.crash, self, disk.records.length, this.index);
     trace.line(self, () => `crashes; ${disk.records.length} records are left`);
     observer.crashed?.(this);
+  }
+
+  /** Stops the process cleanly. The disk then has the whole log, the state of the last commit, and a sealed mark. */
+  shutDown(): void {
+    if (!this.isUp) return;
+    const { disk, machine } = this;
+    const { keepsUnsynced } = disk;
+    if (machine.index > 0 && !machine.isApplying && !disk.isFull) disk.write(machine.snapshot());
+    this.#mark?.cancel();
+    disk.keepsUnsynced = disk.isMarkSealed = true;
+    this.crash();
+    disk.keepsUnsynced = keepsUnsynced;
   }
 
   /** Schedules a crash in place of the replica's k-th write, sync, frame or commit from now. `then` is called after the crash. */
@@ -417,9 +429,10 @@ export class Replica implements Endpoint {
     const { disk, events } = this.#options;
     const numbers = disk.mark?.slice() ?? new Float64Array(MARK_NUMBERS);
     if (isNew) numbers[MARK.isKnown] = 1;
-    this.#isDying = false;
+    this.#isDying = disk.isMarkSealed = false;
+    this.#mark = new WorkMark(numbers, () => void (disk.mark = this.#isDying ? disk.mark : numbers.slice()));
     return {
-      mark: new WorkMark(numbers, () => void (disk.mark = this.#isDying ? disk.mark : numbers.slice())),
+      mark: this.#mark,
       records: disk.skips.slice(),
       keep: (record) => {
         this.#act();
@@ -499,11 +512,6 @@ export class Replica implements Endpoint {
       machine: this.#observed(
         adaptMachine(this.machine, {
           mark: skips?.mark,
-          counterRecord: new CounterRecord(disk.counters, (record) => {
-            this.#act();
-            disk.counters = record;
-            this.#act();
-          }),
           failed: (error) => error instanceof FatalDefect,
           refused: (cause) => observer.refused?.(this, cause),
           leftover: () => disk.leftover(),

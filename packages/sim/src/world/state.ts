@@ -2,7 +2,6 @@
 import type { CommandGroup, CommitIndex, Digest, Millis, Round } from "@quorate/core";
 import {
   type CommittedBlock,
-  type CounterRecord,
   commandsOf,
   MachineAdapter,
   type StateSnapshot,
@@ -45,7 +44,6 @@ export interface StateObserver {
   isFull(): boolean;
   /** Returns whether the work of a commit has caused this error. */
   failed(error: unknown): boolean;
-  readonly counterRecord: CounterRecord;
   readonly mark: WorkMark | undefined;
 }
 
@@ -62,11 +60,10 @@ export function adaptMachine(machine: Machine, observer: Partial<StateObserver>)
   let workMs = 0;
   let stepMs = 0;
   return new MachineAdapter<Reply>(machine, {
-    counterRecord: observer.counterRecord,
     mark: observer.mark,
     failed: (_, error) => observer.failed?.(error) === true,
     now: () => (workMs += stepMs),
-    begin(index) {
+    begin({ index }) {
       stepMs = index % 3 === 0 ? WORK_MS_MAX / 2 : 0;
     },
     applied: ({ blocks, digest, index, time }, replies) =>

@@ -5,12 +5,14 @@
 //   l            the number of skips so far, and the log time and the name of the last one
 //   u id         the log time of the last skip of that user's work
 import {
+  COUNTERS,
   type CommitIndex,
   type Millis,
   NO_SKIPS,
   printSkip,
   Reader,
   readSkips,
+  recordedSkips,
   type Skip,
   type Skips,
   Writer,
@@ -94,15 +96,23 @@ function userOf({ config, users }: KernelContext, { owner, user }: Work): Stored
   return users.list(config.usersMax).find(({ id }) => id === owner);
 }
 
-/** Writes the skips of the running commit to the state. Call it after all work of the commit, if it has skips. */
-export function keepSkips(context: Runner): void {
+/**
+ * Writes the skips of the running commit to the state. Call it after all work of the commit, if it has skips. A skip of the counters
+ * is no incident, so it is neither audited nor counted.
+ */
+export function keepSkips(context: Runner, decided: Skips): void {
+  const recorded = recordedSkips(decided);
+  if (recorded.length === 0) return;
   const { index, skips, time } = context;
   const [records, writer] = [context.records(SKIPS), new Writer(16)];
   context.savepoints.mark();
   for (const each of skips.filter(({ isRest, place }) => isRest || place > context.place))
     auditOf(context).noteOfCluster("WORK.SKIPPED", [printSkip(index, each)]);
-  writeSkips(writer, skips);
+  writeSkips(writer, recorded);
   records.put(`c${u48(index)}`, byteString(writer.finish()));
+  if (recorded.some(({ isRest, place }) => isRest && place === COUNTERS))
+    context.levels.forgetCounts(context.members.roster);
+  if (skips.length === 0) return;
   const count = skipStats(context).count + skips.length;
   records.put(LAST_KEY, varint(count) + varint(time) + printSkip(index, skips.at(-1)!));
 }

@@ -171,7 +171,7 @@ class Replay {
     });
     let failed: readonly number[];
     try {
-      const context = { index, time, chainDigest, endsEpoch, skips, isUncounted: !commit.hasCounterDecided };
+      const context = { index, time, chainDigest, endsEpoch, skips };
       failed = failedPositions(this.#machine.apply(context, groups).replies);
     } catch (error) {
       if (!(error instanceof LevelError)) throw error;

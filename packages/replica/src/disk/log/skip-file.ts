@@ -1,9 +1,6 @@
-// A small file with facts that the replica has promised to remember:
+// The file `skips`: the replica's promises not to apply a commit, and the members' decisions to skip a part of it.
 //
-// - `skips` has its promises about fatal work, and the members' decisions to skip that work.
-// - `counters` has its `CounterRecord`.
-//
-// Such a file is missing until its first record, and outlives the incarnations of the data directory. Each line is a record in hex,
+// The file is missing until its first record, and outlives the incarnations of the data directory. Each line is a record in hex,
 // and the last line is a checksum.
 import { existsSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
@@ -12,9 +9,7 @@ import { fromHex, toHex } from "@quorate/core";
 import { replaceDurably } from "../../base/draft.ts";
 import { onDevice, StorageError } from "../../base/storage-error.ts";
 
-export type RecordFileName = "counters" | "skips";
-
-export class RecordFile {
+export class SkipFile {
   records: readonly Uint8Array[] = [];
   readonly #path: string;
   readonly #seed: number;
@@ -23,8 +18,8 @@ export class RecordFile {
    * Reads the file of a data directory. If it is corrupt, the replica may have forgotten a promise, and must start as after a lost
    * disk. So this throws, unless `isLogLost` says that the replica does so anyway.
    */
-  constructor(directory: string, name: RecordFileName, genesisHash: Uint8Array, isLogLost = false) {
-    const path = (this.#path = join(directory, name));
+  constructor(directory: string, genesisHash: Uint8Array, isLogLost = false) {
+    const path = (this.#path = join(directory, "skips"));
     this.#seed = crc32(genesisHash);
     if (!existsSync(path)) return;
     const text = onDevice(`read ${path}`, () => readFileSync(path, "latin1"));
@@ -38,8 +33,9 @@ export class RecordFile {
       );
   }
 
-  /** Replaces the records, which are durable when this method returns. */
-  write(records: readonly Uint8Array[]): void {
+  /** Adds a record, which is durable when this method returns. */
+  append(record: Uint8Array): void {
+    const records = [...this.records, record];
     replaceDurably(this.#path, this.#textOf(records.map(toHex)));
     this.records = records;
   }
