@@ -351,7 +351,7 @@ export const MUTATIONS: readonly Mutation[] = [
   {
     rule: 17,
     name: "deletion-before-the-state",
-    file: `${ENGINE}/order/checkpoints.ts`,
+    file: `${ENGINE}/apply/checkpoints.ts`,
     from: "kept.index <= index",
     to: "true",
     test: `${SAFETY}/durability.test.ts`,
@@ -359,7 +359,7 @@ export const MUTATIONS: readonly Mutation[] = [
   {
     rule: 17,
     name: "deletion-before-the-checkpoint",
-    file: `${ENGINE}/order/checkpoints.ts`,
+    file: `${ENGINE}/apply/checkpoints.ts`,
     from: "this.#blockLog.isDurable(kept.position)",
     to: "true",
     test: `${SAFETY}/durability.test.ts`,
@@ -471,7 +471,7 @@ export const MUTATIONS: readonly Mutation[] = [
   {
     rule: 20,
     name: "own-proposal-not-awaited",
-    file: `${ENGINE}/order/reads.ts`,
+    file: `${ENGINE}/apply/reads.ts`,
     from: "barrier.rounds[self] = own.durableRound;",
     to: "barrier.rounds[self] = own.proposed === undefined ? own.durableRound : this.#core.dag.headRound(self);",
     test: `${SAFETY}/reads.test.ts`,
@@ -479,7 +479,7 @@ export const MUTATIONS: readonly Mutation[] = [
   {
     rule: 21,
     name: "read-ignores-votes-within-a-round",
-    file: `${ENGINE}/order/reads.ts`,
+    file: `${ENGINE}/apply/reads.ts`,
     from: "[block, ...this.#votedFor(block)]",
     to: "[block]",
     test: `${SAFETY}/reads.test.ts`,
@@ -487,7 +487,7 @@ export const MUTATIONS: readonly Mutation[] = [
   {
     rule: 21,
     name: "read-with-fewer-answers",
-    file: `${ENGINE}/order/reads.ts`,
+    file: `${ENGINE}/apply/reads.ts`,
     from: "if (stake >= committee.thresholds.readQuorum)",
     to: "if (stake >= committee.thresholds.readQuorum - 1)",
     test: `${SAFETY}/reads.test.ts`,
@@ -495,7 +495,7 @@ export const MUTATIONS: readonly Mutation[] = [
   {
     rule: 21,
     name: "search-stops-at-first-block",
-    file: `${ENGINE}/order/reads.ts`,
+    file: `${ENGINE}/apply/reads.ts`,
     from: "dag.search(blocks, Math.min(...committer.unordered.map(({ round }) => round)));",
     to: "dag.search(blocks, committer.unordered[0]!.round);",
     test: `${SAFETY}/reads.test.ts`,
@@ -503,7 +503,7 @@ export const MUTATIONS: readonly Mutation[] = [
   {
     rule: 21,
     name: "read-waits-for-one-block",
-    file: `${ENGINE}/order/reads.ts`,
+    file: `${ENGINE}/apply/reads.ts`,
     from: "barrier.unordered[member]?.every(",
     to: "barrier.unordered[member]?.slice(0, 1).every(",
     test: `${SAFETY}/queues.test.ts`,
@@ -735,7 +735,7 @@ export const MUTATIONS: readonly Mutation[] = [
   {
     rule: 31,
     name: "counters-voucher-of-one-member",
-    file: `${ENGINE}/order/vouchers.ts`,
+    file: `${ENGINE}/apply/vouchers.ts`,
     from: "stake > fault.byzantine;",
     to: "stake > 0;",
     test: `${SAFETY}/vouchers.test.ts`,

@@ -5,7 +5,7 @@
 // round that its author already has. These references and lists are the only votes. Every replica derives the same commits from this
 // graph by itself, so the protocol has no leader and no message that announces a decision.
 //
-// To learn the protocol, read `dag/rules.ts`, `Dag.add`, `order/decider.ts`, `order/committer.ts`, `order/reads.ts`,
+// To learn the protocol, read `dag/rules.ts`, `Dag.add`, `order/decider.ts`, `order/committer.ts`, `apply/reads.ts`,
 // `sync/recovery.ts` and `byzantine/signer.ts`, in this order. Their comments cite the rules of docs/safety.md by number.
 
 import { type AuthorIndex, allocateBytes, type Committee, invariant, type Millis, type Round } from "@quorate/core";

@@ -22,7 +22,7 @@ export {
   type Rules,
   type Tuning,
 } from "./options.ts";
-export { type Divergence, divergenceIn } from "./order/divergence.ts";
+export { type Divergence, divergenceIn } from "./apply/divergence.ts";
 export type { GraphBlock, GraphRound, SlotState } from "./order/graph.ts";
 export type {
   BlockLog,

@@ -87,7 +87,7 @@ export {
 } from "./frame-kinds.ts";
 export { ALL, decodeMessage, encodeMessage, GONE, type Message } from "./messages.ts";
 export { Forwarder } from "./observers/forwarder.ts";
-export { decodeCheckpoint } from "./order/checkpoints.ts";
+export { decodeCheckpoint } from "./apply/checkpoints.ts";
 export type { CommitPoint, EngineCommit } from "./order/commit.ts";
 export { Committer } from "./order/committer.ts";
 export { Decider } from "./order/decider.ts";
@@ -106,3 +106,4 @@ export { StateCopy } from "./transfer/state-copy.ts";
 export { StateReceiver } from "./transfer/state-receiver.ts";
 export { StateSource } from "./transfer/state-source.ts";
 export { TargetSearch, targetStatement } from "./transfer/target-search.ts";
+export { Applier } from "./apply/applier.ts";

@@ -24,7 +24,7 @@ import {
   WANT,
 } from "./frame-kinds.ts";
 import { type CommitPoint, WRITERS } from "./order/commit.ts";
-import type { CounterReport } from "./order/vouchers.ts";
+import type { CounterReport } from "./apply/vouchers.ts";
 import type { Majority } from "./time/cluster-clock.ts";
 
 /**

@@ -3,6 +3,7 @@
 // Production, the simulator and tests implement these interfaces; the runtime is the same in all of them. No port may call
 // the runtime back from inside one of these methods, except where the method says so.
 import type { AuthorIndex, CommitIndex, Digest, Millis, Round, Skips } from "@quorate/core";
+import type { CommitWait } from "./apply/waits.ts";
 import type { Tracer } from "./trace-events.ts";
 
 /**
@@ -241,14 +242,14 @@ export interface StateMachine<T extends Ticket = Ticket> {
   readonly isSealed?: boolean;
   /**
    * Whether this replica cannot count its next commit, because the counts of another build are in force. It then depends on the
-   * other members (`order/vouchers.ts`).
+   * other members (`apply/vouchers.ts`).
    */
   readonly lacksCounts?: boolean;
   /** The last commit in which the counters in counted code have stopped a unit of work or raised its cost; 0 if there is none. */
   readonly counterDecidedAt?: CommitIndex;
   readonly agreement?: Agreement;
-  /** Whether the next commit may be applied now. If not, the runtime asks again after `Runtime.wake`. Default: true. */
-  mayApply?(commit: Commit<T>): boolean;
+  /** Returns why the next commit must wait, if it must. The runtime then asks again after `Runtime.wake`. */
+  waitOf?(commit: Commit<T>): CommitWait | undefined;
   /**
    * Applies the next commit, and delivers the replies to the tickets of its commands. If the result is not `done`, the commit is
    * not completely applied, and the caller must call this method again with the same commit.

@@ -6,7 +6,7 @@
  * such records with this kind. No record is ever written with it.
  */
 export const FOREIGN_RECORD = 0;
-/** The kind of a checkpoint record, which names a commit from which a restart can continue (`order/checkpoints.ts`). */
+/** The kind of a checkpoint record, which names a commit from which a restart can continue (`apply/checkpoints.ts`). */
 export const CHECKPOINT_RECORD = 32;
 /** The kind of a record that marks the beginning or the end of a recovery after a lost disk (`sync/recovery.ts`). */
 export const RECOVERY_RECORD = 33;
@@ -29,5 +29,5 @@ export const PROOF_RECORD = 36;
 export const TARGET_RECORD = 37;
 /** The kind of a record that says that this member has begun to run an epoch after the first one (`runtime.ts`). */
 export const STARTED_RECORD = 38;
-/** The kind of a record that lists the members whose state differs from this replica's (`order/divergence.ts`). */
+/** The kind of a record that lists the members whose state differs from this replica's (`apply/divergence.ts`). */
 export const DIVERGENCE_RECORD = 40;

@@ -2,7 +2,7 @@
 
 import type { AuthorIndex, CommitIndex, Millis, Round } from "@quorate/core";
 import type { CommitPoint, EngineCommit } from "./order/commit.ts";
-import type { Divergence } from "./order/divergence.ts";
+import type { Divergence } from "./apply/divergence.ts";
 import type { GraphRound } from "./order/graph.ts";
 import type { CommandWriter, Counters, LogRecord, Read, Ticket } from "./ports.ts";
 import type { OwnCommands } from "./propose/submissions.ts";
@@ -167,7 +167,7 @@ export interface Runtime<T extends Ticket = Ticket> {
    * the blocks after that commit for the next `keptMs`, so that this replica can fetch them.
    */
   restored(point: CommitPoint, keepers: readonly AuthorIndex[], keptMs: Millis): void;
-  /** Schedules an iteration. Call it when the results of the state machine's `agreement` or `mayApply` may have changed. */
+  /** Schedules an iteration. Call it when the results of the state machine's `agreement` or `waitOf` may have changed. */
   wake(isSkipDecided: boolean): void;
   /** Reports that the state is durable up to this commit. The block log may then delete older records. */
   stateDurable(index: CommitIndex): void;

@@ -11,6 +11,7 @@ import {
   type Millis,
   type Round,
 } from "@quorate/core";
+import { Applier } from "./apply/applier.ts";
 import { Certifier } from "./byzantine/certifier.ts";
 import { PayloadRateLimit } from "./byzantine/payload-rate-limit.ts";
 import { Signatures } from "./byzantine/signatures.ts";
@@ -36,13 +37,13 @@ import {
 } from "./frame-kinds.ts";
 import { decodeMessage, encodeMessage, type Message } from "./messages.ts";
 import type { EngineOptions } from "./options.ts";
-import { type Checkpoint, Checkpoints, decodeCheckpoint } from "./order/checkpoints.ts";
+import { type Checkpoint, Checkpoints, decodeCheckpoint } from "./apply/checkpoints.ts";
 import type { CommitPoint, EngineCommit } from "./order/commit.ts";
-import { Comparison } from "./order/divergence.ts";
+import { Comparison } from "./apply/divergence.ts";
 import { type GraphRound, graphOf } from "./order/graph.ts";
-import { Reads } from "./order/reads.ts";
-import { Vouchers } from "./order/vouchers.ts";
-import type { CommandWriter, Commit, Counters, LogRecord, Ports, Progress, Read, Ticket } from "./ports.ts";
+import { Reads } from "./apply/reads.ts";
+import { Vouchers } from "./apply/vouchers.ts";
+import type { CommandWriter, Counters, LogRecord, Ports, Read, Ticket } from "./ports.ts";
 import { type OwnCommands, Submissions } from "./propose/submissions.ts";
 import { DIVERGENCE_RECORD, RECOVERY_RECORD, SIGNED_RECORD, STARTED_RECORD } from "./record-kinds.ts";
 import type { Availability, Runtime, RuntimeStatus, Start, Unfinished } from "./runtime-interface.ts";
@@ -68,30 +69,11 @@ export const HANDOVER_PATIENCE_MS = 5000;
  */
 const DEADLINE_STAGGER_MS = 5;
 /**
- * The minimum log time between the last checkpoint and one that a block requests with its flag `checkpoint`. A request that comes
- * sooner is ignored.
- */
-const CHECKPOINT_MS_MIN = 100;
-/**
- * A member requests a new checkpoint once the blocks committed since the last one exceed this total size. That limits the time of
- * a restart, which reads the block log from the last checkpoint on.
- */
-const CHECKPOINT_BYTES_MAX = 64 * 1024 * 1024;
-/** The maximum time that one iteration spends on applying commits, so that the event loop can read its sockets in between. */
-const APPLY_MS_MAX = 20;
-/**
  * The interval of keep-alives while this member waits for a confirmation during an upgrade. Builds count work differently, so a
  * member with the new build may apply a commit only after another member has confirmed that the old build's work counters did not
- * affect its result. Each keep-alive asks for that confirmation (`order/vouchers.ts`).
+ * affect its result. Each keep-alive asks for that confirmation (`apply/vouchers.ts`).
  */
 const VOUCHER_POLL_MS = 25;
-/**
- * If more than this many commits wait to be applied, the runtime applies all of them at once, without yielding to the event loop,
- * because waiting commits use memory.
- */
-const WAITING_COMMITS_MAX = 256;
-/** The most blocks that the rounds after the last applied commit may hold while the state waits. Even an empty one takes 1 kB of heap. */
-const WAITING_BLOCKS_MAX = 128 * 1024;
 /**
  * The number of rounds that one iteration makes for a recovering member or for a read. A member whose stake is a quorum needs no
  * other block for a round. Without a limit, it would never read its sockets, and so never learn that the rounds suffice.
@@ -130,6 +112,7 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
   readonly #checkpoints: Checkpoints;
   readonly #comparison: Comparison;
   readonly #vouchers: Vouchers;
+  readonly #applier: Applier<T>;
   /**
    * The rate limit on the bytes of commands that each member may put into its blocks. Like `Signer` and `Certifier`, it exists
    * only in Byzantine mode.
@@ -157,19 +140,8 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
    * epoch until the replica first has a quorum in it, and otherwise `QUORUM_PATIENCE_MS`.
    */
   #patienceMs = QUORUM_PATIENCE_MS;
-  /** The commit point of the last applied commit. Commits that were discarded after the end of the epoch do not count. */
-  #appliedPoint: CommitPoint;
   /** The own commands in the commits that were discarded because they follow the last commit of the epoch. */
   #discarded: OwnCommands<T>[] = [];
-  /**
-   * The result of the last attempt to apply a commit. If it is `working` or `waiting`, that commit is not finished, and is still
-   * the oldest of the commits that wait to be applied.
-   */
-  #progress: Progress = "done";
-  /** Log time of the last checkpoint. */
-  #checkpointTime: Millis = Number.NEGATIVE_INFINITY;
-  /** Bytes of the blocks that were committed since the last checkpoint. */
-  #checkpointBytes = 0;
   /** The latest log time that a read has requested with `advanceTime`. */
   #timeAsked: Millis = 0;
 
@@ -182,7 +154,6 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
     const blockLog = (this.#blockLog = new SyncedBlockLog(ports.blockLog));
     this.#core = new EpochCore(options, this.#submissions, trace, ports.accepted);
     this.counters = ports.counters ?? newCounters();
-    this.#appliedPoint = this.#core.committer.point;
     this.#clock = new ClusterClock(committee, self);
     const core = this.#core;
     const send = (to: AuthorIndex, message: Message) => this.#send(to, message);
@@ -198,7 +169,15 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
     const readDone = () => this.#schedule();
     this.#answers = new Answers(core, ports, { budgets, bytesMax: tuning.bulkBytesMax, checkpoints, readDone }, send);
     this.#vouchers = new Vouchers(committee, self, machine, trace);
-    this.#comparison = new Comparison(core, { blockLog, machine }, () => this.#progress === "working");
+    this.#applier = new Applier(core, tuning.blockBytesMax, {
+      loop: ports.loop,
+      machine,
+      vouchers: this.#vouchers,
+      lacksAnswers: () => this.lacksAnswers,
+      applied: (commit) => this.#applied(commit),
+      discarded: ({ blocks }) => this.#discarded.push(...this.#takeCommands(blocks)),
+    });
+    this.#comparison = new Comparison(core, { blockLog, machine }, () => this.#applier.isWorking);
     if (crypto === undefined) return;
     const signatures = new Signatures(committee.members.length, self, crypto, this.counters);
     const payloads = (this.#payloads = new PayloadRateLimit(committee, self, tuning, machine));
@@ -229,8 +208,8 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
   }
 
   get statePoint(): CommitPoint | undefined {
-    const point = this.#appliedPoint;
-    return point.index === this.#ports.machine.index && this.#progress !== "working" ? point : undefined;
+    const { point } = this.#applier;
+    return point.index === this.#ports.machine.index && !this.#applier.isWorking ? point : undefined;
   }
 
   get isDoubtful(): boolean {
@@ -372,7 +351,7 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
   receive(from: AuthorIndex, frame: Uint8Array): void {
     if (!this.#isRunning || this.#certifier?.isIgnored[from] === true) return;
     // The replica fetches a dropped block when it has room again.
-    if (frame[0] === BLOCK_KIND && this.#isFull) return;
+    if (frame[0] === BLOCK_KIND && this.#applier.dropsBlocks) return;
     const { committee, rules } = this.#options;
     const { form } = this.#core;
     const decoded =
@@ -393,20 +372,9 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
     else this.#certifier.receive(block, from, this.#now);
   }
 
-  /**
-   * Whether the replica must drop new blocks to limit its memory. That is the case if commits cannot be applied until the state
-   * is written to disk, and the blocks in the DAG have meanwhile become too large or too many.
-   */
-  get #isFull(): boolean {
-    if (this.#progress !== "waiting") return false;
-    const { bytes, members, top } = this.#core.dag;
-    const blocks = members * (top - this.#appliedPoint.round);
-    return bytes > 2 * this.#options.tuning.blockBytesMax || blocks > WAITING_BLOCKS_MAX;
-  }
-
   stateDurable(index: CommitIndex): void {
     this.#checkpoints.stateDurable(index);
-    if (this.#progress === "waiting") this.#schedule();
+    if (this.#applier.wait !== undefined) this.#schedule();
   }
 
   graph(from: Round): readonly GraphRound[] {
@@ -510,8 +478,7 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
     this.#recovery.resume();
     if (base !== undefined) {
       core.restore(base.point);
-      this.#appliedPoint = base.point;
-      this.#checkpointTime = base.point.time;
+      this.#applier.continueAfter(base.point);
     }
     for (const [at, block] of blocks.entries()) {
       core.blockManager.offer(block, block.author);
@@ -531,7 +498,7 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
    */
   #catchUpWithLog(): void {
     this.#core.iterate(this.#now, undefined);
-    while (this.#core.commits.length > 0 && this.#progress !== "waiting") this.#applyCommits();
+    while (this.#core.commits.length > 0 && this.#applier.wait === undefined) this.#applyCommits();
   }
 
   #schedule(): void {
@@ -569,7 +536,7 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
     }
     // If a digest has just turned out to differ, the replica must refuse reads before it answers any.
     if (this.#comparison.hasNews) this.#checkAvailability(time);
-    const isReadable = this.#progress !== "working" && this.isOpenToReads;
+    const isReadable = !this.#applier.isWorking && this.isOpenToReads;
     this.#reads.run(loop, isReadable ? this.#ports.machine.index : undefined);
     if (this.#reads.isWaiting && isReadable) this.#schedule();
     this.#runPeriodic();
@@ -641,87 +608,26 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
     }
   }
 
-  /**
-   * Applies waiting commits for at most `APPLY_MS_MAX`, and leaves the rest for the next iteration. Ignores the time limit if the
-   * waiting commits use too much memory.
-   */
   #applyCommits(): void {
-    const { backpressure, commits, dag } = this.#core;
-    if (commits.length === 0) return;
-    const wasPaused = backpressure.allowedAt > this.#now;
-    const { loop, machine } = this.#ports;
+    if (this.#core.commits.length === 0) return;
+    const applier = this.#applier;
     // No own command waits for these commits. A client of another member does, and that member may share this processor.
-    if (this.#submissions.waitingBytes === 0 && this.#progress === "done" && this.#isRunning) loop.yieldProcessor?.();
-    const { blockBytesMax } = this.#options.tuning;
-    const mayWait = dag.bytes <= blockBytesMax && commits.length <= WAITING_COMMITS_MAX;
-    const until = mayWait && commits.length > 1 ? loop.now() + APPLY_MS_MAX : Number.POSITIVE_INFINITY;
-    let applied = 0;
-    for (const commit of commits) {
-      if (this.isBeyondEpoch(commit)) {
-        this.#discarded.push(...this.#takeCommands(commit.blocks));
-        applied += 1;
-        continue;
-      }
-      invariant(commit.index <= machine.index + 1, "rule 9: a commit is missing between the state and the graph");
-      const isResumed = this.#progress === "working";
-      const isNew = !isResumed && commit.index > machine.index;
-      if (isNew && (this.lacksAnswers || machine.mayApply?.(commit as Commit<T>) === false)) {
-        this.#progress = "waiting";
-        // The other members may need this member's blocks to finish the commit, or to answer the recovery.
-        backpressure.release();
-        break;
-      }
-      if (isNew && !this.#vouchers.mayApply(this.#now)) {
-        this.#progress = "waiting";
-        this.#keepAliveAt = Math.min(this.#keepAliveAt, this.#now + VOUCHER_POLL_MS);
-        // This wait may end only with an own block, which reports the build of this member.
-        backpressure.release();
-        break;
-      }
-      // After a restart, the state may already include this commit.
-      do this.#progress = commit.index > machine.index ? machine.apply(commit as Commit<T>) : "done";
-      while (this.#progress === "working" && !mayWait);
-      if (this.#progress === "waiting") backpressure.waitsForDisk(commit, commits.at(-1)!);
-      if (this.#progress !== "done") break;
-      this.#applied(commit);
-      applied += 1;
-      // Reads can run only between commits, so end the iteration after a commit that took several iterations.
-      if ((isResumed && mayWait) || (applied < commits.length && loop.now() >= until)) break;
-    }
-    this.#core.applied(applied);
-    this.#core.trim(blockBytesMax);
-    const isReleased = wasPaused && backpressure.allowedAt <= this.#now;
-    if (isReleased || (commits.length > 0 && this.#progress !== "waiting")) this.#schedule();
-  }
-
-  /**
-   * Whether the commit comes after the last commit of the epoch (safety.md, rule 23). Such commits arise because members keep
-   * making blocks for some rounds after the end. The next epoch uses the same indexes for different commits, so the runtime
-   * discards these, and their commands move to the next epoch.
-   */
-  isBeyondEpoch({ index }: EngineCommit): boolean {
-    const { machine } = this.#ports;
-    return machine.isSealed === true && index > machine.index;
+    if (this.#submissions.waitingBytes === 0 && !applier.isWorking && applier.wait === undefined && this.#isRunning)
+      this.#ports.loop.yieldProcessor?.();
+    if (applier.run(this.#now)) this.#schedule();
+    if (applier.wait === "vouchers") this.#keepAliveAt = Math.min(this.#keepAliveAt, this.#now + VOUCHER_POLL_MS);
   }
 
   #applied(commit: EngineCommit): void {
-    this.#core.backpressure.applied(commit.point.round - this.#appliedPoint.round);
-    this.#appliedPoint = commit.point;
     this.counters.commits += 1;
-    const { origin, rules } = this.#options;
-    // Each epoch counts its own bytes. Without its first checkpoint, the block log would keep the blocks of many short epochs.
-    let isCheckpoint = commit.index % rules.checkpointCommits === 0 || commit.index - 1 === origin?.index;
     for (const block of commit.blocks) {
       this.counters.commands += block.commands;
-      this.#checkpointBytes += block.size;
-      if (block.checkpoint && commit.time >= this.#checkpointTime + CHECKPOINT_MS_MIN) isCheckpoint = true;
       if (block.tickets === undefined) continue;
       this.#submissions.committed(block.payload.length, this.#now);
       block.tickets = undefined;
     }
     this.#comparison.applied(commit, this.#now);
-    if (isCheckpoint) this.#writeCheckpoint(commit.point);
-    else if (this.#checkpointBytes > CHECKPOINT_BYTES_MAX) this.#core.wantCheckpoint();
+    if (this.#checkpoints.applied(commit, this.#options.origin?.index)) this.#writeCheckpoint(commit.point);
   }
 
   /**
@@ -736,8 +642,6 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
    * - the record that says that this replica's state has diverged
    */
   #writeCheckpoint(point: CommitPoint): void {
-    this.#checkpointTime = point.time;
-    this.#checkpointBytes = 0;
     const horizon = Math.max(0, point.round - this.#options.rules.gcDepth);
     this.#recovery.keep(horizon);
     this.#signer?.keep(horizon);
@@ -760,8 +664,7 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
   #continueAfter(point: CommitPoint, keepers: readonly AuthorIndex[], keptUntil: Millis): void {
     this.#appendRecords();
     this.#core.restore(point);
-    this.#appliedPoint = point;
-    this.#progress = "done";
+    this.#applier.continueAfter(point);
     this.#comparison.replaced();
     this.#vouchers.replaced();
     this.#checkpoints.restored(point);
@@ -770,7 +673,7 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
   }
 
   get #mayCatchUp(): boolean {
-    return !this.#isCopying && !this.#isFull;
+    return !this.#isCopying && !this.#applier.dropsBlocks;
   }
 
   #runPeriodic(): void {

@@ -87,7 +87,7 @@ import {
 import type { ReplyTicket } from "./machine-adapter.ts";
 import { ForwardedRequests } from "./observers/forwarded-requests.ts";
 import { AGE_MS_MAX, CURRENT_MS, Observation } from "./observers/observation.ts";
-import { oldestResumable } from "./order/checkpoints.ts";
+import { oldestResumable } from "./apply/checkpoints.ts";
 import type { EngineCommit } from "./order/commit.ts";
 import type { GraphRound } from "./order/graph.ts";
 import type { Channel, CommandWriter, Counters, LogRecord, Read } from "./ports.ts";

@@ -2,7 +2,7 @@
 import { expect, it } from "vitest";
 import { HEADS, SYNC_DONE, WANT } from "../src/frame-kinds.ts";
 import { decodeMessage, encodeMessage, GONE, MORE } from "../src/messages.ts";
-import { decodeCheckpoint } from "../src/order/checkpoints.ts";
+import { decodeCheckpoint } from "../src/apply/checkpoints.ts";
 import { ManualReplica } from "./manual-replica.ts";
 
 it("a single member applies a command when its block is durable, not before", () => {

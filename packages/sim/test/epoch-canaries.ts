@@ -1,6 +1,7 @@
 // Broken rules of the hand-over between epochs. Each has a named scenario.
 import { epochEndStatement, isSigned, ReceiptVerifier } from "@quorate/core";
 import {
+  Applier,
   EngineRuntime,
   EpochChain,
   EpochSupervisor,
@@ -73,7 +74,7 @@ export const EPOCH_CANARIES: readonly Canary[] = [
     name: "commit-after-end",
     about: "a member applies the commits that follow the last one of the epoch",
     scenario: frequentEpochs,
-    sabotage: () => replace(EngineRuntime.prototype, "isBeyondEpoch", () => false),
+    sabotage: () => replace(Applier.prototype, "isBeyondEpoch", () => false),
     // No member is at the last commit any more, so none signs the end.
     verdict: "no-progress",
     report: /not quiet/,

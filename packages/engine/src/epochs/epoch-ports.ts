@@ -152,8 +152,11 @@ export function machineOf<T extends Ticket>(
       return history.membership.epoch > epoch.epoch;
     },
     agreement: skips,
-    // A restart must not need the earlier build for one commit and the later build for another, because neither could get through.
-    mayApply: (commit) => isDurable(machine.upgradeBeganAt) && skips.mayApply(commit, skips.skipsOf(commit.index)),
+    waitOf(commit) {
+      // A restart must not need the earlier build for one commit and the later build for another, because neither could get through.
+      if (!isDurable(machine.upgradeBeganAt)) return "upgrade-flush";
+      return skips.mayApply(commit, skips.skipsOf(commit.index)) ? undefined : "skip";
+    },
     apply(commit) {
       const made = commit as unknown as EngineCommit;
       const { time } = history;

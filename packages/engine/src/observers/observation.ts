@@ -7,7 +7,7 @@ import { DIFFERENCES_MAX, type History } from "../epochs/history.ts";
 import type { Peers } from "../epochs/peers.ts";
 import { type Batch, Relay } from "../epochs/relay.ts";
 import type { Tuning } from "../options.ts";
-import { type Divergence, encodeDivergence } from "../order/divergence.ts";
+import { type Divergence, encodeDivergence } from "../apply/divergence.ts";
 import type { BlockLog, Loop, Ticket } from "../ports.ts";
 import type { Keys } from "../supervisor-interface.ts";
 import type { Tracer } from "../trace-events.ts";

@@ -8,7 +8,7 @@ import { blocksIn } from "../dag/block-record.ts";
 import { isProvedBy, lastRoundOfChain } from "../dag/stripped-blocks.ts";
 import { SYNC_DONE } from "../frame-kinds.ts";
 import { ALL, FETCH_MAX, GONE, type Message, MORE, type Outcome } from "../messages.ts";
-import type { Checkpoints } from "../order/checkpoints.ts";
+import type { Checkpoints } from "../apply/checkpoints.ts";
 import type { LogRecord, Ports } from "../ports.ts";
 import type { Budgets } from "./budgets.ts";
 

@@ -2,7 +2,7 @@
 import { type BlockSpec, createRng } from "@quorate/sim";
 import { scaled } from "@quorate/test-kit";
 import { expect, it } from "vitest";
-import { Reads } from "../../src/order/reads.ts";
+import { Reads } from "../../src/apply/reads.ts";
 import { RandomView, randomGraph } from "../random-graph.ts";
 
 /**

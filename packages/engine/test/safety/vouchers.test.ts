@@ -4,7 +4,7 @@ import { expect, it } from "vitest";
 import { decodeFrame, encodeFrame, type Frame } from "../../src/epochs/frames.ts";
 import type { SkipPromise } from "../../src/epochs/skip-records.ts";
 import { SKIP_STATUS } from "../../src/frame-kinds.ts";
-import { type CounterReport, Vouchers } from "../../src/order/vouchers.ts";
+import { type CounterReport, Vouchers } from "../../src/apply/vouchers.ts";
 import type { StateMachine } from "../../src/ports.ts";
 import { SkipAgreement } from "../../src/skips/agreement.ts";
 import { MARK, MARK_NUMBERS, WorkMark } from "../../src/skips/work-mark.ts";

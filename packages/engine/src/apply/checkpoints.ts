@@ -1,13 +1,24 @@
 // Checkpoints: the commits from which a restart continues. A checkpoint is a record of the block log with the position of one commit
 // in the graph. A restart takes the newest checkpoint that its state includes, and derives the later commits from the blocks again.
 
-import { type CommitIndex, Reader, type Round, Writer } from "@quorate/core";
+import { type CommitIndex, type Millis, Reader, type Round, Writer } from "@quorate/core";
 import type { EpochCore } from "../core.ts";
 import { readPoint, writePoint } from "../messages.ts";
 import type { BlockLog, LogRecord } from "../ports.ts";
 import { CHECKPOINT_RECORD } from "../record-kinds.ts";
 import type { SyncedBlockLog } from "../synced-block-log.ts";
-import type { CommitPoint } from "./commit.ts";
+import type { CommitPoint, EngineCommit } from "../order/commit.ts";
+
+/**
+ * The minimum log time between the last checkpoint and one that a block requests with its flag `checkpoint`. A request that comes
+ * sooner is ignored.
+ */
+const CHECKPOINT_MS_MIN = 100;
+/**
+ * A member requests a new checkpoint once the blocks committed since the last one exceed this total size. That limits the time of
+ * a restart, which reads the block log from the last checkpoint on.
+ */
+const CHECKPOINT_BYTES_MAX = 64 * 1024 * 1024;
 
 export interface Checkpoint {
   readonly point: CommitPoint;
@@ -69,6 +80,10 @@ export class Checkpoints {
   readonly #blockLog: SyncedBlockLog;
   #kept: Kept[] = [];
   #gapRound: Round = 0;
+  /** Log time of the last checkpoint. */
+  #time: Millis = Number.NEGATIVE_INFINITY;
+  /** Bytes of the blocks that were committed since the last checkpoint. */
+  #bytes = 0;
 
   constructor(core: EpochCore, blockLog: SyncedBlockLog) {
     this.#core = core;
@@ -88,8 +103,22 @@ export class Checkpoints {
     this.#gapRound = Math.max(0, round - this.#core.rules.gcDepth);
   }
 
+  /** Counts an applied commit, and returns whether it needs a checkpoint. `start` is the last commit of the previous epoch. */
+  applied({ blocks, index, time }: EngineCommit, start: CommitIndex | undefined): boolean {
+    // Each epoch counts its own bytes. Without its first checkpoint, the block log would keep the blocks of many short epochs.
+    let isDue = index % this.#core.rules.checkpointCommits === 0 || index - 1 === start;
+    for (const block of blocks) {
+      this.#bytes += block.size;
+      if (block.checkpoint && time >= this.#time + CHECKPOINT_MS_MIN) isDue = true;
+    }
+    if (!isDue && this.#bytes > CHECKPOINT_BYTES_MAX) this.#core.wantCheckpoint();
+    return isDue;
+  }
+
   /** Appends a checkpoint to the block log. Call it after the commit is applied. */
   write(point: CommitPoint): void {
+    this.#time = point.time;
+    this.#bytes = 0;
     const horizon = Math.max(0, point.round - this.#core.rules.gcDepth);
     const position = this.#blockLog.append(
       horizon + 1,
@@ -99,7 +128,8 @@ export class Checkpoints {
   }
 
   /** Registers a checkpoint that was found in the block log at startup. */
-  found({ gapRound, point: { index, round } }: Checkpoint, position: number): void {
+  found({ gapRound, point: { index, round, time } }: Checkpoint, position: number): void {
+    this.#time = time;
     this.#gapRound = gapRound;
     this.#kept.push({ index, horizon: Math.max(0, round - this.#core.rules.gcDepth), position });
   }

@@ -1,0 +1,133 @@
+// Applies the commits of one epoch to the state machine, in their order, and knows why the next one waits.
+//
+// The committer goes on while a commit waits, so the blocks in memory grow. One limit bounds them in each wait (`dropsBlocks`).
+import { invariant, type Millis } from "@quorate/core";
+import type { EpochCore } from "../core.ts";
+import type { CommitPoint, EngineCommit } from "../order/commit.ts";
+import type { Commit, Loop, StateMachine, Ticket } from "../ports.ts";
+import type { Vouchers } from "./vouchers.ts";
+import type { CommitWait } from "./waits.ts";
+
+/** The maximum time that one iteration spends on applying commits, so that the event loop can read its sockets in between. */
+const APPLY_MS_MAX = 20;
+/**
+ * If more than this many commits wait to be applied, the runtime applies all of them at once, without yielding to the event loop,
+ * because waiting commits use memory.
+ */
+const WAITING_COMMITS_MAX = 256;
+/** The most blocks that the rounds after the last applied commit may hold while the state waits. Even an empty one takes 1 kB of heap. */
+const WAITING_BLOCKS_MAX = 128 * 1024;
+
+interface ApplierPorts<T extends Ticket> {
+  readonly loop: Loop;
+  readonly machine: StateMachine<T>;
+  readonly vouchers: Vouchers;
+  /** See `Runtime.lacksAnswers`. */
+  lacksAnswers(): boolean;
+  applied(commit: EngineCommit): void;
+  /** Called for each commit that follows the last one of the epoch. */
+  discarded(commit: EngineCommit): void;
+}
+
+export class Applier<T extends Ticket> {
+  readonly #core: EpochCore;
+  readonly #blockBytesMax: number;
+  readonly #ports: ApplierPorts<T>;
+  /** The commit point of the last applied commit. Commits that were discarded after the end of the epoch do not count. */
+  point: CommitPoint;
+  /** Why the oldest commit could not begin at the last attempt. */
+  wait: CommitWait | undefined;
+  /** Whether the oldest commit is partly applied. */
+  isWorking = false;
+
+  constructor(core: EpochCore, blockBytesMax: number, ports: ApplierPorts<T>) {
+    this.#core = core;
+    this.#blockBytesMax = blockBytesMax;
+    this.#ports = ports;
+    this.point = core.committer.point;
+  }
+
+  /** Whether the replica must drop new blocks, because a commit waits, and the blocks in the DAG have become too large or too many. */
+  get dropsBlocks(): boolean {
+    if (this.wait === undefined) return false;
+    const { bytes, members, top } = this.#core.dag;
+    return bytes > 2 * this.#blockBytesMax || members * (top - this.point.round) > WAITING_BLOCKS_MAX;
+  }
+
+  /** Continues after the commit of a checkpoint or a snapshot. */
+  continueAfter(point: CommitPoint): void {
+    this.point = point;
+    this.wait = undefined;
+    this.isWorking = false;
+  }
+
+  /**
+   * Applies waiting commits for at most `APPLY_MS_MAX`. Ignores that limit if the waiting commits use too much memory. Returns whether
+   * the runtime needs another iteration, for the remaining commits or for a block that backpressure has delayed.
+   */
+  run(now: Millis): boolean {
+    const { backpressure, commits, dag } = this.#core;
+    const { loop } = this.#ports;
+    const wasPaused = backpressure.allowedAt > now;
+    const mayPause = dag.bytes <= this.#blockBytesMax && commits.length <= WAITING_COMMITS_MAX;
+    const until = mayPause && commits.length > 1 ? loop.now() + APPLY_MS_MAX : Number.POSITIVE_INFINITY;
+    let passed = 0;
+    for (const commit of commits) {
+      if (this.isBeyondEpoch(commit)) {
+        this.#ports.discarded(commit);
+        passed += 1;
+        continue;
+      }
+      const isResumed = this.isWorking;
+      if (!this.#apply(commit, mayPause, now)) break;
+      backpressure.applied(commit.point.round - this.point.round);
+      this.point = commit.point;
+      this.#ports.applied(commit);
+      passed += 1;
+      // Reads can run only between commits, so end the iteration after a commit that took several iterations.
+      if ((isResumed && mayPause) || (passed < commits.length && loop.now() >= until)) break;
+    }
+    this.#core.applied(passed);
+    this.#core.trim(this.#blockBytesMax);
+    return (wasPaused && backpressure.allowedAt <= now) || (commits.length > 0 && this.wait === undefined);
+  }
+
+  /**
+   * Whether the commit comes after the last commit of the epoch (safety.md, rule 23). Such commits arise because members keep
+   * making blocks for some rounds after the end. The next epoch uses the same indexes for different commits, so the runtime
+   * discards these, and their commands move to the next epoch.
+   */
+  isBeyondEpoch({ index }: EngineCommit): boolean {
+    const { machine } = this.#ports;
+    return machine.isSealed === true && index > machine.index;
+  }
+
+  /** Applies the commit, or a part of it, unless it must wait. Returns whether the state now includes the commit. */
+  #apply(commit: EngineCommit, mayPause: boolean, now: Millis): boolean {
+    const { backpressure, commits } = this.#core;
+    const { machine } = this.#ports;
+    invariant(commit.index <= machine.index + 1, "rule 9: a commit is missing between the state and the graph");
+    this.wait = !this.isWorking && commit.index > machine.index ? this.#waitOf(commit as Commit<T>, now) : undefined;
+    if (this.wait !== undefined) {
+      // The wait may end only with this member's blocks: other members need its votes, or the report of its build.
+      backpressure.release();
+      return false;
+    }
+    for (;;) {
+      // After a restart, the state may already include this commit.
+      const progress = commit.index > machine.index ? machine.apply(commit as Commit<T>) : "done";
+      this.isWorking = progress === "working";
+      if (progress === "waiting") {
+        this.wait = "state-flush";
+        backpressure.waitsForDisk(commit, commits.at(-1)!);
+      }
+      if (!this.isWorking || mayPause) return progress === "done";
+    }
+  }
+
+  #waitOf(commit: Commit<T>, now: Millis): CommitWait | undefined {
+    const { lacksAnswers, machine, vouchers } = this.#ports;
+    if (lacksAnswers()) return "lost-disk";
+    return machine.waitOf?.(commit) ?? (vouchers.mayApply(now) ? undefined : "vouchers");
+  }
+}
