@@ -557,6 +557,14 @@ export const MUTATIONS: readonly Mutation[] = [
     test: `${SAFETY}/reads.test.ts`,
   },
   {
+    rule: 23,
+    name: "handover-keeps-later-commits",
+    file: `${ENGINE}/supervisor.ts`,
+    from: "commits.filter(({ index }) => index <= this.epoch.start)",
+    to: "commits",
+    test: "packages/sim/test/named.test.ts",
+  },
+  {
     rule: 24,
     name: "epoch-ends-with-fewer-signatures",
     file: "packages/core/src/committee/certificates.ts",

@@ -7,6 +7,7 @@ export {
   type BootstrapStep,
   type BootstrapWait,
 } from "./bootstrap.ts";
+export type { Wait } from "./apply/waits.ts";
 export { Block, DIGEST_BYTES, isProposal } from "./dag/block.ts";
 export { commandsOf, isPayload } from "./dag/payload.ts";
 export { type Replayed, replayLog } from "./epochs/replay.ts";

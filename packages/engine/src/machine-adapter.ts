@@ -50,6 +50,7 @@ interface Machine<Reply> {
   readonly membership: Membership;
   readonly time: Millis;
   readonly isUpgrading: boolean;
+  readonly isLevelTooOld: boolean;
   readonly lacksCounts: boolean;
   readonly hasCounterDecided: boolean;
   readonly counterDecidedAt: CommitIndex;
@@ -156,6 +157,10 @@ export class MachineAdapter<Reply> implements SupervisedMachine<ReplyTicket<Repl
 
   get lacksCounts(): boolean {
     return this.#machine.lacksCounts;
+  }
+
+  get isLevelTooOld(): boolean {
+    return this.#machine.isLevelTooOld;
   }
 
   get counterDecidedAt(): CommitIndex {

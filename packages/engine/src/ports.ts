@@ -221,6 +221,8 @@ export type Progress = "done" | "working" | "waiting";
 export interface Agreement {
   /** Whether the replica has promised not to apply the commit. It then refuses clients. */
   readonly isHeld: boolean;
+  /** The reason for that promise. */
+  readonly wait: CommitWait;
   /** Whether the replica may not apply the commit, and can copy a later state instead. */
   readonly needsState: boolean;
   /** Whether an earlier process of this member has finished the commit, and no counter has decided in it. */

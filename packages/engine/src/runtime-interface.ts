@@ -1,6 +1,7 @@
 // The interface of the runtime for servers, links and the owner of a replica. `createRuntime` implements it.
 
 import type { AuthorIndex, CommitIndex, Millis, Round } from "@quorate/core";
+import type { Wait } from "./apply/waits.ts";
 import type { CommitPoint, EngineCommit } from "./order/commit.ts";
 import type { Divergence } from "./apply/divergence.ts";
 import type { GraphRound } from "./order/graph.ts";
@@ -12,7 +13,7 @@ import type { OwnCommands } from "./propose/submissions.ts";
  *
  * - `ready`: commands and linearizable reads are accepted.
  * - `no-quorum`: too few members are connected.
- * - `recovering`: the replica lost its disk, or restores a snapshot.
+ * - `recovering`: the replica cannot apply commits by itself; `RuntimeStatus.wait` says why.
  * - `overloaded`: too many commands wait. Reads are accepted.
  * - `diverged`: the log or the state differs from that of the other members; see `RuntimeStatus.divergence`.
  * - `removed`: the replica is no longer a member.
@@ -52,6 +53,7 @@ export interface Start<T extends Ticket = Ticket> {
 
 export interface RuntimeStatus {
   readonly availability: Availability;
+  readonly wait: Wait;
   /** Whether the replica is restoring a snapshot from another member. */
   readonly isRestoring: boolean;
   /**

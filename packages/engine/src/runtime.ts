@@ -12,6 +12,7 @@ import {
   type Round,
 } from "@quorate/core";
 import { Applier } from "./apply/applier.ts";
+import type { Wait } from "./apply/waits.ts";
 import { Certifier } from "./byzantine/certifier.ts";
 import { PayloadRateLimit } from "./byzantine/payload-rate-limit.ts";
 import { Signatures } from "./byzantine/signatures.ts";
@@ -222,7 +223,29 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
 
   /** Whether the replica needs a snapshot because it cannot apply its next commit. */
   get #isStuck(): boolean {
-    return this.#vouchers.needsState || this.#ports.machine.agreement?.needsState === true;
+    return (
+      this.#vouchers.needsState ||
+      this.#ports.machine.agreement?.needsState === true ||
+      this.#applier.wait === "old-level"
+    );
+  }
+
+  /** The wait during which the replica refuses clients, although it may have a quorum. */
+  get #recovering(): Wait | undefined {
+    const { agreement } = this.#ports.machine;
+    if (agreement?.isHeld === true) return agreement.wait;
+    if (this.#isRestoring) return "snapshot";
+    if (this.#applier.wait === "old-level") return "old-level";
+    if (this.#vouchers.isBlocked) return "vouchers";
+    return this.#recovery.isActive ? "lost-disk" : undefined;
+  }
+
+  get #wait(): Wait {
+    if (!this.#isRunning && !this.#isStopped) return "log-replay";
+    const wait = this.#recovering ?? this.#applier.wait;
+    if (wait !== undefined) return wait;
+    if (this.#ports.machine.isSealed === true) return "epoch-end";
+    return this.#core.own.isWriting ? "log-sync" : "blocks";
   }
 
   get stateIndexMin(): CommitIndex {
@@ -388,6 +411,7 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
     const now = loop.now();
     return {
       availability: this.availability,
+      wait: this.#wait,
       isRestoring: this.#isRestoring,
       divergence: this.#comparison.divergence,
       round: own.durableRound,
@@ -786,7 +810,7 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
     if (this.#quorumLostAt > this.#now) this.#patienceMs = QUORUM_PATIENCE_MS;
     // While commits wait for the state machine, more commands would only make them wait longer. Commits that wait for a voucher are
     // the exception, because the report of this member's build ends their wait.
-    const { agreement, isSealed, lacksCounts } = this.#ports.machine;
+    const { isSealed, lacksCounts } = this.#ports.machine;
     const isBehind = this.#core.commits.length > 1 && lacksCounts !== true;
     const isBusy = this.#submissions.setBehind(isBehind, this.#now) || isSealed === true;
     this.#submissions.isHeld = this.#quorumLostAt <= this.#now || isBusy || this.#commandsAllowedAt > this.#now;
@@ -798,8 +822,7 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
     }
     const wasRecovering = this.availability === "recovering";
     if (this.#comparison.divergence !== undefined) this.availability = "diverged";
-    else if (this.#recovery.isActive || this.#isRestoring || agreement?.isHeld === true || this.#vouchers.isBlocked)
-      this.availability = "recovering";
+    else if (this.#recovering !== undefined) this.availability = "recovering";
     else if (this.#now >= this.#quorumLostAt + this.#patienceMs) this.availability = "no-quorum";
     else this.availability = this.#submissions.isOverloaded ? "overloaded" : "ready";
     if (wasRecovering && this.availability !== "recovering") this.#ports.needChanged?.();

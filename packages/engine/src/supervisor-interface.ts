@@ -67,6 +67,8 @@ export interface SupervisedMachine<T extends Ticket = Ticket> extends StateMachi
   readonly time: Millis;
   /** The last commit that has turned the counters off in this process; 0 if there is none. */
   readonly upgradeBeganAt: CommitIndex;
+  /** Whether this build no longer runs the feature level of the state. Only an empty state can be that old. */
+  readonly isLevelTooOld: boolean;
   /** Returns the report of its build that this member or observer should submit, or undefined if the state has it. */
   levelToReport(replica: MemberNumber): LevelSupport | undefined;
   /**
@@ -134,8 +136,6 @@ export interface FatalWork {
   readonly index: CommitIndex;
   /** The name of the skip that an operator would force. */
   readonly name: string;
-  /** Whether this replica has promised because no member can count the commit, and not because work has ended it. */
-  readonly isForCounters: boolean;
   /** Whether an honest member has finished the commit, so that this replica copies a later state. */
   readonly isCopying: boolean;
   /** Whether this member has signed a forced skip. */

@@ -32,6 +32,7 @@ import {
   type Round,
   type Skip,
 } from "@quorate/core";
+import type { Wait } from "./apply/waits.ts";
 import { Attester, statementOf } from "./epochs/attestations.ts";
 import { DurableState } from "./epochs/durable-state.ts";
 import { EpochChain, stakeOf } from "./epochs/epoch-chain.ts";
@@ -572,7 +573,9 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
     const members = status.members.map((member, index) =>
       this.#isUnrecorded && this.epoch.members[index] === this.self ? { ...member, recovers: true } : member,
     );
-    return { ...status, availability: this.availability, members };
+    const wait =
+      this.#isUnrecorded && (status.wait === "blocks" || status.wait === "log-sync") ? "new-log" : status.wait;
+    return { ...status, availability: this.availability, members, wait };
   }
 
   graph(from: Round): readonly GraphRound[] {
@@ -586,6 +589,17 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
     return members.filter(({ number }) => this.#peers.linked.get(number)?.runs(epoch)).length;
   }
 
+  get #waitWithoutRuntime(): Wait {
+    if (this.#phase.kind === "new") return "log-replay";
+    if (this.#skips.isHeld) return this.#skips.wait;
+    if (this.isTooWeak) return "weak-epoch";
+    if (this.role === "member" && this.#history.index < this.epoch.start) return "epoch-state";
+    if (this.isStateDiscarded || this.#stateReceiver.isCopying) return "snapshot";
+    if (this.role !== "member") return "sources";
+    // The state can be newer than the certificates that the member knows.
+    return this.#history.membership.epoch > this.epoch.epoch ? "epoch-end" : "state-flush";
+  }
+
   #statusWithoutRuntime(): RuntimeStatus {
     const none = {
       round: 0,
@@ -597,6 +611,7 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
     };
     return {
       availability: this.availability,
+      wait: this.#waitWithoutRuntime,
       isRestoring:
         this.#stateReceiver.isCopying || (this.role === "member" && this.isStateDiscarded && !this.isTooWeak),
       divergence: this.#observation.divergence,

@@ -112,9 +112,7 @@ export const TRACE_EVENTS: Readonly<Record<TraceEvent, TraceLine>> = {
   "skip-overrules-state": warn(
     "an operator has skipped work that this replica has applied: discarding the state, whose replies may have been false",
   ),
-  "counts-lacking": warn(
-    "this version cannot apply a commit of the previous one alone: start all members; if they run, start them with the previous version, and then upgrade one at a time",
-  ),
+  "counts-lacking": warn("no member has vouched for a commit that this version cannot count: refusing clients"),
   "frame-malformed": warn("a member sent a malformed frame"),
   "member-ignored": warn("a member sent an invalid signature: ignoring the member until the next start"),
   "budget-exhausted": debug("a member has used up its budget: delaying or dropping its requests"),

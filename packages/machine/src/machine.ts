@@ -337,6 +337,11 @@ export class Machine {
     return this.countsInForce !== undefined && this.countsInForce !== this.build.counts;
   }
 
+  /** Whether the state is empty, and this build no longer runs the level of the genesis. It then needs a snapshot. */
+  get isLevelTooOld(): boolean {
+    return this.#index === 0 && this.level < lowestLevel(this.build.level);
+  }
+
   /** Whether a counter has decided in the commit that is partly applied, or else in the last commit. */
   get hasCounterDecided(): boolean {
     return this.isApplying ? this.#parts.budget.hasCounterDecided : this.counterDecidedAt === this.#index;

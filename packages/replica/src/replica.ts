@@ -84,6 +84,7 @@ import { type Instance, openInstance } from "./ports/instance.ts";
 import type { InstanceOptions } from "./ports/instance-options.ts";
 import { ReplicaEncryption } from "./replica-encryption.ts";
 import { explainReport } from "./report/explain.ts";
+import { readinessOf } from "./report/readiness.ts";
 import { statusReport } from "./report/status.ts";
 import { type Durations, StatusHistory } from "./report/status-history.ts";
 import { eventLoopLag } from "./telemetry/event-loop-lag.ts";
@@ -91,9 +92,6 @@ import { NO_OBSERVER, type ReplicaObserver } from "./telemetry/observer.ts";
 import type { StartStep } from "./telemetry/start-steps.ts";
 import { LinkedPeers } from "./transport/peers.ts";
 import type { Transport } from "./transport/transport.ts";
-
-const OTHER_VERSION =
-  "its version has changed, and it waits for the other members; if that lasts although all of them run, start them with the previous version, and then upgrade one at a time";
 
 export interface ReplicaOptions {
   readonly genesis: Genesis;
@@ -661,12 +659,14 @@ class OpenReplica implements OpenedReplica {
     const { ready, why } = this.ready();
     const { p99Ms, maxMs } = eventLoopLag();
     const last = this.stats()?.skips.last;
+    const standing = this.#instance?.consensus.standing;
     return explainReport({
       fatalWork: this.#instance?.consensus.fatalWork,
       lastSkip: last && { name: last.name, agoMs: Math.max(0, this.now() - last.time) },
       status: this.status(),
       waiting: this.#instance?.consensus.waitingFor() ?? [],
-      stall: this.#instance?.consensus.stall(),
+      wait: standing?.status.wait,
+      stalledMs: standing?.stalledMs,
       snapshotProblem: this.#instance?.consensus.snapshotProblem,
       recovering: this.#instance?.consensus.status().recovering ?? [],
       epochStart: this.epoch.start,
@@ -697,16 +697,13 @@ class OpenReplica implements OpenedReplica {
   ready(): { readonly ready: boolean; readonly why: string } {
     if (this.#state !== "running") return { ready: false, why: "the replica is stopping" };
     if (this.#pressure === "hard") return { ready: false, why: "its disk is full" };
-    const readiness = this.#instance?.consensus.ready() ?? { ready: false, why: "it is reading its data" };
-    const machine = this.#instance?.machine;
-    // In Byzantine mode, the first upgraded member lacks the counts until the second one reports. So its own report must suffice.
-    if (this.role === "member" && machine?.lacksCounts === true && machine.levelToReport(this.number!) !== undefined)
-      return { ready: false, why: OTHER_VERSION };
+    if (this.#instance === undefined) return { ready: false, why: "it is reading its data" };
+    const readiness = readinessOf(this.#instance.consensus.standing);
     if (!readiness.ready) return readiness;
     if (!this.#knowsUsers)
       return { ready: false, why: "it is asking the other members whether its state is up to date" };
     // After a rollback, the state still has this replica's higher level. Until the replica corrects it, a raise would succeed.
-    const isReported = this.#instance!.machine.levelToReport(this.number!) === undefined;
+    const isReported = this.#instance.machine.levelToReport(this.number!) === undefined;
     if (!isReported) return { ready: false, why: "it is reporting its version to the cluster" };
     const missing = this.#firstLinks.missing(this.epoch, this.number);
     if (missing.length === 0) return readiness;
@@ -893,7 +890,7 @@ class OpenReplica implements OpenedReplica {
       this.#advisedAt = now;
       const [diagnostic] = this.#explain(true).diagnostics;
       if (diagnostic?.severity !== "note")
-        this.#logger.warn({ why: diagnostic?.what, todo: diagnostic?.todo }, "not ready");
+        this.#logger.warn({ wait: diagnostic?.wait, why: diagnostic?.what, todo: diagnostic?.todo }, "not ready");
     }
   }
 

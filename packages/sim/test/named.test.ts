@@ -28,6 +28,7 @@ const SAMPLE = [
   "removed-without-last-commit",
   "read-after-the-end",
   "frequent-epochs",
+  "two-ends-ahead",
   "position-on-other-channel",
   "forged-commit",
   "false-chunks",

@@ -26,7 +26,7 @@ export const SKIP_CANARIES: readonly Canary[] = [
       replaceGetter(
         SkipAgreement.prototype,
         "maySkipCounters",
-        (owner) => owner.fatalWork?.isForCounters !== false && get!.call(owner),
+        (owner) => !(owner.isHeld && owner.wait === "fatal-work") && get!.call(owner),
       );
     },
     verdict: "no-progress",

@@ -12,6 +12,7 @@ import type {
   CommandsRequest,
   CommandsResponse,
   DiagnosticKind,
+  Wait,
   EpochsReport,
   ExplainReport,
   FaultRequest,
@@ -377,6 +378,7 @@ export const explainReport: z.ZodType<ExplainReport> = z.strictObject({
   diagnostics: listOf(
     z.strictObject({
       kind: z.string() as z.ZodType<DiagnosticKind>,
+      wait: z.exactOptional(z.string() as z.ZodType<Wait>),
       severity: z.enum(["critical", "warning", "note"]),
       what: z.string(),
       rule: z.exactOptional(z.string()),

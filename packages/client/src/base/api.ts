@@ -711,9 +711,30 @@ export type DiagnosticKind =
   | "work-skipped"
   | "feed-stopped";
 
+/** What a replica waits for. docs/reference/diagnostics.md describes each wait. */
+export type Wait =
+  | "lost-disk"
+  | "fatal-work"
+  | "counter-skip"
+  | "old-level"
+  | "vouchers"
+  | "upgrade-flush"
+  | "state-flush"
+  | "log-replay"
+  | "snapshot"
+  | "new-log"
+  | "epoch-state"
+  | "weak-epoch"
+  | "epoch-end"
+  | "log-sync"
+  | "sources"
+  | "blocks";
+
 /** One reason why a replica is slow or does not make progress. */
 export interface Diagnostic {
   readonly kind: DiagnosticKind;
+  /** What the replica waits for, if that is the problem. */
+  readonly wait?: Wait;
   readonly severity: "critical" | "warning" | "note";
   /** One sentence that describes the problem, with the names of the members concerned and the measured values. */
   readonly what: string;

@@ -1,5 +1,5 @@
 // The diagnostics of `explain` in Chinese. The replica words them in English, and names their kind.
-import type { Diagnostic, DiagnosticKind, StatusReport } from "@quorate/client/api";
+import type { Diagnostic, DiagnosticKind, StatusReport, Wait } from "@quorate/client/api";
 import { stakeWords } from "@quorate/core";
 import { duration } from "../format.ts";
 
@@ -9,7 +9,7 @@ type Texts = readonly [what: string, todo: string];
 export const stakeInChinese = (count: number, isWeighted: boolean): string =>
   isWeighted ? `权益 ${count}` : `${count} 个成员`;
 
-export function inChinese({ amount = 0, kind, members = [] }: Diagnostic, status: StatusReport): Texts {
+export function inChinese({ amount = 0, kind, members = [], wait }: Diagnostic, status: StatusReport): Texts {
   const { appliedIndex, epoch, level, quorum, replica, storage, undecidedRound } = status;
   const [self, names] = [replica.name, members.join("、")];
   const { atLeast, atMost, isWeighted } = stakeWords(status.members);
@@ -65,7 +65,10 @@ export function inChinese({ amount = 0, kind, members = [] }: Diagnostic, status
       `${self} 丢失了磁盘；在足够多的成员报告它之前的区块以前，它不响应请求`,
       "启动已停止的成员，然后等待恢复完成。新集群的每个成员必须使用 quorate init 创建的数据目录启动",
     ],
-    restoring: [`${self} 正在获取快照，因为其他成员已删除它错过的区块`, "等待它获取快照；其他成员仍在提供服务"],
+    restoring: [
+      `${self} 正在获取快照，因为它丢失了状态，或无法应用它错过的提交`,
+      "等待它获取快照；其他成员仍在提供服务",
+    ],
     "disk-full": [`${self} 的磁盘已满`, "释放其文件系统的空间，然后重新启动它"],
     "disk-nearly-full": [`${self} 的磁盘即将写满：它拒绝会增加数据的命令`, "释放其文件系统的空间，或删除一些键"],
     undecided: [
@@ -168,5 +171,36 @@ export function inChinese({ amount = 0, kind, members = [] }: Diagnostic, status
       "在“变更流”页面或用 FEED.INFO 查看原因；排除原因后运行 FEED.RESTART，或运行 FEED.DROP",
     ],
   };
-  return texts[kind];
+  const checkDisk = "检查它的磁盘；让它的客户端连接其他副本";
+  const waits: Readonly<Record<Wait, Texts>> = {
+    "log-replay": [`${self} 正在读取它的日志`, "请等待"],
+    "lost-disk": texts.recovering,
+    "new-log": [`${self} 有了新的区块日志，正在等待集群提交这一变化`, "请等待；启动已停止的成员"],
+    snapshot: texts.restoring,
+    "old-level": [
+      `${self} 需要快照，因为它的版本不再支持最初那些提交的功能级别`,
+      "启动其他成员；新集群请使用此版本生成的创世文件",
+    ],
+    "epoch-state": texts["epoch-behind"],
+    "weak-epoch": [
+      `${self} 不响应请求，因为它所知的最新纪元能容忍的拜占庭权益低于 minimum.byzantine`,
+      "检查它与成员之间的连接；如果集群降低了故障模型，请调低 minimum.byzantine 并重启副本",
+    ],
+    "fatal-work": texts["work-fatal"],
+    "counter-skip": [`${self} 正在等待所有成员同意为新版本关闭计数器`, texts["work-fatal"][1]],
+    vouchers: [
+      `${self} 更换了版本，而没有成员能确认旧版本是否拒绝过下一次提交中的命令`,
+      "启动已停止的成员；如果所有成员都在运行，请用旧版本启动它们，然后逐个升级",
+    ],
+    "upgrade-flush": [`${self} 正在把升级开始时的状态写入磁盘`, checkDisk],
+    "state-flush": [`${self} 正在等待状态写入磁盘`, checkDisk],
+    "log-sync": [`${self} 正在等待区块日志同步到磁盘`, checkDisk],
+    "epoch-end": [
+      `成员变更结束了纪元 ${epoch}，但尚无法定多数为其最终状态签名`,
+      "启动已停止的成员，并检查其他成员的磁盘",
+    ],
+    sources: [`${self} 的来源没有提供任何提交`, "在成员上运行 explain"],
+    blocks: texts.undecided,
+  };
+  return wait === undefined ? texts[kind] : waits[wait];
 }

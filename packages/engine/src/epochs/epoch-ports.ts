@@ -153,9 +153,10 @@ export function machineOf<T extends Ticket>(
     },
     agreement: skips,
     waitOf(commit) {
+      if (machine.isLevelTooOld) return "old-level";
       // A restart must not need the earlier build for one commit and the later build for another, because neither could get through.
       if (!isDurable(machine.upgradeBeganAt)) return "upgrade-flush";
-      return skips.mayApply(commit, skips.skipsOf(commit.index)) ? undefined : "skip";
+      return skips.mayApply(commit, skips.skipsOf(commit.index)) ? undefined : skips.wait;
     },
     apply(commit) {
       const made = commit as unknown as EngineCommit;

@@ -27,6 +27,7 @@ import {
   type Skips,
   skippedWork,
 } from "@quorate/core";
+import type { CommitWait } from "../apply/waits.ts";
 import { type EpochChain, stakeOf } from "../epochs/epoch-chain.ts";
 import type { Frame, FrameOf } from "../epochs/frames.ts";
 import type { History } from "../epochs/history.ts";
@@ -157,6 +158,10 @@ export class SkipAgreement<T extends Ticket> implements Agreement {
     return this.#records.promises.size > 0 && this.#records.isHeld(this.#ports.history.index + 1);
   }
 
+  get wait(): CommitWait {
+    return this.#pending[0]?.place === COUNTERS ? "counter-skip" : "fatal-work";
+  }
+
   /** Whether this replica may apply a commit with these skips. */
   mayApply(commit: Commit, skips: Skips): boolean {
     const { index } = commit;
@@ -205,7 +210,6 @@ export class SkipAgreement<T extends Ticket> implements Agreement {
     return {
       index: promise.index,
       name: printSkip(promise.index, this.#skipToForce(promise)),
-      isForCounters: promise.place === COUNTERS,
       isCopying: epochs.self === undefined || (this.#isHonestAmong(finished) && !this.isBound),
       isForced: promise.proposal?.isForced === true,
       silent: numbers.filter((member) => !promises.has(member) && !finished.includes(member)),

@@ -118,7 +118,9 @@ it("an observer is not ready while its commands wait, although it is up to date"
   hold((_, frame) => frame[0] === BLOCK_KIND);
   void write(observer, "SET a 1");
   await until(() => observer.ready().why.startsWith("commands wait"));
-  expect(observer.explain().diagnostics[0]).toMatchObject({ what: expect.stringContaining("supply no commit") });
+  expect(observer.explain().diagnostics[0]).toMatchObject({
+    what: expect.stringContaining("gets no commit from its sources"),
+  });
   release();
   await until(() => observer.ready().ready);
 });

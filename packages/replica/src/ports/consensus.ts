@@ -71,15 +71,7 @@ import { type CommandTicket, machineHooks, type ReplicaHooks } from "./machine.t
 import { Pauses } from "./pauses.ts";
 import { ReadReports } from "./read-reports.ts";
 import { Reads } from "./reads.ts";
-import {
-  type ConsensusStatus,
-  readinessOf,
-  type Stall,
-  type Standing,
-  stallOf,
-  statusOf,
-  waitingOf,
-} from "./status.ts";
+import { type ConsensusStatus, type Standing, statusOf, waitingOf } from "./status.ts";
 
 export interface ConsensusOptions
   extends Pick<
@@ -313,7 +305,7 @@ export class Consensus {
     transport.setPeers({ name, number: self?.number, role, privateKey: keys.current, peers });
   }
 
-  get #standing(): Standing {
+  get standing(): Standing {
     const { clock, engine } = this.#options;
     const { epoch, role, self } = this.#supervisor;
     const now = clock.monotonic();
@@ -327,7 +319,6 @@ export class Consensus {
       ),
       isChanging: now - this.#changedAt < CHANGE_MS,
       isStopped: this.#isStopped,
-      isTooWeak: this.#supervisor.isTooWeak,
       stalledMs: this.#stallWatch.waitedMs,
     };
   }
@@ -339,7 +330,7 @@ export class Consensus {
    */
   get #areOthersBusy(): boolean {
     if (this.#pauses.within(PAUSE_MS_MAX) === 0) return false;
-    const { silentMs, status } = this.#standing;
+    const { silentMs, status } = this.standing;
     return status.members.some(({ linked }, member) => linked && silentMs[member]! > BUSY_AFTER_MS);
   }
 
@@ -502,17 +493,11 @@ export class Consensus {
   }
 
   status(): ConsensusStatus {
-    return statusOf(this.#standing);
-  }
-
-  ready(): { readonly ready: boolean; readonly why: string } {
-    const { fatalWork } = this;
-    if (fatalWork === undefined || this.#isStopped) return readinessOf(this.#standing);
-    return { ready: false, why: `work of commit ${fatalWork.index} ends replicas; run quorate explain` };
+    return statusOf(this.standing);
   }
 
   waitingFor(): ExplainReport["waiting"] {
-    return waitingOf(this.#standing);
+    return waitingOf(this.standing);
   }
 
   get snapshotProblem(): SnapshotProblem | undefined {
@@ -532,10 +517,6 @@ export class Consensus {
       });
     this.#options.logger.warn({ work: name, answer }, "an operator has asked to skip work");
     return answer;
-  }
-
-  stall(): Stall {
-    return stallOf(this.#standing, this.#options.machine, this.#supervisor.epoch);
   }
 
   /** Reports to the engine that the state after this commit is durable. */

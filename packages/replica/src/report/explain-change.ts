@@ -1,4 +1,4 @@
-// Diagnostics about changes of the members: what a learner, a late member or a removed one waits for.
+// Diagnostics about changes of the members: what a learner or a removed member waits for.
 
 import type { Diagnostic } from "@quorate/client/api";
 import { stakeWords } from "@quorate/core";
@@ -7,7 +7,7 @@ import type { ExplainInput } from "./explain-input.ts";
 import { downMembers } from "./explain-members.ts";
 import { printTransfer } from "./print-transfer.ts";
 
-type Wait = Pick<Diagnostic, "kind" | "rule" | "todo" | "what">;
+type Finding = Pick<Diagnostic, "kind" | "rule" | "todo" | "what">;
 
 /**
  * Returns the diagnostic for a replica that does not take part in the newest epoch that it knows, such as a learner or a removed
@@ -20,8 +20,8 @@ export function findOutsideEpoch(input: ExplainInput): Diagnostic | undefined {
   return found && { severity: "critical", members, ...(forMs === undefined ? {} : { forMs }), ...found };
 }
 
-function waitOf(input: ExplainInput): (Wait & Partial<Pick<Diagnostic, "severity">>) | undefined {
-  const { epochStart = 0, status } = input;
+function waitOf(input: ExplainInput): (Finding & Partial<Pick<Diagnostic, "severity">>) | undefined {
+  const { status } = input;
   const { appliedIndex, epoch, quorum, replica, role } = status;
   const { atLeast, print } = stakeWords(status.members);
   if (role === "learner") return waitOfLearner(input);
@@ -46,15 +46,10 @@ function waitOf(input: ExplainInput): (Wait & Partial<Pick<Diagnostic, "severity
       rule: "a removed member stays until the new members do not need its state",
       todo: "send clients to other members, and start the members that are down; the replica then ends by itself",
     };
-  if (appliedIndex >= epochStart || status.ready) return undefined;
-  return {
-    kind: "epoch-behind",
-    what: `${replica.name} fetches the state with which epoch ${epoch} begins: it has commit ${appliedIndex} of ${epochStart}${describeMissing(input)}`,
-    todo: "wait if it has links; otherwise start the other members, or check the network; if no other member has a state, stop this one and run quorate recover plan",
-  };
+  return undefined;
 }
 
-function waitOfLearner(input: ExplainInput): Wait {
+function waitOfLearner(input: ExplainInput): Finding {
   const { appliedIndex, members, mode, replica, transfer } = input.status;
   if (members.every(({ up }) => !up))
     return {
@@ -74,7 +69,7 @@ function waitOfLearner(input: ExplainInput): Wait {
   };
 }
 
-function describeMissing({ linkProblems = {}, status }: ExplainInput): string {
+export function describeMissing({ linkProblems = {}, status }: ExplainInput): string {
   const down = downMembers(status.members).map(({ name }) =>
     linkProblems[name] === undefined ? name : `${name} (${linkProblems[name]})`,
   );

@@ -1,26 +1,28 @@
 // The diagnostics of work that ends replicas: a commit that this replica may not apply, and a recent skip.
 import type { Diagnostic } from "@quorate/client/api";
-import type { ExplainInput } from "./explain-input.ts";
+import type { Details, ExplainInput } from "./explain-input.ts";
 import { printDuration } from "./print-duration.ts";
 
 /** How long `explain` mentions a skip. */
 const SKIP_SHOWN_MS = 24 * 3_600_000;
 const REPORT = "report the defect with the output of quorate skip --report";
 
-export function findFatalWork({ fatalWork, status }: ExplainInput): Diagnostic | undefined {
-  if (fatalWork === undefined) return undefined;
+/** Says which members the agreement on a skip waits for, and how to continue without them. */
+export function missingPromises({ fatalWork, status, wait }: ExplainInput): Details {
+  if (fatalWork === undefined) return {};
+  const isWork = wait === "fatal-work";
   const { finished, index, isCopying, isForced, name, silent, unsure } = fatalWork;
   const names = (numbers: readonly number[]): readonly string[] =>
     status.members.filter(({ number }) => numbers.includes(number)).map((member) => member.name);
-  const base = { kind: "work-fatal", severity: "critical", amount: index } as const;
-  const fatal = `the work ${name} ends replicas, so ${status.replica.name} does not apply commit ${index}`;
+  const base = { amount: index };
+  const fatal = isWork ? `the work ${name} ends replicas` : `the skip is ${name}`;
   const command = `run quorate skip ${name} --config FILE`;
   const isByzantine = status.cluster.fault.byzantine > 0;
   if (isCopying) {
     // A Byzantine member can claim that it has finished, and then attest nothing.
     const otherwise = isByzantine ? `; if no copy begins, ${command} on the machines of a quorum of the members` : "";
     const what = `${fatal}; it copies the state of a member that has finished`;
-    return { ...base, what, todo: `wait${otherwise}; ${REPORT}` };
+    return { ...base, what, todo: `wait${otherwise}${isWork ? `; ${REPORT}` : ""}` };
   }
   if (isForced && finished.length > 0 && !isByzantine)
     return {
@@ -37,15 +39,21 @@ export function findFatalWork({ fatalWork, status }: ExplainInput): Diagnostic |
     ...names(finished).map((member) => `only ${member} says that it has finished that commit`),
   ];
   const where = isByzantine ? "on the machines of a quorum of the members" : "on the machine of one member";
-  const start =
-    silent.length > 0 ? `start ${names(silent).join(", ")}, which is enough unless the machine has rebooted; or ` : "";
-  const risk = `if ${awaited.length > 0 ? awaited.join(" or ") : "a member"} has applied commit ${index}, its replies since then may be false, and the writes of the skipped work are lost`;
+  const isUp = (number: number): boolean => status.members.some((member) => member.number === number && member.up);
+  const [up, down] = [names(silent.filter(isUp)), names(silent.filter((number) => !isUp(number)))];
+  const steps = [
+    ...(down.length > 0 ? [`start ${down.join(", ")}, which is enough unless the machine has lost power`] : []),
+    ...(up.length > 0 ? [`run explain on ${up.join(", ")}`] : []),
+    `${command} ${where}`,
+  ];
+  const loss = isWork ? "the writes of the skipped work are lost" : "a command that it has refused may be applied";
+  const risk = `if ${awaited.length > 0 ? awaited.join(" or ") : "a member"} has applied commit ${index}, its replies since then may be false, and ${loss}`;
   return {
     ...base,
     members: awaited,
     what: [fatal, ...reasons, ...(isForced ? ["this member has signed a forced skip"] : [])].join("; "),
     rule: "work is skipped by itself only if all members promise that they have released nothing of it",
-    todo: `${start}${command} ${where}; ${risk}`,
+    todo: `${steps.join("; or ")}; ${risk}`,
   };
 }
 

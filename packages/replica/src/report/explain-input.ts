@@ -1,7 +1,6 @@
 // The facts from which `explain` derives its diagnostics.
-import type { ExplainReport, StatusReport } from "@quorate/client/api";
-import type { FatalWork, SnapshotProblem } from "@quorate/engine";
-import type { Stall } from "../ports/status.ts";
+import type { Diagnostic, ExplainReport, StatusReport } from "@quorate/client/api";
+import type { FatalWork, SnapshotProblem, Wait } from "@quorate/engine";
 
 /**
  * The time without a commit from which `quorate explain` reports a stall. It is shorter than the time after which a stalled
@@ -13,7 +12,9 @@ export interface ExplainInput {
   readonly status: StatusReport;
   /** The oldest undecided rounds, each with the reasons why its slots are undecided. */
   readonly waiting?: ExplainReport["waiting"];
-  readonly stall?: Stall | undefined;
+  readonly wait?: Wait | undefined;
+  /** How long commands have been waiting without a commit. */
+  readonly stalledMs?: number | undefined;
   readonly snapshotProblem?: SnapshotProblem | undefined;
   readonly fatalWork?: FatalWork | undefined;
   /** The last work that the cluster has skipped, and the time since then. */
@@ -50,3 +51,6 @@ export interface ExplainInput {
   /** The reason why there is no link to a member, by member name. */
   readonly linkProblems?: Readonly<Record<string, string>>;
 }
+
+/** The parts of a diagnostic that depend on the situation, such as the members that are missing. */
+export type Details = Partial<Pick<Diagnostic, "amount" | "members" | "rule" | "todo" | "what">>;

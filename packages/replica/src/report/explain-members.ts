@@ -25,7 +25,7 @@ export function downMembers(members: readonly MemberReport[]): readonly MemberRe
   return members.filter(({ self, up }) => !self && !up);
 }
 
-function explainQuorum({ stall, status, since, linkProblems = {} }: ExplainInput): readonly Diagnostic[] {
+function explainQuorum({ stalledMs = 0, status, since, linkProblems = {} }: ExplainInput): readonly Diagnostic[] {
   const { members, quorum, replica } = status;
   const down = downMembers(members);
   const names = down.map(({ name }) => name);
@@ -51,7 +51,7 @@ function explainQuorum({ stall, status, since, linkProblems = {} }: ExplainInput
   const spare = atMost(quorum.reachable - quorum.needed);
   const mayFail = members.some(({ self, stake, up }) => (self || up) && stake <= quorum.reachable - quorum.needed);
   const margin = mayFail ? `${print(spare)} more may fail` : "no further member may fail";
-  const outlook = (stall?.forMs ?? 0) < UNDECIDED_MS ? `the cluster still commits, but ${margin}` : margin;
+  const outlook = stalledMs < UNDECIDED_MS ? `the cluster still commits, but ${margin}` : margin;
   return [
     {
       kind: "members-down",

@@ -4,10 +4,10 @@ import { CURRENT_MS, STALL_MS } from "@quorate/engine";
 import type { ExplainInput } from "./explain-input.ts";
 import { printDuration } from "./print-duration.ts";
 
-export function findInObserver({ linkProblems = {}, stall, status }: ExplainInput): readonly Diagnostic[] {
+export function findInObserver({ linkProblems = {}, stalledMs = 0, status }: ExplainInput): readonly Diagnostic[] {
   const { ageMs, feeders, members, replica } = status;
   // A stalled observer is not ready, although it is up to date.
-  const ready = status.ready || ((stall?.forMs ?? 0) >= STALL_MS && (ageMs ?? 0) < CURRENT_MS);
+  const ready = status.ready || (stalledMs >= STALL_MS && (ageMs ?? 0) < CURRENT_MS);
   const missing = (ready ? feeders : [...feeders, ...members]).filter(({ up }) => !up).map(({ name }) => name);
   const links = missing.map((name) => (linkProblems[name] === undefined ? name : `${name} (${linkProblems[name]})`));
   const noLink = `has no link to ${links.join(", ")}`;

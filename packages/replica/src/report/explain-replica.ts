@@ -4,11 +4,9 @@ import type { Diagnostic, StatusReport } from "@quorate/client/api";
 import { stakeWords, thresholds } from "@quorate/core";
 import { catchUpMs } from "@quorate/engine";
 import { CONTINUE_FROM_ONE } from "../ports/divergence.ts";
-import { TOO_WEAK } from "../ports/status.ts";
-import type { ExplainInput } from "./explain-input.ts";
+import type { Details, ExplainInput } from "./explain-input.ts";
 import { downMembers } from "./explain-members.ts";
 import { printDuration } from "./print-duration.ts";
-import { printTransfer } from "./print-transfer.ts";
 
 const BEHIND_COMMITS = 256;
 const LAG_P99_MS = 100;
@@ -17,10 +15,9 @@ const NEW_CLUSTER_TODO = "in a new cluster, start every member with the data dir
 const RECOVERY_RULE = "a member that lost its log must not make a block before it knows its earlier blocks";
 
 export function findInReplica(input: ExplainInput): readonly Diagnostic[] {
-  const lostLogs = explainLostLogs(input);
   return [
-    ...(lostLogs.length > 0 && input.status.mode === "recovering" ? [] : explainMode(input)),
-    ...lostLogs,
+    ...explainMode(input),
+    ...explainLostLogs(input),
     ...explainSpace(input),
     ...explainApplying(input),
     ...explainLogTime(input),
@@ -33,7 +30,7 @@ export function findInReplica(input: ExplainInput): readonly Diagnostic[] {
  * Returns a diagnostic if so many members have lost their block logs that none of them can recover. A recovery needs replies from
  * enough members that still have their logs.
  */
-function explainLostLogs({ status, recovering = [] }: ExplainInput): readonly Diagnostic[] {
+export function explainLostLogs({ status, recovering = [] }: ExplainInput): readonly Diagnostic[] {
   const { needed } = recoveryStake(status, recovering);
   const intact = status.members.reduce((sum, { name, stake }) => sum + (recovering.includes(name) ? 0 : stake), 0);
   if (recovering.length === 0 || intact >= needed || status.ready) return [];
@@ -51,7 +48,7 @@ function explainLostLogs({ status, recovering = [] }: ExplainInput): readonly Di
 }
 
 function explainMode(input: ExplainInput): readonly Diagnostic[] {
-  const { status, since, dump, notReadyBecause, recovering = [] } = input;
+  const { status, since, dump, notReadyBecause } = input;
   const { mode, replica, members } = status;
   const forMs = since?.modeMs;
   const common = { members: [replica.name], ...(forMs === undefined ? {} : { forMs }) };
@@ -59,6 +56,9 @@ function explainMode(input: ExplainInput): readonly Diagnostic[] {
   const down = downMembers(members);
   const downNames = down.length === 0 ? "" : ` (${down.map(({ name }) => name).join(", ")})`;
   switch (mode) {
+    // `findWait` explains a recovery.
+    case "recovering":
+    case "restoring":
     case "normal":
       return [];
     case "halted":
@@ -82,50 +82,23 @@ function explainMode(input: ExplainInput): readonly Diagnostic[] {
           todo: `start the members that are down, so that a majority can decide${downNames}; if no majority agrees, ${CONTINUE_FROM_ONE}`,
         },
       ];
-    case "recovering": {
-      if (notReadyBecause === TOO_WEAK)
-        return [
-          {
-            kind: "recovering",
-            severity: "critical",
-            ...common,
-            what: `${replica.name} answers nothing, because ${TOO_WEAK}`,
-            todo: "check its links to the members; if the cluster has lowered its fault model, lower minimum.byzantine and restart the replica",
-          },
-        ];
-      const { needed, reachable } = recoveryStake(status, recovering);
-      const missing = needed - reachable;
-      const { atLeast, atMost, print } = stakeWords(members);
-      return [
-        {
-          kind: "recovering",
-          severity: "critical",
-          ...common,
-          what: `${replica.name} has lost its disk, and answers nothing until other members report its earlier blocks: it needs replies of ${print(atLeast(needed))}, and reaches ${print(atMost(reachable))}`,
-          rule: RECOVERY_RULE,
-          todo:
-            missing > 0
-              ? `start ${print(atLeast(missing))} or more${downNames}; ${NEW_CLUSTER_TODO}`
-              : "wait until it has recovered",
-        },
-      ];
-    }
-    case "restoring":
-      // The advice to wait would be wrong. Another diagnostic has the problem.
-      if (input.snapshotProblem !== undefined) return [];
-      return [
-        {
-          kind: "restoring",
-          severity: status.ready ? "warning" : "critical",
-          ...common,
-          what: `${replica.name} fetches a snapshot, because it has lost its state, or the other members have deleted the blocks that it missed${status.transfer ? `: ${printTransfer(status.transfer)}` : ""}`,
-          todo:
-            down.length === members.length - 1
-              ? `start another member${downNames}; if no other member has a state, stop this one and run quorate recover plan, or restore a backup`
-              : "wait until it has the snapshot; the other members serve clients",
-        },
-      ];
   }
+}
+
+/** Says how many replies a member with a lost disk still needs. */
+export function missingReplies({ recovering = [], status }: ExplainInput): Details {
+  const { needed, reachable } = recoveryStake(status, recovering);
+  const { atLeast, atMost, print } = stakeWords(status.members);
+  const down = downMembers(status.members).map(({ name }) => name);
+  const downNames = down.length === 0 ? "" : ` (${down.join(", ")})`;
+  return {
+    what: `it needs replies of ${print(atLeast(needed))}, and reaches ${print(atMost(reachable))}`,
+    rule: RECOVERY_RULE,
+    todo:
+      needed > reachable
+        ? `start ${print(atLeast(needed - reachable))} or more${downNames}; ${NEW_CLUSTER_TODO}`
+        : "wait until it has recovered",
+  };
 }
 
 export function explainSpace({ status, since }: ExplainInput): readonly Diagnostic[] {

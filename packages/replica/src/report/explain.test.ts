@@ -1,5 +1,6 @@
 // Properties of `explainReport` for random statuses, and the diagnostics of typical situations.
-import type { Diagnostic, MemberReport, StatusReport } from "@quorate/client/api";
+import { readFileSync } from "node:fs";
+import type { Diagnostic, MemberReport, StatusReport, Wait } from "@quorate/client/api";
 import { scaled } from "@quorate/test-kit";
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
@@ -7,7 +8,9 @@ import { statusReport as status } from "../../test/status-report.ts";
 import { RECOVERED } from "../transport/facts.ts";
 import { explainReport } from "./explain.ts";
 import type { ExplainInput } from "./explain-input.ts";
+import { isHeld, printWait, WAITS } from "./waits.ts";
 
+const ALL_WAITS = Object.keys(WAITS) as Wait[];
 const down = (silentMs: number): Partial<MemberReport> => ({ up: false, silentMs });
 
 const anyMember = fc.record({
@@ -28,6 +31,8 @@ const anyInput: fc.Arbitrary<ExplainInput> = fc
     members: fc.array(anyMember, { minLength: 1, maxLength: 9 }),
     mode: fc.constantFrom<StatusReport["mode"][]>("normal", "recovering", "restoring", "suspicious", "halted"),
     ready: fc.boolean(),
+    // The other waits replace the diagnostics of the members.
+    wait: fc.constantFrom(...ALL_WAITS.filter((wait) => !isHeld(wait) && wait !== "epoch-state")),
     pressure: fc.constantFrom<("none" | "soft" | "hard")[]>("none", "soft", "hard"),
     durability: fc.constantFrom<("fsync" | "os" | "memory")[]>("fsync", "os", "memory"),
     commitIndex: fc.nat(2_000),
@@ -40,7 +45,7 @@ const anyInput: fc.Arbitrary<ExplainInput> = fc
     ),
     lag: fc.option(fc.record({ p99: fc.nat(900), max: fc.nat(2_000) }), { nil: undefined }),
   })
-  .map(({ members, mode, ready, pressure, durability, commitIndex, undecidedMs, waiting, lag }) => {
+  .map(({ members, mode, ready, pressure, durability, commitIndex, undecidedMs, wait, waiting, lag }) => {
     const plain = status({ members, count: members.length, mode, commitIndex });
     return {
       status: {
@@ -50,7 +55,8 @@ const anyInput: fc.Arbitrary<ExplainInput> = fc
         storage: { ...plain.storage, pressure },
       },
       waiting,
-      stall: undecidedMs === undefined ? undefined : { forMs: undecidedMs, waitsFor: "members" as const },
+      wait,
+      stalledMs: undecidedMs,
       ...(lag === undefined ? {} : { eventLoopLagMs: lag }),
     };
   });
@@ -91,7 +97,7 @@ describe("explainReport for any status", () => {
         const order: readonly Diagnostic["severity"][] = ["critical", "warning", "note"];
         const ranks = diagnostics.map(({ severity }) => order.indexOf(severity));
         expect(ranks).toEqual(ranks.toSorted((left, right) => left - right));
-        if (new Set(input.status.members.map(({ stake }) => stake)).size === 1)
+        if (new Set(input.status.members.map(({ stake }) => stake)).size === 1 && input.wait !== "weak-epoch")
           expect(JSON.stringify(diagnostics)).not.toMatch(/stake/i);
         expect(healthy).toBe(!ranks.some((rank) => rank < 2));
         for (const { what, todo } of diagnostics) {
@@ -159,7 +165,8 @@ describe("explainReport", () => {
   it("names the oldest undecided slot if nothing is committed although there is a quorum", () => {
     const found = first({
       status: status(),
-      stall: { forMs: 7_000, waitsFor: "members" },
+      stalledMs: 7_000,
+      wait: "blocks",
       waiting: [
         {
           round: 88,
@@ -172,13 +179,14 @@ describe("explainReport", () => {
     });
     expect(found?.what).toContain("round 88");
     expect(found?.what).toContain(": B88 is undecided: 2 of 3 votes");
-    expect(explainReport({ status: status(), stall: { forMs: 4_000, waitsFor: "members" } }).healthy).toBe(true);
+    expect(explainReport({ status: status(), stalledMs: 4_000, wait: "blocks" }).healthy).toBe(true);
   });
 
   it("names the members whose blocks a stalled replica lacks, and does not say that the cluster commits", () => {
     const { diagnostics } = explainReport({
       status: status({ ready: false, members: [{}, {}, { round: 3 }, down(9_000), down(9_000)] }),
-      stall: { forMs: 31_000, waitsFor: "members" },
+      stalledMs: 31_000,
+      wait: "blocks",
     });
     expect(diagnostics[0]).toMatchObject({ kind: "undecided", members: ["c", "d", "e"] });
     expect(diagnostics[0]!.what).toContain("c is connected, but has sent no block since round 3; d is down; e is down");
@@ -186,16 +194,45 @@ describe("explainReport", () => {
   });
 
   it.each([
-    ["log", /sync of the block log of a/],
-    ["state", /until a has written its state/],
-    ["end", /no quorum has signed its last state/],
-  ] as const)("names the cause of a stall that waits for the %s", (waitsFor, cause) => {
-    expect(first({ status: status({ ready: false }), stall: { forMs: 31_000, waitsFor } })?.what).toMatch(cause);
+    ["log-sync", /a waits for a sync of its block log/],
+    ["state-flush", /a waits until it has written its state/],
+    ["epoch-end", /no quorum has signed its last state/],
+  ] as const)("names the cause of a stall that waits for the %s", (wait, cause) => {
+    expect(first({ status: status({ ready: false }), stalledMs: 31_000, wait })?.what).toMatch(cause);
+  });
+
+  it.each(ALL_WAITS)("describes the wait %s as /readyz does, and the reference lists it", (wait) => {
+    const found = first({ status: status({ mode: "recovering", ready: false }), wait });
+    expect(found).toMatchObject({ wait, what: expect.stringContaining(`a ${WAITS[wait].does}`) });
+    expect(printWait(wait)).toContain(WAITS[wait].does);
+    expect(found!.what.includes("lost its disk")).toBe(wait === "lost-disk");
+    expect(readFileSync(new URL("../../../../docs/reference/diagnostics.md", import.meta.url), "utf8")).toContain(
+      `| \`${wait}\` |`,
+    );
+  });
+
+  it("advises to start only those members without a promise that are down", () => {
+    const fatalWork = {
+      index: 41,
+      name: "41/1",
+      isCopying: false,
+      isForced: false,
+      silent: [1, 2],
+      unsure: [],
+      finished: [],
+    };
+    const found = first({
+      status: status({ ready: false, members: [{}, {}, down(1)] }),
+      wait: "fatal-work",
+      fatalWork,
+    });
+    expect(found?.todo).toMatch(/^start c, .*; or run explain on b; or run quorate skip 41\/1 /);
   });
 
   it("says why a replica finds no snapshot, and does not advise to wait", () => {
     const { diagnostics } = explainReport({
       status: status({ ready: false, mode: "restoring", members: [{}, {}, down(9_000)] }),
+      wait: "snapshot",
       snapshotProblem: { why: "unfit", indexMin: 700 },
     });
     expect(diagnostics[0]).toMatchObject({ kind: "restoring", members: ["a", "c"] });
@@ -208,6 +245,7 @@ describe("explainReport", () => {
   it("says which replies a replica that lost its disk needs, and which members to start", () => {
     const found = first({
       status: status({ mode: "recovering", ready: false, members: [{}, {}, {}, down(1), down(1)] }),
+      wait: "lost-disk",
     });
     expect(found?.what).toContain("needs replies of 3 members, and reaches 2 members");
     expect(found?.todo).toMatch(/^start 1 member or more \(d, e\)/);
@@ -238,10 +276,14 @@ describe("explainReport", () => {
   it("names backup and restore when too many members have lost their logs", () => {
     const recovering = ["a", "b", "c"];
     for (const mode of ["recovering", "normal"] as const)
-      expect(first({ status: status({ mode, ready: false }), recovering })?.todo).toMatch(
+      expect(first({ status: status({ mode, ready: false }), recovering, wait: "lost-disk" })?.todo).toMatch(
         /recover plan.*recover apply/,
       );
-    const recoverable = first({ status: status({ mode: "recovering", ready: false }), recovering: ["a", "b"] });
+    const recoverable = first({
+      status: status({ mode: "recovering", ready: false }),
+      recovering: ["a", "b"],
+      wait: "lost-disk",
+    });
     expect(recoverable?.todo).toBe("wait until it has recovered");
   });
 

@@ -5,14 +5,14 @@
 import type { Diagnostic, ExplainReport, StatusReport } from "@quorate/client/api";
 import { findInLearners, findInSpares, findOutsideEpoch, findSuccessor } from "./explain-change.ts";
 import { findInEncryption } from "./explain-encryption.ts";
-import { findFatalWork, findSkippedWork } from "./explain-fatal-work.ts";
+import { findSkippedWork } from "./explain-fatal-work.ts";
 import type { ExplainInput } from "./explain-input.ts";
 import { findInLevel } from "./explain-level.ts";
 import { findInMembers } from "./explain-members.ts";
 import { findInObserver } from "./explain-observer.ts";
 import { explainSpace, findInReplica } from "./explain-replica.ts";
 import { findInSnapshot } from "./explain-snapshot.ts";
-import { findInStall } from "./explain-stall.ts";
+import { findWait, isHeld } from "./waits.ts";
 
 const ORDER: Readonly<Record<Diagnostic["severity"], number>> = { critical: 0, warning: 1, note: 2 };
 
@@ -32,18 +32,18 @@ function find(input: ExplainInput): Diagnostic[] {
   const successor = findSuccessor(input);
   // The other diagnostics would advise to start the old members, and so a second history.
   if (successor?.severity === "critical") return [successor, ...explainSpace(input)];
-  const fatal = findFatalWork(input);
   // The other diagnostics would describe a recovery that is not under way.
-  if (fatal !== undefined) return [fatal, ...findInSnapshot(input), ...explainSpace(input)];
+  if (isHeld(input.wait)) return [...findWait(input), ...findInSnapshot(input), ...explainSpace(input)];
   return [...(successor === undefined ? [] : [successor]), ...findInSnapshot(input), ...findInOwnCluster(input)];
 }
 
 function findInOwnCluster(input: ExplainInput): Diagnostic[] {
-  if (input.status.role === "observer")
-    return [...findInStall(input), ...findInObserver(input), ...explainSpace(input)];
+  if (input.status.role === "observer") return [...findWait(input), ...findInObserver(input), ...explainSpace(input)];
   const outside = findOutsideEpoch(input);
   if (outside !== undefined) return [outside, ...explainSpace(input)];
-  const inCluster = [findInReplica, findInStall, findInMembers, findInLearners, findInSpares, findInLevel];
+  // A member that runs no epoch knows no rounds and no quorum.
+  if (input.wait === "epoch-state" && !input.status.ready) return [...findWait(input), ...explainSpace(input)];
+  const inCluster = [findWait, findInReplica, findInMembers, findInLearners, findInSpares, findInLevel];
   return [...inCluster, findInUsers, findInWork, findSkippedWork, findInFeeds].flatMap((findIn) => findIn(input));
 }
 

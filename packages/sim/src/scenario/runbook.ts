@@ -131,7 +131,11 @@ export function isExcused(run: ScenarioRun, waiting: Replica): boolean {
     const isUnsure = work?.unsure.includes(number) === true || work?.isForced === true;
     // Such a member may be too little stake to supply its state.
     const isAhead = fault.byzantine > 0 && replica.index >= next && !replica.machine.lacksCounts;
-    const isLeftBehind = fault.byzantine > 0 && work !== undefined && !work.isForCounters && work.finished.length > 0;
+    const isLeftBehind =
+      fault.byzantine > 0 &&
+      work !== undefined &&
+      replica.runtime!.status().wait === "fatal-work" &&
+      work.finished.length > 0;
     return isUnsure || isAhead || isLeftBehind || mark[MARK.decided]! >= next;
   });
 }

@@ -6,10 +6,10 @@ import { levels, limits, NEXT_LEVEL, tallyOf } from "../machine/exercises/levels
 import { type MachineWorkloadOptions, machineWorkload } from "../machine/machine-workload.ts";
 import { createRng } from "../rng.ts";
 import type { ScenarioRun } from "../run/scenario-run.ts";
-import type { Workload } from "../workload/workload.ts";
+import { DEFAULT_WORKLOAD, type Workload } from "../workload/workload.ts";
 import { FIRST_BUILD, NEXT_BUILD, PATCH_BUILD } from "../world/builds.ts";
 import type { Replica } from "../world/replica.ts";
-import { expectNote, expectThat, when } from "./named/expect.ts";
+import { expectEvents, expectNote, expectThat, when } from "./named/expect.ts";
 import { randomMemberScenario } from "./random-members.ts";
 import { type RandomOptions, randomScenario } from "./random-scenario.ts";
 import { install, installTogether, isReady, keepCuring, keepForcing } from "./runbook.ts";
@@ -239,4 +239,40 @@ const observersUpgrade = defineScenario({
   check: expectTrueReports,
 });
 
-export const UPGRADES: readonly Scenario[] = [rollingUpgrade, rollbackDuringRaise, otherCounts, observersUpgrade];
+const THIRD_BUILD = { level: NEXT_LEVEL + 1, counts: "4".repeat(16) };
+
+const lostDiskAtThirdLevel = defineScenario({
+  name: "lost-disk-after-two-raises",
+  about: "a member loses its disk, and its build no longer runs the level of the first commits: it copies a snapshot",
+  survivesFatalWork: true,
+  workload: { ...DEFAULT_WORKLOAD, clients: 1, thinkMs: 100 },
+  script(run) {
+    const raise = (build: Build, then: () => void): void => {
+      installTogether(run, build, "clean");
+      when(
+        run,
+        () => run.replicas.every(isReady),
+        () => run.submit(0, ["LEVEL.RAISE", build.level], () => run.after(50, then)),
+      );
+    };
+    run.after(100, () =>
+      raise(NEXT_BUILD, () => raise(THIRD_BUILD, () => run.nemesis.apply({ verb: "wipe", member: 2, restartMs: 10 }))),
+    );
+  },
+  check: (run) => [
+    ...expectEvents(run, "snapshot-restored", 1),
+    ...expectThat(
+      run.replicas.every(({ machine }) => machine.level === THIRD_BUILD.level),
+      "no-progress",
+      "a member lacks the level",
+    ),
+  ],
+});
+
+export const UPGRADES: readonly Scenario[] = [
+  lostDiskAtThirdLevel,
+  rollingUpgrade,
+  rollbackDuringRaise,
+  otherCounts,
+  observersUpgrade,
+];

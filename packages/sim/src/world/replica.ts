@@ -708,7 +708,7 @@ export class Replica implements Endpoint {
     const isFull = error instanceof Error && error.name === "DiskFullError";
     this.crash();
     if (error instanceof Crash || error instanceof FatalDefect) error.crashed();
-    else if (error instanceof LevelError) {
+    else if (error instanceof LevelError && this.build.level < NEXT_BUILD.level) {
       // The operator installs the newer build.
       this.build = NEXT_BUILD;
       this.start();

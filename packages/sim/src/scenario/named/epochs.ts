@@ -13,7 +13,7 @@ import { DEFAULT_WORKLOAD } from "../../workload/workload.ts";
 import { FAST_DISK } from "../../world/disk.ts";
 import { toyKey } from "../../world/toy-crypto.ts";
 import { defineScenario, equalStakes, type Scenario, type Violation } from "../scenario.ts";
-import { expectEvents, expectNote, expectThat, noteWrite, when } from "./expect.ts";
+import { expectEvents, expectNote, expectThat, keepWriting, noteWrite, when } from "./expect.ts";
 
 const NO_CLIENTS = { ...DEFAULT_WORKLOAD, clients: 0 };
 const [A, B, C, D, E] = [0, 1, 2, 3, 4];
@@ -341,6 +341,32 @@ const frequentEpochs = defineScenario({
   check: (run) => [...expectEvents(run, "epoch-ended", 50), ...expectEvents(run, "follower-snapshot-restored", 0, 0)],
 });
 
+const twoEndsAhead = defineScenario({
+  name: "two-ends-ahead",
+  about:
+    "a member with a slow state disk gets two epoch certificates while its commits wait: it applies none from beyond the first end",
+  rules: { epochRounds: 12 },
+  delays: { kind: "even", from: 1, to: 2 },
+  disk: { syncMs: 1, syncTailMs: 2, flushEveryMs: 50 },
+  workload: { ...DEFAULT_WORKLOAD, clients: 0 },
+  chaosMs: [600, 600],
+  script(run) {
+    const slow = run.replicas[2]!;
+    const { model } = slow.disk;
+    slow.disk.model = { ...model, unflushedMax: 2, flushMs: 300, flushEveryMs: 300 };
+    keepWriting(run, [0, 0, 1, 1, 2]);
+    when(
+      run,
+      () => slow.runtime!.epoch.epoch >= slow.machine.membership.epoch + 2,
+      () => {
+        run.note("two ahead", 1);
+        slow.disk.model = model;
+      },
+    );
+  },
+  check: (run) => expectNote(run, "two ahead", { least: 1 }),
+});
+
 const workersAcrossEpochs = defineScenario({
   ...frequentEpochs,
   name: "workers-across-epochs",
@@ -587,6 +613,7 @@ export const EPOCHS: readonly Scenario[] = [
   lostDiskInNewEpoch,
   readAfterTheEnd,
   frequentEpochs,
+  twoEndsAhead,
   recoveryInShortEpochs,
   workersAcrossEpochs,
   forgedCertificate,
