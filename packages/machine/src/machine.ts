@@ -140,8 +140,8 @@ export interface Stats {
   readonly sessions: number;
   readonly scripts: number;
   /**
-   * The number of units of work that are suspended because they have failed. They do not run again until an administrator retries
-   * them.
+   * The number of suspensions: units of work that have failed, and commands and kinds of work that skips have suspended. `WORK.LIST`
+   * shows them.
    */
   readonly suspended: number;
   readonly skips: SkipStats;
@@ -401,7 +401,7 @@ export class Machine {
     if (this.#isChangingDigester || this.awaitsFirstUsers) return meta.time + 1;
     const garbageAt = suspensions.has(SUBJECTS.garbage) ? Number.POSITIVE_INFINITY : garbage.dueAt;
     const workAt = isEvicting(meta) ? 0 : Math.min(garbageAt, derivedIndexes.dueAt);
-    const next = Math.min(nextDeadline(this.#runner), pacedAt(meta, workAt));
+    const next = Math.min(nextDeadline(this.#runner), pacedAt(meta, workAt), suspensions.nextEnd);
     return next === Number.POSITIVE_INFINITY ? undefined : next;
   }
 
@@ -574,6 +574,7 @@ export class Machine {
   *#runWork({ chainDigest }: ApplyContext, groups: readonly CommandGroup[]): Generator<undefined, Reply[][]> {
     const runner = this.#runner;
     const commandCount = groups.reduce((count, { payload }) => count + payload.length, 0);
+    runner.suspensions.removeEnded();
     const schedule = new Schedule(runner, commandCount, `${chainDigest}/eviction`);
     yield* schedule.beforeCommands();
     const replies: Reply[][] = [];

@@ -85,6 +85,8 @@ export class TimerQueue implements TimerQueueName {
   /** The cached time of the earliest deadline. Undefined after that deadline was removed. */
   #next: Millis | undefined;
   #restFrom: Millis = Number.POSITIVE_INFINITY;
+  /** The cached result of `nextAfter`; 0 if a change may have made it wrong. */
+  #upcoming: Millis = 0;
 
   /** Creates an empty timer queue. */
   constructor(batch: Batch, name: TimerQueueName) {
@@ -102,6 +104,15 @@ export class TimerQueue implements TimerQueueName {
     return this.#next;
   }
 
+  /** Like `next`, but ignores the deadlines that are due at `time`, which must not decrease between calls. */
+  nextAfter(time: Millis): Millis {
+    if (this.#upcoming <= time) {
+      const [key] = this.#read(this.prefix + u48(time + 1), endOf(this.prefix));
+      this.#upcoming = key === undefined ? Number.POSITIVE_INFINITY : readU48(key, this.prefix.length);
+    }
+    return this.#upcoming;
+  }
+
   /**
    * Returns the store keys of deadlines that are due at `time`, one page at a time. `after` is the last key of the previous page,
    * or undefined for the first page.
@@ -112,6 +123,7 @@ export class TimerQueue implements TimerQueueName {
 
   added(key: ByteString, at: Millis): void {
     if (this.#next !== undefined && at < this.#next) this.#next = at;
+    if (at < this.#upcoming) this.#upcoming = 0;
     if (at >= this.#restFrom) return;
     if (this.#earliest.size < EARLIEST_MAX) this.#earliest.set(key, at);
     else this.#restFrom = at;
@@ -120,12 +132,14 @@ export class TimerQueue implements TimerQueueName {
   removed(key: ByteString, at: Millis): void {
     this.#earliest.delete(key);
     if (at === this.#next) this.#next = undefined;
+    if (at === this.#upcoming) this.#upcoming = 0;
   }
 
   forget(): void {
     this.#earliest.clear();
     this.#next = undefined;
     this.#restFrom = 0;
+    this.#upcoming = 0;
   }
 
   #findNext(): Millis {

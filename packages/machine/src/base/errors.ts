@@ -47,9 +47,12 @@ const WORDS = {
   tooMuchInnerWork: "ERR the votes or hooks that the command runs exceed the limits of a commit; split the command",
   capturedOutput: "ERR a change capture has written a key that a feed or another capture covers; drop that one first",
   skipped: "ERR the cluster has skipped this work, because it ended the replicas; it was not applied. Do not repeat it",
+  commandSuspended:
+    "ERR the cluster has skipped this work before, because it ended the replicas; it was not applied. It is refused for a day, or until an administrator runs WORK.RETRY",
   moduleSuspended:
     "ERR the module '{0}' is suspended, because its hook has failed; an administrator must run WORK.LIST and WORK.RETRY",
-  workNotDroppable: "ERR the work {0} of the kind '{1}' is not a deadline; retry it, or remove its index or feed",
+  workNotDroppable:
+    "ERR the work {0} of the kind '{1}' is not a single deadline; retry it, or remove its index or feed if it has one",
   commandReadBytes: "ERR the command exceeds the limit of {0} read bytes; split it",
   commandAllocation: "ERR the command allocates more than {0} bytes of memory; split it",
   commandRecordBytes: "ERR the command exceeds the limit of {0} bytes of records in memory; split it",

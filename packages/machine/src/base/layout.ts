@@ -115,7 +115,7 @@ export function memberOf(treeKey: ByteString): ByteString {
  * Returns a 48-bit hash that distributes keys and the elements of collections evenly. It is not collision-resistant: a client can
  * give any number of keys the same hash, and one call of SCAN then returns them all.
  */
-function hash48(text: ByteString): ByteString {
+export function hash48(text: ByteString): ByteString {
   let left = 0x9e3779b9 ^ text.length;
   let right = 0x85ebca6b;
   for (let index = 0; index < text.length; index++) {

@@ -15,6 +15,7 @@ import type { Source } from "./scheduler.ts";
 import { CAPTURE } from "./stages/tenant.ts";
 import { moduleOfDerivedIndex } from "./table.ts";
 import type { Task } from "./task.ts";
+import { refusal } from "./work.ts";
 
 type Steps = Generator<undefined, void>;
 
@@ -32,6 +33,18 @@ const CHANGE_RECORDS_PER_STEP = 1024;
  * of a commit to the module that records them, for example in a feed.
  */
 const CHANGE_RECORDS = "change-records";
+const DERIVED_INDEX = "derived-index";
+
+/**
+ * Returns the kinds of work that can be suspended as a whole. Eviction, garbage and hooks need no such suspension, because their
+ * first failure suspends all their work.
+ */
+export const suspendableKinds = ({ commands }: KernelContext): readonly string[] => [
+  ...commands.deadlines.keys(),
+  DERIVED_INDEX,
+  CAPTURE,
+  CHANGE_RECORDS,
+];
 
 /**
  * Runs a piece of background work. If it fails, it is suspended: it does not run again until an administrator retries it.
@@ -40,10 +53,12 @@ const CHANGE_RECORDS = "change-records";
 function run(context: KernelContext, subject: ByteString, task: Task): boolean {
   const { suspensions } = context;
   if (suspensions.has(subject)) return false;
-  const outcome = context.runTask(task);
-  if (outcome.kind === "done") return true;
   const { database = 0, kind } = task;
-  suspensions.add({ subject, kind, tenant: tenantOf(database), commit: context.index, error: outcome.reply });
+  const tenant = tenantOf(database);
+  // An index or a feed whose kind of work is suspended gets its own suspension, because its retry must make up for that work.
+  const outcome = suspensions.hasKind(kind, tenant) ? refusal(errors.skipped.reply()) : context.runTask(task);
+  if (outcome.kind === "done") return true;
+  suspensions.add({ subject, kind, tenant, commit: context.index, error: outcome.reply });
   return false;
 }
 
@@ -80,7 +95,7 @@ export function indexSources(context: KernelContext): readonly Source[] {
         const taken = databases.visit(database, () => derivedIndexes.takeDue(id))!;
         const module = moduleOfDerivedIndex(commands, taken);
         run(context, SUBJECTS.derivedIndex(id), {
-          kind: type === "all" ? CAPTURE : "derived-index",
+          kind: type === "all" ? CAPTURE : DERIVED_INDEX,
           database,
           tenant: tenantOf(database),
           run() {

@@ -32,13 +32,14 @@ export function kindOf({ commands }: KernelContext, { kind }: TimerQueueName): R
 /**
  * Returns the log time from which the deadlines of a timer queue may run. Deadlines that run commands wait until the tenant's
  * step quota and the rate limits allow that. Other deadlines do not wait. The result is `Infinity` if the queue's tenant was
- * removed or its module is suspended, and for the expiry of keys in import mode.
+ * removed, if its module or its kind is suspended, and for the expiry of keys in import mode.
  */
 function readyAt(context: KernelContext, timerQueue: TimerQueue): Millis {
   const { rateLimits, suspensions, tenants } = context;
   const { module, payersOf, runsCommands } = kindOf(context, timerQueue);
   // The release of a removed tenant deletes its deadlines.
   if (!tenants.exists(timerQueue.tenant) || suspensions.has(SUBJECTS.module(module))) return Infinity;
+  if (suspensions.hasKind(timerQueue.kind, timerQueue.tenant)) return Infinity;
   if (context.meta.isImporting !== 0 && timerQueue.kind === EXPIRY && timerQueue.tenant === 0) return Infinity;
   if (runsCommands !== true) return 0;
   const tenant = tenants.at(timerQueue.tenant);
@@ -51,12 +52,20 @@ function readyAt(context: KernelContext, timerQueue: TimerQueue): Millis {
 /**
  * The log time at which a deadline next needs a commit; `Infinity` if there is none. Each timer queue is paced by itself, so that
  * an overdue queue, which waits for the end of a gap, does not hide a lock that ends within that gap.
+ *
+ * A deadline of a suspended kind does not run, but still gets its commit. Otherwise log time would stand still in an idle cluster, and
+ * the next command would find an expired key or lock alive.
  */
 export function nextDeadline(context: KernelContext): Millis {
+  const { deadlines, meta, suspensions } = context;
   let next = Infinity;
-  for (const timerQueue of context.deadlines.timerQueues)
-    if (timerQueue.next < next)
-      next = Math.min(next, pacedAt(context.meta, Math.max(timerQueue.next, readyAt(context, timerQueue))));
+  for (const timerQueue of deadlines.timerQueues) {
+    if (timerQueue.next >= next) continue;
+    const at = suspensions.hasKind(timerQueue.kind, timerQueue.tenant)
+      ? timerQueue.nextAfter(meta.time)
+      : pacedAt(meta, Math.max(timerQueue.next, readyAt(context, timerQueue)));
+    next = Math.min(next, at);
+  }
   return next;
 }
 

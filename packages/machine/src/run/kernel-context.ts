@@ -73,8 +73,8 @@ export interface KernelContext extends Omit<CommandContext, keyof KernelParts>, 
 
 export interface BuiltInCommand extends CommandDefinition<KernelContext> {
   /**
-   * A hook that runs if this command, not nested in another one, has exceeded a limit and was undone. It gets the error, and
-   * returns the reply for the client. It must do little work, and call no command.
+   * A hook that runs if this command, not nested in another one, has exceeded a limit and was undone, or is skipped. It gets
+   * the error, and returns the reply for the client. It must do little work, and call no command.
    */
   afterLimit?(context: KernelContext, args: Arguments, failure: Reply): Reply;
   /**

@@ -26,7 +26,7 @@ const write = (replica: RunningReplica, line: string, session?: NonNullable<Subm
 
 const kindsAt = (replica: RunningReplica): readonly string[] => replica.explain().diagnostics.map(({ kind }) => kind);
 
-it("a retry of a skipped command gets the same error in its session, and ends no replica again", async () => {
+it("a retry of a skipped command gets an error with and without its session, and ends no replica again", async () => {
   const cluster = await startCluster({ replicas: 3, modules });
   let restarts = 0;
   for (const [index, replica] of cluster.replicas.entries())
@@ -41,7 +41,8 @@ it("a retry of a skipped command gets the same error in its session, and ends no
   await waitUntil(() => restarts === 3, "the restarts");
   await cluster.ready();
   expect(await write(cluster.replica(2), "BAD.RUN", session)).toMatch(/the cluster has skipped this work/);
-  expect(kindsAt(cluster.replica(2))).toContain("work-skipped");
+  expect(await write(cluster.replica(0), "BAD.RUN")).toMatch(/the cluster has skipped this work before/);
+  expect(kindsAt(cluster.replica(2))).toEqual(expect.arrayContaining(["work-skipped", "work-suspended"]));
 });
 
 it("a replica does not skip by itself after a reboot, and refuses a corrupt file of promises", async () => {

@@ -113,6 +113,7 @@ it.each([0, 1])(
         : [["invariant", "command"]];
     const all = DEFECTS.flatMap((defect) => PLACES.map((place): Case => [defect, place]));
     const cases = scaled({ small: sample, all: sample, long: all });
+    let suspensions = 0;
     for (const [count, [defect, place]] of cases.entries()) {
       const stopLoad = startLoad(cluster);
       restarts.fill(0);
@@ -123,11 +124,11 @@ it.each([0, 1])(
       );
       expect(Math.max(...restarts)).toBeLessThanOrEqual(2);
       expect(await ask(cluster, 1, `EXISTS defect:${defect}`)).toBe(":0");
-      if (place === "command") continue;
       expect(await ask(cluster, 1, "WORK.LIST")).toMatch(SKIPPED);
-      expect(
-        await ask(cluster, 1, `WORK.DROP ${cases.slice(0, count + 1).filter((each) => each[1] !== "command").length}`),
-      ).toBe(":1");
+      // A skip also suspends its command, or a kind of deadline that was skipped before.
+      if (place === "command" || cases.slice(0, count).some((each) => each[1] === place))
+        expect(await ask(cluster, 1, `WORK.RETRY ${++suspensions}`)).toBe(":1");
+      if (place !== "command") expect(await ask(cluster, 1, `WORK.DROP ${++suspensions}`)).toBe(":1");
     }
     expect(await explain(cluster, 2)).toMatch(/the cluster skipped the work \d+\/\d+/);
     await haveEqualStates(cluster);

@@ -148,7 +148,7 @@ it("a module whose hook has failed refuses writes and answers reads, until a ret
   expect(world.as("root", send)).toContain("the module 'ledger' is suspended");
   expect([height(), world.as("root", "WORK.DROP 1")]).toEqual([
     expect.stringContaining("0x0"),
-    expect.stringContaining("not a deadline"),
+    expect.stringContaining("not a single deadline"),
   ]);
   world.must("root", "WORK.RETRY 1");
   expect(height()).toContain("0x1");

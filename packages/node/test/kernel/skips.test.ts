@@ -64,13 +64,13 @@ describe("a commit with skips", () => {
     world.time += 10;
     applySkipping(world, [unit(1)]);
     expect(world.read("root", "WORK.LIST")).toMatch(SKIPPED);
-    expect(world.as("mallory", "INCR n")).toMatch(/NOPERM/);
+    expect(world.as("mallory", "INCR other")).toMatch(/NOPERM/);
     world.passDeadlines(2 * DAY_MS);
     world.commit([]);
     expect(world.read("root", "EXISTS", "ran")).toBe("(integer) 0");
     expect(world.read("root", "AUDIT.READ", "admin", "0")).toMatch(/USER\.DISABLED.*mallory/);
     world.must("root", "USER.SET mallory ON");
-    expect(world.as("mallory", "INCR n")).toBe("(integer) 1");
+    expect(world.as("mallory", "INCR other")).toBe("(integer) 1");
   });
 
   it("refuses a command before all stages if a skip of all commands was not enough", () => {

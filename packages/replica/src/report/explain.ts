@@ -61,7 +61,7 @@ function findInWork({ suspendedWork = 0 }: ExplainInput): readonly Diagnostic[] 
       severity: "warning",
       amount: suspendedWork,
       what: `${suspendedWork} ${suspendedWork === 1 ? "unit of work has failed, and is" : "units of work have failed, and are"} suspended`,
-      rule: "a deadline or a hook that fails is undone, and does not run again by itself",
+      rule: "a deadline or a hook that fails is undone, and does not run again by itself; a skip also suspends the repeats of its work",
       todo: "run WORK.LIST as an administrator; repair the cause, and run WORK.RETRY or WORK.DROP",
     },
   ];

@@ -240,14 +240,16 @@ function everyReplica(name: string, parts: Partial<Scenario>): Scenario {
       (run) => {
         const timer = () => noteSkip(run, 2, ["TIMER.SET", "job", 5, "fatal.run", 3], "timer");
         const second = () => noteSkip(run, 1, ["fatal.run", 2], "second", timer);
-        run.after(100, () => noteSkip(run, 0, ["fatal.run", 1], "first", second));
+        const repeat = () => noteSkip(run, 2, ["fatal.run", 1], "repeat", second);
+        run.after(100, () => noteSkip(run, 0, ["fatal.run", 1], "first", repeat));
       },
     ),
     chaosMs: [3_500, 3_500],
     check: (run) => [
       ...expectNote(run, "first", SKIPPED),
+      ...expectNote(run, "repeat", SKIPPED),
       ...expectNote(run, "second", SKIPPED),
-      ...expectThat(run.replicas[0]!.machine.stats.suspended === 1, "no-progress", "the timer is not suspended"),
+      ...expectThat(run.replicas[0]!.machine.stats.suspended === 3, "no-progress", "the work is not suspended"),
       ...expectThat(
         run.recorder.crashes === 4 * run.replicas.length,
         "no-progress",

@@ -81,8 +81,12 @@ export function queryLease(context: KernelContext, key: ByteString, type: KeyTyp
 export function holds(context: KernelContext, key: ByteString, token: number): boolean {
   const entry = context.keys.read(key);
   if (entry === undefined || !isLease(entry)) return false;
-  const { holders } = unpackLease(context, context.keys.bodyOf(entry));
-  return holders.some((holder) => holder.token === token && holder.endsAt > context.meta.time);
+  const { deadline, holders } = unpackLease(context, context.keys.bodyOf(entry));
+  const { suspendedCount, time } = context.meta;
+  // A lease has a deadline only for its first end. If that deadline is suspended, no commit advances log time to the later ends, so
+  // the timestamp of the command decides.
+  const now = suspendedCount > 0 && deadline <= time ? context.start : time;
+  return holders.some((holder) => holder.token === token && holder.endsAt > now);
 }
 
 export function isLease({ type }: KeyEntry): boolean {

@@ -10,6 +10,7 @@ import { type Arguments, NO_KEYS } from "../../base/command.ts";
 import { syntaxError } from "../../base/errors.ts";
 import { U48_MAX } from "../../base/packing.ts";
 import { array, bulk, integer, NULL, OK, type Reply } from "../../base/reply.ts";
+import { suspendableKinds } from "../../run/background-work.ts";
 import type { BuiltInFamily, KernelContext } from "../../run/kernel-context.ts";
 import { release } from "../../run/release.ts";
 import { checkMayGivePermissions } from "./trust.ts";
@@ -41,6 +42,8 @@ function removeTenant(context: KernelContext, tenant: Tenant): void {
     for (const { id } of context.derivedIndexes.detachCaptures()) context.suspensions.remove(SUBJECTS.derivedIndex(id));
     context.keys.flush();
   });
+  for (const kind of suspendableKinds(context))
+    context.suspensions.remove(SUBJECTS.kindOfTenant(kind, tenant.database));
   context.tenants.remove(tenant);
   context.databases.forget(tenant.database);
   release(context, tenant.database);

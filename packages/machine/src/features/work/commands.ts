@@ -1,7 +1,7 @@
 // The commands for suspended work.
 
 import { deadlineOf, isDeadlineKey } from "../../accounts/deadlines.ts";
-import { SUBJECTS, type Suspension } from "../../accounts/suspensions.ts";
+import { commandLabel, SUBJECTS, type Suspension } from "../../accounts/suspensions.ts";
 import { afterArgument, LISTED_MAX, rangedInteger } from "../../base/arguments.ts";
 import { type Arguments, NO_KEYS } from "../../base/command.ts";
 import { DeclaredError } from "../../base/command-error.ts";
@@ -64,9 +64,18 @@ function resume(context: KernelContext, args: Arguments, act: typeof retry): Rep
   return integer(count);
 }
 
+function subjectName(context: KernelContext, suspension: Suspension): string | undefined {
+  const { kind, subject, tenant } = suspension;
+  if (isDeadlineKey(subject)) return deadlineOf(subject).id;
+  if (subject === SUBJECTS.kind(kind)) return "all in the cluster";
+  if (subject === SUBJECTS.kindOfTenant(kind, tenant))
+    return tenant === 0 ? "all without a tenant" : "all of the tenant";
+  return commandLabel(subject) ?? derivedIndexOf(context, suspension)?.name;
+}
+
 function suspensionReply(context: KernelContext, suspension: Suspension): Reply {
-  const { commit, error, kind, number, subject, tenant } = suspension;
-  const name = isDeadlineKey(subject) ? deadlineOf(subject).id : derivedIndexOf(context, suspension)?.name;
+  const { commit, error, kind, number, tenant } = suspension;
+  const name = subjectName(context, suspension);
   const fields = {
     number: integer(number),
     kind: bulk(kind),
@@ -99,7 +108,7 @@ export const workCommands: BuiltInFamily = {
       flags: ["readonly", "admin"],
       keys: NO_KEYS,
       summary:
-        "Returns up to 100 units of work that have failed and are suspended, oldest first: number, kind, subject, tenant, commit and error. `AFTER` continues after a number.",
+        "Returns up to 100 units of work that have failed and are suspended, oldest first: number, kind, subject, tenant, commit and error. After a skip, an entry can also stand for a refused command, or for all work of a kind. `AFTER` continues after a number.",
       syntax: "WORK.LIST [AFTER number]",
       examples: [{ run: "WORK.LIST", reply: "(empty array)" }],
       run(context, args) {
@@ -113,7 +122,7 @@ export const workCommands: BuiltInFamily = {
       flags: ["write", "admin", "no-multi"],
       keys: NO_KEYS,
       summary:
-        "Runs suspended work again. Returns how many units were suspended. Work that fails again is suspended under a new number; the hook of a module returns its error instead.",
+        "Runs suspended work again; a refused command does not run, but clients may send it again. Returns how many units were suspended. Work that fails again is suspended under a new number; the hook of a module returns its error instead.",
       syntax: "WORK.RETRY number [number ...]",
       examples: [{ run: "WORK.RETRY 1", reply: "(integer) 0" }],
       run: (context, args) => resume(context, args, retry),

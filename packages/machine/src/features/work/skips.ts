@@ -1,5 +1,6 @@
 // Leaves out the work that the members have agreed to skip, because it ends replicas (docs/decisions/0043). A skipped command gets an
 // error, which its session keeps. Other skipped work is suspended. A user whose work is skipped twice within a day is disabled.
+// repeats.ts keeps equal work from ending the replicas again.
 //
 //   c commit     the skips of that commit
 //   l            the number of skips so far, and the log time and the name of the last one
@@ -21,12 +22,16 @@ import type { StoredUser } from "../../access/users.ts";
 import { byteString, bytesOf, utf8 } from "../../base/byte-string.ts";
 import { errors } from "../../base/errors.ts";
 import { readU48, Unpacker, u48, varint } from "../../base/packing.ts";
+import type { ErrorReply } from "../../base/reply.ts";
 import type { KernelContext } from "../../run/kernel-context.ts";
 import type { RecordKind } from "../../run/module.ts";
 import type { Runner } from "../../run/runner.ts";
-import { refusal, type Stage, type Work } from "../../run/work.ts";
+import { keepingFailure } from "../../run/stages/after-limit.ts";
+import type { Outcome } from "../../run/task.ts";
+import { type Execute, refusal, type Stage, type Work } from "../../run/work.ts";
 import { auditOf } from "../audit/audit.ts";
 import { checkAdministered } from "../users/commands.ts";
+import { isRepeat, REPEAT_MS, suspendRepeats } from "./repeats.ts";
 
 export interface SkipStats {
   /** The number of skips since the cluster began. */
@@ -36,18 +41,23 @@ export interface SkipStats {
 
 const SKIPS: RecordKind = { name: "kernel.skips" };
 const LAST_KEY = "l";
-/** A second skip within this much log time disables the user. */
-const REPEAT_MS = 24 * 3_600_000;
 
-/** Refuses skipped work. It follows the stages that find the user and the session, so that the session keeps the error. */
+/** Refuses skipped work and its repeats. It follows the stages that find the user and the session, so that the session keeps the error. */
 export const skip: Stage<Runner> = (work, context, next) => {
   const { place, skips } = context;
-  if (skips.length === 0 || !context.isOutermost) return next(work);
+  if ((skips.length === 0 && context.meta.suspendedCount === 0) || !context.isOutermost) return next(work);
   const own = skips.find((each) => !each.isRest && each.place === place);
   if (own !== undefined) reportUnit(context, work, own);
-  const isRefused = own !== undefined || (work.logged !== undefined && isInRest(skips, place));
-  return isRefused ? refusal(errors.skipped.reply()) : next(work);
+  if (own !== undefined || (work.logged !== undefined && isInRest(skips, place)))
+    return refuse(context, work, errors.skipped.reply(), next);
+  return isRepeat(context, work) ? refuse(context, work, errors.commandSuspended.reply(), next) : next(work);
 };
+
+/** Refuses work. Like a session, `ONCE` returns the reply that it has stored, or else stores the error. */
+function refuse(context: Runner, work: Work, error: ErrorReply, next: Execute): Outcome {
+  const keeping = keepingFailure(context, work, error);
+  return keeping === undefined ? refusal(error) : next(keeping);
+}
 
 /**
  * Refuses a command before all other stages, if it has ended the replicas although all commands were skipped. The defect is then in
@@ -62,11 +72,13 @@ export const repeatedSkip: Stage<Runner> = (work, context, next) => {
 
 const isInRest = (skips: Skips, place: number): boolean => skips.some((each) => each.isRest && each.place <= place);
 
-/** Audits a skipped unit, and counts it against its user. Each part is a unit of work, so that it is undone if it fails. */
+/** Suspends the repeats of a skipped unit, audits it, and counts it against its user. `run` undoes a part that fails. */
 function reportUnit(context: Runner, work: Work, skipped: Skip): void {
   const { index, time, users } = context;
   const run = (task: () => void): void => void context.runTask({ kind: "skip", database: 0, run: task });
   context.savepoints.mark();
+  // This is no unit of work, because a large transaction could exceed the limits of one.
+  suspendRepeats(context, work);
   let user: StoredUser | undefined;
   let isRepeated = false;
   run(() => {

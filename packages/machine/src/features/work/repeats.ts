@@ -1,0 +1,84 @@
+// A skip covers the repeats of its work, because each of them would cost all replicas another restart. A skipped command is
+// suspended for a day. The second skip of one kind of background work within a day suspends that kind.
+import type { Millis } from "@quorate/core";
+import { SYSTEM } from "../../access/principals.ts";
+import { commandSubject, SUBJECTS } from "../../accounts/suspensions.ts";
+import { type ByteString, utf8 } from "../../base/byte-string.ts";
+import { type Arguments, NESTING_MAX } from "../../base/command.ts";
+import { tenantOf } from "../../base/database-names.ts";
+import { errors } from "../../base/errors.ts";
+import { Unpacker, varint } from "../../base/packing.ts";
+import { suspendableKinds } from "../../run/background-work.ts";
+import type { KernelContext } from "../../run/kernel-context.ts";
+import type { RecordKind } from "../../run/module.ts";
+import type { Work } from "../../run/work.ts";
+
+/** The log time for which a skip counts. */
+export const REPEAT_MS: Millis = 24 * 3_600_000;
+
+/**
+ * One record for each kind of background work that was skipped: the tenant of the last skip, the log time until which that skip
+ * counts, and the same time for the last skip in another tenant.
+ */
+const SKIPPED_KINDS: RecordKind = { name: "kernel.kinds" };
+
+/** The commands that only run other commands. Their own arguments, such as ids, tokens and revisions, can differ in a repeat. */
+const WRAPPERS: ReadonlySet<string> = new Set(["FENCE", "ONCE", "RECEIPT.RUN", "TXN", "TXN.EXEC", "TXN.EXEC_RO"]);
+
+/**
+ * Whether a command is never suspended. An administrator needs `WORK.*` to end a suspension, and without `RESUME`, those commands
+ * could stay postponed. A command with too many words never runs, and hashing it would take too much memory.
+ */
+function isExempt({ config }: KernelContext, { command }: Work): boolean {
+  const { entry, words } = command!;
+  return entry?.family === "work" || entry?.name === "RESUME" || words.length > config.argumentsMax;
+}
+
+/** Returns the commands inside all wrappers. Their names are those of the command table, and empty for an unknown command. */
+function unwrapped(context: KernelContext, words: Arguments, depth = 0): readonly Arguments[] {
+  const [entry, args] = [context.find(words[0] ?? ""), words.slice(1)];
+  const name = entry?.name ?? "";
+  const inner = WRAPPERS.has(name) && depth < NESTING_MAX ? entry!.within!(args) : [];
+  if (inner.length === 0) return [[name].concat(args)];
+  return inner.flatMap((each) => unwrapped(context, each, depth + 1));
+}
+
+function subjectOf(context: KernelContext, { command, database, user }: Work): ByteString {
+  const { owners } = context;
+  const commands = unwrapped(context, command!.words);
+  const sender = owners.continuesOpenCluster(user) ? SYSTEM : user;
+  const label = commands[0]![0]! + (sender === SYSTEM ? "" : ` by ${utf8(sender)}`);
+  return commandSubject(owners.idOf(sender), database, commands, label);
+}
+
+/** Whether the work is a command of a block that equals a suspended one. Costs no steps. */
+export function isRepeat(context: KernelContext, work: Work): boolean {
+  const { suspensions } = context;
+  if (work.logged === undefined || suspensions.nextEnd === Infinity) return false;
+  return !isExempt(context, work) && suspensions.has(subjectOf(context, work));
+}
+
+/** Suspends the repeats of a unit that the members have skipped. */
+export function suspendRepeats(context: KernelContext, work: Work): void {
+  const { index, suspensions } = context;
+  const origin = { kind: work.kind, tenant: tenantOf(work.database), commit: index, error: errors.skipped.reply() };
+  if (work.logged !== undefined) {
+    if (!isExempt(context, work))
+      suspensions.addUntil({ ...origin, subject: subjectOf(context, work) }, work.start + REPEAT_MS);
+  } else if (suspendableKinds(context).includes(work.kind)) {
+    const scope = countSkip(context, work.kind, origin.tenant);
+    if (scope === "tenant") suspensions.add({ ...origin, subject: SUBJECTS.kindOfTenant(work.kind, origin.tenant) });
+    if (scope === "cluster") suspensions.add({ ...origin, subject: SUBJECTS.kind(work.kind), tenant: 0 });
+  }
+}
+
+/** Records a skip of background work, and returns how far the skips of that kind have spread within a day. */
+function countSkip(context: KernelContext, kind: string, tenant: number): "unit" | "tenant" | "cluster" {
+  const [records, { time }] = [context.records(SKIPPED_KINDS), context];
+  const from = new Unpacker(records.peek(kind) ?? varint(0).repeat(3));
+  const [lastTenant, lastUntil, otherUntil] = [from.varint(), from.varint(), from.varint()];
+  const foreignUntil = lastTenant === tenant ? otherUntil : lastUntil;
+  records.put(kind, varint(tenant) + varint(time + REPEAT_MS) + varint(foreignUntil));
+  if (time < foreignUntil) return "cluster";
+  return time < lastUntil ? "tenant" : "unit";
+}
