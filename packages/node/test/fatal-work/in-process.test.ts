@@ -45,7 +45,7 @@ it("a retry of a skipped command gets an error with and without its session, and
   expect(kindsAt(cluster.replica(2))).toEqual(expect.arrayContaining(["work-skipped", "work-suspended"]));
 });
 
-it("a replica does not skip by itself after a reboot, and refuses a corrupt file of promises", async () => {
+it("a replica does not skip by itself after a loss of power, and refuses a corrupt file of promises", async () => {
   const cluster = await startCluster({ replicas: 1, modules });
   const fail = async (start: () => Promise<RunningReplica>): Promise<void> => {
     await start().then(
@@ -55,8 +55,12 @@ it("a replica does not skip by itself after a reboot, and refuses a corrupt file
     await cluster.stop(0);
   };
   const first = cluster.replica(0);
+  const markPath = join(cluster.directoryOf(0), "applying");
+  const mark = readFileSync(markPath);
   void write(first, "BAD.RUN");
   await fail(async () => first);
+  // The replica has sealed its mark at its exit. A loss of power during the work would have left the mark from before.
+  writeFileSync(markPath, mark);
   await fail(() => cluster.start(0, { bootId: "second" }));
   const replica = await cluster.start(0, { bootId: "second" });
   expect(replica.explain().diagnostics[0]).toMatchObject({

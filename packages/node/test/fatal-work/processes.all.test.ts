@@ -11,9 +11,10 @@ import {
   startProcessCluster,
 } from "@quorate/test-kit/process-cluster";
 import { beforeAll, expect, it } from "vitest";
-import { consoleExamples, outputPattern } from "../cli/console-examples.ts";
+import { blocksOf, consoleExamples, outputPattern } from "../cli/console-examples.ts";
 import { run } from "../cli/run.ts";
 import { stateHashesOf } from "../cluster/state-hashes.ts";
+import { bundleNextBuild } from "../levels/bundle-next-build.ts";
 import { bundleDefectiveBuild, keepRestarting } from "./defects.ts";
 
 const SKIPPED = /the cluster has skipped this work/;
@@ -151,6 +152,50 @@ it.each(scaled({ small: [[0]], all: [[0]], long: [[0], [0, 1]] }).map((immune) =
     for (const replica of cluster.serving) expect(await ask(cluster, replica, "GET defect:invariant")).toContain("now");
   },
 );
+
+it("an operator installs the repair of a defect that keeps firing, and retries the suspended work", {
+  timeout: 900_000,
+}, async () => {
+  const [cluster, repaired] = await Promise.all([startDefective(), bundleNextBuild("patch")]);
+  const managers = [0, 1, 2].map((replica) => keepRestarting(cluster, [replica]));
+  const stopLoad = startLoad(cluster);
+  const fire = (replica: number, key: string): void =>
+    void ask(cluster, replica, `SET defect:invariant-${key} now`).catch(() => undefined);
+  const call = async (...words: readonly string[]): Promise<string> =>
+    (await run("call", "--url", cluster.httpUrl(0), ...words)).stdout;
+
+  fire(0, "first");
+  await hasSkipped(cluster, 1);
+  expect(await ask(cluster, 1, "SET defect:invariant-first now")).toMatch(SKIPPED);
+  await call("EVAL", "for i = 1, 200 do redis.call('SET', 'defect:invariant-' .. i, 1, 'PX', 500) end", "0");
+  await hasSkipped(cluster, 3);
+
+  for (const [replica, manager] of managers.entries()) {
+    manager.stop();
+    await cluster.stop(replica);
+    // The defect ends the other members while the first one is down.
+    if (replica === 0) {
+      fire(1, "second");
+      await Promise.race([1, 2].map((other) => once(cluster.process(other), "exit")));
+    }
+    await cluster.start(replica, [], repaired);
+    await hasSkipped(cluster, 3);
+  }
+
+  const page = readFileSync(new URL("../../../../docs/fatal-work.md", import.meta.url), "utf8");
+  const [list, retry] = blocksOf(page)[0]!
+    .split("\n")
+    .map((line) => line.split(" ").slice(2));
+  const numbers = [...(await call(...list!)).matchAll(/"number".*?\(integer\) (\d+)/gs)].map(([, number]) => number!);
+  expect(await call(retry![0]!, ...numbers)).toContain("(integer) 4");
+  expect(await call(...list!)).toContain("empty");
+  expect(await ask(cluster, 2, "SET defect:invariant-first now")).toBe("OK");
+  await waitUntil(async () => (await ask(cluster, 2, "DBSIZE")) === ":3", "the expiry of all other keys", WAIT_MS);
+  await stopLoad();
+  await haveEqualStates(cluster);
+  expect(logOf(cluster, 0)).toContain("/counters+");
+  for (const replica of cluster.serving) expect(logOf(cluster, replica)).not.toContain('"forced":"true"');
+});
 
 it("one command continues without a missing member, which discards its state when it returns", {
   timeout: 600_000,

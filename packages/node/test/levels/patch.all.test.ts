@@ -7,6 +7,7 @@ import { RespClient, temporaryDirectory, waitUntil } from "@quorate/test-kit";
 import { Driver } from "@quorate/test-kit/driver";
 import { type ProcessCluster, startProcessCluster } from "@quorate/test-kit/process-cluster";
 import { beforeAll, expect, it } from "vitest";
+import { run } from "../cli/run.ts";
 import { stateHashesOf } from "../cluster/state-hashes.ts";
 import { bundleNextBuild } from "./bundle-next-build.ts";
 
@@ -116,3 +117,28 @@ it.each([1, 3])(
     expect([await outcomeOf(cluster, 0, 100), await ask(cluster, 0, "GET", "done")]).toEqual(["-", '"80"']);
   },
 );
+
+it("two members with a patch name the third as their reason to wait, and recover gets through their agreement", async () => {
+  const cluster = await startProcessCluster({ nodeFlags });
+  const logOf = (): string => readFileSync(join(cluster.directoryOf(0), "log.jsonl"), "utf8");
+  const startPatched = (member: number) => cluster.start(member, [], patch).catch(() => undefined);
+  await ask(cluster, 0, "SET", "done", "1");
+  await Promise.all(cluster.serving.map((member) => cluster.stop(member)));
+  const starts = [0, 1].map(startPatched);
+  await waitUntil(() => logOf().includes("counts-lacking"), "the wait", 120_000);
+  const explain = async () => (await run("explain", "--url", cluster.httpUrl(0))).stdout.replace(/\s+/g, " ");
+  await waitUntil(async () => /r1 has changed its version.* start r3/.test(await explain()), "the advice");
+  expect(await explain()).not.toMatch(/disk/);
+
+  starts.push(startPatched(2));
+  await waitUntil(() => logOf().includes("skip-decided"), "the agreement", 120_000);
+  await Promise.all([0, 1, 2].map((member) => cluster.kill(member)));
+  await Promise.all(starts);
+  const plan = ["recover", "plan", "--config", join(cluster.directoryOf(0), "quorate.yaml")];
+  // If the earlier version cannot apply the log, the patch must be able to.
+  if ((await run(...plan)).code !== 0) await promisify(execFile)(process.execPath, [patch, ...plan]);
+
+  await Promise.all([0, 1, 2].map((member) => cluster.start(member, [], patch)));
+  expect(await (await fetch(`${cluster.httpUrl(0)}/metrics`)).text()).toContain("quorate_work_skipped_total 0\n");
+  expect(logOf()).not.toMatch(/"level":"error"/);
+}, 600_000);

@@ -104,7 +104,9 @@ export function findWait(input: ExplainInput): readonly Diagnostic[] {
   // Another diagnostic then says why the wait cannot end.
   if (wait === "snapshot" ? snapshotProblem !== undefined : wait === "lost-disk" && explainLostLogs(input).length > 0)
     return [];
-  if (status.mode === "recovering" || status.mode === "restoring" || wait === "weak-epoch" || isHeld(wait))
+  // An observer has these waits in any mode, so the duration of its mode says nothing.
+  if (wait === "weak-epoch" || isHeld(wait)) return [describe(wait, input)];
+  if (status.mode === "recovering" || status.mode === "restoring")
     return [{ ...describe(wait, input), ...(since?.modeMs !== undefined && { forMs: since.modeMs }) }];
   // Without a quorum, or in another mode, other diagnostics name the cause.
   const isConnected = status.role === "observer" || status.quorum.reached;

@@ -46,9 +46,8 @@ export function keepCuring(run: ScenarioRun, afterMs: Millis, mayHelp: Permissio
     const { index, lacksCounts } = replica.machine;
     const cure = (): void => {
       const { machine } = replica;
-      const isWaiting = !isReady(replica) || replica.runtime!.status().commitIndex > index;
-      if (!replica.isUp || !machine.lacksCounts || machine.index !== index || !isWaiting || !mayHelp(run, replica))
-        return;
+      const isWaiting = replica.runtime?.status().wait === "vouchers";
+      if (!machine.lacksCounts || machine.index !== index || !isWaiting || !mayHelp(run, replica)) return;
       run.interventions.add("the earlier build");
       install(run, replica, BUILDS.find(({ counts }) => counts === machine.countsInForce)!);
     };
