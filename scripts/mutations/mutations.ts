@@ -784,8 +784,8 @@ export const MUTATIONS: readonly Mutation[] = [
     rule: 32,
     name: "counters-consent-after-decision",
     file: `${ENGINE}/skips/agreement.ts`,
-    from: " && index > (machine.counterDecidedAt ?? 0)",
-    to: "",
+    from: "index > (machine.counterDecidedAt ?? 0)",
+    to: "true",
     test: `${SAFETY}/vouchers.test.ts`,
   },
   {

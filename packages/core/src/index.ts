@@ -161,6 +161,7 @@ export {
   compareSkips,
   endsWithSkip,
   NO_SKIPS,
+  NOTHING,
   parseSkip,
   printSkip,
   readSkips,

@@ -5,7 +5,7 @@ import type { Writer } from "./codec/writer.ts";
 import type { CommitIndex } from "./ids.ts";
 
 export interface Skip {
-  /** The position of a unit of work in its commit. The first unit has the place 1. Or else `COUNTERS`. */
+  /** The position of a unit of work in its commit. The first unit has the place 1. The two highest places stand for no unit. */
   readonly place: number;
   /** Whether the commit leaves out all commands from this place on. Otherwise it leaves out this one unit, of any kind. */
   readonly isRest: boolean;
@@ -25,13 +25,19 @@ export const COUNTERS_OFF: Skip = { place: COUNTERS, isRest: true };
 /** Leaves out the counters of this commit only. The state does not record that, so members that have finished the commit can agree. */
 export const COUNTERS_ONCE: Skip = { place: COUNTERS, isRest: false };
 
+/** Leaves out nothing, but ends the members' promises, so that they run the commit after all. Only operators propose it. */
+export const NOTHING: Skip = { place: COUNTERS - 1, isRest: true };
+
 export const skipsCounters = (skips: Skips): boolean => skips.some(({ place }) => place === COUNTERS);
 
-/** Returns the skips that leave out work, and not the counters. */
-export const skippedWork = (skips: Skips): Skips => skips.filter(({ place }) => place !== COUNTERS);
+const isWork = ({ place }: Skip): boolean => place < NOTHING.place;
 
-/** Returns the skips as the state records them. */
-export const recordedSkips = (skips: Skips): Skips => (endsWithSkip(skips, COUNTERS_ONCE) ? skips.slice(0, -1) : skips);
+/** Returns the skips that leave out units of work. */
+export const skippedWork = (skips: Skips): Skips => (skips.every(isWork) ? skips : skips.filter(isWork));
+
+/** Returns the skips as the state records them: without `COUNTERS_ONCE` and `NOTHING` at their end. */
+export const recordedSkips = (skips: Skips): Skips =>
+  skips.slice(0, skips.findLastIndex((skip) => isWork(skip) || rankOf(skip) === rankOf(COUNTERS_OFF)) + 1);
 
 export const endsWithSkip = (skips: Skips, skip: Skip): boolean => compareSkips(skips.slice(-1), [skip]) === 0;
 
@@ -49,9 +55,10 @@ const rankOf = ({ isRest, place }: Skip): number => (isRest ? 2 * PLACE_MAX + 1 
 
 /**
  * Returns the name of a skip: `1200/3` for one unit, `1200/3+` for the commands from that unit on, and `1200` for all commands. The
- * skips of the counters are `1200/counters` and `1200/counters+`.
+ * other skips are `1200/counters`, `1200/counters+` and `1200/nothing`.
  */
 export function printSkip(index: CommitIndex, { isRest, place }: Skip): string {
+  if (place === NOTHING.place) return `${index}/nothing`;
   return isRest && place === 1
     ? String(index)
     : `${index}/${place === COUNTERS ? "counters" : place}${isRest ? "+" : ""}`;
@@ -59,8 +66,9 @@ export function printSkip(index: CommitIndex, { isRest, place }: Skip): string {
 
 /** Parses a result of `printSkip`. Returns undefined for any other text. */
 export function parseSkip(name: string): { readonly index: CommitIndex; readonly skip: Skip } | undefined {
-  const [, index, place, rest] = /^([1-9]\d{0,14})(?:\/([1-9]\d{0,8}|counters)(\+?))?$/.exec(name) ?? [];
+  const [, index, place, rest] = /^([1-9]\d{0,14})(?:\/([1-9]\d{0,8}|counters|nothing$)(\+?))?$/.exec(name) ?? [];
   if (index === undefined) return undefined;
+  if (place === "nothing") return { index: Number(index), skip: NOTHING };
   return {
     index: Number(index),
     skip: { place: place === "counters" ? COUNTERS : Number(place ?? 1), isRest: rest !== "" },

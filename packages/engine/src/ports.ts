@@ -227,8 +227,8 @@ export interface Agreement {
   readonly needsState: boolean;
   /** Whether an earlier process of this member has finished the commit, and no counter has decided in it. */
   readonly isVouched: boolean;
-  /** Whether the member knows that it has released neither the commit, nor the decision of a counter in it. */
-  readonly maySkipCounters: boolean;
+  /** Whether the member has made a sure promise, or knows that it has released neither the commit nor a decision in it. */
+  readonly maySign: boolean;
   /** Promises not to apply the commit, because no member can count it. */
   promiseForCounters(): void;
 }

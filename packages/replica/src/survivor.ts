@@ -8,9 +8,9 @@ import {
   decodeEpochCertificate,
   type Epoch,
   printSkip,
+  recordedSkips,
   type Skip,
   type Skips,
-  skippedWork,
   skipsCounters,
 } from "@quorate/core";
 import { divergenceIn, type LogRecord, MachineAdapter, type Replayed, replayLog, SkipRecords } from "@quorate/engine";
@@ -175,11 +175,11 @@ function readSkips(options: SurvivorOptions, problems: string[]): (index: Commit
     const added = skips.flatMap((each) => (each.index === index ? [each.skip] : []));
     if (added.length === 0 && records.isHeld(index)) {
       const { place, proposal } = records.promises.get(index)!;
-      if (proposal !== undefined) added.push(proposal.skips.at(-1)!);
+      if (proposal !== undefined) added.push(...recordedSkips(proposal.skips.slice(-1)));
       // Without this member's signature, another member may have counted the commit.
       else if (place !== COUNTERS) added.push({ place: Math.max(1, place), isRest: place === 0 });
     }
-    for (const skip of skippedWork(added))
+    for (const skip of added)
       problems.push(`the work ${printSkip(index, skip)} is left out, although another member may have applied it`);
     return [...records.skipsOf(index), ...added];
   };

@@ -22,10 +22,10 @@ export const SKIP_CANARIES: readonly Canary[] = [
     about: "the members that work has ended, and those without the counts, wait for each other",
     scenario: randomIncidentScenario,
     sabotage() {
-      const { get } = Object.getOwnPropertyDescriptor(SkipAgreement.prototype, "maySkipCounters")!;
+      const { get } = Object.getOwnPropertyDescriptor(SkipAgreement.prototype, "maySign")!;
       replaceGetter(
         SkipAgreement.prototype,
-        "maySkipCounters",
+        "maySign",
         (owner) => !(owner.isHeld && owner.wait === "fatal-work") && get!.call(owner),
       );
     },

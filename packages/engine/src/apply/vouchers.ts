@@ -17,7 +17,7 @@ export interface CounterReport {
   readonly counterDecidedAt: CommitIndex;
   /** Whether the member cannot count its next commit. */
   readonly lacksCounts: boolean;
-  /** Whether the member cannot run its next commit, for lack of the counts or after fatal work, and may skip its counters. */
+  /** Whether the member cannot run its next commit, for lack of the counts or after fatal work, and may sign a skip. */
   readonly isStuck: boolean;
 }
 
@@ -32,7 +32,7 @@ const WARN_MS = 5000;
 const vouchesFor = ({ appliedIndex, counterDecidedAt }: CounterReport, index: CommitIndex): boolean =>
   appliedIndex >= index && counterDecidedAt < index;
 
-/** Whether the member waits at the commit, or has finished it and waits at a later one, and would sign a skip of its counters. */
+/** Whether the member waits at the commit, or has finished it and waits at a later one, and would sign a skip. */
 const wouldSkip = ({ appliedIndex, counterDecidedAt, isStuck }: CounterReport, index: CommitIndex): boolean =>
   isStuck && appliedIndex >= index - 1 && counterDecidedAt < index;
 
@@ -65,7 +65,7 @@ export class Vouchers {
 
   get own(): CounterReport {
     const { agreement, counterDecidedAt = 0, index, lacksCounts = false } = this.#machine;
-    const isStuck = agreement !== undefined && (lacksCounts || agreement.isHeld) && agreement.maySkipCounters;
+    const isStuck = agreement !== undefined && (lacksCounts || agreement.isHeld) && agreement.maySign;
     return { appliedIndex: index, counterDecidedAt, lacksCounts, isStuck };
   }
 

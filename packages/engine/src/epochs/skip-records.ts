@@ -7,6 +7,7 @@ import {
   encodeUtf8,
   invariant,
   NO_SKIPS,
+  NOTHING,
   Reader,
   readSignatures,
   readSkips,
@@ -87,8 +88,8 @@ export function readPromise(reader: Reader): SkipPromise {
   return {
     index: reader.varint(),
     place: reader.varintUpTo(COUNTERS, "too-large"),
-    // The members may skip the place after this one, which must not be that of the counters.
-    seen: reader.varintUpTo(COUNTERS - 2, "too-large"),
+    // The members may skip the place after this one, which must be that of a unit.
+    seen: reader.varintUpTo(NOTHING.place - 2, "too-large"),
     skips: readSkips(reader),
     isSure: reader.flag(),
     hasCounterDecided: reader.flag(),

@@ -21,7 +21,9 @@ import {
   isSigned,
   type MemberNumber,
   type Millis,
+  NOTHING,
   printSkip,
+  recordedSkips,
   SKIPS_MAX,
   type Skip,
   type Skips,
@@ -134,17 +136,16 @@ export class SkipAgreement<T extends Ticket> implements Agreement {
     return this.#ports.host?.mark.vouchesFor(this.#ports.history.index + 1) === true;
   }
 
-  get maySkipCounters(): boolean {
+  get maySign(): boolean {
     const [mark, index] = [this.#ports.host?.mark, this.#ports.history.index + 1];
     if (!this.isHeld) return mark?.isUnreleased(index) === true && !mark.mayHaveDecided(index);
-    const { hasCounterDecided, isSure } = this.#records.promises.get(index)!;
-    return isSure && !hasCounterDecided;
+    return this.#records.promises.get(index)!.isSure;
   }
 
   promiseForCounters(): void {
     const { changed, history, host } = this.#ports;
     const index = history.index + 1;
-    invariant(this.maySkipCounters && !this.isHeld, "rule 32: a member gives up counters that may have decided");
+    invariant(this.maySign && !this.isHeld, "rule 32: a member gives up counters that may have decided");
     this.#promise({ index, skips: this.skipsOf(index), place: COUNTERS, seen: host!.mark.seen, isSure: true }, true);
     changed(false);
   }
@@ -166,8 +167,8 @@ export class SkipAgreement<T extends Ticket> implements Agreement {
   mayApply(commit: Commit, skips: Skips): boolean {
     const { index } = commit;
     if (this.#records.mayApply(index, skips)) return true;
-    const place = this.#records.promises.get(index)?.place ?? 0;
-    if (this.#reported !== index && place !== COUNTERS) this.#ports.host?.held(commit, place);
+    const place = this.#records.promises.get(index)?.place;
+    if (this.#reported !== index && place !== undefined && place !== COUNTERS) this.#ports.host?.held(commit, place);
     this.#reported = index;
     return false;
   }
@@ -220,7 +221,7 @@ export class SkipAgreement<T extends Ticket> implements Agreement {
 
   /** Proposes a skip at the request of an operator. Returns the reason if this member cannot sign it. */
   force(index: CommitIndex, asked: Skip): ForceRefusal | undefined {
-    // The state must record a forced skip, so that a missing member can see that it is overruled.
+    // The state must record a forced skip of the counters, so that a missing member can see that it is overruled.
     const skip = asked.place === COUNTERS ? COUNTERS_OFF : asked;
     const own = this.#pending.find((promise) => promise.index === index);
     if (own === undefined || !this.#isMemberFor(index)) return "not-held";
@@ -381,23 +382,23 @@ export class SkipAgreement<T extends Ticket> implements Agreement {
   }
 
   /**
-   * The proposal, if any, to leave out the counters of a commit that this member has finished without the decision of a counter. That
-   * skip does not change the result, so the member signs it without a promise (safety.md, rule 32).
+   * The proposal, if any, with which the other members get the same result of a commit as this member, which has finished it. The
+   * member signs such a proposal without a promise (safety.md, rule 32).
    */
   get #consents(): readonly SkipPromise[] {
     const { history, machine, reader } = this.#ports;
     for (const { promise } of this.#statuses.flatMap(([, { reports }]) => reports)) {
-      const { index } = promise;
-      const isVouched = index <= history.index && index > (machine.counterDecidedAt ?? 0);
-      if (!isVouched || !this.#isMemberFor(index) || reader() === undefined) continue;
-      const skips = machine.skipsOf(index);
-      const proposal = { skips: [...skips, COUNTERS_ONCE], isForced: false };
+      const { index, proposal } = promise;
+      if (proposal === undefined || index > history.index || !this.#isMemberFor(index) || reader() === undefined)
+        continue;
+      const skips = this.skipsOf(index);
+      const isHarmless =
+        compareSkips(proposal.skips, [...skips, proposal.isForced ? NOTHING : COUNTERS_ONCE]) === 0 &&
+        compareSkips(recordedSkips(skips), machine.skipsOf(index)) === 0 &&
+        (proposal.isForced || index > (machine.counterDecidedAt ?? 0));
       // Each decision stays on the disk, so Byzantine members alone must not cause one.
       const signers = this.#reportsFor({ index, skips }).filter((report) => isSame(report.promise.proposal, proposal));
-      if (
-        compareSkips(this.skipsOf(index), proposal.skips) < 0 &&
-        this.#isHonestAmong(signers.map(({ member }) => member))
-      )
+      if (isHarmless && this.#isHonestAmong(signers.map(({ member }) => member)))
         return [{ index, skips, place: COUNTERS, seen: 0, isSure: false, hasCounterDecided: false, proposal }];
     }
     return [];
@@ -412,7 +413,7 @@ export class SkipAgreement<T extends Ticket> implements Agreement {
     const { history, machine } = this.#ports;
     const { partial } = history;
     const applied = index <= history.index ? machine.skipsOf(index) : partial?.index === index ? partial.skips : skips;
-    return compareSkips(applied, skips) < 0 && !endsWithSkip(skips, COUNTERS_ONCE);
+    return compareSkips(applied, skips) < 0 && compareSkips(recordedSkips(applied), recordedSkips(skips)) !== 0;
   }
 
   #discardState(index: CommitIndex): void {
@@ -481,7 +482,12 @@ export class SkipAgreement<T extends Ticket> implements Agreement {
       isNew(skippedWork(own.skips), place) ? [{ place, isRest: false }] : undefined;
     const list = this.#trusted(own, ({ proposal }) => proposal?.skips).at(-1) ?? this.#trusted(own, failedAt).at(-1);
     const skip = list?.at(-1);
-    if (skip?.place === COUNTERS) return COUNTERS_OFF;
+    // The work of a member that has finished can stand, because the earlier build gets the same result.
+    if (skip?.place === COUNTERS)
+      return this.#finished(own.index).length > 0 || endsWithSkip(own.proposal?.skips ?? [], COUNTERS_ONCE)
+        ? NOTHING
+        : COUNTERS_OFF;
+    if (skip?.place === NOTHING.place) return NOTHING;
     // The place from which the members leave out all commands can come from a Byzantine member, and lie after the fatal work.
     return skip === undefined || (skip.isRest && own.proposal?.isForced !== true) ? ALL_COMMANDS : skip;
   }
@@ -532,15 +538,18 @@ export class SkipAgreement<T extends Ticket> implements Agreement {
     const promised = sure.map(([member]) => member);
     const stoppedAt = (place: number) => sure.flatMap(([member, each]) => (each.place === place ? [member] : []));
     const areAll = (members: readonly MemberNumber[]): boolean => stakeOf(epoch, members) >= this.stakeToSkip;
+    const deciding = sure.flatMap(([member, each]) => (each.hasCounterDecided ? [member] : []));
     // The counters go first, even if work has ended some members, because the other build may have repaired that defect.
-    if (this.#isHonestAmong(stoppedAt(COUNTERS))) {
+    if (this.#isHonestAmong(stoppedAt(COUNTERS)) && !this.#isHonestAmong(deciding)) {
       if (own.hasCounterDecided) return undefined;
       if (areAll(promised)) return COUNTERS_OFF;
       const finished = this.#finished(own.index);
       return areAll([...promised, ...finished]) && !this.#isHonestAmong(finished) ? COUNTERS_ONCE : undefined;
     }
     if (!areAll(promised)) return undefined;
-    const agreed = sure.find(([, { place }]) => stakeOf(epoch, stoppedAt(place)) >= committee.thresholds.quorum);
+    const agreed = sure.find(
+      ([, { place }]) => place !== COUNTERS && stakeOf(epoch, stoppedAt(place)) >= committee.thresholds.quorum,
+    );
     return nextSkip(skippedWork(own.skips), agreed?.[1].place ?? 0, Math.max(...sure.map(([, { seen }]) => seen)));
   }
 
@@ -551,7 +560,9 @@ export class SkipAgreement<T extends Ticket> implements Agreement {
     if (order < 0 || compareSkips(skips, own.skips) <= 0 || skips.length > SKIPS_MAX) return "signed-other";
     // Only more than f honest stake is sure to attest a snapshot.
     if (isCopying() || this.#finishedStake(own.index) > 2 * epoch.fault.byzantine) return "finished";
-    if (stakeOf(epoch, [...this.#promisesFor(own).keys()]) < committee.thresholds.quorum) return "no-quorum";
+    const consenting = endsWithSkip(skips, NOTHING) ? this.#finished(own.index) : [];
+    if (stakeOf(epoch, [...this.#promisesFor(own).keys(), ...consenting]) < committee.thresholds.quorum)
+      return "no-quorum";
     if (order > 0 || own.proposal?.isForced !== true) this.#sign(own, { skips, isForced: true });
     return undefined;
   }

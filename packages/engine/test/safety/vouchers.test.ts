@@ -1,5 +1,5 @@
 // Rules 31 and 32 of docs/safety.md: when a member applies a commit that it cannot count, and when it skips the counters.
-import { COUNTERS, COUNTERS_OFF, COUNTERS_ONCE, createCommittee, printSkip, type Skip } from "@quorate/core";
+import { COUNTERS, COUNTERS_OFF, COUNTERS_ONCE, createCommittee, NOTHING, printSkip, type Skip } from "@quorate/core";
 import { expect, it } from "vitest";
 import { decodeFrame, encodeFrame, type Frame } from "../../src/epochs/frames.ts";
 import type { SkipPromise } from "../../src/epochs/skip-records.ts";
@@ -48,7 +48,7 @@ function startMember(found: Mark = {}, { counterDecidedAt = 0, index = NEXT - 1,
     agreement.inform(1, 0);
     const last = sent.at(-1);
     const skip = last?.kind === SKIP_STATUS ? last.reports[0]?.promise.proposal?.skips.at(-1) : undefined;
-    return skip === undefined ? "nothing" : printSkip(NEXT, skip);
+    return skip === undefined ? "no skip" : printSkip(NEXT, skip);
   };
   return { agreement, records, signs };
 }
@@ -66,7 +66,7 @@ function statusWith(parts: Partial<SkipPromise>) {
   const reports = [{ promise: { ...usual, ...parts }, isAsking: false, signature: SIGNATURE }];
   return { kind: SKIP_STATUS, epoch: 0, applied: NEXT - 1, reports } as const;
 }
-const signing = (skip: Skip) => statusWith({ proposal: { skips: [skip], isForced: false } });
+const signing = (skip: Skip, isForced = false) => statusWith({ proposal: { skips: [skip], isForced } });
 const STATUSES: Readonly<Record<string, ReturnType<typeof statusWith>>> = {
   lacking: statusWith({}),
   failed: statusWith({ place: 3 }),
@@ -74,6 +74,9 @@ const STATUSES: Readonly<Record<string, ReturnType<typeof statusWith>>> = {
   silent: { ...statusWith({}), reports: [] },
   finished: { ...statusWith({}), applied: NEXT, reports: [] },
   once: signing(COUNTERS_ONCE),
+  retry: signing(NOTHING, true),
+  forced: signing(COUNTERS_OFF, true),
+  refused: statusWith({ place: 3, seen: 2, hasCounterDecided: true }),
   off: signing(COUNTERS_OFF),
 };
 
@@ -143,16 +146,20 @@ it.each([
   ["10/3", "lacking failed failed"],
   ["10/counters+", "lacking lacking failed"],
   ["10/counters", "lacking lacking finished"],
-  ["nothing", "lacking lacking silent"],
-  ["nothing", "lacking lacking unsure"],
-  ["nothing", "failed failed finished"],
+  ["no skip", "lacking lacking silent"],
+  ["no skip", "lacking lacking unsure"],
+  ["no skip", "failed failed finished"],
 ])("a member that work has ended signs %s if the other members are: %s", (skip, others) => {
   expect(startMember(FAILED).signs(others)).toBe(skip);
 });
 
+it("the members skip the work instead of the counters, if an honest one has released a decision in that commit", () => {
+  expect(startMember({ ...FAILED, decided: NEXT }).signs("lacking lacking refused")).toBe("10/3+");
+});
+
 it.each([
   ["10/counters+", 0],
-  ["nothing", NEXT],
+  ["no skip", NEXT],
 ])("after a promise and a loss of power, a member signs %s if a counter last decided in commit %i", (skip, decided) => {
   const { records } = startMember({ ...FAILED, decided });
   expect(startMember(REBOOTED, { records }).signs("lacking lacking lacking")).toBe(skip);
@@ -160,9 +167,12 @@ it.each([
 
 it.each([
   ["10/counters", "once once silent", 0],
-  ["nothing", "once once once", NEXT],
-  ["nothing", "once finished finished", 0],
-  ["nothing", "off off off", 0],
+  ["no skip", "once once once", NEXT],
+  ["no skip", "once finished finished", 0],
+  ["no skip", "off off off", 0],
+  ["no skip", "forced forced forced", 0],
+  ["10/nothing", "retry retry silent", NEXT],
+  ["no skip", "retry silent silent", 0],
 ])(
   "a member that has finished signs %s if the others are %s, and a counter last decided in commit %i",
   (skip, others, counterDecidedAt) => {
@@ -170,8 +180,8 @@ it.each([
   },
 );
 
-it("no promise can make the skip of the remaining commands a skip of the counters", () => {
-  expect(decodeFrame(encodeFrame(statusWith({ seen: COUNTERS - 1 })))).toBeUndefined();
+it("no promise can make the skip of the remaining commands one that names no work", () => {
+  expect(decodeFrame(encodeFrame(statusWith({ seen: NOTHING.place - 1 })))).toBeUndefined();
 });
 
 it("a member that waits for vouchers drops blocks at its memory limit, until that wait ends", () => {

@@ -64,7 +64,9 @@ export function commandSubject(
   commands: readonly Arguments[],
   label: ByteString,
 ): ByteString {
-  const hash = hash48(commands.map((words) => varint(words.length) + words.map(hash48).join("")).join(""));
+  // A hash for each short word would take long, and a copy of each long word would take much memory.
+  const shorten = (word: ByteString): ByteString => (word.length > LABEL_BYTES_MAX ? hash48(word) : word);
+  const hash = hash48(commands.map((words) => words.map(shorten).join("\xfe")).join("\xff"));
   return COMMAND + u48(user) + u48(database) + hash + label.slice(0, LABEL_BYTES_MAX);
 }
 

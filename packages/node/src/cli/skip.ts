@@ -13,7 +13,8 @@ import { RemoteError } from "./base/remote.ts";
 const PROBLEMS: Readonly<Record<Exclude<SkipAnswer, "signed">, string>> = {
   "not-held": "this member does not wait for that commit; quorate explain names the work, if there is any",
   finished: "another member has finished that commit, so the work stands; see quorate explain",
-  "no-quorum": "too few members have promised to skip it; start a quorum, or see docs/recover.md",
+  "no-quorum":
+    "too few members have promised to skip it; start a quorum, or see docs/recover.md; after a change of the version, start the previous one first",
   "signed-other": "this member has signed another skip of that commit; give the one that quorate explain names",
 };
 

@@ -1,7 +1,7 @@
 // A skip covers the repeats of its work.
 import { databasePrefix, printReply } from "@quorate/machine";
 import { Driver, encoded } from "@quorate/test-kit/driver";
-import { describe, expect, it } from "vitest";
+import { describe, expect, it, vi } from "vitest";
 import { BACKGROUND_LOADS, DEADLINE_LOADS, hostileUserOf } from "./loads.ts";
 import { DUE_MS, World } from "./world.ts";
 
@@ -56,6 +56,16 @@ describe("a skipped command", () => {
     const restarted = new Driver({ store: driver.store });
     for (const reply of [...replies, ...FORMS.map((form) => restarted.cli(form))]) expect(reply).toMatch(/has skipped/);
     expect(restarted.cli("INCRBY n 1")).toBe("(integer) 1");
+  });
+
+  it("does not make the replicas parse each wrapper of a large transaction", () => {
+    const driver = new Driver();
+    skipFirst(driver, "INCR n");
+    const within = vi.spyOn(driver.machine.commands.get("txn")!, "within");
+    driver.cli(`FENCE lock 1 TXN.EXEC 0${" 1 TXN".repeat(100)}`);
+    const { length } = within.mock.calls;
+    within.mockRestore();
+    expect(length).toBe(0);
   });
 
   it("is refused only for its user, database and arguments", () => {
@@ -197,6 +207,8 @@ describe("a kind of work", () => {
     expect(sendAfter(0, "LOCK.TRY c bob 5000")).toBe("(integer) 6");
     expect(sendAfter(199, "FENCE s 4 SET x 1")).toBe("OK");
     expect(sendAfter(1, "FENCE s 4 SET x 1")).toMatch(/FENCED/);
+    expect(sendAfter(0, "SEMAPHORE.EXTEND s 4 5000")).toMatch(/FENCED/);
+    expect(sendAfter(0, "FENCE s 4 SET x 1")).toMatch(/FENCED/);
     expect(new Driver({ store: driver.store }).machine.nextDeadline).toBe(driver.nextDeadline);
     driver.cli("LOCK.RELEASE c 6");
     expect(driver.nextDeadline).toBeUndefined();

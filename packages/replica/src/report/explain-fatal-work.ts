@@ -1,5 +1,6 @@
 // The diagnostics of work that ends replicas: a commit that this replica may not apply, and a recent skip.
 import type { Diagnostic } from "@quorate/client/api";
+import { NOTHING, parseSkip, skippedWork } from "@quorate/core";
 import type { Details, ExplainInput } from "./explain-input.ts";
 import { printDuration } from "./print-duration.ts";
 
@@ -8,15 +9,17 @@ const SKIP_SHOWN_MS = 24 * 3_600_000;
 const REPORT = "report the defect with the output of quorate skip --report";
 
 /** Says which members the agreement on a skip waits for, and how to continue without them. */
-export function missingPromises({ fatalWork, status, wait }: ExplainInput): Details {
+export function missingPromises({ fatalWork, status }: ExplainInput): Details {
   if (fatalWork === undefined) return {};
-  const isWork = wait === "fatal-work";
+  const { skip } = parseSkip(fatalWork.name)!;
+  const isWork = skippedWork([skip]).length > 0;
   const { finished, index, isCopying, isForced, name, silent, unsure } = fatalWork;
   const names = (numbers: readonly number[]): readonly string[] =>
     status.members.filter(({ number }) => numbers.includes(number)).map((member) => member.name);
   const base = { amount: index };
   const fatal = isWork ? `the work ${name} ends replicas` : `the skip is ${name}`;
-  const command = `run quorate skip ${name} --config FILE`;
+  const isRetry = skip === NOTHING;
+  const command = `${isRetry ? "start all members with the previous version, and then " : ""}run quorate skip ${name} --config FILE`;
   const isByzantine = status.cluster.fault.byzantine > 0;
   if (isCopying) {
     // A Byzantine member can claim that it has finished, and then attest nothing.
@@ -53,7 +56,7 @@ export function missingPromises({ fatalWork, status, wait }: ExplainInput): Deta
     members: awaited,
     what: [fatal, ...reasons, ...(isForced ? ["this member has signed a forced skip"] : [])].join("; "),
     rule: "work is skipped by itself only if all members promise that they have released nothing of it",
-    todo: `${steps.join("; or ")}; ${risk}`,
+    todo: `${steps.join("; or ")}${isRetry ? "; a member that has finished signs by itself" : `; ${risk}`}`,
   };
 }
 

@@ -33,7 +33,7 @@ export const WAITS: Readonly<Record<Wait, WaitText>> = {
   },
   "new-log": {
     does: "has a new block log, and waits until the cluster has committed that",
-    todo: "wait; start the members that are down",
+    todo: "wait; start the members that are down; after a skip, check WORK.LIST for MEMBER.DIRECTORY",
   },
   snapshot: {
     kind: "restoring",

@@ -1,7 +1,7 @@
 // Patch releases: a build with the same feature level and other counts is installed and removed (safety.md, rules 31 and 32).
-import type { Build } from "@quorate/core";
+import type { AuthorIndex, Build } from "@quorate/core";
 import type { LogRecord } from "@quorate/engine";
-import { decodeMessage, encodeMessage, HEADS } from "@quorate/engine/internals";
+import { decodeMessage, encodeFrame, encodeMessage, HEADS, SKIP_STATUS } from "@quorate/engine/internals";
 import { byteString, DEFAULT_CONFIG } from "@quorate/machine";
 import { registers } from "../machine/exercises/data.ts";
 import { tallyOf } from "../machine/exercises/levels.ts";
@@ -12,7 +12,7 @@ import { FIRST_BUILD, PATCH_BUILD } from "../world/builds.ts";
 import { FAST_DISK } from "../world/disk.ts";
 import { withDefect } from "./fatal-work.ts";
 import { expectEvents, expectNote, expectThat, when } from "./named/expect.ts";
-import { install, installTogether, isReady, keepForcing, type Stop, stop } from "./runbook.ts";
+import { install, installTogether, isReady, keepCuring, keepForcing, type Stop, stop } from "./runbook.ts";
 import { defineScenario, type Scenario } from "./scenario.ts";
 import { upgradeWorkload } from "./upgrade.ts";
 
@@ -167,6 +167,52 @@ const interruptedSkip = (name: string, parts: Partial<Scenario>): Scenario =>
     ...parts,
   });
 
+/** Lets the `liars` tell the `invited` members that they wait at the same commit. They never vouch, promise or sign. */
+export function invitePromises(run: ScenarioRun, liars: readonly AuthorIndex[], invited: readonly AuthorIndex[]): void {
+  run.world.network.tamper = (frame, from, to) => {
+    const epoch = run.world.replicas[from]!.runtime?.epoch;
+    if (!liars.includes(from) || epoch === undefined) return frame;
+    if (frame[0] === SKIP_STATUS)
+      return encodeFrame({ kind: SKIP_STATUS, epoch: epoch.epoch, applied: 0, reports: [] });
+    const message = frame[0] === HEADS ? decodeMessage(frame, epoch.members.length) : undefined;
+    if (message?.kind !== HEADS) return frame;
+    const counters = {
+      appliedIndex: run.world.replicas[to]!.index,
+      counterDecidedAt: 0,
+      lacksCounts: true,
+      isStuck: invited.includes(to),
+    };
+    return encodeMessage({ ...message, counters });
+  };
+}
+
+const strandedPromises = defineScenario({
+  name: "stranded-promises",
+  about:
+    "a Byzantine member lets two members promise, and the third finishes with the earlier build: a skip of nothing frees them",
+  ...SCRIPTED,
+  ...BYZANTINE,
+  adversaries: { members: [3], behaviours: [] },
+  delays: { kind: "even", from: 20, to: 30 },
+  chaosMs: [3_000, 3_000],
+  script(run) {
+    invitePromises(run, [3], [0, 1]);
+    const areLevel = (): boolean => run.replicas.every(({ index }) => index > 5 && index === run.recorder.highest);
+    when(run, areLevel, () => installTogether(run, PATCH_BUILD, "clean"));
+    keepCuring(run, 1_000);
+    keepForcing(run);
+  },
+  check: (run) => [
+    ...expectThat(
+      run.interventions.has("a forced skip of nothing") && run.abandoned === undefined,
+      "no-progress",
+      "no member was freed",
+    ),
+    ...expectEvents(run, "skip-overrules-state", 0, 0),
+    ...expectNoIncident(run),
+  ],
+});
+
 const expectNoIncident = ({ replicas }: ScenarioRun) =>
   expectThat(
     replicas.every(({ machine }) => machine.stats.skips.count === 0),
@@ -234,6 +280,7 @@ export const PATCHES: readonly Scenario[] = [
   refusedThenPatched("refused-then-patched", "kill"),
   refusedThenPatched("refused-then-rebooted", "power"),
   invitedPromises,
+  strandedPromises,
   interruptedSkip("interrupted-counter-skip", {}),
   interruptedSkip("byzantine-interrupted-counter-skip", BYZANTINE),
   skippedThenRolledBack("counter-skip-rolled-back", false, BYZANTINE),

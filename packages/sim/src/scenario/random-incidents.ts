@@ -8,6 +8,7 @@ import { createRng, type Rng } from "../rng.ts";
 import type { ScenarioRun } from "../run/scenario-run.ts";
 import { FIRST_BUILD, PATCH_BUILD } from "../world/builds.ts";
 import { aimsAtAgreement, type Defect, fatalCommands, randomDefect, withDefect } from "./fatal-work.ts";
+import { invitePromises } from "./patches.ts";
 import { inOrder } from "./random-faults.ts";
 import { randomMemberScenario } from "./random-members.ts";
 import { type RandomOptions, randomScenario } from "./random-scenario.ts";
@@ -35,6 +36,8 @@ export function randomIncidentScenario(seed: number | string, options: RandomOpt
   const [defects, doomed] = [new Map<number, Defect>(), new Set<CommitIndex>()];
   const fatal = fatalCommands(defects, withinMs, (each) => defectOfBuilds(replicas, each));
   const cureMs = rng.fork("cure").pick([1_500, 1_500, 1_500, 4_000]);
+  const lies = rng.fork("lies");
+  const [isLying, invited] = [lies.chance(0.5), [...Array(replicas).keys()].filter(() => lies.chance(0.75))];
   return {
     ...cluster,
     name: "incidents",
@@ -50,6 +53,7 @@ export function randomIncidentScenario(seed: number | string, options: RandomOpt
         doomed.clear();
         defects.clear();
         changeBuilds(run, withinMs);
+        if (isLying) invitePromises(run, run.scenario.adversaries.members, invited);
         keepCuring(run, cureMs, isExcused);
         keepForcing(run, doomed, isExcused);
       },

@@ -1,5 +1,13 @@
 // The simulated operator of docs/upgrades.md and docs/fatal-work.md: installs builds, returns to an earlier one, and forces skips.
-import { type AuthorIndex, type Build, type CommitIndex, type Millis, parseSkip } from "@quorate/core";
+import {
+  type AuthorIndex,
+  type Build,
+  type CommitIndex,
+  type Millis,
+  NOTHING,
+  parseSkip,
+  printSkip,
+} from "@quorate/core";
 import { type FatalWork, MARK } from "@quorate/engine";
 import type { ScenarioRun } from "../run/scenario-run.ts";
 import { FIRST_BUILD, NEXT_BUILD, PATCH_BUILD } from "../world/builds.ts";
@@ -40,6 +48,11 @@ export function installTogether(run: ScenarioRun, build: Build, how: Stop = "kil
 export const isReady = ({ machine, runtime, self }: Replica): boolean =>
   runtime?.availability === "ready" && machine.levelToReport(self) === undefined;
 
+function rollBack(run: ScenarioRun, replica: Replica): void {
+  run.interventions.add("the earlier build");
+  install(run, replica, BUILDS.find(({ counts }) => counts === replica.machine.countsInForce)!);
+}
+
 /** Follows docs/upgrades.md for a replica that keeps waiting for the other members: installs the build whose counts it lacks. */
 export function keepCuring(run: ScenarioRun, afterMs: Millis, mayHelp: Permission = () => true): void {
   for (const replica of run.world.replicas) {
@@ -48,8 +61,7 @@ export function keepCuring(run: ScenarioRun, afterMs: Millis, mayHelp: Permissio
       const { machine } = replica;
       const isWaiting = replica.runtime?.status().wait === "vouchers";
       if (!machine.lacksCounts || machine.index !== index || !isWaiting || !mayHelp(run, replica)) return;
-      run.interventions.add("the earlier build");
-      install(run, replica, BUILDS.find(({ counts }) => counts === machine.countsInForce)!);
+      rollBack(run, replica);
     };
     if (lacksCounts) run.after(afterMs, cure);
   }
@@ -94,7 +106,12 @@ export function keepForcing(
     const [replica, work] = stuckMembers(run).toSorted(([, one], [, other]) => one.index - other.index)[0] ?? [];
     if (work === undefined) [waitedMs, patienceMs] = [0, rng.pick([500, 3000, 3000])];
     if (work === undefined || (waitedMs += OPERATOR_MS) < patienceMs || !mayHelp(run, replica!)) return;
-    if (run.recorder.highest >= work.index) {
+    const retry = printSkip(work.index, NOTHING);
+    if (stuckMembers(run).some(([, { name }]) => name === retry)) {
+      const lacking = stuckMembers(run).filter(([{ machine }]) => machine.lacksCounts);
+      for (const [each] of lacking) rollBack(run, each);
+      if (lacking.length === 0 && forceSkip(run, retry)) run.interventions.add("a forced skip of nothing");
+    } else if (run.recorder.highest >= work.index) {
       if (run.now > run.healedAt + patienceMs && !isSupplied(run, replica!, work.index))
         run.abandon("a forced skip would lose writes");
     } else if (run.replicas.every(({ isUp, machine }) => !isUp || !machine.isApplying)) {
@@ -135,6 +152,11 @@ export function isExcused(run: ScenarioRun, waiting: Replica): boolean {
       work !== undefined &&
       replica.runtime!.status().wait === "fatal-work" &&
       work.finished.length > 0;
-    return isUnsure || isAhead || isLeftBehind || mark[MARK.decided]! >= next;
+    return (
+      isUnsure ||
+      isAhead ||
+      isLeftBehind ||
+      (mark[MARK.decided]! >= next && (replica.machine.lacksCounts || fault.byzantine > 0 || work === undefined))
+    );
   });
 }

@@ -77,15 +77,20 @@ export function queryLease(context: KernelContext, key: ByteString, type: KeyTyp
   return { ...lease, holders: lease.holders.filter(({ endsAt }) => endsAt > context.meta.time) };
 }
 
+/**
+ * Returns the time by which the holders of a lease with this deadline expire. A lease has a deadline only for its first end. If that
+ * deadline is suspended, no commit advances log time to the later ends, so the timestamp of the command decides.
+ */
+function expiryTime({ meta, start }: KernelContext, deadline: Millis): Millis {
+  return meta.suspendedCount > 0 && deadline <= meta.time ? start : meta.time;
+}
+
 /** Whether the holder with this fencing token still holds the lock, election or semaphore at `key`. */
 export function holds(context: KernelContext, key: ByteString, token: number): boolean {
   const entry = context.keys.read(key);
   if (entry === undefined || !isLease(entry)) return false;
   const { deadline, holders } = unpackLease(context, context.keys.bodyOf(entry));
-  const { suspendedCount, time } = context.meta;
-  // A lease has a deadline only for its first end. If that deadline is suspended, no commit advances log time to the later ends, so
-  // the timestamp of the command decides.
-  const now = suspendedCount > 0 && deadline <= time ? context.start : time;
+  const now = expiryTime(context, deadline);
   return holders.some((holder) => holder.token === token && holder.endsAt > now);
 }
 
@@ -127,8 +132,12 @@ export function newLease(permits: number): Lease {
  * behind the timestamp of the block with the running command, so counting from log time would give the holder less time than it
  * asked for.
  */
-export function expireAndGrant(context: KernelContext, lease: Lease, start: Millis): Lease {
-  const { time } = context.meta;
+export function expireAndGrant(
+  context: KernelContext,
+  lease: Lease,
+  start: Millis,
+  time: Millis = context.meta.time,
+): Lease {
   const waiters = lease.waiters.filter(({ until }) => until === 0 || until > time);
   const holders = lease.holders.filter(({ endsAt }) => endsAt > time);
   for (const { owner, leaseMs } of waiters.splice(0, lease.permits - holders.length))
@@ -191,7 +200,8 @@ function advance(context: KernelContext, key: ByteString, at: Millis): void {
   if (entry === undefined || !isLease(entry)) return;
   const lease = unpackLease(context, context.keys.bodyOf(entry));
   if (lease.deadline !== at) return;
-  const next = expireAndGrant(context, { ...lease, deadline: 0 }, context.meta.time);
+  const now = expiryTime(context, lease.deadline);
+  const next = expireAndGrant(context, { ...lease, deadline: 0 }, now, now);
   const lastToken = lease.holders.at(-1)?.token ?? 0;
   const granted = next.holders.some(({ token }) => token > lastToken);
   saveLease(context, key, entry.type, next, granted ? "granted" : "lease_ended");

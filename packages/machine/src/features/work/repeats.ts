@@ -4,7 +4,7 @@ import type { Millis } from "@quorate/core";
 import { SYSTEM } from "../../access/principals.ts";
 import { commandSubject, SUBJECTS } from "../../accounts/suspensions.ts";
 import { type ByteString, utf8 } from "../../base/byte-string.ts";
-import { type Arguments, NESTING_MAX } from "../../base/command.ts";
+import type { Arguments } from "../../base/command.ts";
 import { tenantOf } from "../../base/database-names.ts";
 import { errors } from "../../base/errors.ts";
 import { Unpacker, varint } from "../../base/packing.ts";
@@ -24,6 +24,8 @@ const SKIPPED_KINDS: RecordKind = { name: "kernel.kinds" };
 
 /** The commands that only run other commands. Their own arguments, such as ids, tokens and revisions, can differ in a repeat. */
 const WRAPPERS: ReadonlySet<string> = new Set(["FENCE", "ONCE", "RECEIPT.RUN", "TXN", "TXN.EXEC", "TXN.EXEC_RO"]);
+/** The number of nested wrappers that a repeat may change. Each one costs a copy of the words, for which no user pays. */
+const WRAPPERS_MAX = 3;
 
 /**
  * Whether a command is never suspended. An administrator needs `WORK.*` to end a suspension, and without `RESUME`, those commands
@@ -34,13 +36,15 @@ function isExempt({ config }: KernelContext, { command }: Work): boolean {
   return entry?.family === "work" || entry?.name === "RESUME" || words.length > config.argumentsMax;
 }
 
-/** Returns the commands inside all wrappers. Their names are those of the command table, and empty for an unknown command. */
+/** Returns the commands inside the wrappers. Their names are those of the command table, and empty for an unknown command. */
 function unwrapped(context: KernelContext, words: Arguments, depth = 0): readonly Arguments[] {
-  const [entry, args] = [context.find(words[0] ?? ""), words.slice(1)];
-  const name = entry?.name ?? "";
-  const inner = WRAPPERS.has(name) && depth < NESTING_MAX ? entry!.within!(args) : [];
-  if (inner.length === 0) return [[name].concat(args)];
-  return inner.flatMap((each) => unwrapped(context, each, depth + 1));
+  const entry = context.find(words[0] ?? "");
+  const inner = WRAPPERS.has(entry?.name ?? "") && depth < WRAPPERS_MAX ? entry!.within!(words.slice(1)) : [];
+  if (inner.length === 1) return unwrapped(context, inner[0]!, depth + 1);
+  // The commands of a transaction stay wrapped, because parsing each one would take far longer than decoding it.
+  return (inner.length === 0 ? [words] : inner).map((each) =>
+    each.toSpliced(0, 1, context.find(each[0] ?? "")?.name ?? ""),
+  );
 }
 
 function subjectOf(context: KernelContext, { command, database, user }: Work): ByteString {
