@@ -7,6 +7,8 @@ import type { LedgerSettings } from "./settings.ts";
 
 /** The gas limit that block headers show. It is not enforced: the ledger limits the work of a block in steps instead of gas. */
 const BLOCK_GAS_LIMIT = 2n ** 30n;
+/** The steps for hashing one address or topic for a bloom filter. */
+export const BLOOM_STEPS = 7;
 const BLOOM_BYTES = 256;
 const BLOOM = new Uint8Array(BLOOM_BYTES);
 const ZEROS = "\0".repeat(32);

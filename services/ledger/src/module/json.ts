@@ -4,13 +4,11 @@ import { createdAddress, decodeTransaction, type SignedTransaction, toBigInt, to
 import { type ByteString, bytesOf } from "@quorate/machine";
 import type { StoredBlock, StoredTransaction } from "./blocks.ts";
 import { hexOf, packWord, quantity } from "./encoding.ts";
-import { Blooms, HEADER_FIELDS } from "./header.ts";
+import { BLOOM_STEPS, Blooms, HEADER_FIELDS } from "./header.ts";
 import type { Ledger } from "./ledger.ts";
 
 const IS_QUANTITY = HEADER_FIELDS.map((name) => /^(difficulty|number|timestamp|gas.*|.*Gas(Used)?)$/.test(name));
 const OBJECT_STEPS = 40;
-/** The steps for hashing one address or topic for a bloom filter. */
-const BLOOM_STEPS = 7;
 
 /** An executed transaction, with its block and its index in that block. */
 export interface Included {

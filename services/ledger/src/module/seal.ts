@@ -1,4 +1,5 @@
-// Finishes the block of a commit, and removes old history. The transactions have paid the steps for both.
+// Finishes the block of a commit, and removes old history. The transactions have paid the steps for both, and the step limit of
+// the hook grows by what they have paid. The hook must still declare its work, because otherwise a counter raises its cost.
 import { ByteSet, type ByteString, u48 } from "@quorate/machine";
 import { removeOldValues } from "./accounts.ts";
 import {
@@ -15,7 +16,7 @@ import {
   type StoredTransaction,
 } from "./blocks.ts";
 import { copyEvents } from "./follows.ts";
-import { blockAfter, makeBlock } from "./header.ts";
+import { BLOOM_STEPS, blockAfter, makeBlock } from "./header.ts";
 import {
   blockKey,
   blockNumberKey,
@@ -49,6 +50,8 @@ const REMOVED_MIN = 16;
  * divided by this value if that is more.
  */
 const TRANSACTION_BYTES = 4096;
+/** The steps for the nodes of one transaction in the two tries of its block, apart from its bytes and its logs. */
+const TRIE_STEPS = 32;
 
 export function openEmptyBlock(ledger: Ledger): void {
   if (readOpenBlock(ledger) === undefined) ledger.set(OPEN_BLOCK, packOpenBlock(emptyBlock(readHead(ledger))));
@@ -60,6 +63,10 @@ export function seal(ledger: Ledger): void {
   const { settings } = ledger.definition;
   const parent = readHead(ledger);
   const transactions = readTransactions(ledger, { number: parent.number + 1, count: open.count });
+  for (const { raw, logs } of transactions) {
+    ledger.charge(TRIE_STEPS, raw.length);
+    for (const { topics, data } of logs) ledger.charge(BLOOM_STEPS * (1 + topics.length), data.length);
+  }
   const next = blockAfter(parent, ledger.context.time, settings);
   const block = makeBlock(next, parent.hash, open.stateRoot, transactions, settings.stake && NAMED.get(ledger));
   const { number, timestamp, hash } = block;

@@ -35,9 +35,9 @@ export function begin(ledger: Ledger, settings: StakeSettings): void {
   copy(ledger, takeChanges(ledger));
   placeCandidates(ledger);
   const contract = new Contract(ledger);
-  const weights = contract.weights();
+  const [candidates, weights] = [CANDIDATES.get(ledger), contract.weights()];
   const seats = ledger.context.membership.roster.members.map(({ number: replica, publicKey, stake }) => {
-    const { account, address = "" } = CANDIDATES.get(ledger).find((candidate) => candidate.replica === replica) ?? {};
+    const { account, address = "" } = candidates.find((candidate) => candidate.replica === replica) ?? {};
     const weight = `${(account && weights.get(account)) ?? 0}`;
     return { replica, stake, weight, attester: settings.attesters[replica]!, key: toHex(publicKey), address };
   });

@@ -157,6 +157,9 @@ export interface Answer {
   readonly committedIn: number;
 }
 
+/** How many times the bytes of a record are charged. That pays for converting its JSON, and for the caller's loops over it. */
+const PASSES = 4;
+
 class Stored<Value> {
   readonly #key: ByteString;
 
@@ -166,7 +169,7 @@ class Stored<Value> {
 
   find(ledger: Ledger): Value | undefined {
     const record = ledger.get(this.#key);
-    ledger.charge(0, record.length);
+    ledger.charge(0, PASSES * record.length);
     return record === "" ? undefined : JSON.parse(record);
   }
 
@@ -176,7 +179,9 @@ class Stored<Value> {
   }
 
   set(ledger: Ledger, value: Value | undefined): void {
-    ledger.set(this.#key, JSON.stringify(value) ?? "");
+    const record = JSON.stringify(value) ?? "";
+    ledger.charge(0, PASSES * record.length);
+    ledger.set(this.#key, record);
   }
 }
 

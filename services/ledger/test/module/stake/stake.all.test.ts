@@ -20,6 +20,14 @@ const stakeOf = (driver: StakeDriver, name: string) =>
   driver.machine.membership.members.find((each) => each.name === name)?.stake;
 
 describe("the selection", () => {
+  it.each([false, true])("declares its steps, so that no counter decides (lottery: %s)", (lottery) => {
+    const driver = new StakeDriver({ stake: { isLottery: lottery } });
+    expect(bond(driver, "r6", 5000)).toBe("ok");
+    driver.select();
+    expect(driver.members).toContain("r6");
+    expect(driver.machine.counterDecidedAt).toBe(0);
+  });
+
   it("seats the heaviest candidates, and keeps the others as observers with their numbers", () => {
     const driver = new StakeDriver();
     expect([driver.members, driver.observers]).toEqual([
