@@ -31,7 +31,7 @@ function errors(): readonly string[] {
     "## Exit codes",
     table(["Code of `quorate`", "Meaning"], EXIT_MEANINGS),
     "## Errors of commands",
-    "The first word is the code. `…` stands for a value.",
+    "The first word is the code. `…` stands for a value. As in Redis, [a few errors of search](search.md#errors) have no code.",
     ...modules.flatMap((module) => [
       `### ${module === "kernel" ? "Quorate" : module}`,
       ["```text", ...[...new Set(wordsOf(module))].sort(), "```"].join("\n"),

@@ -119,9 +119,10 @@ export function errorIn(reply: JsonReply): CommandError | undefined {
   return isObject(reply) && "error" in reply ? splitError(reply.error) : undefined;
 }
 
-/** Splits an error into its code, the first word, and the rest. */
+/** Splits an error into its code, the first word, and the rest. If that word is not in capitals, the code is `ERR`. */
 export function splitError(text: string): CommandError {
   const [code = ""] = text.split(" ", 1);
+  if (code !== code.toUpperCase()) return { code: "ERR", message: text };
   return { code, message: text.slice(code.length + 1) };
 }
 

@@ -72,13 +72,16 @@ function indexWords({ on, prefixes, language, stopWords, fields }: IndexOptions)
   ];
 }
 
-const parameterWords = ({ parameters }: SearchOptions): Word[] =>
-  counted("PARAMS", parameters && Object.entries(parameters).flat());
+const queryWords = ({ parameters }: SearchOptions): Word[] => [
+  ...counted("PARAMS", parameters && Object.entries(parameters).flat()),
+  "DIALECT",
+  2,
+];
 
 function searchWords(options: SearchOptions): Word[] {
   const { fields, sortBy, descending, offset = 0, count = 10, highlight, passageWords } = options;
   return [
-    ...["WITHSCORES", "LIMIT", offset, count, ...counted("RETURN", fields), ...parameterWords(options)],
+    ...["WITHSCORES", "LIMIT", offset, count, ...counted("RETURN", fields), ...queryWords(options)],
     ...(sortBy === undefined ? [] : ["SORTBY", sortBy, descending ? "DESC" : "ASC"]),
     ...(highlight === undefined ? [] : ["HIGHLIGHT", "TAGS", ...highlight]),
     ...(passageWords === undefined ? [] : ["SUMMARIZE", "FRAGS", 1, "LEN", passageWords, "SEPARATOR", ""]),
@@ -159,6 +162,6 @@ export const searchCmd: SearchCommands = {
       index,
       query,
       ...steps.flatMap(stepWords),
-      ...parameterWords(options),
+      ...queryWords(options),
     ),
 };

@@ -1,4 +1,4 @@
-import { type DeclaredErrors, declareErrors } from "@quorate/machine";
+import { DeclaredError, type DeclaredErrors, declareErrors, verbatimReply } from "@quorate/machine";
 
 const TABLE = {
   jsonSyntax: "ERR Syntax error in the JSON text at offset {0} near '{1}': expected {2}",
@@ -21,10 +21,6 @@ const TABLE = {
   arrayIndex: "ERR index out of bounds",
   numberRange: "ERR the result is outside the range of its type of number",
 
-  noIndex: "ERR Unknown index name '{0}'; FT._LIST returns the names",
-  indexExists: "ERR Index already exists",
-  noAlias: "ERR Alias does not exist",
-  aliasExists: "ERR Alias already exists",
   tooManyIndexes: "ERR a database can have {0} indexes; drop one",
   tooManyAliases: "ERR an index can have {0} aliases; remove one",
   nameLength: "ERR the name of an index or alias must have 1 to {0} bytes",
@@ -47,6 +43,23 @@ const TABLE = {
 } as const;
 
 export const errors: DeclaredErrors<typeof TABLE> = declareErrors("search", TABLE);
+
+const exactly = (text: string): DeclaredError => new DeclaredError(verbatimReply(text));
+
+/**
+ * The errors whose whole text programs compare with that of Redis 7.4. As in Redis, they have no code, and the text for a missing
+ * index depends on the command. Unlike the words of `errors`, these texts enter the digest.
+ */
+export const exactErrors = {
+  indexExists: (): DeclaredError => exactly("Index already exists"),
+  noAlias: (): DeclaredError => exactly("Alias does not exist"),
+  aliasExists: (): DeclaredError => exactly("Alias already exists"),
+  noIndex(command: string, name: string): DeclaredError {
+    if (["FT.SEARCH", "FT.AGGREGATE", "FT.EXPLAIN"].includes(command)) return exactly(`No such index ${excerpt(name)}`);
+    if (["FT.DROPINDEX", "FT.TAGVALS"].includes(command)) return exactly("Unknown Index name");
+    return exactly(`Unknown index name${command.startsWith("FT.ALIAS") ? " (or name is an alias itself)" : ""}`);
+  },
+};
 
 /** The part of a client's text that an error quotes. */
 export const excerpt = (text: string): string => text.slice(0, 40);

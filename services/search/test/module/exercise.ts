@@ -24,8 +24,8 @@ for at, key in ipairs(KEYS) do
 end
 return result`;
 const ENLARGE = "return redis.call('HSET', KEYS[1], 'other', string.rep('x', 9000))";
-/** The error codes that the clients expect, because their writes hit keys of other types, missing keys and missing indexes. */
-const EXPECTED = { expects: ["ERR", "WRONGTYPE", "LIMIT"] };
+/** The first words of the expected errors. Writes hit keys of other types, missing keys, and missing or existing indexes. */
+const EXPECTED = { expects: ["ERR", "WRONGTYPE", "LIMIT", "Unknown", "Index"] };
 
 export function searches(context: ExerciseContext): Exercise {
   const counts = { searches: 0, "searches with results": 0, "searches during a build": 0, "own writes found": 0 };

@@ -274,7 +274,9 @@ export function randomSearch(chance: Chance, index: Kind): Search {
   const [offset, count, nearest] = [pick(chance, [0, 0, 2]), pick(chance, [3, 10_000]), 1 + chance.below(6)];
   const query = order === "distance" ? `(${part.text})=>[KNN ${nearest} @v $v]` : part.text;
   const options =
-    `NOCONTENT WITHSCORES LIMIT ${offset} ${count} ${order === "n" ? "SORTBY n DESC " : ""}PARAMS 2 v`.split(" ");
+    `DIALECT 2 NOCONTENT WITHSCORES LIMIT ${offset} ${count} ${order === "n" ? "SORTBY n DESC " : ""}PARAMS 2 v`.split(
+      " ",
+    );
   return {
     words: ["FT.SEARCH", index, utf8(query), ...options, String.fromCharCode(...VECTOR)],
     check(reply, docs) {

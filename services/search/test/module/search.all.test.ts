@@ -82,8 +82,12 @@ describe("FT.SEARCH", () => {
     ["machine", "INFIELDS 1 body", ""],
     ["machine", "INKEYS 2 b nothing", "b"],
     ["machine (thinking)=>{$weight:0}", "", "b"],
-    ["@title:zero | machine -time", "SORTBY year", "b c"],
-    ["machine zero|time", "DIALECT 1", "a"],
+    ["@title:zero | machine -time", "SORTBY year DIALECT 2", "b c"],
+    ["@title:'machines time'", "", "a"],
+    ["(@title:'mach*') (-@title:'*inking')", "", "a"],
+    ["ma* travels through ti*", "SLOP 0 INORDER", "a"],
+    ['@tags:{*"ove"*} @tags:{*$end}', "PARAMS 2 end ld", "a"],
+    ["w'$pattern'", "PARAMS 2 pattern z?r*", "c"],
     ["@tags:{$tag} @year>=$from", "PARAMS 4 tag NOVEL from 1900", "c"],
     ["@at:[4.36 52 5 km]", "", "a"],
     ["*", "SORTBY title LIMIT 1 2", "a c"],
@@ -91,6 +95,28 @@ describe("FT.SEARCH", () => {
   ])("%s %s finds [%s]", (query, options, keys) => {
     expect((driver.find("i", query, options) as string[]).join(" ")).toBe(keys);
   });
+
+  it.each([
+    ["x y | z v", "(x y) | (z v)", "(x y) | (z v)"],
+    ['x y | "z" v', '((x y) | "z") v', '(x y) | ("z" v)'],
+    ["@title:x y", "@title:(x y)", "(@title:x) y"],
+    ["@title:x | y", "@title:(x | y)", "(@title:x) | y"],
+    ["@title:(x) y", "(@title:x) y", "(@title:x) y"],
+    ["-x y", "-(x y)", "(-x) y"],
+    ["-x @tags:{y} -z", "(-(x @tags:{y})) (-z)", "(-x) @tags:{y} (-z)"],
+    ["x ~y z ~v", "x (~(y z)) (~v)", "x (~y) z (~v)"],
+    ["'xy*' | 'z v'", "xy* | (z v)", "xy* | (z v)"],
+  ])("%s means %s by default, and %s in dialect 2", (query, first, second) => {
+    const tree = (...words: string[]) => driver.do("FT.EXPLAIN i", ...words);
+    expect(tree(query)).toContain("WORD");
+    expect(tree(query)).toBe(tree(first, "DIALECT", "2"));
+    expect(tree(query, "DIALECT", "2")).toBe(tree(second, "DIALECT", "2"));
+  });
+
+  it.each(['"mach"*', '*"chine"', "title:machine", "@at:[WITHIN $shape]", "time=>{$phonetic:true}"])(
+    "%s gets an error, and not an empty result",
+    (query) => expect(driver.find("i", query)).toMatch(/^ERR Syntax error in the query/),
+  );
 
   it.each([
     ["(a b", "ERR Syntax error in the query at offset 4 near '': expected )"],
@@ -173,6 +199,36 @@ describe("FT.AGGREGATE", () => {
 });
 
 describe("an index", () => {
+  it.each([
+    ["FT.CREATE i SCHEMA a TEXT", "Index already exists"],
+    ["FT.INFO other", "Unknown index name"],
+    ["FT.DROPINDEX other", "Unknown Index name"],
+    ["FT.SEARCH other *", "No such index other"],
+    ["FT.ALIASADD i i", "Alias already exists"],
+    ["FT.ALIASDEL other", "Alias does not exist"],
+  ])("answers %s with exactly the error of Redis", (line, error) => {
+    expect(library().do(line)).toBe(error);
+  });
+
+  it("shows UNF for a sortable number, as Redis does", () => {
+    const driver = new SearchDriver();
+    driver.do("FT.CREATE i SCHEMA n NUMERIC SORTABLE t TEXT SORTABLE");
+    expect((driver.info("i", "attributes") as string[][]).map((field) => field.at(-1))).toEqual(["UNF", "SORTABLE"]);
+  });
+
+  it("has the fields of FT.INFO at the positions of Redis 7.4", () => {
+    const fields = library("STOPWORDS 0").do("FT.INFO i") as string[];
+    const names = [
+      "num_docs",
+      "num_records",
+      "hash_indexing_failures",
+      "percent_indexed",
+      "gc_stats",
+      "stopwords_list",
+    ];
+    expect(names.map((name) => fields.indexOf(name))).toEqual([8, 14, 46, 52, 58, 62]);
+  });
+
   it("is refused with the position of a malformed argument", () => {
     const driver = new SearchDriver();
     expect(driver.do("FT.CREATE i SCHEMA a TEXT b TXT")).toBe(

@@ -183,7 +183,7 @@ const AGGREGATE =
 const PIECES = [..."()[]{}|@$*%~-:=><\"'\\.,?! \0\xff", "e999", "=>", "x".repeat(2000), "9".repeat(500)];
 /** Matches the errors that need not report a position, because they are about a name or a value and not about the syntax. */
 const WITHOUT_POSITION =
-  /^(WRONGTYPE|LIMIT|ERR (Unknown index|Index already|Path|Property|the value|the schema has no|could not|new objects|wrong number|an index can|a database can|the name of|.*may have|.*pattern|.*key))/;
+  /^(WRONGTYPE|LIMIT|No such index|Index already|ERR (Path|Property|the value|the schema has no|could not|new objects|wrong number|an index can|a database can|the name of|.*may have|.*pattern|.*key))/;
 
 it.each(SEEDS)("a damaged query, path, expression or schema gets an error with its position, with seed %i", (seed) => {
   const [chance, driver] = [new Chance(seed), new SearchDriver({ config: SMALL })];

@@ -1,6 +1,6 @@
 // Finds indexes by name, and decides which of their keys a user may see.
 import type { ByteString, CommandContext, DerivedIndex, KeyAccess } from "@quorate/machine";
-import { errors, excerpt } from "../errors.ts";
+import { errors, exactErrors, excerpt } from "../errors.ts";
 import { SearchIndex } from "./search-index.ts";
 
 export const MODULE = { name: "search" } as const;
@@ -20,9 +20,9 @@ export const indexWithAlias = (context: CommandContext, alias: ByteString): Sear
     .map((derivedIndex) => new SearchIndex(context, derivedIndex))
     .find(({ aliases }) => aliases.includes(alias));
 
-export function existingIndex(context: CommandContext, name: ByteString): SearchIndex {
+export function existingIndex(context: CommandContext, command: string, name: ByteString): SearchIndex {
   const index = indexNamed(context, name) ?? indexWithAlias(context, name);
-  if (index === undefined) throw errors.noIndex(excerpt(name));
+  if (index === undefined) throw exactErrors.noIndex(command, name);
   return index;
 }
 

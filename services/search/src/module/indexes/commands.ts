@@ -12,7 +12,7 @@ import {
   type Reply,
 } from "@quorate/machine";
 import { define, QUERY } from "../definition.ts";
-import { errors, excerpt } from "../errors.ts";
+import { errors, exactErrors, excerpt } from "../errors.ts";
 import { Options } from "../options.ts";
 import { beginBuild } from "./build.ts";
 import {
@@ -49,7 +49,7 @@ function create(context: CommandContext, args: Arguments): Reply {
   const { flags, isJson, prefixes } = parseSchema(args);
   const type = isJson ? DOCUMENT : "hash";
   checkPrefixes(context, "FT.CREATE", { name, prefixes, type });
-  if ((indexNamed(context, name) ?? indexWithAlias(context, name)) !== undefined) throw errors.indexExists();
+  if ((indexNamed(context, name) ?? indexWithAlias(context, name)) !== undefined) throw exactErrors.indexExists();
   if (derivedIndexesOf(context).length >= INDEXES_MAX) throw errors.tooManyIndexes(INDEXES_MAX);
   const index = new SearchIndex(context, context.derivedIndexes.create({ module: MODULE.name, name, type, prefixes }));
   index.definition = args;
@@ -58,7 +58,7 @@ function create(context: CommandContext, args: Arguments): Reply {
 }
 
 function indexToChange(context: CommandContext, command: string, name: ByteString): SearchIndex {
-  const index = existingIndex(context, name);
+  const index = existingIndex(context, command, name);
   checkPrefixes(context, command, index.derivedIndex);
   return index;
 }
@@ -109,7 +109,7 @@ function addAlias(context: CommandContext, command: string, [alias, name]: Argum
   checkName(alias!);
   const index = indexToChange(context, command, name!);
   if (command === "FT.ALIASUPDATE") removeAlias(context, command, alias!);
-  if ((indexNamed(context, alias!) ?? indexWithAlias(context, alias!)) !== undefined) throw errors.aliasExists();
+  if ((indexNamed(context, alias!) ?? indexWithAlias(context, alias!)) !== undefined) throw exactErrors.aliasExists();
   if (index.aliases.length >= ALIASES_MAX) throw errors.tooManyAliases(ALIASES_MAX);
   index.aliases = [...index.aliases, alias!];
   return OK;
@@ -126,7 +126,7 @@ export const indexCommands: readonly CommandDefinition[] = [
     arity: -5,
     summary:
       "Creates an index of the hashes or documents with these prefixes. It follows each later write at once. Later commits add the keys that exist already; FT.INFO shows the progress.",
-    examples: [CREATE_BOOKS, [CREATE_BOOKS[0], "(error) ERR Index already exists"]],
+    examples: [CREATE_BOOKS, [CREATE_BOOKS[0], "(error) Index already exists"]],
     run: create,
   }),
   define({
@@ -159,8 +159,9 @@ export const indexCommands: readonly CommandDefinition[] = [
     arity: 2,
     summary:
       "Returns the definition of an index, its size, its progress, the number of keys that do not fit its schema, and up to ten of them.",
-    examples: [["FT.INFO films", "(error) ERR Unknown index name 'films'; FT._LIST returns the names"]],
-    run: (context, [name]) => describeIndex(existingIndex(context, name!), readFilter(context, "FT.INFO", name!)),
+    examples: [["FT.INFO films", "(error) Unknown index name"]],
+    run: (context, [name]) =>
+      describeIndex(existingIndex(context, "FT.INFO", name!), readFilter(context, "FT.INFO", name!)),
   }),
   define({
     ...GROWS,
@@ -185,7 +186,7 @@ export const indexCommands: readonly CommandDefinition[] = [
     summary: "Removes an alias.",
     examples: [CREATE_BOOKS, ["FT.ALIASADD library books", "OK"], ["FT.ALIASDEL library", "OK"]],
     run(context, [alias]) {
-      if (!removeAlias(context, "FT.ALIASDEL", alias!)) throw errors.noAlias();
+      if (!removeAlias(context, "FT.ALIASDEL", alias!)) throw exactErrors.noAlias();
       return OK;
     },
   }),

@@ -1,4 +1,5 @@
-// The reply of FT.INFO. It has the fields of Redis that have a meaning here, and `failures`.
+// The reply of FT.INFO. It has all fields of Redis 7.4 in their order, because some clients read them by position. `aliases` and
+// `failures` follow them.
 import { array, type ByteString, bulk, double, dual, integer, type Reply, readU48, Unpacker } from "@quorate/machine";
 import { ENTRIES_MAX, LIST, type Problem, TAG_BYTES_MAX } from "./entries.ts";
 import { DEFAULT_STOP_WORDS, type Field } from "./schema.ts";
@@ -6,6 +7,8 @@ import type { SearchIndex } from "./search-index.ts";
 
 const FAILURES_SHOWN = 10;
 const FAILURES_READ = 1000;
+/** The steps for the fields that every reply has. */
+const REPLY_STEPS = 200;
 const CURSORS = 2 ** 48;
 
 const PROBLEMS: Readonly<Record<Problem, string>> = {
@@ -26,6 +29,10 @@ export const mapOf = (fields: Readonly<Record<string, Reply | undefined>>): Repl
 });
 
 const bulks = (texts: Iterable<ByteString>): Reply => array(Array.from(texts, bulk));
+
+/** Returns fields for statistics that only Redis keeps. */
+const zeros = (names: string, zero: Reply = double(0)): Record<string, Reply> =>
+  Object.fromEntries(names.split(" ").map((name) => [name, zero]));
 
 function describeField({ identifier, name, type, flags, weight, separator, vector }: Field): Reply {
   const fields = {
@@ -48,6 +55,7 @@ function failureIn(payload: ByteString): { readonly key: ByteString; readonly er
 }
 
 export function describeIndex(index: SearchIndex, mayRead: (key: ByteString) => boolean = () => true): Reply {
+  index.context.meter.step(REPLY_STEPS);
   const expired = index.expired().size;
   const { schema, status, derivedIndex } = index;
   const failures: Reply[] = [];
@@ -72,20 +80,37 @@ export function describeIndex(index: SearchIndex, mayRead: (key: ByteString) => 
       ...Object.fromEntries(special),
     }),
     attributes: array(schema.fields.map(describeField)),
-    aliases: bulks(index.aliases),
-    stopwords_list: schema.stopWords === DEFAULT_STOP_WORDS ? undefined : bulks(schema.stopWords),
     num_docs: integer(status.indexed - expired),
     max_doc_id: integer(status.lastId),
+    num_terms: integer(0),
     num_records: integer(status.entries),
+    ...zeros("inverted_sz_mb vector_index_sz_mb"),
+    total_inverted_index_blocks: integer(0),
+    ...zeros("offset_vectors_sz_mb doc_table_size_mb sortable_values_size_mb key_table_size_mb"),
+    ...zeros("tag_overhead_sz_mb text_overhead_sz_mb"),
     total_index_memory_sz_mb: double(index.bytes / 2 ** 20),
+    ...zeros(
+      "geoshapes_sz_mb records_per_doc_avg bytes_per_record_avg offsets_per_term_avg offset_bits_per_record_avg",
+    ),
+    hash_indexing_failures: integer(status.failed),
+    total_indexing_time: double(0),
     indexing: integer(status.unscanned === undefined ? 0 : 1),
     percent_indexed: double(status.unscanned === undefined ? 1 : readU48(status.unscanned, 0) / CURSORS),
-    hash_indexing_failures: integer(status.failed),
+    ...zeros("number_of_uses cleaning", integer(0)),
+    gc_stats: mapOf({
+      ...zeros("bytes_collected total_ms_run total_cycles average_cycle_time_ms last_run_time_ms"),
+      ...zeros("gc_numeric_trees_missed gc_blocks_denied"),
+    }),
+    cursor_stats: mapOf(zeros("global_idle global_total index_capacity index_total", integer(0))),
+    stopwords_list: schema.stopWords === DEFAULT_STOP_WORDS ? undefined : bulks(schema.stopWords),
+    dialect_stats: mapOf(zeros("dialect_1 dialect_2 dialect_3 dialect_4", integer(0))),
     "Index Errors": mapOf({
       "indexing failures": integer(status.failed),
       "last indexing error": bulk(shown.error),
       "last indexing error key": bulk(shown.key),
     }),
+    "field statistics": array([]),
+    aliases: bulks(index.aliases),
     failures: array(failures),
   });
 }

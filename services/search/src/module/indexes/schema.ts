@@ -134,6 +134,9 @@ function readField(options: Options, schema: Schema): Field {
       field.separator = options.text("<character>");
     } else break;
   }
+  // As in Redis, such a field is sorted by its unchanged value, and FT.INFO shows that.
+  if (field.flags.has("SORTABLE") && (schema.isJson || type === "NUMERIC" || field.flags.has("CASESENSITIVE")))
+    field.flags.add("UNF");
   return field;
 }
 

@@ -188,10 +188,12 @@ export const typedCommands: readonly CommandDefinition[] = [
     arity: -3,
     keys: { first: 2, last: 2, step: 1 },
     summary: "Returns the bytes of the text of each value.",
-    examples: [SET_USER, ["JSON.DEBUG MEMORY user .tags", "(integer) 9"]],
+    examples: [SET_USER, ["JSON.DEBUG MEMORY user .tags", "(integer) 9"], ["JSON.DEBUG MEMORY missing", "(integer) 0"]],
     run(context, [subcommand, ...args]) {
       if (word(subcommand) !== "memory") throw syntaxError();
-      return run(context, atMost(2, args), { type: ANY, apply: (value) => integer(replyText(context, value).length) });
+      const [key, path] = atMost(2, args);
+      if (context.keys.read(key!) === undefined) return path?.startsWith("$") ? array([]) : integer(0);
+      return run(context, args, { type: ANY, apply: (value) => integer(replyText(context, value).length) });
     },
   }),
   define({

@@ -67,6 +67,15 @@ export class FieldParser {
     return value;
   }
 
+  /** Reads `w'pattern'` or `w'$name'`, and returns the pattern. Returns undefined if neither is next. */
+  wildcard(): ByteString | undefined {
+    const { from } = this;
+    if (!from.takeHere("w'")) return undefined;
+    const pattern = from.text[from.at] === "$" ? this.parameter() : from.until("'");
+    from.expect("'");
+    return pattern;
+  }
+
   /**
    * Reads the next word of the query, such as a name or a number, and returns it as text. For a parameter (`$name`), it returns
    * the parameter's value. If there is no word, it throws a syntax error; `expected` describes the missing word for that error.
@@ -101,10 +110,13 @@ export class FieldParser {
     const { from } = this;
     const pattern = (text: ByteString) => wildcardPattern(tagOf(named.field, text), this.#steps);
     from.peek();
-    if (from.match(/w(?=')/y) !== undefined) return pattern(from.quoted()!);
+    const wildcard = this.wildcard();
+    if (wildcard !== undefined) return pattern(wildcard);
+    const before = from.match(/\*(?=["$])/y) ?? "";
     const quoted = from.quoted();
     const exact = quoted === undefined ? this.parameter() : unescaped(quoted);
-    if (exact !== undefined && from.takeHere("*")) return pattern(`${literally(exact)}*`);
+    const after = exact !== undefined && from.takeHere("*") ? "*" : "";
+    if (before + after !== "") return pattern(before + literally(exact!) + after);
     const raw = exact ?? from.until("|}");
     if (exact === undefined && trimmed(raw) === "") from.fail("<tag>");
     const hasWildcard = exact === undefined && raw.replace(/\\./gs, "").includes("*");

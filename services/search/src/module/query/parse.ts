@@ -13,8 +13,9 @@ import { fuzzyPattern, literally, wildcardPattern } from "./patterns.ts";
 export interface QuerySettings {
   readonly parameters: ByteMap<ByteString>;
   /**
-   * The version of the query syntax, as in Redis. In dialect 1, `|` (OR) binds more tightly than a space (AND), and `@field:`
-   * applies to all words after it.
+   * The version of the query syntax, as in Redis. From dialect 2 on, `-`, `~` and `@field:` apply to one operand, and a space
+   * (AND) binds more tightly than `|` (OR). In dialect 1, the order from tight to loose is: the spaces between plain words, `|`,
+   * `@field:`, other spaces, `-` and `~`.
    */
   dialect: number;
   language: Language;
@@ -27,7 +28,8 @@ export interface QuerySettings {
 }
 
 const ADJACENT: Nearness = { slop: 0, isOrdered: true };
-const WORD_ENDS = ' \t\r\n()|{}[]"*@%=~';
+const IS_MISSING = [/ismissing\s*/iy, /\(\s*/y, /@/y];
+const WORD_ENDS = ' \t\r\n()|{}[]"*@%=~:';
 
 export function parseQuery(text: ByteString, schema: Schema, settings: QuerySettings, steps: Steps): Node {
   return new QueryParser(text, schema, settings, steps).query();
@@ -44,6 +46,8 @@ function joined(kind: "and" | "or", nodes: readonly (Node | undefined)[], nearne
 class QueryParser {
   readonly #fields: FieldParser;
   readonly #from: Scanner;
+  readonly #isDialect1: boolean;
+  readonly #nearness: Nearness | undefined;
   readonly #schema: Schema;
   readonly #settings: QuerySettings;
   readonly #steps: Steps;
@@ -51,6 +55,8 @@ class QueryParser {
   constructor(text: ByteString, schema: Schema, settings: QuerySettings, steps: Steps) {
     this.#fields = new FieldParser(text, schema, settings.parameters, steps);
     this.#from = this.#fields.from;
+    this.#isDialect1 = settings.dialect === 1;
+    this.#nearness = nearnessOf(settings.slop, settings.isOrdered);
     this.#schema = schema;
     this.#settings = settings;
     this.#steps = steps;
@@ -67,43 +73,50 @@ class QueryParser {
     return node;
   }
 
-  #expression(outer: readonly Field[]): Node | undefined {
+  #expression(fields: readonly Field[]): Node | undefined {
+    return this.#isDialect1 ? this.#allOf(fields) : this.#anyOf(fields);
+  }
+
+  #anyOf(fields: readonly Field[]): Node | undefined {
+    const parts: (Node | undefined)[] = [];
+    do parts.push(this.#isDialect1 ? this.#unit(fields) : this.#allOf(fields));
+    while (this.#from.take("|"));
+    return joined("or", parts);
+  }
+
+  /** Parses operands that must all match, up to the end of their group or up to one of the characters in `ends`. */
+  #allOf(fields: readonly Field[], ends = ""): Node | undefined {
     const from = this.#from;
-    const { dialect, slop, isOrdered } = this.#settings;
-    const scope = { fields: outer };
-    const alternatives: (Node | undefined)[][] = [[]];
-    do {
-      const isAlternative = alternatives[0]!.length > 0 && from.take("|");
-      const node = this.#unit(dialect === 1 ? scope : { fields: outer });
-      const parts = alternatives.at(-1)!;
-      if (!isAlternative) parts.push(node);
-      else if (dialect > 1) alternatives.push([node]);
-      else {
-        const last = parts.pop();
-        parts.push(joined("or", last?.kind === "or" ? [...last.parts, node] : [last, node]));
-        this.#steps.step(last?.kind === "or" ? last.parts.length >>> 4 : 0);
-      }
-    } while (from.peek() !== "" && !from.sees(")") && !from.sees("=>"));
+    const parts: (Node | undefined)[] = [];
+    do parts.push(this.#isDialect1 ? this.#anyOf(fields) : this.#unit(fields));
+    while (from.peek() !== "" && !`)|${ends}`.includes(from.peek()) && !from.sees("=>"));
+    // A limit on the distance applies to each of several plain words, and not to the words as one operand.
+    const isWords = (part?: Node): part is Node & { kind: "and" } =>
+      this.#isDialect1 && part?.kind === "and" && part.nearness === this.#nearness;
     return joined(
-      "or",
-      alternatives.map((parts) => joined("and", parts, nearnessOf(slop, isOrdered))),
+      "and",
+      parts.flatMap<Node | undefined>((part) => (isWords(part) ? part.parts : [part])),
+      this.#nearness,
     );
   }
 
-  /**
-   * Parses one operand of a query: a word, a phrase, a field filter or a group in parentheses, with any `-` or `~` before it. If
-   * the operand names the text fields to search, as in `@title:word`, the method stores them in `scope.fields`.
-   */
-  #unit(scope: { fields: readonly Field[] }): Node | undefined {
+  /** Parses one operand of a query: words, a phrase, a field filter or a group in parentheses, with any `-` or `~` before it. */
+  #unit(fields: readonly Field[]): Node | undefined {
     const from = this.#from;
     this.#steps.step(4);
+    this.#skipSingleQuote();
     const sign = from.takeOne(["-", "~", "(", "@"]);
-    if (sign === undefined) return this.#withAttributes(this.#atom(scope.fields));
-    const named = sign === "@" ? this.#fields.field() : undefined;
-    const filter = named && this.#filter(named, scope);
-    if (filter !== undefined) return this.#withAttributes(filter);
+    if (sign === undefined) {
+      const words = this.#isDialect1 ? this.#plainWords(fields) : [];
+      return this.#withAttributes(words.length > 0 ? joined("and", words, this.#nearness) : this.#atom(fields));
+    }
+    const scope = sign === "@" ? this.#filter(this.#fields.field()) : fields;
+    if ("kind" in scope) return this.#withAttributes(scope);
     from.enter();
-    const part = sign === "(" ? this.#expression(scope.fields) : this.#unit(scope);
+    let part: Node | undefined;
+    if (sign === "(") part = this.#expression(scope);
+    else if (!this.#isDialect1) part = this.#unit(scope);
+    else part = sign === "@" ? this.#anyOf(scope) : this.#allOf(scope, sign === "-" ? '-~"' : "~");
     from.leave();
     if (sign === "@") return part;
     if (sign !== "(") return part && { kind: sign === "-" ? "not" : "optional", part };
@@ -111,11 +124,34 @@ class QueryParser {
     return this.#withAttributes(part);
   }
 
+  /** Single quotes around words have no meaning in Redis 7.4, and Redis OM relies on that. Only `''` is the empty text. */
+  #skipSingleQuote(): void {
+    if (!this.#from.sees("''")) this.#from.take("'");
+    this.#from.peek();
+  }
+
+  /** Parses as many words as follow without an operator, a wildcard or a parameter. */
+  #plainWords(fields: readonly Field[]): (Node | undefined)[] {
+    const from = this.#from;
+    const words: (Node | undefined)[] = [];
+    for (; ; this.#skipSingleQuote()) {
+      const { at } = from;
+      const isOther = from.match(/[-$']|w'/y) !== undefined || from.takeAll(IS_MISSING);
+      const text = isOther ? "" : from.until(WORD_ENDS);
+      if (text === "" || from.takeHere("*")) {
+        from.at = at;
+        return words;
+      }
+      this.#steps.step(4);
+      words.push(this.#words(fields, text, "", ""));
+    }
+  }
+
   /**
-   * Parses what follows `@field` in a query: a comparison, a list of tags or a range. If search words follow instead, it stores
-   * the named text fields in `scope.fields`, returns undefined, and leaves the words to the caller.
+   * Parses what follows `@field` in a query: a comparison, a list of tags or a range. If search words follow instead, it returns
+   * the named text fields, and leaves the words to the caller.
    */
-  #filter(first: Named, scope: { fields: readonly Field[] }): Node | undefined {
+  #filter(first: Named): Node | readonly Field[] {
     const from = this.#from;
     const operator = from.takeOne(["==", "!=", "<=", ">=", "<", ">"]);
     if (operator !== undefined) return this.#fields.comparison(first, operator);
@@ -124,21 +160,22 @@ class QueryParser {
     from.expect(":");
     if (named.length === 1 && from.take("{")) return this.#fields.tags(first);
     if (named.length === 1 && from.take("[")) return this.#fields.brackets(first);
-    scope.fields = [...new Set(named.map((each) => this.#fields.typed(each, "TEXT")))];
-    return undefined;
+    return [...new Set(named.map((each) => this.#fields.typed(each, "TEXT")))];
   }
 
   #atom(fields: readonly Field[]): Node | undefined {
     const from = this.#from;
     const { at } = from;
-    if (from.takeAll([/ismissing\s*/iy, /\(\s*/y, /@/y])) {
+    if (from.takeAll(IS_MISSING)) {
       const field = this.#fields.flagged(this.#fields.field(), "INDEXMISSING");
       from.expect(")");
       return { kind: "missing", field };
     }
-    const isWildcard = from.match(/w(?=')/y) !== undefined;
+    const wildcard = this.#fields.wildcard();
+    if (wildcard !== undefined)
+      return { kind: "pattern", fields, pattern: wildcardPattern(folded(wildcard), this.#steps) };
     const quoted = from.quoted();
-    if (isWildcard) return { kind: "pattern", fields, pattern: wildcardPattern(folded(quoted!), this.#steps) };
+    if (quoted === undefined ? from.sees('*"') : from.takeHere("*")) from.fail("<word>* | *<word>", at);
     if (quoted !== undefined) return quoted === "" ? this.#emptyText(fields, at) : this.#phrase(fields, quoted);
     const fuzzy = from.match(/%{1,3}/y);
     const before = from.match(/\*(?=[\w$\\\x80-\xff])/y) ?? "";
@@ -208,7 +245,7 @@ class QueryParser {
    */
   #withAttributes(plain: Node | undefined): Node | undefined {
     const from = this.#from;
-    from.peek();
+    this.#skipSingleQuote();
     if (!from.takeAll([/=>\s*/y, /\{/y])) return plain;
     let [node, weight, slop, isOrdered] = [plain, 1, undefined as number | undefined, false];
     while (!from.take("}")) {

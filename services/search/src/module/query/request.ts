@@ -32,7 +32,7 @@ export class Request {
     const { fields, language } = view.schema;
     this.view = view;
     this.settings = {
-      ...{ parameters: new ByteMap(), dialect: 2, language, fields: fields.filter(({ type }) => type === "TEXT") },
+      ...{ parameters: new ByteMap(), dialect: 1, language, fields: fields.filter(({ type }) => type === "TEXT") },
       ...{ isVerbatim: false, keepsStopWords: false, slop: undefined, isOrdered: false },
     };
   }

@@ -29,7 +29,7 @@ export class IndexView {
   readonly #readable = new Map<number, boolean>();
 
   constructor(context: CommandContext, command: string, name: ByteString) {
-    this.index = existingIndex(context, name);
+    this.index = existingIndex(context, command, name);
     this.schema = this.index.schema;
     this.lists = this.index.lists;
     this.steps = context.meter;
