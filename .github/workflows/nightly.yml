@@ -47,6 +47,7 @@ jobs:
       COMMAND: >-
         TEST_SEED=${{ needs.seed.outputs.day }} TEST_SKIPS=/dev/null
         PJDFSTEST=.campaign/pjdfstest TEST_IOREDIS_CLONE=.campaign/ioredis
+        TEST_REDIS_OM_CLONE=.campaign/redis-om TEST_NODE_REDIS_CLONE=.campaign/node-redis
         npm run test:long -- .test.ts
     steps:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
@@ -62,11 +63,25 @@ jobs:
           path: .campaign/ioredis
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
+          repository: redis/redis-om-node
+          ref: fe1eea9072fad7faed69a98b1885f906c46045d6 # 0.4.7
+          path: .campaign/redis-om
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
+        with:
+          repository: redis/node-redis
+          ref: redis@5.8.3
+          path: .campaign/node-redis
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
+        with:
           repository: pjd/pjdfstest
           path: .campaign/pjdfstest
       - run: .ci/install large
       - run: npm install
         working-directory: .campaign/ioredis
+      - run: npm install
+        working-directory: .campaign/redis-om
+      - run: npm install && npm run build
+        working-directory: .campaign/node-redis
       - run: autoreconf -ifs && ./configure && make pjdfstest
         working-directory: .campaign/pjdfstest
       - run: bash -c "$COMMAND"

@@ -7,7 +7,7 @@ import { promisify } from "node:util";
 import { temporaryDirectory, WITH_LARGE_PROGRAMS } from "@quorate/test-kit";
 import { type ProcessCluster, startProcessCluster } from "@quorate/test-kit/process-cluster";
 import { beforeAll, expect, it } from "vitest";
-import { REASONS } from "./reasons.ts";
+import { REDIS_PY_REASONS } from "./reasons.ts";
 
 const HERE = fileURLToPath(new URL(".", import.meta.url));
 const HOME = join(HERE, "../../../../.campaign/search-python");
@@ -80,7 +80,7 @@ it.runIf(WITH_LARGE_PROGRAMS).each(SUITES)(
     const passes = new Map<string, boolean>();
     for (const [, name, end] of readFileSync(report, "utf8").matchAll(/<testcase [^>]*?\bname="(\w+)[^>]*?(\/?)>/g))
       passes.set(name!, (passes.get(name!) ?? true) && end === "/");
-    const hasReason = (name: string): boolean => REASONS.some(([pattern]) => pattern.test(name));
+    const hasReason = (name: string): boolean => REDIS_PY_REASONS.some(([pattern]) => pattern.test(name));
     const passed = [...passes.values()].filter(Boolean).length;
     console.info(`redis-py, ${suite}, RESP${protocol}: ${passed} of ${passes.size} tests pass`);
     expect(

@@ -1,5 +1,19 @@
-// Why tests of redis-py fail or are skipped, by their names.
-export const REASONS: readonly (readonly [tests: RegExp, reason: string])[] = [
+// Why tests of clients fail or are skipped, by their names.
+export type Reasons = readonly (readonly [tests: RegExp, reason: string])[];
+
+export const REDIS_OM_REASONS: Reasons = [
+  [/an exact match and stop words/, "they expect a syntax error, but a phrase may have stop words here"],
+];
+
+export const NODE_REDIS_REASONS: Reasons = [
+  [/^(AGGREGATE WITHCURSOR|FT\.CURSOR) /, "no cursors"],
+  [/^FT\.CONFIG /, "no FT.CONFIG"],
+  [/^FT\.(DICT|SPELLCHECK|SUG|SYN)/, "no spelling, suggestions or synonyms"],
+  [/^EXPLAIN client/, "FT.EXPLAIN has another format"],
+  [/^INFO client/, "FT.INFO has 0 for the statistics that only Redis keeps, and always names the language"],
+];
+
+export const REDIS_PY_REASONS: Reasons = [
   [/^test_(clear|toggle)$/, "redis-py skips them on every server"],
   [/^test_json_set_fpha/, "skipped: FPHA needs Redis 8.8"],
   [/^test_(svs_vamana|hnsw_sq8)_/, "skipped: approximate and compressed vectors need Redis 8"],
@@ -14,7 +28,10 @@ export const REASONS: readonly (readonly [tests: RegExp, reason: string])[] = [
     /^test_(scores|scorer|aggregations_add_scores)$/,
     "they expect the exact scores of Redis 7.4; the default is BM25STD, as in Redis 8",
   ],
-  [/^test_client$/, "FT.INFO lacks figures about the memory of Redis, and SLOP 100 does not reach into the next field"],
+  [
+    /^test_client$/,
+    "FT.INFO has 0 for the statistics that only Redis keeps, and SLOP 100 does not reach into the next field",
+  ],
   [/^test_summarize$/, "passages have other bounds"],
   [/^test_dialect$/, "FT.EXPLAIN has another format, and dialect 1 accepts parameters"],
   [/^test_(auto_complete|spell_?check|dict_operations|phonetic_matcher)/, "no suggestions, spelling or phonetics"],
