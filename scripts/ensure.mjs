@@ -17,6 +17,8 @@ const LOCK = "package-lock.json";
 
 const loader = pathToFileURL(join(root, "scripts/loader.mjs")).href;
 const node = (...args) => [process.execPath, "--conditions=@quorate/source", "--import", loader, ...args];
+/** Like `node`, but the program fails if a counter decides in one of its replicas. */
+const ordinaryWork = (...args) => node("--require", join(root, "scripts/counter-check.cjs"), ...args);
 /** The folder with the compiler and the linters. */
 const TOOLS = "scripts";
 const tool = (name, ...args) => [process.execPath, join(root, TOOLS, "node_modules", name), ...args];
@@ -60,9 +62,9 @@ const tasks = {
     );
     if (name === "") return listExamples(names);
     if (!names.includes(name)) fail(`unknown example ${JSON.stringify(name)}; use one of ${names.join(", ")}`, 2);
-    return [node(join(root, "examples", name, "main.ts"), ...rest.slice(1))];
+    return [ordinaryWork(join(root, "examples", name, "main.ts"), ...rest.slice(1))];
   },
-  bench: () => [node("--expose-gc", join(root, "bench/run.ts"), ...rest)],
+  bench: () => [ordinaryWork("--expose-gc", join(root, "bench/run.ts"), ...rest)],
   "bench:diff": () => [node(join(root, "bench/diff.ts"), ...rest)],
   site: () => [node(join(root, SITE, "build.mjs"), ...rest)],
   // The longest steps come first, so that both cores work until the end.
