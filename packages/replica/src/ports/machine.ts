@@ -1,4 +1,5 @@
 // The replica's hooks for the engine's `MachineAdapter`: the file of the state, failed work, the log and metrics.
+import { channel } from "node:diagnostics_channel";
 import { type CommitIndex, type Level, LevelError } from "@quorate/core";
 import type { CommandWriter, MachineHooks, ReplyTicket } from "@quorate/engine";
 import { DEFAULT_CONFIG, type Machine, piecesFrom, type Reply, StoreFailure } from "@quorate/machine";
@@ -13,6 +14,9 @@ import type { Backlog } from "./backlog.ts";
 import { UNFLUSHED_BYTES, UnflushedLimit } from "./unflushed-limit.ts";
 
 export type CommandTicket = ReplyTicket<Reply>;
+
+/** Publishes the index of each commit in which a counter has decided, for scripts/counter-check.cjs. */
+const COUNTER_DECISIONS = channel("quorate:counter-decision");
 
 export interface MachineOptions {
   readonly machine: Machine;
@@ -105,6 +109,7 @@ export function machineHooks(options: MachineOptions): ReplicaHooks {
     // The log has the blocks of the commit, and the store syncs the log before it flushes.
     applied(commit, replies) {
       noteLevel();
+      if (machine.hasCounterDecided) COUNTER_DECISIONS.publish(commit.index);
       // Clients wait for the flush at the end of an epoch.
       store.flushesEarly = machine.isPreparingRemoval;
       store.release(commit.index);
