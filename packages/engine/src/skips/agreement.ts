@@ -28,6 +28,7 @@ import {
   type Skip,
   type Skips,
   skippedWork,
+  skipsCounters,
 } from "@quorate/core";
 import type { CommitWait } from "../apply/waits.ts";
 import { type EpochChain, stakeOf } from "../epochs/epoch-chain.ts";
@@ -228,7 +229,13 @@ export class SkipAgreement<T extends Ticket> implements Agreement {
     // The members must sign the same list, although only some of them may know the last decision.
     const signed = this.#trusted(own, ({ proposal }) => (proposal?.isForced ? proposal.skips : undefined));
     const isSameWork = (list: Skips): boolean => endsWithSkip(list, skip) && compareSkips(list, own.skips) > 0;
-    const refusal = this.#force(own, signed.findLast(isSameWork) ?? [...own.skips, skip]);
+    const list = signed.findLast(isSameWork) ?? [...own.skips, skip];
+    // A Byzantine member can withhold a decision until this member has signed a higher list. Others may have finished with it.
+    const afterDecision = [...this.skipsOf(index), skip];
+    const refusal = this.#force(
+      own,
+      skip.place === NOTHING.place && afterDecision.length > list.length ? afterDecision : list,
+    );
     if (refusal !== undefined) return refusal;
     for (const exchange of this.#exchanges.values()) exchange.asked = index;
     this.#ports.changed(false);
@@ -598,10 +605,16 @@ export class SkipAgreement<T extends Ticket> implements Agreement {
   }
 
   #decide(decision: SkipDecision): void {
-    if (decision.isForced) this.#ports.host?.mark.overruled(decision.index);
+    const { history, host, trace } = this.#ports;
+    const { index, isForced, skips } = decision;
+    // The state does not show whether a commit ran with `COUNTERS_ONCE`, so only the decision before this one can tell.
+    const isCountedOtherwise =
+      endsWithSkip(skips, NOTHING) && skipsCounters(skips) !== skipsCounters(this.skipsOf(index));
+    if (isForced) host?.mark.overruled(index);
     this.#records.addDecision(decision);
-    this.#ports.trace("skip-decided", factsOf(decision.index, decision));
-    this.checkState();
+    trace("skip-decided", factsOf(index, decision));
+    if (isCountedOtherwise && index <= (history.partial?.index ?? history.index)) this.#discardState(index);
+    else this.checkState();
     this.#ports.changed(true);
   }
 }

@@ -1,8 +1,8 @@
 // Rules 31 and 32 of docs/safety.md: when a member applies a commit that it cannot count, and when it skips the counters.
 import { COUNTERS, COUNTERS_OFF, COUNTERS_ONCE, createCommittee, NOTHING, printSkip, type Skip } from "@quorate/core";
-import { expect, it } from "vitest";
+import { expect, it, vi } from "vitest";
 import { decodeFrame, encodeFrame, type Frame } from "../../src/epochs/frames.ts";
-import type { SkipPromise } from "../../src/epochs/skip-records.ts";
+import { type SkipPromise, SkipRecords } from "../../src/epochs/skip-records.ts";
 import { SKIP_STATUS } from "../../src/frame-kinds.ts";
 import { type CounterReport, Vouchers } from "../../src/apply/vouchers.ts";
 import type { StateMachine } from "../../src/ports.ts";
@@ -27,16 +27,23 @@ function startMember(found: Mark = {}, { counterDecidedAt = 0, index = NEXT - 1,
   for (const [name, value] of Object.entries({ isKnown: 1, released: index, ...found }))
     numbers[MARK[name as keyof Mark]] = value;
   const sent: Frame[] = [];
+  const discardState = vi.fn();
   const agreement = new SkipAgreement({
     cluster: "",
     epochs: { committee, epoch, self: members[0], at: () => epoch, epochOf: () => 0 },
     history: { index },
     keys: { sign: () => SIGNATURE, verify: () => true },
     machine: { counterDecidedAt, skipsOf: () => [] },
-    host: { mark: new WorkMark(numbers, nothing), records, keep: (record: Uint8Array) => records.push(record) },
+    host: {
+      mark: new WorkMark(numbers, nothing),
+      discardState,
+      records,
+      keep: (record: Uint8Array) => records.push(record),
+    },
     trace: nothing,
     changed: nothing,
     send: (_: number, frame: Frame) => sent.push(frame),
+    isCopying: () => false,
     isUnrecorded: () => false,
     reader: () => ({ read: nothing }),
   } as never);
@@ -50,7 +57,7 @@ function startMember(found: Mark = {}, { counterDecidedAt = 0, index = NEXT - 1,
     const skip = last?.kind === SKIP_STATUS ? last.reports[0]?.promise.proposal?.skips.at(-1) : undefined;
     return skip === undefined ? "no skip" : printSkip(NEXT, skip);
   };
-  return { agreement, records, signs };
+  return { agreement, discardState, records, signs };
 }
 
 function statusWith(parts: Partial<SkipPromise>) {
@@ -179,6 +186,31 @@ it.each([
     expect(startMember({}, { counterDecidedAt, index: NEXT }).signs(others)).toBe(skip);
   },
 );
+
+function decisionOf(...skips: readonly Skip[]) {
+  const signatures = new Map(members.map(({ number }) => [number, SIGNATURE]));
+  return { epoch: 0, index: NEXT, skips, isForced: skips.includes(NOTHING), signatures };
+}
+
+it.each([
+  { discards: 0, lists: [[NOTHING]] },
+  { discards: 0, lists: [[COUNTERS_ONCE], [COUNTERS_ONCE, NOTHING]] },
+  { discards: 1, lists: [[COUNTERS_ONCE], [NOTHING]] },
+  { discards: 1, lists: [[NOTHING], [COUNTERS_ONCE, NOTHING]] },
+])("a skip of nothing discards a state only if it changes whether the counters run: case %#", ({ discards, lists }) => {
+  const { agreement, discardState } = startMember({}, { index: NEXT });
+  for (const skips of lists) agreement.decided(decisionOf(...skips), true);
+  expect(discardState).toHaveBeenCalledTimes(discards);
+});
+
+it("a member that learns of a withheld decision adds its next skip of nothing to that decision", () => {
+  const { agreement, records, signs } = startMember(FAILED);
+  signs("lacking lacking finished");
+  agreement.force(NEXT, NOTHING);
+  agreement.decided(decisionOf(COUNTERS_ONCE), true);
+  agreement.force(NEXT, NOTHING);
+  expect(new SkipRecords(records).promises.get(NEXT)?.proposal?.skips).toEqual([COUNTERS_ONCE, NOTHING]);
+});
 
 it("no promise can make the skip of the remaining commands one that names no work", () => {
   expect(decodeFrame(encodeFrame(statusWith({ seen: NOTHING.place - 1 })))).toBeUndefined();

@@ -49,14 +49,14 @@ export function missingPromises({ fatalWork, status }: ExplainInput): Details {
     ...(up.length > 0 ? [`run explain on ${up.join(", ")}`] : []),
     `${command} ${where}`,
   ];
-  const loss = isWork ? "the writes of the skipped work are lost" : "a command that it has refused may be applied";
+  const loss = isWork ? "the writes of the skipped work are lost" : "a command near its limits may get another result";
   const risk = `if ${awaited.length > 0 ? awaited.join(" or ") : "a member"} has applied commit ${index}, its replies since then may be false, and ${loss}`;
   return {
     ...base,
     members: awaited,
     what: [fatal, ...reasons, ...(isForced ? ["this member has signed a forced skip"] : [])].join("; "),
     rule: "work is skipped by itself only if all members promise that they have released nothing of it",
-    todo: `${steps.join("; or ")}${isRetry ? "; a member that has finished signs by itself" : `; ${risk}`}`,
+    todo: `${steps.join("; or ")}${isRetry ? "; a member that has finished signs by itself" : ""}; ${risk}`,
   };
 }
 
