@@ -114,7 +114,10 @@ export function keepForcing(
     } else if (run.recorder.highest >= work.index) {
       if (run.now > run.healedAt + patienceMs && !isSupplied(run, replica!, work.index))
         run.abandon("a forced skip would lose writes");
-    } else if (run.replicas.every(({ isUp, machine }) => !isUp || !machine.isApplying)) {
+    } else if (
+      run.replicas.every(({ isUp, machine }) => !isUp || !machine.isApplying) &&
+      !mayStillCount(run, replica!, work)
+    ) {
       doomed.add(work.index);
       // As docs/fatal-work.md advises, the operators give only the commit if the members name different work.
       const differ = stuckMembers(run).some(([, { index, name }]) => index === work.index && name !== work.name);
@@ -122,6 +125,13 @@ export function keepForcing(
     }
   };
   check();
+}
+
+/** Whether the skip is one of the counters, and a member that has them may be about to apply the commit, as after its rollback. */
+function mayStillCount(run: ScenarioRun, { machine }: Replica, { name, silent }: FatalWork): boolean {
+  const counts = ({ build, runtime, self }: Replica): boolean =>
+    silent.includes(self) && build.counts === machine.countsInForce && runtime?.fatalWork === undefined;
+  return parseSkip(name)!.skip.place === COUNTERS && run.remaining().some(counts);
 }
 
 /** Whether honest members with more than f stake, which will keep running, have a state that includes the commit or can get one. */
