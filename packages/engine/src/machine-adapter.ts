@@ -50,6 +50,7 @@ interface Machine<Reply> {
   readonly membership: Membership;
   readonly time: Millis;
   readonly isUpgrading: boolean;
+  readonly isUpgraded: boolean;
   readonly isLevelTooOld: boolean;
   readonly lacksCounts: boolean;
   readonly hasCounterDecided: boolean;
@@ -157,6 +158,10 @@ export class MachineAdapter<Reply> implements SupervisedMachine<ReplyTicket<Repl
 
   get lacksCounts(): boolean {
     return this.#machine.lacksCounts;
+  }
+
+  get isUpgraded(): boolean {
+    return this.#machine.isUpgraded;
   }
 
   get isLevelTooOld(): boolean {

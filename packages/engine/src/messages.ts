@@ -118,6 +118,7 @@ export function encodeMessage(message: Message): Uint8Array {
       writer.varint(message.counters.counterDecidedAt);
       writer.flag(message.counters.lacksCounts);
       writer.flag(message.counters.isStuck);
+      writer.varint(message.counters.skipCount);
       writer.varint(message.digestIndex);
       writer.sizedHex(message.digest);
       break;
@@ -185,6 +186,7 @@ function readMessage(reader: Reader, members: number): Message | undefined {
           counterDecidedAt: reader.varint(),
           lacksCounts: reader.flag(),
           isStuck: reader.flag(),
+          skipCount: reader.varint(),
         },
         digestIndex: reader.varint(),
         digest: reader.sizedHex(64),

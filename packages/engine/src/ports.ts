@@ -223,6 +223,8 @@ export interface Agreement {
   readonly isHeld: boolean;
   /** The reason for that promise. */
   readonly wait: CommitWait;
+  /** The number of decided skips of the commit. */
+  readonly skipCount: number;
   /** Whether the replica may not apply the commit, and can copy a later state instead. */
   readonly needsState: boolean;
   /** Whether an earlier process of this member has finished the commit, and no counter has decided in it. */
@@ -247,6 +249,8 @@ export interface StateMachine<T extends Ticket = Ticket> {
    * other members (`apply/vouchers.ts`).
    */
   readonly lacksCounts?: boolean;
+  /** Whether the counters are off, and this replica lacks the counts that were in force before. */
+  readonly isUpgraded?: boolean;
   /** The last commit in which the counters in counted code have stopped a unit of work or raised its cost; 0 if there is none. */
   readonly counterDecidedAt?: CommitIndex;
   readonly agreement?: Agreement;

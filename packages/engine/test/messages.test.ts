@@ -30,6 +30,7 @@ const MESSAGES: readonly Message[] = [
       counterDecidedAt: 7,
       lacksCounts: true,
       isStuck: false,
+      skipCount: 0,
     },
     digestIndex: 9,
     digest: "00ff",

@@ -337,6 +337,11 @@ export class Machine {
     return this.countsInForce !== undefined && this.countsInForce !== this.build.counts;
   }
 
+  /** Whether an upgrade is in progress, and this is not the build whose counts were in force before it. */
+  get isUpgraded(): boolean {
+    return this.isUpgrading && this.levels.counts !== this.build.counts;
+  }
+
   /** Whether the state is empty, and this build no longer runs the level of the genesis. It then needs a snapshot. */
   get isLevelTooOld(): boolean {
     return this.#index === 0 && this.level < lowestLevel(this.build.level);

@@ -17,8 +17,10 @@ export interface CounterReport {
   readonly counterDecidedAt: CommitIndex;
   /** Whether the member cannot count its next commit. */
   readonly lacksCounts: boolean;
-  /** Whether the member cannot run its next commit, for lack of the counts or after fatal work, and may sign a skip. */
+  /** Whether the member may sign a skip, and counts no commit: it lacks the counts, or work has ended it. */
   readonly isStuck: boolean;
+  /** The number of skips that the member knows for its next commit. A further skip may let it go on. */
+  readonly skipCount: number;
 }
 
 /**
@@ -32,9 +34,11 @@ const WARN_MS = 5000;
 const vouchesFor = ({ appliedIndex, counterDecidedAt }: CounterReport, index: CommitIndex): boolean =>
   appliedIndex >= index && counterDecidedAt < index;
 
-/** Whether the member waits at the commit, or has finished it and waits at a later one, and would sign a skip. */
-const wouldSkip = ({ appliedIndex, counterDecidedAt, isStuck }: CounterReport, index: CommitIndex): boolean =>
-  isStuck && appliedIndex >= index - 1 && counterDecidedAt < index;
+/** Whether the member would sign a skip of this member's next commit, at which it waits too, or which it has finished. */
+function wouldSkip(report: CounterReport, own: CounterReport): boolean {
+  const isLevel = report.appliedIndex === own.appliedIndex && report.skipCount === own.skipCount;
+  return report.isStuck && (isLevel || vouchesFor(report, own.appliedIndex + 1));
+}
 
 export class Vouchers {
   readonly #committee: Committee;
@@ -64,9 +68,9 @@ export class Vouchers {
   }
 
   get own(): CounterReport {
-    const { agreement, counterDecidedAt = 0, index, lacksCounts = false } = this.#machine;
-    const isStuck = agreement !== undefined && (lacksCounts || agreement.isHeld) && agreement.maySign;
-    return { appliedIndex: index, counterDecidedAt, lacksCounts, isStuck };
+    const { agreement, counterDecidedAt = 0, index, isUpgraded = false, lacksCounts = false } = this.#machine;
+    const isStuck = isUpgraded || (agreement !== undefined && (lacksCounts || agreement.isHeld) && agreement.maySign);
+    return { appliedIndex: index, counterDecidedAt, lacksCounts, isStuck, skipCount: agreement?.skipCount ?? 0 };
   }
 
   /** Whether the member must refuse clients, because it has waited long at one commit. */
@@ -85,7 +89,7 @@ export class Vouchers {
     const index = this.#machine.index + 1;
     if (agreement?.isVouched === true || this.#isHonest((report) => vouchesFor(report, index))) return true;
     // A promise also binds the earlier build. So the member makes none unless the agreement can succeed.
-    if (this.#all((report) => wouldSkip(report, index))) agreement!.promiseForCounters();
+    if (this.#all((report) => wouldSkip(report, this.own))) agreement!.promiseForCounters();
     if (this.#awaited !== index) {
       this.#awaited = index;
       this.#warnAt = now + WARN_MS;

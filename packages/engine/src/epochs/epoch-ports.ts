@@ -142,6 +142,9 @@ export function machineOf<T extends Ticket>(
     get lacksCounts() {
       return machine.lacksCounts === true && !skipsCounters(skips.skipsOf(history.index + 1));
     },
+    get isUpgraded() {
+      return machine.isUpgraded === true;
+    },
     get counterDecidedAt() {
       return machine.counterDecidedAt ?? 0;
     },

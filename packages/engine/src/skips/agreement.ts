@@ -133,6 +133,10 @@ export class SkipAgreement<T extends Ticket> implements Agreement {
     this.#promise({ index, skips, place, seen: mark.seen, isSure }, isSure);
   }
 
+  get skipCount(): number {
+    return this.skipsOf(this.#ports.history.index + 1).length;
+  }
+
   get isVouched(): boolean {
     return this.#ports.host?.mark.vouchesFor(this.#ports.history.index + 1) === true;
   }

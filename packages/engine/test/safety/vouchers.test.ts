@@ -87,11 +87,18 @@ const STATUSES: Readonly<Record<string, ReturnType<typeof statusWith>>> = {
   off: signing(COUNTERS_OFF),
 };
 
-const WAITING: CounterReport = { appliedIndex: NEXT - 1, counterDecidedAt: 0, lacksCounts: true, isStuck: true };
+const WAITING: CounterReport = {
+  appliedIndex: NEXT - 1,
+  counterDecidedAt: 0,
+  lacksCounts: true,
+  isStuck: true,
+  skipCount: 0,
+};
 const REPORTS: Readonly<Record<string, CounterReport | undefined>> = {
   down: undefined,
   waiting: WAITING,
   failed: { ...WAITING, lacksCounts: false },
+  skipping: { ...WAITING, skipCount: 1 },
   behind: { ...WAITING, appliedIndex: NEXT - 2 },
   counting: { ...WAITING, lacksCounts: false, isStuck: false },
   unsure: { ...WAITING, isStuck: false },
@@ -117,7 +124,7 @@ it.each([
   ["promises", "failed failed failed"],
   ["waits", "applied counting counting"],
   ["waits", "stopped stopped stopped"],
-  ...["down", "behind", "counting", "vouching", "unsure", "stopped"].map((last) => [
+  ...["down", "behind", "skipping", "counting", "vouching", "unsure", "stopped"].map((last) => [
     "waits",
     `waiting waiting ${last}`,
   ]),

@@ -47,6 +47,7 @@ const MESSAGES: Samples<messages.Message> = {
       counterDecidedAt: 7,
       lacksCounts: true,
       isStuck: false,
+      skipCount: 0,
     },
     digestIndex: 200,
     digest,

@@ -49,6 +49,8 @@ export class RunRecorder implements ReplicaObserver {
   lastWithCommands: CommitIndex = 0;
   starts: Record<StartKind, number> = { new: 0, restart: 0, "lost-disk": 0 };
   restores = 0;
+  /** The most commits that have waited at one replica for vouchers or for a skip. */
+  heldCommits = 0;
   crashes = 0;
   readonly traceEvents: EventCounts;
   /**
@@ -221,7 +223,9 @@ export class RunRecorder implements ReplicaObserver {
   }
 
   /** Records the sizes of a replica's data structures. */
-  sample({ disk, self }: Replica, { waitingBytes }: RuntimeStatus): void {
+  sample({ disk, index, self }: Replica, { commitIndex, wait, waitingBytes }: RuntimeStatus): void {
+    if (wait === "vouchers" || wait === "counter-skip" || wait === "fatal-work")
+      this.heldCommits = Math.max(this.heldCommits, commitIndex - index);
     const largest = this.#sizes[self]!;
     const sizes = { waitingBytes, logRecords: disk.recordsBeforeState, logReads: disk.readsMax };
     for (const [name, size] of Object.entries(sizes)) {

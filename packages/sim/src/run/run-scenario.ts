@@ -171,9 +171,8 @@ function memoryBounds({ recorder, round, scenario }: ScenarioRun): Readonly<Reco
   // Of the records that are older than the last durable state, the log keeps those after the preceding checkpoint, plus one
   // horizon. For half a minute, it also keeps the records after a snapshot that another member requested.
   const isServing = recorder.restores > 0 || adversaries.members.length > 0;
-  // A recovering member asks for rounds. If the clients write nothing meanwhile, those rounds make no commit, and so no checkpoint.
-  const emptyRounds = recorder.starts["lost-disk"] > 0 ? Math.max(0, round - recorder.highest) : 0;
-  const rounds = 2 * gcDepth + 4 * checkpointCommits + (isServing ? round : emptyRounds);
+  // The log also needs the blocks of the commits that the state does not include, because they wait for the other members.
+  const rounds = 2 * gcDepth + 4 * (checkpointCommits + recorder.heldCommits) + (isServing ? round : 0);
   // A record for each block, and in Byzantine mode one for each proposal and signature.
   const logRecords = 4 * members * rounds + (disk.segmentRecords ?? 1) - 1;
   return { waitingBytes: waitingBytesMax + payloadBytesMax, logRecords, logReads: members - 1 };

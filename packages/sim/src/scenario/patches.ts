@@ -181,6 +181,7 @@ export function invitePromises(run: ScenarioRun, liars: readonly AuthorIndex[], 
       counterDecidedAt: 0,
       lacksCounts: true,
       isStuck: invited.includes(to),
+      skipCount: 0,
     };
     return encodeMessage({ ...message, counters });
   };
@@ -246,6 +247,21 @@ const oneAhead = (name: string, how: Stop, parts: Partial<Scenario>): Scenario =
     ...parts,
   });
 
+const hastyPatch = defineScenario({
+  name: "hasty-byzantine-patch",
+  about:
+    "three of four members get a patch at once, and the last one goes ahead alone: they reach it when it has the patch too",
+  ...SCRIPTED,
+  ...BYZANTINE,
+  chaosMs: [4_000, 4_000],
+  script(run) {
+    for (const replica of run.replicas)
+      run.after(replica.self < 3 ? 500 : 1_500, () => install(run, replica, PATCH_BUILD));
+    noteCounters(run, PATCH_BUILD, "stopped");
+  },
+  check: (run) => [...expectNote(run, "stopped", { least: 1 }), ...expectNoIncident(run)],
+});
+
 /** `words` is the work that ends the first build. */
 const repairRolledIn = (name: string, words: (id: number) => Words, parts: Partial<Scenario>): Scenario =>
   defineScenario({
@@ -281,6 +297,7 @@ export const PATCHES: readonly Scenario[] = [
   refusedThenPatched("refused-then-rebooted", "power"),
   invitedPromises,
   strandedPromises,
+  hastyPatch,
   interruptedSkip("interrupted-counter-skip", {}),
   interruptedSkip("byzantine-interrupted-counter-skip", BYZANTINE),
   skippedThenRolledBack("counter-skip-rolled-back", false, BYZANTINE),

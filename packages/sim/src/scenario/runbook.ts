@@ -2,6 +2,7 @@
 import {
   type AuthorIndex,
   type Build,
+  COUNTERS,
   type CommitIndex,
   type Millis,
   NOTHING,
@@ -156,7 +157,8 @@ export function isExcused(run: ScenarioRun, waiting: Replica): boolean {
     const work = replica.runtime!.fatalWork;
     const isUnsure = work?.unsure.includes(number) === true || work?.isForced === true;
     // Such a member may be too little stake to supply its state.
-    const isAhead = fault.byzantine > 0 && replica.index >= next && !replica.machine.lacksCounts;
+    const isAhead =
+      fault.byzantine > 0 && replica.index >= next && !replica.machine.lacksCounts && !replica.machine.isUpgraded;
     const isLeftBehind =
       fault.byzantine > 0 &&
       work !== undefined &&

@@ -74,6 +74,7 @@ export function supplySnapshots(run: ScenarioRun, supply: Supply): () => void {
           counterDecidedAt: 0,
           lacksCounts: false,
           isStuck: false,
+          skipCount: 0,
         },
         digestIndex: 0,
         digest: "",
