@@ -468,6 +468,10 @@ class OpenReplica implements OpenedReplica {
     return this.#instance?.consensus.pausedMs(withinMs) ?? 0;
   }
 
+  frozenMs(withinMs: Millis): Millis {
+    return this.#instance?.consensus.frozenMs(withinMs) ?? 0;
+  }
+
   get appliedIndex(): CommitIndex {
     return this.#instance?.machine.index ?? 0;
   }

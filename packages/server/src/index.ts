@@ -18,6 +18,7 @@ export {
 } from "./certificates.ts";
 export { clientCertificate, readClientCertificates } from "./client-certificates.ts";
 export { ClientMemory, HELD_BYTES_MAX, type MemoryUser } from "./client-memory.ts";
+export { acceptBacklog } from "./connection/backlog.ts";
 export {
   Connection,
   type ConnectionLimits,

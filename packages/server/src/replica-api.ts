@@ -217,6 +217,11 @@ export interface ReplicaApi {
   beginPause?(): void;
   /** Returns how much of the last `withinMs` milliseconds the replica has spent on large commands, or on reducing a backlog. */
   pausedMs(withinMs: Millis): Millis;
+  /**
+   * Returns for how much of the last `withinMs` milliseconds the whole process stood still, outside of large commands. Only a
+   * replica with a watchdog notices that.
+   */
+  frozenMs?(withinMs: Millis): Millis;
   /** Whether the replica has finished reading its stored data. */
   readonly isStarted: boolean;
   readonly appliedIndex: CommitIndex;

@@ -87,11 +87,7 @@ export class ServerError extends Error {
 }
 
 /** Makes a server listen on an address. Resolves when it listens, or rejects with a `ServerError`. */
-export function listenAt(
-  where: Listen & { readonly backlog?: number },
-  server: Server,
-  name: ClientServer["name"],
-): Promise<void> {
+export function listenAt(where: Listen, server: Server, name: ClientServer["name"]): Promise<void> {
   return new Promise((resolve, reject) => {
     const onError = (cause: Error): void => reject(new ServerError(name, where, cause));
     server.once("error", onError);

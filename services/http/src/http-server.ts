@@ -214,6 +214,7 @@ class HttpServer implements ClientServer {
       this.#refusals.add("tls", { remote: socket.remoteAddress, error: error.message }),
     );
     await listenAt({ host, port }, server, this.name);
+    this.#context.replica.connections.freezes.guard(server, this.name, this.#logger);
     server.on("error", (error) =>
       this.#logger.error({ server: "http", error: error.message }, "the HTTP server failed"),
     );

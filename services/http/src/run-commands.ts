@@ -38,6 +38,8 @@ export async function runCommands(
   const { signIn, response } = exchange;
   const { replica, access, limits, logger, opening } = exchange.server;
   if (!opening.isOver) await opening.over;
+  // The connection may have closed during the sign-in, and the client may have repeated the request elsewhere.
+  if (exchange.request.socket.destroyed) throw new ClientGone("the client disconnected before its commands ran");
   const withinMs = commands.length === 1 ? commands[0]!.withinMs : undefined;
   const deadlineMs = Math.min(
     limits.deadlineMs,

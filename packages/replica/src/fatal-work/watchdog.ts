@@ -3,6 +3,8 @@
 //
 // It counts the CPU time of the process, so a replica that is frozen, starved or waiting for its disk does not trigger it. A wrong
 // alarm costs a restart, and is safe: it leads to a skip only if no member has finished the work.
+//
+// The thread also notes when it could not run itself. That distinguishes a frozen process from a busy main thread.
 import { Worker } from "node:worker_threads";
 import type { Millis } from "@quorate/core";
 import { MARK, MARK_NUMBERS } from "@quorate/engine";
@@ -21,6 +23,9 @@ const UNITS_PER_COMMIT = 4;
 const SAMPLE_MS = 250;
 /** How long a single step may delay a stop after SIGTERM, before the watchdog ends the process. */
 const STOP_MS = 5000;
+/** The positions of the shared times: the last sample, and the begin and the end of the last gap between samples. */
+const [SAMPLED, GAP_FROM, GAP_TO] = [0, 1, 2];
+const GAP_MS = 4 * SAMPLE_MS;
 
 /**
  * The program of the thread. It is a text, because the thread must start quickly, and from any bundle.
@@ -30,7 +35,7 @@ const STOP_MS = 5000;
  */
 const PROGRAM = `
 const { openSync, writeSync } = require("node:fs");
-const { MARK, bytes, limit, member, numberCount, path } = require("node:worker_threads").workerData;
+const { MARK, bytes, limit, member, numberCount, path, times } = require("node:worker_threads").workerData;
 const mark = new Float64Array(bytes.buffer, 0, numberCount);
 const cpuMs = () => { const { system, user } = process.cpuUsage(); return (system + user) / 1000; };
 let last = { at: performance.now(), cpuMs: cpuMs(), commit: 0, step: 0 };
@@ -60,7 +65,15 @@ function end(isFatal, msg) {
   session.post("Runtime.evaluate", { expression: "process.reallyExit(1)" });
 }
 
+function noteTime() {
+  const [before, now] = [times[${SAMPLED}], 1000 * process.uptime()];
+  if (now - before > ${GAP_MS}) times.set([before, now], ${GAP_FROM});
+  times[${SAMPLED}] = now;
+}
+
+noteTime();
 setInterval(() => {
+  noteTime();
   const now = { at: performance.now(), cpuMs: cpuMs(), commit: mark[MARK.running], step: mark[MARK.step] };
   const usedMs = Math.min(now.at - last.at, now.cpuMs - last.cpuMs);
   const isSameStep = now.step !== 0 && now.step === last.step;
@@ -78,23 +91,34 @@ setInterval(() => {
 export class Watchdog {
   readonly #unitMs: Millis;
   readonly #limit = new Float64Array(new SharedArrayBuffer(Float64Array.BYTES_PER_ELEMENT));
+  readonly #times = new Float64Array(new SharedArrayBuffer(3 * Float64Array.BYTES_PER_ELEMENT));
   readonly #worker: Worker;
 
   constructor({ bytes, path }: MarkFile, { member, unitMs }: WatchdogOptions, logger: Logger) {
     this.#unitMs = this.#limit[0] = unitMs;
+    this.#times[SAMPLED] = Infinity;
     this.#worker = new Worker(PROGRAM, {
       eval: true,
       execArgv: ["--expose-internals"],
       env: {},
-      workerData: { MARK, bytes, limit: this.#limit, member, numberCount: MARK_NUMBERS, path },
+      workerData: { MARK, bytes, limit: this.#limit, member, numberCount: MARK_NUMBERS, path, times: this.#times },
     });
     this.#worker.on("error", (cause) => logger.error({ cause }, "the watchdog has failed; restart the replica"));
+    this.#worker.on("exit", () => (this.#times[SAMPLED] = Infinity));
     this.#worker.unref();
   }
 
   /** Sets how many times the default step limit a command may use. */
   scale(factor: number): void {
     this.#limit[0] = this.#unitMs * Math.max(1, factor);
+  }
+
+  /** Returns for how long the thread could not run, without interruption, in the last `withinMs` milliseconds. */
+  stoppedMs(withinMs: Millis): Millis {
+    const [times, now] = [this.#times, 1000 * process.uptime()];
+    const lengthOf = (from: number, to: number): Millis => to - Math.max(from, now - withinMs);
+    // After a freeze, either thread may run first.
+    return Math.max(0, lengthOf(times[SAMPLED]!, now), lengthOf(times[GAP_FROM]!, times[GAP_TO]!));
   }
 
   async stop(): Promise<void> {

@@ -374,6 +374,11 @@ export class Consensus {
     return this.#reads.size > 0 || this.#pending.resubmissions.isWaiting || this.#supervisor.status().waitingBytes > 0;
   }
 
+  frozenMs(withinMs: Millis): Millis {
+    const stoppedMs = this.#options.containment.watchdog?.stoppedMs(withinMs) ?? 0;
+    return Math.max(0, stoppedMs - this.#pauses.within(withinMs));
+  }
+
   pausedMs(withinMs: Millis): Millis {
     // A large command also causes a backlog, so a sum would count its time twice.
     return Math.max(this.#pauses.within(withinMs), this.#backlog.within(withinMs));

@@ -343,6 +343,10 @@ export class Pipeline implements HandlerPipeline {
   }
 
   #submit(entry: Entry, command: TableEntry): void {
+    if (this.#shared.freezes.isThawing()) {
+      this.refuse(entry, neverSent("this replica was frozen"));
+      return;
+    }
     const { session, clientSignature, notAfter } = entry.options;
     entry.way = "log";
     if (entry.writes) this.#countWrite(1);

@@ -4,6 +4,7 @@ import { type Access, type AccessHost, createAccess } from "../access/access.ts"
 import { SignedCommands } from "../access/signed-commands.ts";
 import { TenantConnections } from "../access/tenant-connections.ts";
 import type { HandlerFactory } from "./extension.ts";
+import { Freezes } from "./freezes.ts";
 import { NameTable } from "./names.ts";
 import { Refusals } from "./refusals.ts";
 import { WorkQueue } from "./work-queue.ts";
@@ -13,6 +14,7 @@ export class SharedByConnections {
   readonly work: WorkQueue = new WorkQueue();
   readonly ofTenants: TenantConnections = new TenantConnections();
   readonly handlerFactories: readonly HandlerFactory[];
+  readonly freezes: Freezes;
   readonly refusals: Refusals;
   readonly signedCommands: SignedCommands;
   /** The number of unanswered writes, over all connections. */
@@ -27,6 +29,7 @@ export class SharedByConnections {
    */
   constructor(replica: AccessHost, handlerFactories: readonly HandlerFactory[]) {
     this.#replica = replica;
+    this.freezes = new Freezes(replica);
     this.refusals = new Refusals(replica);
     this.signedCommands = new SignedCommands(replica);
     this.handlerFactories = handlerFactories;

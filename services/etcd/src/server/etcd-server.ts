@@ -183,9 +183,7 @@ class EtcdServer implements ClientServer {
 
   async open({ listen, progress = 5 }: EtcdServerOptions): Promise<void> {
     const { replica, urls, watches } = this.#parts;
-    const { address: host, port } = await this.#listener.open(listen, ({ message }) =>
-      this.#logger.error({ server: this.name, error: message }, "the etcd server failed"),
-    );
+    const { address: host, port } = await this.#listener.open({ listen, logger: this.#logger, replica });
     this.address = printAddress({ host, port });
     urls.open({ host: listen.host, port });
     this.#opening.begin(replica, Infinity);
@@ -305,6 +303,8 @@ class EtcdServer implements ClientServer {
       if (name in PUBLIC_HANDLERS) call.finish(undefined, await PUBLIC_HANDLERS[name]!(server, call));
       else {
         const context = { server, call, caller: await server.callers.identify(call, headers) };
+        // The connection may have closed during the sign-in, and the client may have repeated the request elsewhere.
+        if (client.socket.destroyed) throw etcdError("canceled");
         this.#clients.admit(client);
         checkNeed(context);
         if (isLasting) keepSignedIn(context);

@@ -8,10 +8,10 @@ import { createServer as createTlsServer, type TLSSocket } from "node:tls";
 import {
   BoundedResponse,
   joinUnreadChunks,
-  type Listen,
   listenAt,
   type Opening,
   readClientCertificates,
+  type ServerHost,
   type ServerTls,
   showCertificate,
   tlsOptions,
@@ -112,8 +112,11 @@ export class Listener {
   }
 
   /** Starts to listen, and resolves with the bound address and port. */
-  async open(listen: Listen, onError: (error: Error) => void): Promise<AddressInfo> {
+  async open({ listen, logger, replica }: Pick<ServerHost, "listen" | "logger" | "replica">): Promise<AddressInfo> {
     await listenAt(listen, this.#server, "etcd");
+    replica.connections.freezes.guard(this.#server, "etcd", logger);
+    const onError = ({ message }: Error): void =>
+      logger.error({ server: "etcd", error: message }, "the etcd server failed");
     return this.#server.on("error", onError).address() as AddressInfo;
   }
 

@@ -3,12 +3,12 @@
 import { createServer, type Server, type Socket } from "node:net";
 import { performance } from "node:perf_hooks";
 import type { Duplex } from "node:stream";
-import { setImmediate } from "node:timers/promises";
 import { createServer as createTlsServer, type TlsOptions } from "node:tls";
 import type { ClientsReport } from "@quorate/client/api";
 import {
   type Access,
   type Address,
+  acceptBacklog,
   type ClientControls,
   type ClientServer,
   type Counter,
@@ -66,7 +66,6 @@ export type RedisServerOptions = Omit<ServerHost, "settings"> & RedisSettings;
 const KEY_EVENTS = "notify-keyspace-events";
 const TOO_MANY = "-ERR max number of clients reached\r\n";
 const SWEEP_MS = 1000;
-const BACKLOG = 511;
 const KEEP_ALIVE_MS = 300_000;
 /**
  * The number of TCP connections that the listener accepts beyond the client limit `clientsMax`. They are for clients that must
@@ -94,7 +93,8 @@ export async function startRedisServer(options: RedisServerOptions): Promise<Cli
     // Node.js only reports a handshake that has timed out, and keeps its connection.
     socket.destroy();
   });
-  await listenAt({ ...options.listen, backlog: BACKLOG }, server, SERVICE);
+  await listenAt(options.listen, server, SERVICE);
+  options.replica.connections.freezes.guard(server, SERVICE, options.logger);
   const address = server.address();
   if (address === null || typeof address === "string") throw new TypeError("the Redis server needs a host and a port");
   clients.begin({ host: address.address, port: address.port });
@@ -125,12 +125,10 @@ class RedisServer implements ClientServer, ClientControls {
   readonly #limits: RedisLimits;
   /** All connections, including those that are still in their TLS handshake. */
   readonly #sockets = new Set<Socket>();
-  #acceptedCount = 0;
   #closed: Promise<void> | undefined;
 
   constructor(address: string, server: Server, tls: TlsOptions, clients: Clients, limits: RedisLimits) {
     server.on("connection", (socket) => {
-      this.#acceptedCount++;
       this.#sockets.add(socket);
       socket.once("close", () => this.#sockets.delete(socket));
     });
@@ -192,23 +190,9 @@ class RedisServer implements ClientServer, ClientControls {
     }, this.#limits.drainMs).unref();
   }
 
-  /**
-   * Accepts the connections that wait in the listen backlog, because the operating system would reset them when the listener
-   * closes. Node.js may accept only one connection per iteration of the event loop, so this waits until an iteration accepts
-   * none, or until as many as the backlog holds have been accepted.
-   */
-  async #acceptBacklog(): Promise<void> {
-    const last = this.#acceptedCount + BACKLOG;
-    for (let before = -1; before < this.#acceptedCount && this.#acceptedCount < last; ) {
-      before = this.#acceptedCount;
-      // Wait twice, because the first wait may end in the current iteration of the event loop.
-      await setImmediate();
-      await setImmediate();
-    }
-  }
-
   async #close(): Promise<void> {
-    await this.#acceptBacklog();
+    // The operating system would reset the connections in the backlog when the listener closes.
+    await acceptBacklog(this.#server);
     const closed = new Promise<void>((resolve) => this.#server.close(() => resolve()));
     const late = this.dismiss();
     // `dismiss` does not reach a connection that is still in its handshake.
