@@ -150,6 +150,7 @@ export {
   type Crypto,
   isDigestDue,
   type MachineSnapshot,
+  type Numbering,
   SIGNATURE_BYTES,
   type SignInStamp,
 } from "./ports.ts";

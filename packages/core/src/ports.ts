@@ -31,6 +31,18 @@ export interface SignInStamp {
   readonly isConfirmed: boolean;
 }
 
+/** The place of a command in its session. */
+export interface Numbering {
+  readonly id: string;
+  readonly sequence: number;
+  readonly acknowledgedUpTo: number;
+  /**
+   * Set for an ordered command. Such a command is applied only while its session has this `generation`, only after the command
+   * with the number `after`, and never after an ordered command with a higher number.
+   */
+  readonly order?: { readonly generation: number; readonly after: number };
+}
+
 /** A command as the machine applies it. `codec/command.ts` defines its encoding. */
 export interface Command<Word = Uint8Array> {
   /** The command's name, then its arguments. */
@@ -41,7 +53,7 @@ export interface Command<Word = Uint8Array> {
    * The command's session and its sequence number in that session, which ensure that it is applied only once. Undefined for a
    * command without a session.
    */
-  readonly session: { readonly id: string; readonly sequence: number; readonly acknowledgedUpTo: number } | undefined;
+  readonly session: Numbering | undefined;
   /** The name of the authenticated user that sent the command, or an empty string if there is none. */
   readonly user: string;
   /** The client's signature over the command, if its session is bound to a client key. `apply` verifies it. */

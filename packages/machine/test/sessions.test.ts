@@ -1,4 +1,4 @@
-import { type CommandGroup, encodeCommand } from "@quorate/core";
+import { type CommandGroup, encodeCommand, type Numbering } from "@quorate/core";
 import { scaled } from "@quorate/test-kit";
 import { clusterOf, type DriveOptions, Driver } from "@quorate/test-kit/driver";
 import fc from "fast-check";
@@ -10,6 +10,7 @@ import type { Reply } from "../src/index.ts";
 interface Numbered {
   readonly sequence: number;
   readonly acknowledgedUpTo?: number;
+  readonly order?: Numbering["order"];
   readonly words: readonly string[];
   readonly notAfter?: number;
   readonly id?: string;
@@ -26,14 +27,15 @@ class SessionDriver extends Driver {
   }
 
   send(...commands: readonly Numbered[]): string[] {
-    const payload = commands.map(({ sequence, acknowledgedUpTo = 0, words, notAfter, id = this.id, clientSignature }) =>
-      encodeCommand({
-        words: words.map(bytesOf),
-        notAfter: notAfter ?? Number.MAX_SAFE_INTEGER,
-        session: { id, sequence, acknowledgedUpTo },
-        user: "",
-        clientSignature,
-      }),
+    const payload = commands.map(
+      ({ sequence, acknowledgedUpTo = 0, words, notAfter, id = this.id, clientSignature, order }) =>
+        encodeCommand({
+          words: words.map(bytesOf),
+          notAfter: notAfter ?? Number.MAX_SAFE_INTEGER,
+          session: { id, sequence, acknowledgedUpTo, ...(order && { order }) },
+          user: "",
+          clientSignature,
+        }),
     );
     const group: CommandGroup = { author: 0, timestamp: this.time, payload };
     const index = this.machine.index + 1;
@@ -118,7 +120,9 @@ describe("a session", () => {
     const kept = (): number => driver.recordsOf("replies.outcome").length;
     expect(kept()).toBe(4);
     driver.send({ sequence: 5, acknowledgedUpTo: 4, words: ["INCR", "n"] });
-    expect(kept()).toBe(1);
+    // The record of the session holds one short reply.
+    expect(kept()).toBe(0);
+    expect(resolve(5)).toContain("applied");
     expect(resolve(8)).toContain("rejected");
     expect(resolve(9)).toMatch(/^\(error\) WINDOW/);
   });
@@ -266,6 +270,86 @@ describe("a session", () => {
         expect(applied.toSorted()).toEqual([...answers.keys()].map(String).toSorted());
       }),
       { numRuns: scaled({ small: 30, all: 60, long: 100 }) },
+    );
+  });
+});
+
+describe("an ordered command", () => {
+  const push = (sequence: number, after: number, generation = 0): Numbered => ({
+    sequence,
+    order: { generation, after },
+    words: ["RPUSH", "log", String(sequence)],
+  });
+  const attach = (driver: SessionDriver, generation: number): string =>
+    driver.cli(`SESSION.ATTACH ${driver.id} ${generation} 1000`);
+
+  it("runs only after its predecessor, and never after a successor", () => {
+    const driver = new SessionDriver();
+    expect(driver.send(push(3, 1))[0]).toMatch(/WINDOW sequence 3 has not run/);
+    expect(driver.send(push(1, 0), push(3, 1), push(1, 0))).toEqual(["(integer) 1", "(integer) 2", "(integer) 1"]);
+    expect(driver.send(push(2, 1))[0]).toMatch(/REJECTED/);
+  });
+
+  it("runs after a predecessor that has failed, or that the client has given up", () => {
+    const driver = new SessionDriver();
+    expect(driver.send({ ...push(1, 0), words: ["NOSUCH"] }, push(2, 1))[1]).toBe("(integer) 1");
+    expect(driver.send({ ...push(4, 3), acknowledgedUpTo: 3 })).toEqual(["(integer) 2"]);
+    expect(driver.send(push(3, 2))[0]).toMatch(/STALE/);
+  });
+
+  it("of an earlier generation is not applied, and keeps its number for the new generation", () => {
+    const driver = new SessionDriver();
+    driver.send(push(1, 0));
+    expect(attach(driver, 2)).toBe(`1) "${driver.id}"\n2) (integer) 1`);
+    expect(attach(driver, 1)).toMatch(/STALE/);
+    expect(driver.send(push(2, 1))[0]).toMatch(/STALE the session has generation 2/);
+    expect(driver.send(push(1, 0, 2), push(2, 1, 2))).toEqual(["(integer) 1", "(integer) 2"]);
+  });
+
+  it("keeps its number and holds its successors back if it has expired", () => {
+    const driver = new SessionDriver();
+    expect(driver.send({ ...push(1, 0), notAfter: 1 }, push(2, 1)).join()).toMatch(/REJECTED.*WINDOW/);
+    expect(driver.send(push(1, 0), push(2, 1))).toEqual(["(integer) 1", "(integer) 2"]);
+  });
+
+  it("that waits for a key can run again until it takes an element", () => {
+    const driver = new SessionDriver();
+    const pop = { ...push(1, 0), words: ["BLPOP", "jobs", "0"] };
+    expect(driver.send(pop)).toEqual(["(nil)"]);
+    driver.run("SET", "jobs", "text");
+    expect(driver.send(pop)[0]).toMatch(/WRONGTYPE/);
+    driver.run("DEL", "jobs");
+    driver.run("RPUSH", "jobs", "a", "b");
+    expect(driver.send(pop, pop)).toEqual(Array(2).fill('1) "jobs"\n2) "a"'));
+  });
+
+  it("cannot be ended by another user, who gets a session of its own", () => {
+    const driver = new Driver();
+    const nameOf = (user: string, id: string, generation: number): string => {
+      driver.user = user;
+      return driver.cli(`SESSION.ATTACH ${id} ${generation} 1000`).split('"')[1]!;
+    };
+    const id = nameOf("ann", "none", 1);
+    expect(nameOf("bob", id, 9)).not.toBe(id);
+    expect(nameOf("ann", id, 2)).toBe(id);
+  });
+
+  it("is applied once and in order, however its attempts are delayed or repeated", () => {
+    const attempt = fc.record({ sequence: fc.integer({ min: 1, max: 6 }), age: fc.nat(1), attaches: fc.nat(5) });
+    fc.assert(
+      fc.property(fc.array(attempt, { minLength: 30, maxLength: 80 }), (attempts) => {
+        const driver = new SessionDriver();
+        let [generation, applied] = [1, 0];
+        attach(driver, generation);
+        for (const { age, attaches, sequence } of attempts) {
+          if (attaches === 0) expect(attach(driver, ++generation)).toContain(`(integer) ${applied}`);
+          if (age === 0 && sequence === applied + 1) applied++;
+          const [reply] = driver.send(push(sequence, sequence - 1, generation - age));
+          expect(reply).toContain(sequence <= applied ? `(integer) ${sequence}` : "(error)");
+        }
+        expect(driver.cli("LLEN log")).toBe(`(integer) ${applied}`);
+      }),
+      { numRuns: scaled({ small: 10, all: 30, long: 300 }) },
     );
   });
 });

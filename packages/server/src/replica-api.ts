@@ -10,6 +10,7 @@ import type {
   Genesis,
   MemberNumber,
   Millis,
+  Numbering,
   Proof,
   SignInStamp,
 } from "@quorate/core";
@@ -46,7 +47,7 @@ export interface Submission {
    */
   readonly origin?: object | undefined;
   readonly user: string;
-  readonly session?: { readonly id: string; readonly sequence: number; readonly acknowledgedUpTo: number };
+  readonly session?: Numbering;
   readonly clientSignature?: Uint8Array;
   /**
    * The stamp that says against which version of the user database the server has authenticated the client, so that the state

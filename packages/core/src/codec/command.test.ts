@@ -6,12 +6,12 @@ import type { Command } from "../ports.ts";
 import { checkCommand, decodeCommand, encodeCommand, NAME_BYTES_MAX, WORDS_MAX } from "./command.ts";
 
 const name = fc.string({ unit: "grapheme", maxLength: 12 });
+const numbers = { id: name, sequence: fc.maxSafeNat(), acknowledgedUpTo: fc.maxSafeNat() };
+const order = fc.record({ generation: fc.maxSafeNat(), after: fc.maxSafeNat() });
 const commands: fc.Arbitrary<Command> = fc.record({
   words: fc.array(fc.uint8Array({ maxLength: 40 }), { minLength: 1, maxLength: 8 }),
   notAfter: fc.maxSafeNat(),
-  session: fc.option(fc.record({ id: name, sequence: fc.maxSafeNat(), acknowledgedUpTo: fc.maxSafeNat() }), {
-    nil: undefined,
-  }),
+  session: fc.option(fc.oneof(fc.record(numbers), fc.record({ ...numbers, order })), { nil: undefined }),
   user: name,
   clientSignature: fc.option(fc.uint8Array({ minLength: 64, maxLength: 64 }), { nil: undefined }),
   stamp: fc.option(fc.record({ usersRevision: fc.nat(), isConfirmed: fc.boolean() }), { nil: undefined }),
@@ -82,6 +82,7 @@ describe("a command", () => {
     const invalid: readonly [string, string][] = [
       ["", "truncated"],
       ["20ac020100", "bad-version"],
+      ["90ac020100", "non-canonical"],
       ["18ac02", "truncated"],
       ["10ac0200", "bad-number"],
       ["10ac02010000", "trailing-bytes"],

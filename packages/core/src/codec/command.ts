@@ -2,7 +2,7 @@
 
 import { decodeUtf8, encodeUtf8 } from "../bytes.ts";
 import { invariant } from "../invariant.ts";
-import { type Command, SIGNATURE_BYTES, type SignInStamp } from "../ports.ts";
+import { type Command, type Numbering, SIGNATURE_BYTES, type SignInStamp } from "../ports.ts";
 import { printRejection, type Rejection, reject } from "../rejection.ts";
 import { Reader } from "./reader.ts";
 
@@ -16,10 +16,11 @@ const SESSION = 1;
 const USER = 2;
 const CLIENT_SIGNATURE = 4;
 const STAMP = 8;
+const ORDER = 0x80;
 
 const LENGTH_BYTES_MAX = 5;
-/** The maximum size of the fixed part of an encoded command: the flags, seven numbers of up to eight bytes, and a signature. */
-const FIXED_BYTES_MAX = 1 + 7 * 8 + SIGNATURE_BYTES;
+/** The maximum size of the fixed part of an encoded command: the flags, nine numbers of up to eight bytes, and a signature. */
+const FIXED_BYTES_MAX = 1 + 9 * 8 + SIGNATURE_BYTES;
 const SHORT_BYTES = 32;
 
 /**
@@ -33,9 +34,10 @@ export function checkCommand(command: Command): Rejection | undefined {
   if (!isWhole(notAfter)) return reject("bad-number", { notAfter });
   if (isNameTooLong(user)) return reject("too-large", { user, max: NAME_BYTES_MAX });
   if (session !== undefined) {
-    const { id, sequence, acknowledgedUpTo } = session;
+    const { id, sequence, acknowledgedUpTo, order } = session;
     if (isNameTooLong(id)) return reject("too-large", { session: id, max: NAME_BYTES_MAX });
     if (!isWhole(sequence) || !isWhole(acknowledgedUpTo)) return reject("bad-number", { sequence, acknowledgedUpTo });
+    if (order !== undefined && !(isWhole(order.generation) && isWhole(order.after))) return reject("bad-number", order);
   }
   if (clientSignature !== undefined && clientSignature.length !== SIGNATURE_BYTES) {
     return reject("bad-signature", { length: clientSignature.length, expected: SIGNATURE_BYTES });
@@ -64,6 +66,7 @@ export function writeCommand(bytes: Uint8Array, at: number, command: Command): n
   bytes[at++] =
     VERSION |
     (session === undefined ? 0 : SESSION) |
+    (session?.order === undefined ? 0 : ORDER) |
     (user === "" ? 0 : USER) |
     (clientSignature === undefined ? 0 : CLIENT_SIGNATURE) |
     (stamp === undefined ? 0 : STAMP);
@@ -73,6 +76,10 @@ export function writeCommand(bytes: Uint8Array, at: number, command: Command): n
     at = writeSized(bytes, at, encodeUtf8(session.id));
     at = writeVarint(bytes, at, session.sequence);
     at = writeVarint(bytes, at, session.acknowledgedUpTo);
+    if (session.order !== undefined) {
+      at = writeVarint(bytes, at, session.order.generation);
+      at = writeVarint(bytes, at, session.order.after);
+    }
   }
   if (user !== "") at = writeSized(bytes, at, encodeUtf8(user));
   if (clientSignature !== undefined) {
@@ -115,13 +122,11 @@ type WordDecoder<Word> = (bytes: Uint8Array, start: number, end: number, positio
 export function decodeCommandWith<Word>(bytes: Uint8Array, wordOf: WordDecoder<Word>): Command<Word> | Rejection {
   const reader = new Reader(bytes);
   const first = reader.byte();
-  if (reader.failure === undefined && (first & 0xf0) !== VERSION) reader.fail("bad-version", { version: first >> 4 });
+  if (reader.failure === undefined && (first & 0x70) !== VERSION) reader.fail("bad-version", { version: first >> 4 });
   const notAfter = reader.varint();
   const stamp = (first & STAMP) === 0 ? undefined : stampOf(reader.varint());
-  const session =
-    (first & SESSION) === 0
-      ? undefined
-      : { id: readName(reader), sequence: reader.varint(), acknowledgedUpTo: reader.varint() };
+  const session = (first & SESSION) === 0 ? undefined : readNumbering(reader, (first & ORDER) !== 0);
+  if ((first & ORDER) !== 0 && session === undefined) reader.fail("non-canonical", { order: "without a session" });
   const user = (first & USER) === 0 ? "" : readName(reader);
   if ((first & USER) !== 0 && user === "") reader.fail("non-canonical", { user });
   const clientSignature = (first & CLIENT_SIGNATURE) === 0 ? undefined : reader.take(SIGNATURE_BYTES);
@@ -135,6 +140,12 @@ export function decodeCommandWith<Word>(bytes: Uint8Array, wordOf: WordDecoder<W
   }
   reader.end();
   return reader.failure ?? { words, notAfter, session, user, clientSignature, stamp };
+}
+
+function readNumbering(reader: Reader, isOrdered: boolean): Numbering {
+  const [id, sequence, acknowledgedUpTo] = [readName(reader), reader.varint(), reader.varint()];
+  if (!isOrdered) return { id, sequence, acknowledgedUpTo };
+  return { id, sequence, acknowledgedUpTo, order: { generation: reader.varint(), after: reader.varint() } };
 }
 
 const stampOf = (number: number): SignInStamp => ({

@@ -201,9 +201,11 @@ class Graph:
 def read_words(command):
     r = Reader(command)
     flags, _latest_time = r.u8() - 16, r.varint()
-    require(0 <= flags < 8, "a command has an unknown flag")
+    require(0 <= flags < 8 or flags in (129, 131, 133, 135), "a command has an unknown flag")
     if flags & 1:
         _session, _sequence, _acknowledged = r.sized(), r.varint(), r.varint()
+    if flags & 128:
+        _generation, _preceding = r.varint(), r.varint()
     _user, _signature = flags & 2 and r.sized(), flags & 4 and r.bytes(64)
     words = r.list(r.sized)
     r.finish()

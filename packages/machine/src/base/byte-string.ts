@@ -92,6 +92,7 @@ export function utf8(text: string): ByteString {
 
 /** Decodes UTF-8; undefined if the bytes are invalid. */
 export function textOf(bytes: ByteString): string | undefined {
+  if (!NOT_ASCII.test(bytes)) return bytes;
   const escaped = bytes.replace(/[^\0-$&-\x7f]/g, (byte) => `%${byte.charCodeAt(0).toString(16).padStart(2, "0")}`);
   try {
     return decodeURIComponent(escaped);

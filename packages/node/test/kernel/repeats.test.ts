@@ -103,6 +103,30 @@ describe("a skipped command", () => {
     expect([send(2), send(3)]).toEqual([refused, ["(integer) 3", "(integer) 4"]]);
   });
 
+  it("blocks no successor in an ordered session, and neither does its refused repeat", () => {
+    const driver = new Driver();
+    const id = JSON.parse(driver.cli("SESSION.OPEN")) as string;
+    const commands = ["n", "m", "n", "m"].map((key, after) =>
+      encoded(["INCR", key], {
+        session: { id, sequence: after + 1, acknowledgedUpTo: 0, order: { generation: 0, after } },
+      }),
+    );
+    let units = 0;
+    skipping(
+      driver,
+      () => units++ === 0,
+      () => driver.apply(commands),
+    );
+    expect(driver.cli("GET m")).toBe('"2"');
+    const replies = driver.apply(commands).map((reply) => printReply(reply));
+    expect(replies).toEqual([
+      expect.stringMatching(SKIPPED),
+      "(integer) 1",
+      expect.stringMatching(REFUSED),
+      "(integer) 2",
+    ]);
+  });
+
   it("is refused for one day, even in an idle cluster, and then leaves no suspension", () => {
     const driver = new Driver();
     skipFirst(driver, "INCR n");

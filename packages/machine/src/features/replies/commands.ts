@@ -22,6 +22,26 @@ function ownSession(context: KernelContext, id: ByteString): Session {
   return session;
 }
 
+/** Opens a session for the running user, and returns its name. */
+function openSession(context: KernelContext, timeoutMs: number, clientKey: ByteString): ByteString {
+  const { index, start, config, user, random } = context;
+  // The operators are exempt, because a thief of an administrator's key could otherwise block them by opening all sessions.
+  if (user !== OPERATOR && context.meta.sessionCount >= config.sessionsMax)
+    throw errors.tooManySessions(config.sessionsMax);
+  if (
+    user !== SYSTEM &&
+    context.records(SESSIONS).usageOf(context.owners.idOf(user)).count >= config.sessionsPerUserMax
+  )
+    throw errors.tooManyUserSessions(config.sessionsPerUserMax);
+  // The random part makes the name secret: it gives access to a session without a user.
+  const id = `${index}.${++context.meta.sequence}.${random.below(2 ** 48).toString(36)}`;
+  const [owner, tenant] = [context.owners.of(user), user === SYSTEM ? 0 : tenantOf(context.meta.database)];
+  new Sessions(context).open(id, { timeoutMs, owner, tenant, clientKey }, start);
+  return id;
+}
+
+const timeoutArgument = (arg: string): number => rangedInteger(arg, 1, TIMEOUT_MS_MAX, errors.sessionTimeoutRange);
+
 function sequenceArgument(arg: string): number {
   return rangedInteger(arg, 1, 2 ** 48 - 1, errors.sequenceRange);
 }
@@ -33,8 +53,13 @@ function sequenceArgument(arg: string): number {
  */
 const OUTCOME_DEPTH_MAX = 128;
 
-function readOutcome(context: KernelContext, id: ByteString, sequence: number): SessionOutcome | undefined {
-  return new Sessions(context).outcome(id, sequence, (depth) => {
+function readOutcome(
+  context: KernelContext,
+  id: ByteString,
+  session: Session,
+  sequence: number,
+): SessionOutcome | undefined {
+  return new Sessions(context).outcome(id, session, sequence, (depth) => {
     context.budget.unpack();
     if (depth > OUTCOME_DEPTH_MAX) throw errors.outcomeTooDeep();
   });
@@ -51,6 +76,38 @@ export const sessionCommands: BuiltInFamily = {
   isForTenants: true,
   commands: [
     onceCommand,
+    {
+      name: "SESSION.ATTACH",
+      arity: 4,
+      // It lacks the flag `grows`, because its client needs a session to delete data. The number of sessions has its own limits.
+      flags: ["write", "fast", "no-multi", "changes-no-keys"],
+      keys: NO_KEYS,
+      summary:
+        "Raises the generation of a session, so that no ordered command of an earlier generation is applied any more. If the user has no such session, it opens a new one with this time-out. Returns the name of the session, and the number of its last ordered command that has run.",
+      isInternal: true,
+      syntax: "SESSION.ATTACH session generation milliseconds",
+      examples: [
+        { run: "SESSION.ATTACH none 1 60000", reply: '1) "1.1.lb4raig19"\n2) (integer) 0' },
+        { run: "SESSION.ATTACH 1.1.lb4raig19 2 60000", reply: '1) "1.1.lb4raig19"\n2) (integer) 0' },
+        {
+          run: "SESSION.ATTACH 1.1.lb4raig19 1 60000",
+          reply: "(error) STALE the session has generation 2; this attempt was not applied",
+        },
+      ],
+      run(context, [name, number, timeout]) {
+        const generation = rangedInteger(number!, 1, 2 ** 48 - 1, errors.generationRange);
+        const timeoutMs = timeoutArgument(timeout!);
+        const sessions = new Sessions(context);
+        const named = sessions.read(name!);
+        const isOwn = named !== undefined && !sessions.isForeign(named, context.user);
+        const id = isOwn ? name! : openSession(context, timeoutMs, "");
+        const session = isOwn ? named : sessions.read(id)!;
+        if (generation < session.generation) throw errors.otherGeneration(session.generation);
+        session.generation = generation;
+        sessions.keep(id, session, context.start);
+        return array([bulk(id), integer(session.lastOrdered)]);
+      },
+    },
     {
       name: "SESSION.CLOSE",
       arity: 2,
@@ -167,30 +224,16 @@ export const sessionCommands: BuiltInFamily = {
       syntax: "SESSION.OPEN [TIMEOUT milliseconds] [KEY public-key]",
       examples: [{ run: "SESSION.OPEN TIMEOUT 60000", reply: '"1.1.lb4raig19"' }],
       run(context, args) {
-        const { index, start, config, user, random } = context;
-        let timeoutMs = config.sessionTimeoutMs;
+        let timeoutMs = context.config.sessionTimeoutMs;
         let key = "";
         for (let at = 0; at < args.length; at += 2) {
           const value = args[at + 1];
           if (value === undefined) throw syntaxError();
-          if (word(args[at]) === "timeout")
-            timeoutMs = rangedInteger(value, 1, TIMEOUT_MS_MAX, errors.sessionTimeoutRange);
+          if (word(args[at]) === "timeout") timeoutMs = timeoutArgument(value);
           else if (word(args[at]) === "key") key = keyArgument(value);
           else throw syntaxError();
         }
-        // The operators are exempt, because a thief of an administrator's key could otherwise block them by opening all sessions.
-        if (user !== OPERATOR && context.meta.sessionCount >= config.sessionsMax)
-          throw errors.tooManySessions(config.sessionsMax);
-        if (
-          user !== SYSTEM &&
-          context.records(SESSIONS).usageOf(context.owners.idOf(user)).count >= config.sessionsPerUserMax
-        )
-          throw errors.tooManyUserSessions(config.sessionsPerUserMax);
-        // The random part makes the name secret: it gives access to a session without a user.
-        const id = `${index}.${++context.meta.sequence}.${random.below(2 ** 48).toString(36)}`;
-        const [owner, tenant] = [context.owners.of(user), user === SYSTEM ? 0 : tenantOf(context.meta.database)];
-        new Sessions(context).open(id, { timeoutMs, owner, tenant, clientKey: key }, start);
-        return bulk(id);
+        return bulk(openSession(context, timeoutMs, key));
       },
     },
     {
@@ -212,7 +255,7 @@ export const sessionCommands: BuiltInFamily = {
         // The replies can contain keys that only the user of the session may read.
         if (context.user !== SYSTEM && new Sessions(context).isForeign(session, context.user))
           throw errors.foreignSession();
-        return outcomeReply(session, sequence, readOutcome(context, id!, sequence));
+        return outcomeReply(session, sequence, readOutcome(context, id!, session, sequence));
       },
     },
     {
@@ -234,7 +277,7 @@ export const sessionCommands: BuiltInFamily = {
         const sessions = new Sessions(context);
         const sequence = sequenceArgument(number!);
         const session = ownSession(context, id!);
-        const known = readOutcome(context, id!, sequence);
+        const known = readOutcome(context, id!, session, sequence);
         if (known !== undefined || sequence <= session.acknowledged) return outcomeReply(session, sequence, known);
         const beyond = sessions.windowError(session, sequence);
         if (beyond !== undefined) throw new DeclaredError(beyond);

@@ -25,25 +25,29 @@ export const replay: Stage<Runner> = (work, context, next) => {
   if (numbering === undefined) return isLate ? refusal(EXPIRED) : next(work);
   context.savepoints.mark();
   const sessions = new Sessions(context);
-  const session = sessions.read(utf8(numbering.id));
-  const error = session === undefined ? errors.sessionEnded.reply() : checkSender(work, context, session);
+  const id = utf8(numbering.id);
+  const session = sessions.read(id);
+  if (session === undefined) return refusal(errors.sessionEnded.reply());
+  const error = sessions.isForeign(session, work.user)
+    ? errors.foreignSession.reply()
+    : checkSignature(work, context, session);
   if (error !== undefined) return refusal(error);
   const knownBytesMax = work.replyBytesMax;
   // The session keeps the reply, so the reply must fit the quota of its tenant.
-  work.replyBytesMax = Math.min(
-    knownBytesMax,
-    Math.max(SHORT_REPLY_BYTES, context.tenants.spareBytes(session!.tenant)),
-  );
-  const reply = sessions.run(numbering, session!, work.start, isLate, knownBytesMax, () => next(work).reply);
+  work.replyBytesMax = Math.min(knownBytesMax, Math.max(SHORT_REPLY_BYTES, context.tenants.spareBytes(session.tenant)));
+  const reply = sessions.run(id, session, {
+    numbering,
+    start: work.start,
+    isLate,
+    blocks: work.command?.entry?.blocks !== undefined,
+    replyBytesMax: knownBytesMax,
+    run: () => next(work).reply,
+  });
   return reply === POSTPONED ? POSTPONEMENT : { kind: "done", reply };
 };
 
-/**
- * Returns an error if the sender may not use the session. The user must own the session. If the session is bound to a client key,
- * that key or a key of the user must have signed the command.
- */
-function checkSender({ author, logged, user }: Work, context: Runner, session: Session): ErrorReply | undefined {
-  if (new Sessions(context).isForeign(session, user)) return errors.foreignSession.reply();
+/** Returns an error if the session is bound to a client key, and neither that key nor a key of the user has signed the command. */
+function checkSignature({ author, logged }: Work, context: Runner, session: Session): ErrorReply | undefined {
   const { command, isSignedByUser } = logged!;
   if (session.clientKey === "" || isSignedByUser) return undefined;
   context.rateLimits.spend(author, SIGNATURE_STEPS);

@@ -4,16 +4,20 @@
 // An acknowledged number, or a number of a session that has ended, is rejected and never applied. The client must
 // report its outcome as unknown.
 //
+// A command can also be ordered (docs/decisions/0046). It then names its predecessor, and runs only if that one has run or is
+// acknowledged. So a client passes a refused number by acknowledging it. A new generation ends all ordered attempts of the earlier
+// ones, wherever they are delayed.
+//
 // A session ends after `timeoutMs` of log time without a command. Its deadline entry is not moved by each command. It
 // is checked, and moved if necessary, when it is due.
 
-import type { Command, Millis } from "@quorate/core";
+import type { Millis, Numbering } from "@quorate/core";
 import { type Owner, packOwner, unpackOwner } from "../../access/owners.ts";
 import { SYSTEM } from "../../access/principals.ts";
 import type { Deadline } from "../../accounts/deadlines.ts";
 import { POSTPONED } from "../../accounts/postponed.ts";
 import type { Records } from "../../accounts/records.ts";
-import { type ByteString, utf8 } from "../../base/byte-string.ts";
+import type { ByteString } from "../../base/byte-string.ts";
 import { errors } from "../../base/errors.ts";
 import { packReply, unpackReply, type VisitValue } from "../../base/pack-reply.ts";
 import { sized, U48_MAX, Unpacker, u48, varint } from "../../base/packing.ts";
@@ -21,14 +25,25 @@ import type { ErrorReply, Reply } from "../../base/reply.ts";
 import type { BuiltInDeadline, KernelContext } from "../../run/kernel-context.ts";
 import type { RecordKind } from "../../run/module.ts";
 
+/** A decoded copy of a session's record. The methods of `Sessions` change the copy, and then write it. */
 export interface Session {
   readonly timeoutMs: number;
   /** The log time of the session's last command. */
-  readonly lastActive: Millis;
+  lastActive: Millis;
   /** The sequence number up to which the client has received all replies. */
-  readonly acknowledged: number;
+  acknowledged: number;
   /** The total size of the stored replies that the client has not acknowledged yet. */
-  readonly replyBytes: number;
+  replyBytes: number;
+  /** The only generation whose ordered commands may run. */
+  generation: number;
+  /** The number of the last ordered command that has run. */
+  lastOrdered: number;
+  /**
+   * One short outcome, or an empty string, and its number. It has no record of its own, so a client that awaits each reply changes
+   * only one record per command.
+   */
+  inline: ByteString;
+  inlineSequence: number;
   /**
    * The user that opened the session, and the only one that may use it. If the session was opened without authentication, any
    * client may use it.
@@ -50,21 +65,37 @@ export type SessionOutcome = { readonly kind: "applied" | "rejected"; readonly r
 
 /**
  * The kind of the records that store sessions. `OUTCOMES` is the kind of the records that store the replies to their commands.
- * All tenants share these two kinds of records, because a session is looked up before its tenant is known. Only the replies count
- * against a tenant's quota.
+ * All tenants share these two kinds of records, because a session is looked up before its tenant is known. Only the records of
+ * replies count against a tenant's quota.
  */
 export const SESSIONS: RecordKind = { name: "replies.session", hasOwners: true };
 export const OUTCOMES: RecordKind = { name: "replies.outcome", hasOwners: true };
 
-type Numbering = NonNullable<Command["session"]>;
+/** One attempt to run a numbered command. */
+interface Attempt {
+  readonly numbering: Numbering;
+  readonly start: Millis;
+  /** Whether the command has expired. */
+  readonly isLate: boolean;
+  /** Whether the command can wait for a key. */
+  readonly blocks: boolean;
+  /** The size of the largest stored reply that the commit has room for. */
+  readonly replyBytesMax: number;
+  run(): Reply;
+}
 
 const APPLIED = "a";
 const REJECTED = "r";
+const INLINE_BYTES_MAX = 128;
+
+const UNUSED = { acknowledged: 0, replyBytes: 0, generation: 0, lastOrdered: 0, inline: "", inlineSequence: 0 };
 
 export class Sessions {
   readonly #context: KernelContext;
   readonly #sessions: Records;
   readonly #outcomes: Records;
+  /** The record that this object has read or written last. */
+  #record: ByteString | undefined;
 
   constructor(context: KernelContext) {
     this.#context = context;
@@ -73,12 +104,12 @@ export class Sessions {
   }
 
   read(id: ByteString): Session | undefined {
-    const record = this.#sessions.get(id);
+    const record = (this.#record = this.#sessions.get(id));
     return record === undefined ? undefined : unpackSession(record);
   }
 
   open(id: ByteString, terms: Pick<Session, "timeoutMs" | "owner" | "tenant" | "clientKey">, start: Millis): void {
-    const session = { ...terms, lastActive: start, checkAt: start + terms.timeoutMs, acknowledged: 0, replyBytes: 0 };
+    const session = { ...UNUSED, ...terms, lastActive: start, checkAt: start + terms.timeoutMs };
     this.#write(id, session);
     this.#context.deadlines.add(deadlineOf(id, session));
     this.#context.meta.sessionCount++;
@@ -92,7 +123,8 @@ export class Sessions {
 
   /** Sets the time of the session's last command to `start`, which restarts the session's time-out. */
   keep(id: ByteString, session: Session, start: Millis): void {
-    this.#write(id, { ...session, lastActive: Math.max(session.lastActive, start) });
+    session.lastActive = Math.max(session.lastActive, start);
+    this.#write(id, session);
   }
 
   /** Ends a session. The garbage collector removes its replies. */
@@ -119,8 +151,8 @@ export class Sessions {
     return owner.name !== SYSTEM && !this.#context.owners.is(owner, user);
   }
 
-  outcome(id: ByteString, sequence: number, visit: VisitValue): SessionOutcome | undefined {
-    const record = this.#outcomes.get(outcomeKey(id, sequence));
+  outcome(id: ByteString, session: Session, sequence: number, visit: VisitValue): SessionOutcome | undefined {
+    const record = this.#stored(id, session, sequence);
     if (record === undefined) return undefined;
     return { kind: record[0] === APPLIED ? "applied" : "rejected", reply: unpackReply(record.slice(1), visit) };
   }
@@ -148,80 +180,125 @@ export class Sessions {
    * Runs a command of a session at most once: if the session has stored a reply for this sequence number, that reply is returned
    * instead.
    *
-   * - With `isLate`, the command has expired, so it is rejected without running.
+   * - A command that has expired is rejected without running.
    * - A command that returns an error counts as applied, and the error is stored as its reply.
    * - If a stored reply is larger than `replyBytesMax`, the result is an error that tells the client to retry.
    * - A command that is postponed to a later commit does not use up its sequence number.
+   * - Neither does an ordered command that has expired, or that waits for a key and has found nothing.
+   *
+   * `session` must be the result of the last call of `read`.
    */
-  run(
-    { id: text, sequence, acknowledgedUpTo }: Numbering,
-    session: Session,
-    start: Millis,
-    isLate: boolean,
-    replyBytesMax: number,
-    run: () => Reply,
-  ): Reply {
-    const id = utf8(text);
+  run(id: ByteString, session: Session, attempt: Attempt): Reply {
+    const { acknowledgedUpTo, sequence } = attempt.numbering;
     if (sequence <= session.acknowledged) return errors.staleSequence.reply(sequence);
     const { budget } = this.#context;
     if (budget.hasReadAll) return POSTPONED;
-    const known = this.#outcomes.get(outcomeKey(id, sequence));
+    const known = this.#stored(id, session, sequence);
     if (known !== undefined) {
       budget.chargeDiskReadOutside(known.length);
-      return known.length > replyBytesMax ? errors.replyDeferred.reply() : unpackReply(known.slice(1));
+      return known.length > attempt.replyBytesMax ? errors.replyDeferred.reply() : unpackReply(known.slice(1));
     }
-    const acknowledged = this.#acknowledge(id, session, Math.min(acknowledgedUpTo, sequence - 1));
-    const reply = this.#runNew(id, acknowledged, sequence, start, isLate, run);
+    const deletedBytes = this.#acknowledge(id, session, Math.min(acknowledgedUpTo, sequence - 1));
+    const refused = orderError(session, attempt) ?? this.windowError(session, sequence) ?? this.#roomError(session);
+    if (refused !== undefined) this.#write(id, session);
+    const reply = refused ?? this.#runNew(id, session, attempt);
     // Charge for the acknowledged replies only afterwards: a command in parts needs its full limits, because it must not be
     // postponed.
-    budget.chargeDiskReadOutside(session.replyBytes - acknowledged.replyBytes);
+    budget.chargeDiskReadOutside(deletedBytes);
     return reply;
   }
 
-  #runNew(id: ByteString, session: Session, sequence: number, start: Millis, isLate: boolean, run: () => Reply): Reply {
-    const beyond = this.windowError(session, sequence);
-    if (beyond !== undefined) return beyond;
+  #roomError({ replyBytes, tenant }: Session): ErrorReply | undefined {
     const { config, tenants } = this.#context;
     // A tenant above its quota can still delete data, with one command at a time.
-    if (
-      session.replyBytes >
-      Math.min(config.sessionReplyBytesMax, Math.max(0, session.replyBytes + tenants.spareBytes(session.tenant)))
-    )
-      return errors.unacknowledgedReplies.reply(session.replyBytes);
+    const hasRoom = replyBytes === 0 || (replyBytes <= config.sessionReplyBytesMax && tenants.spareBytes(tenant) >= 0);
+    return hasRoom ? undefined : errors.unacknowledgedReplies.reply(replyBytes);
+  }
+
+  #runNew(id: ByteString, before: Session, { blocks, isLate, numbering, run, start }: Attempt): Reply {
     const reply = isLate ? errors.commandExpired.reply() : run();
     if (reply === POSTPONED) return reply;
     // The command may have closed this session or resolved another of its numbers.
-    const after = this.read(id);
-    if (after !== undefined) this.#keep(id, after, sequence, isLate ? REJECTED : APPLIED, reply, start);
+    const session = this.#sessions.get(id) === this.#record ? before : this.read(id);
+    if (session === undefined) return reply;
+    this.#acknowledge(id, session, before.acknowledged);
+    const { order, sequence } = numbering;
+    if (order !== undefined && blocks && isNothing(reply)) this.keep(id, session, start);
+    else {
+      if (order !== undefined) session.lastOrdered = sequence;
+      this.#keep(id, session, sequence, isLate ? REJECTED : APPLIED, reply, start);
+    }
     return reply;
+  }
+
+  #stored(id: ByteString, session: Session, sequence: number): ByteString | undefined {
+    if (sequence === session.inlineSequence) return session.inline;
+    return hasRecords(session) ? this.#outcomes.get(outcomeKey(id, sequence)) : undefined;
   }
 
   #keep(id: ByteString, session: Session, sequence: number, tag: string, reply: Reply, start: Millis): void {
     const record = tag + packReply(reply);
-    this.#outcomes.put(outcomeKey(id, sequence), record, session.owner.id, session.tenant);
-    this.keep(id, { ...session, replyBytes: session.replyBytes + record.length }, start);
+    if (tag === APPLIED && session.inline === "" && record.length <= INLINE_BYTES_MAX) {
+      session.inline = record;
+      session.inlineSequence = sequence;
+    } else this.#outcomes.put(outcomeKey(id, sequence), record, session.owner.id, session.tenant);
+    session.replyBytes += record.length;
+    this.keep(id, session, start);
   }
 
-  #acknowledge(id: ByteString, session: Session, upTo: number): Session {
-    if (upTo <= session.acknowledged) return session;
-    const { config } = this.#context;
-    let { replyBytes } = session;
-    const from = outcomeKey(id, session.acknowledged + 1);
-    // Only numbers inside the window have records.
-    const limit = config.sessionWindow + 1;
-    for (const [key, record] of this.#outcomes.range({ from, to: outcomeKey(id, upTo + 1), limit })) {
-      this.#outcomes.delete(key);
-      replyBytes -= record.length;
+  /**
+   * Removes the replies up to a number, and returns the size of the deleted records. It writes the session only if it has deleted
+   * a record, because the stored session would otherwise take that number for a new one.
+   */
+  #acknowledge(id: ByteString, session: Session, upTo: number): number {
+    const first = session.acknowledged + 1;
+    if (upTo < first) return 0;
+    session.acknowledged = upTo;
+    if (session.inlineSequence <= upTo) {
+      session.replyBytes -= session.inline.length;
+      session.inline = "";
+      session.inlineSequence = 0;
     }
-    const acknowledged = { ...session, acknowledged: upTo, replyBytes };
-    this.#write(id, acknowledged);
-    return acknowledged;
+    if (!hasRecords(session)) return 0;
+    // Only numbers inside the window have records.
+    const limit = this.#context.config.sessionWindow + 1;
+    let bytes = 0;
+    for (const [key, record] of this.#outcomes.range({
+      from: outcomeKey(id, first),
+      to: outcomeKey(id, upTo + 1),
+      limit,
+    })) {
+      this.#outcomes.delete(key);
+      bytes += record.length;
+    }
+    session.replyBytes -= bytes;
+    if (bytes > 0) this.#write(id, session);
+    return bytes;
   }
 
   #write(id: ByteString, session: Session): void {
-    this.#sessions.put(id, packSession(session), session.owner.id);
+    this.#record = packSession(session);
+    this.#sessions.put(id, this.#record, session.owner.id);
   }
 }
+
+const hasRecords = ({ inline, replyBytes }: Session): boolean => replyBytes > inline.length;
+
+/** Returns the reason why an ordered command without a stored reply may not run now, if there is one. */
+function orderError(session: Session, { isLate, numbering: { order, sequence } }: Attempt): ErrorReply | undefined {
+  if (order === undefined) return undefined;
+  if (order.generation !== session.generation) return errors.otherGeneration.reply(session.generation);
+  if (sequence <= session.lastOrdered) return errors.commandResolved.reply();
+  if (order.after > session.lastOrdered && order.after > session.acknowledged)
+    return errors.outOfOrder.reply(sequence, order.after);
+  return isLate ? errors.commandExpired.reply() : undefined;
+}
+
+/** Whether a command that waits for a key may go on waiting after this reply. It has then taken no element. */
+const isNothing = (reply: Reply): boolean =>
+  reply.kind === "error"
+    ? reply.id?.startsWith("WRONGTYPE ") === true
+    : reply.kind === "null" || reply.kind === "null-array";
 
 function outcomeKey(id: ByteString, sequence: number): ByteString {
   return sized(id) + u48(Math.min(sequence, U48_MAX));
@@ -245,9 +322,20 @@ const deadlineOf = (id: ByteString, { checkAt, owner, tenant }: Session): Deadli
 });
 
 function packSession(session: Session): ByteString {
-  const { timeoutMs, lastActive, acknowledged, replyBytes, tenant, checkAt } = session;
-  const numbers = [timeoutMs, lastActive, acknowledged, replyBytes, tenant, checkAt].map(varint).join("");
-  return numbers + packOwner(session.owner) + session.clientKey;
+  return (
+    varint(session.timeoutMs) +
+    varint(session.lastActive) +
+    varint(session.acknowledged) +
+    varint(session.replyBytes) +
+    varint(session.generation) +
+    varint(session.lastOrdered) +
+    sized(session.inline) +
+    varint(session.inlineSequence) +
+    varint(session.tenant) +
+    varint(session.checkAt) +
+    packOwner(session.owner) +
+    session.clientKey
+  );
 }
 
 function unpackSession(record: ByteString): Session {
@@ -257,6 +345,10 @@ function unpackSession(record: ByteString): Session {
     lastActive: unpacker.varint(),
     acknowledged: unpacker.varint(),
     replyBytes: unpacker.varint(),
+    generation: unpacker.varint(),
+    lastOrdered: unpacker.varint(),
+    inline: unpacker.sized(),
+    inlineSequence: unpacker.varint(),
     tenant: unpacker.varint(),
     checkAt: unpacker.varint(),
     owner: unpackOwner(unpacker),
