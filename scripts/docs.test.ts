@@ -75,6 +75,7 @@ const RUN_BY: Readonly<Record<string, readonly string[]>> = {
   "docs/members.md": ["packages/node/test/members/verbs.all.test.ts", GUIDES, ONE_CLUSTER],
   "docs/observers.md": ["packages/node/test/members/observers.all.test.ts"],
   "docs/performance.md": [GUIDES],
+  "docs/proxy.md": ["packages/node/test/cli/proxy.all.test.ts"],
   "docs/receipts.md": ["packages/node/test/client/receipts.all.test.ts"],
   "docs/recover.md": ["packages/node/test/cli/recover.all.test.ts"],
   "docs/redis-migration.md": ["services/redis/test/programs/migration.all.test.ts"],

@@ -25,7 +25,16 @@ export {
   DEFAULT_CONNECTION_LIMITS,
   DEFAULT_DEADLINE_MS,
 } from "./connection/connection.ts";
-export type { Answer, Ending, Finish, LocalOptions, Make, PendingCommand, RunOptions } from "./connection/entry.ts";
+export type {
+  Answer,
+  Ending,
+  Finish,
+  LocalOptions,
+  Make,
+  Ordering,
+  PendingCommand,
+  RunOptions,
+} from "./connection/entry.ts";
 export { ACCESS_REVOKED, indeterminateText, OUT_OF_SPACE, refusalText, spaceRefusal } from "./connection/errors.ts";
 export type { ConnectionHandler, HandlerContext } from "./connection/extension.ts";
 export { NameTable } from "./connection/names.ts";

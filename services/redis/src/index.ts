@@ -3,6 +3,7 @@ import { addressSchema, type Service } from "@quorate/server";
 import { z } from "zod";
 import { redisExtension } from "./connection/handler.ts";
 import { redisModule } from "./module/index.ts";
+import type { ProxyOptions, RedisProxy } from "./proxy/proxy.ts";
 import type { RedisSettings } from "./server/redis-server.ts";
 
 export { type ForwardCounts, forward } from "./forward/forward.ts";
@@ -15,6 +16,10 @@ export { RdbFile } from "./import/rdb-file.ts";
 export { ConnectionLost, type RespAddress, RespClient, RespError, type Servers } from "./import/resp-client.ts";
 export { type VerifyCounts, type VerifyOptions, verify } from "./import/verify.ts";
 export { type RedisSettings, redisExtension };
+
+/** Creates the proxy of `quorate proxy`. Its code is loaded here, because no other verb needs it. */
+export const createProxy = async (options: ProxyOptions): Promise<RedisProxy> =>
+  new (await import("./proxy/proxy.ts")).RedisProxy(options);
 
 export const redisService: Service<"redis", RedisSettings> = {
   name: "redis",

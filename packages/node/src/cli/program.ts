@@ -23,6 +23,7 @@ import { addLevel } from "./level.ts";
 import { addLocal } from "./local.ts";
 import { addMember } from "./member.ts";
 import { addPlan } from "./plan.ts";
+import { addProxy } from "./proxy.ts";
 import { addRecover } from "./recover.ts";
 import { addCall, addExplain, addStatus } from "./remote-commands.ts";
 import { addSkip } from "./skip.ts";
@@ -32,7 +33,7 @@ import { addVote } from "./vote.ts";
 
 /** The verbs, under their headings in the help. */
 const VERB_GROUPS = {
-  "Run:": [addLocal, addPlan, addInit, addStart, addJoin],
+  "Run:": [addLocal, addPlan, addInit, addStart, addJoin, addProxy],
   "Operate:": [addStatus, addExplain, addMember, addLevel, addSkip, addKey, addCertificate, addEncryption, addAudit],
   "Data:": [addCall, addVote, addBackup, addArchive, addRestore, addRecover, addImport, addForward],
   "Ledger:": [addLedger, addStake, addBridge],

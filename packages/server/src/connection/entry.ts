@@ -1,5 +1,5 @@
 // A command in the queue of a connection.
-import type { CommitIndex, Millis, SignInStamp } from "@quorate/core";
+import type { CommitIndex, Millis, Numbering, SignInStamp } from "@quorate/core";
 import { heldBytes, type Reply, type TableEntry } from "@quorate/machine";
 import type { Submission, Words } from "../replica-api.ts";
 
@@ -20,12 +20,24 @@ export type Answer = (reply: Reply, ending: Ending, index: CommitIndex) => void;
 /** A function that converts the state machine's reply before the client gets it. */
 export type Finish = (reply: Reply) => Reply;
 
+/** The place of an ordered command in its session. */
+export interface Ordering {
+  /** Whether an earlier attempt may have been applied. */
+  readonly isRepeated: boolean;
+  /** Called at each submission of the command, because only then is its predecessor in the log known. */
+  numbering(): Numbering;
+}
+
 export interface RunOptions {
   /**
    * The session and sequence number of the command. A command with a session is applied at most once, and always goes through the
    * log.
    */
   readonly session?: NonNullable<Submission["session"]>;
+  /** Like `session`, for an ordered command. While such a command waits for a key, it may be submitted several times. */
+  readonly ordering?: Ordering | undefined;
+  /** The error that the command gets if it is a write. */
+  readonly writeRefusal?: string | undefined;
   readonly clientSignature?: Uint8Array;
   /**
    * The log time after which the command must not be applied. Default: shortly after the time at which the connection stops

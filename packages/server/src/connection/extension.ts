@@ -38,7 +38,12 @@ export interface ConnectionHandler {
 
 export interface HandlerContext {
   readonly access: Access;
-  readonly connection: { readonly database: number; readonly isAllowedIn: boolean };
+  readonly connection: {
+    readonly actor: string;
+    readonly database: number;
+    readonly isAllowedIn: boolean;
+    readonly signInRefusal: string | undefined;
+  };
   readonly pipeline: HandlerPipeline;
 }
 

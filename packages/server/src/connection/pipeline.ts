@@ -177,9 +177,9 @@ export class Pipeline implements HandlerPipeline {
   }
 
   send(entry: Entry, command: TableEntry): void {
-    const { session, stale = this.#options.settings.stale } = entry.options;
-    entry.writes = session !== undefined || command.flags.includes("write");
-    const refused = spaceRefusal(this.#replica, command, entry.words);
+    const { ordering, session, stale = this.#options.settings.stale, writeRefusal } = entry.options;
+    entry.writes = session !== undefined || ordering !== undefined || command.flags.includes("write");
+    const refused = (entry.writes ? writeRefusal : undefined) ?? spaceRefusal(this.#replica, command, entry.words);
     if (refused !== undefined) this.refuse(entry, refused);
     else if (entry.writes && this.#openReads > 0) this.#submitBehindReads(entry, command);
     else if (entry.writes || this.#openWrites > 0 || (!stale && this.#handlersWrite && this.#mayLog(entry)))
@@ -347,7 +347,7 @@ export class Pipeline implements HandlerPipeline {
       this.refuse(entry, neverSent("this replica was frozen"));
       return;
     }
-    const { session, clientSignature, notAfter } = entry.options;
+    const { ordering, session = ordering?.numbering(), clientSignature, notAfter } = entry.options;
     entry.way = "log";
     if (entry.writes) this.#countWrite(1);
     else this.#openLoggedReads++;

@@ -129,7 +129,8 @@ export class BlockingCommands {
       waiter.end();
       stopObservingUser();
     };
-    waiter.start(pipeline.isReplicaWriting);
+    // A repeated pop must fetch its stored reply, even if it has left its keys empty.
+    waiter.start(pipeline.isReplicaWriting || pending.options.ordering?.isRepeated === true);
     if (this.#isLeaving) waiter.unblock();
   }
 }

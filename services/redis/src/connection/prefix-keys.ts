@@ -49,7 +49,7 @@ export function takePrefixKeys(
 ): boolean {
   const [, prefix] = PREFIX_PATTERN.exec(byteString(pending.words[1]!)) ?? [];
   const scan = replica.commands.get("scan")!;
-  if (prefix === undefined || pending.options.session !== undefined) return false;
+  if (prefix === undefined || (pending.options.session ?? pending.options.ordering) !== undefined) return false;
   if (context.access.refusal(pending.user, scan) !== undefined) return false;
   context.pipeline.afterEarlier(pending, () =>
     new Listing({ pending, replica, context, listed, prefix, scan }).start(),

@@ -111,6 +111,15 @@ export class Transaction<Work = never> {
     return this.#watched.size > 0;
   }
 
+  /** Whether a command of the open transaction was refused. */
+  get mustFail(): boolean {
+    return this.#mustFail;
+  }
+
+  revisionOf(watchedKey: ByteString): number | undefined {
+    return this.#watched.get(watchedKey);
+  }
+
   /**
    * Processes a client's command according to the connection's transaction state, and returns what the caller must do next. It is
    * for commands of the state machine, including MULTI and EXEC. If the command is queued for EXEC, `work` is stored with it, and

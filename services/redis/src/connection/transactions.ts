@@ -99,12 +99,25 @@ export class TransactionCommands {
     return true;
   }
 
+  /** Continues a WATCH that the client has sent to another replica. `revision` is the result of `revisionOf` there. */
+  restoreWatch(database: number, revision: number, key: ByteString): Reply {
+    const { actor, signInRefusal } = this.#context.connection;
+    const words = ["WATCH", key].map(bytesOf);
+    const refused = signInRefusal ?? this.#permissionRefusal({ user: actor, words }, this.#commandOf(words));
+    if (refused !== undefined) return errorReply(refused);
+    const step = this.current.take(["WATCH", key]);
+    if (step.kind === "reply") return step.reply;
+    this.#watchIn(database);
+    this.current.watch([key], revision, () => undefined);
+    return OK;
+  }
+
   /**
    * Returns the error message if the user's ACL rules forbid this MULTI or WATCH command with its arguments, and otherwise
    * undefined. EXEC and DISCARD are not refused here, because they must always end the transaction. The permissions for EXEC are
    * checked later, on the combined command that it submits.
    */
-  #permissionRefusal({ user, words }: PendingCommand, command: TableEntry): string | undefined {
+  #permissionRefusal({ user, words }: Pick<PendingCommand, "user" | "words">, command: TableEntry): string | undefined {
     const { access } = this.#context;
     const hasRules = access.permissionsOf(user)?.dependsOnArguments === true;
     return hasRules && (command.name === "MULTI" || command.name === "WATCH")
@@ -119,8 +132,7 @@ export class TransactionCommands {
     pending.onReply = (reply) => {
       const last = lastRevisionIn({ kind: "reply", reply });
       if (last.kind === "revision") {
-        const isOther = this.current.isWatching && this.#watchedDatabase !== connection.database;
-        this.#watchedDatabase = isOther ? "several" : connection.database;
+        this.#watchIn(connection.database);
         this.current.watch(keys, last.revision, (query) => this.#query(query));
       }
       pipeline.answer(pending, last.kind === "revision" ? OK : reply);
@@ -128,6 +140,10 @@ export class TransactionCommands {
     pending.words = LAST_REVISION_QUERY;
     pipeline.holdLater(pending);
     pipeline.send(pending, this.#commandOf(pending.words));
+  }
+
+  #watchIn(database: number): void {
+    this.#watchedDatabase = this.current.isWatching && this.#watchedDatabase !== database ? "several" : database;
   }
 
   #exec(pending: PendingCommand, step: Extract<TransactionStep<Work>, { kind: "submit" }>): void {

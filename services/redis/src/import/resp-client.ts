@@ -1,7 +1,7 @@
 // A client of a Redis server, for copying: words and replies are bytes (one character each), and commands do not wait for the
 // replies of earlier ones.
 import { connect, isIP, type Socket } from "node:net";
-import { connect as connectTls } from "node:tls";
+import { connect as connectTls, createSecureContext, type SecureContext } from "node:tls";
 import { type ByteString, bytesOf, utf8 } from "@quorate/machine";
 import { type Address, printAddress } from "@quorate/server";
 import { encodeCommand } from "../module/resp.ts";
@@ -36,6 +36,15 @@ const CONNECT_MS = 10_000;
 const RETRY_MS = 500;
 const UNANSWERED = /^(TRYAGAIN|LOADING|INDETERMINATE) /;
 
+/** The TLS settings of all connections. A proxy opens thousands of them at once, and each would otherwise build its own. */
+let secureContext: SecureContext | undefined;
+
+export function dial({ host, port, tls }: Pick<RespAddress, "host" | "port" | "tls">): Socket {
+  if (!tls) return connect({ host, port });
+  secureContext ??= createSecureContext();
+  return connectTls({ host, port, secureContext, servername: isIP(host) === 0 ? host : "" });
+}
+
 export class RespClient {
   /** How often a command is sent again if a cluster cannot answer it now. Set it only on a connection that changes no data. */
   retries = 0;
@@ -62,9 +71,11 @@ export class RespClient {
     socket.on("close", () => this.#fail("the server closed the connection"));
   }
 
-  static async connect({ host, port, tls, user, password }: RespAddress): Promise<RespClient> {
+  /** Connects and signs in. `signal` closes the connection at any time. */
+  static async connect({ host, port, tls, user, password }: RespAddress, signal?: AbortSignal): Promise<RespClient> {
     const name = printAddress({ host, port });
-    const socket = tls ? connectTls({ host, port, servername: isIP(host) === 0 ? host : "" }) : connect({ host, port });
+    const socket = dial({ host, port, tls });
+    signal?.addEventListener("abort", () => socket.destroy(new Error("no answer in time")));
     const ready = new Promise<void>((resolve, reject) => {
       socket.once(tls ? "secureConnect" : "connect", resolve);
       socket.once("error", (error) => reject(new ConnectionLost(`cannot connect to ${name}: ${error.message}`)));

@@ -103,7 +103,7 @@ const sub = (command: string, subcommands: string): string =>
  * the commands that have these categories.
  */
 const OF_SERVER: readonly (readonly [categories: string, ...names: string[]])[] = [
-  ["fast connection", "asking auth echo hello ping quit read.mode readonly readwrite reset select"],
+  ["fast connection", "asking auth echo hello ping proxy quit read.mode readonly readwrite reset select"],
   ["fast", "time"],
   ["slow blocking connection", "wait waitaof"],
   ["slow dangerous", "info"],

@@ -45,7 +45,8 @@ export class ClientPause {
    * `all` holds every command. Any other pause holds writes and EXEC.
    */
   holds(route: Route | undefined): boolean {
-    if (this.#mode === undefined) return false;
+    // A proxy would take a paused replica for a failed one.
+    if (this.#mode === undefined || route?.name === "proxy") return false;
     if (this.#mode === "all") return true;
     const flags = route?.machineCommand?.flags;
     return flags?.includes("write") === true || route?.name === "exec";

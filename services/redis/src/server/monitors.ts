@@ -49,7 +49,7 @@ export class Monitors {
 
   /** Shows a command that a client has sent to all monitoring clients, without its secrets. */
   show(client: ClientView, route: Route, words: Words): void {
-    if (this.#clients.size === 0) return;
+    if (this.#clients.size === 0 || route.name === "proxy") return;
     this.#show(`${client.connection.database} ${client.address}`, withoutSecrets(route, words).map(byteString));
   }
 

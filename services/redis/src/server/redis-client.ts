@@ -30,11 +30,13 @@ import {
   joinUnreadChunks,
   type Opening,
   onInput,
+  type RunOptions,
   type Words,
 } from "@quorate/server";
 import { RedisHandler } from "../connection/handler.ts";
+import { ProxyLink } from "./proxy-link.ts";
 import type { Pushes } from "./pushes.ts";
-import { error, markedForRetry, OK, wrongArity } from "./replies.ts";
+import { error, markedForRetry, OK, simple, wrongArity } from "./replies.ts";
 import { RequestParser } from "./request-parser.ts";
 import { type Protocol, writeReply } from "./resp-writer.ts";
 import type { Route, Router } from "./router.ts";
@@ -109,7 +111,7 @@ const PUSHED_BYTES_MAX = 64 * 1024;
  */
 const LINGER_MS = 1000;
 
-const PONG = "+PONG\r\n";
+const PONG = simple("PONG");
 
 /** The state of CLIENT REPLY, which decides whether a command is answered. */
 class ReplyMode {
@@ -120,6 +122,10 @@ class ReplyMode {
     if (this.#suppressed === "none") return true;
     if (this.#suppressed === "next") this.#suppressed = "none";
     return false;
+  }
+
+  get isOn(): boolean {
+    return this.#suppressed === "none";
   }
 
   reset(): void {
@@ -153,6 +159,7 @@ export class RedisClient implements ClientView {
   libraryVersion: ByteString = "";
   activeAt: number;
   lastCommand = "NULL";
+  link: ProxyLink | undefined;
   readonly #socket: Duplex;
   readonly #host: ClientHost;
   readonly #audit: Audit;
@@ -241,6 +248,7 @@ export class RedisClient implements ClientView {
     joinUnreadChunks(socket);
     socket.on("end", () => {
       this.#isHalfClosed = true;
+      this.link?.leave();
       this.blocking.leave();
       this.#scheduleFlush();
     });
@@ -270,8 +278,26 @@ export class RedisClient implements ClientView {
     return this.#host.access.permissionsOf(this.connection.actor)?.mayAccess(key, "read") !== false;
   }
 
+  get omitsReplies(): boolean {
+    return !this.#replyMode.isOn;
+  }
+
+  beginLink(name: ByteString): void {
+    this.link = new ProxyLink(name, this, this.#host, {
+      write: (bytes) => this.#write(bytes),
+      encode: (reply) => this.#encode(reply),
+      disconnect: (reason) => this.#disconnect(reason),
+    });
+  }
+
+  confirm(text: ByteString): void {
+    if (this.link === undefined) this.push(text);
+    else this.link.confirm(text);
+  }
+
   push(text: ByteString): void {
-    this.#write(text);
+    if (this.link === undefined) this.#write(text);
+    else this.link.push(text);
     if (this.#out.length < PUSHED_BYTES_MAX) return;
     this.#send();
     this.#accountMemory();
@@ -282,11 +308,13 @@ export class RedisClient implements ClientView {
   }
 
   end(): void {
+    this.link?.noteClosing();
     this.#isEnding = true;
     this.#scheduleFlush();
   }
 
   kill(): void {
+    if (!this.#isFinished) this.link?.noteClosing();
     this.#isMute = true;
     this.#isEnding = true;
     this.#socket.destroy();
@@ -301,6 +329,8 @@ export class RedisClient implements ClientView {
   /** Disconnects the client if it has stalled or has been idle for too long. Called every second. */
   checkTimeouts(now: number): void {
     const { idleMs, stallMs } = this.#host.limits;
+    if (!this.#isEnding)
+      this.link?.check(now, this.connection.pendingCount > 0 || this.#isPaused || this.heldBytes > 0);
     if (this.#openWrites > 0 && now - this.#writtenAt > stallMs) this.#disconnect("reads-nothing");
     else if (this.heldBytes > 0 && !this.#isPaused && now - this.activeAt > stallMs)
       this.#disconnect("unfinished-request");
@@ -323,6 +353,7 @@ export class RedisClient implements ClientView {
       this.#firstInput = "awaited";
       return;
     }
+    this.link?.leave();
     this.#isHalfClosed = true;
     this.#socket.pause();
     this.#scheduleFlush();
@@ -408,6 +439,8 @@ export class RedisClient implements ClientView {
         if (this.#isPaused) this.#scheduleFlush();
       });
     }
+    if (route?.name === "proxy" && this.link?.follow(words) === true) return;
+    const options = this.link?.begin(words, route);
     this.#host.statistics.commandsProcessed++;
     const followsCaching = this.#hasSentCaching;
     if (route?.name !== "client") this.#hasSentCaching = false;
@@ -420,17 +453,18 @@ export class RedisClient implements ClientView {
       this.lastCommand = route.name;
       this.#host.monitors.show(this, route, words);
       if (route.serverCommand !== undefined) {
-        this.#runServerCommand(route, route.serverCommand, words);
+        this.#runServerCommand(route, route.serverCommand, words, options);
         return;
       }
     }
     const command = route?.machineCommand;
     const answer = this.#answerTo(route, words);
     if (this.#isSubscribed) this.connection.local(() => subscribedError(route), answer, { inTransaction: "run" });
-    else if (command?.name === "PUBLISH" || command?.name === "SPUBLISH") this.#publish(words, answer, command);
+    else if (command?.name === "PUBLISH" || command?.name === "SPUBLISH")
+      this.#publish(words, answer, command, options);
     else if (command !== undefined && this.#host.tracking.of(this) !== undefined)
-      this.#runTracked(words, answer, command, followsCaching);
-    else this.connection.run(words, answer, undefined, command);
+      this.#runTracked(words, answer, command, followsCaching, options);
+    else this.connection.run(words, answer, options, command);
   }
 
   /**
@@ -438,16 +472,17 @@ export class RedisClient implements ClientView {
    * CACHING or MULTI commands, which may still be waiting in the connection's pipeline. So that decision is made only when this
    * command starts.
    */
-  #runTracked(words: Words, answer: Answer, command: TableEntry, followsCaching: boolean): void {
+  #runTracked(words: Words, answer: Answer, command: TableEntry, followsCaching: boolean, options?: RunOptions): void {
     let tracked: Answered | undefined;
     const onStart = (): void => {
+      options?.onStart?.();
       tracked = this.#host.tracking.begin(this, command, words, followsCaching);
     };
     const answerAndTrack: Answer = (reply, ending, index) => {
       answer(reply, ending, index);
       tracked?.(reply, index);
     };
-    this.connection.run(words, answerAndTrack, { onStart }, command);
+    this.connection.run(words, answerAndTrack, { ...options, onStart }, command);
   }
 
   #answerTo(route: Route | undefined, words: Words): Answer {
@@ -456,7 +491,7 @@ export class RedisClient implements ClientView {
     return (reply, _, index) => {
       if (route !== undefined) this.#host.recordCall(this, route, { words, reply, since, hasRun: index > 0 });
       if (reply.kind === "error" && route !== undefined) this.#recordDenial(route, words, reply.text);
-      if (isAnswered) this.#reply(reply);
+      this.#answer(reply, isAnswered);
     };
   }
 
@@ -482,17 +517,17 @@ export class RedisClient implements ClientView {
    * Runs PUBLISH or SPUBLISH, and replaces the reply by the number of subscribers. The state machine cannot return that number,
    * because subscriptions are not part of the replicated state.
    */
-  #publish(words: Words, answer: Answer, command: TableEntry): void {
+  #publish(words: Words, answer: Answer, command: TableEntry, options?: RunOptions): void {
     const { subscriptions } = this.#host;
     const finish = (reply: Reply): Reply => {
       if (reply.kind !== "integer") return reply;
       const channel = tenantPrefix(this.connection.tenant) + byteString(words[1]!);
       return { kind: "integer", value: subscriptions.counts.receivers(channel, command.name === "SPUBLISH") };
     };
-    this.connection.run(words, answer, { finish }, command);
+    this.connection.run(words, answer, { ...options, finish }, command);
   }
 
-  #runServerCommand(route: Route, command: ServerCommand, words: Words): void {
+  #runServerCommand(route: Route, command: ServerCommand, words: Words, options?: RunOptions): void {
     const { connection } = this;
     // The fast path for PING, which clients and load balancers send often.
     const isPing = command.name === "PING" && words.length === 1;
@@ -505,7 +540,7 @@ export class RedisClient implements ClientView {
       this.#host.access.refusal(connection.actor, route.permissionFor([])) === undefined
     ) {
       route.statistics.calls++;
-      if (this.#replyMode.isAnswered()) this.#write(PONG);
+      this.#answer(PONG, this.#replyMode.isAnswered());
       return;
     }
     const args = words.slice(1).map(byteString);
@@ -514,7 +549,7 @@ export class RedisClient implements ClientView {
       return;
     }
     const mayTranslate = command.translate !== undefined && words.length <= SERVER_WORDS_MAX;
-    if (mayTranslate && this.#runTranslated(route, command, args, words)) return;
+    if (mayTranslate && this.#runTranslated(route, command, args, words, options)) return;
     if (command.name === "RESET") this.#replyMode.reset();
     if (command.name === "CLIENT") {
       this.lastCommand = copyOf(`client|${args[0]?.slice(0, 32).toLowerCase() ?? ""}`);
@@ -522,6 +557,7 @@ export class RedisClient implements ClientView {
       const mode = args.length === 2 && args[0]!.toLowerCase() === "reply" ? args[1]!.toLowerCase() : undefined;
       if (mode !== undefined && this.#replyMode.set(mode)) {
         if (mode === "on") connection.local(() => OK, this.#reply, { inTransaction: "run" });
+        else this.#answer(OK, false);
         return;
       }
     }
@@ -559,7 +595,7 @@ export class RedisClient implements ClientView {
         this.#leaveOtherTenant();
         this.#observeUser();
         onAnswered();
-        if (isAnswered && reply !== PUSHED) this.#reply(reply);
+        this.#answer(reply, isAnswered && reply !== PUSHED);
       },
       command,
       words,
@@ -612,7 +648,13 @@ export class RedisClient implements ClientView {
    * If a command that the server normally answers has an equivalent in the state machine for these arguments, such as USER.RULES
    * for ACL SETUSER, runs that equivalent and returns true. Otherwise returns false.
    */
-  #runTranslated(route: Route, command: ServerCommand, args: readonly ByteString[], words: Words): boolean {
+  #runTranslated(
+    route: Route,
+    command: ServerCommand,
+    args: readonly ByteString[],
+    words: Words,
+    options?: RunOptions,
+  ): boolean {
     try {
       const translated = command.translate?.(args, this.#host);
       if (translated === undefined) return false;
@@ -623,7 +665,7 @@ export class RedisClient implements ClientView {
         if (isDefault && reply.kind !== "error") connection.user ??= DEFAULT_USER;
         return reply;
       };
-      connection.run(translated.map(bytesOf), this.#answerTo(route, words), { finish });
+      connection.run(translated.map(bytesOf), this.#answerTo(route, words), { ...options, finish });
     } catch (failure) {
       if (!(failure instanceof CommandError)) throw failure;
       this.connection.local(() => error(failure.reply), this.#answerTo(route, words), { inTransaction: "run" });
@@ -655,10 +697,18 @@ export class RedisClient implements ClientView {
     return undefined;
   }
 
-  readonly #reply = (reply: Reply): void => {
+  readonly #reply = (reply: Reply): void => this.#answer(reply, true);
+
+  /** Ends a request. Each request must pass here exactly once, even if its reply is not shown, because a proxy counts them. */
+  #answer(reply: Reply, isShown: boolean): void {
+    if (this.link !== undefined) this.link.answer(reply, isShown);
+    else if (isShown) this.#write(this.#encode(reply));
+  }
+
+  #encode(reply: Reply): ByteString {
     if (reply.kind === "error") countError(this.#host.statistics, reply.text);
-    this.#write(writeReply(markedForRetry(reply), this.protocol));
-  };
+    return writeReply(markedForRetry(reply), this.protocol);
+  }
 
   #write(text: ByteString): void {
     if (this.#isMute) return;
@@ -730,6 +780,7 @@ export class RedisClient implements ClientView {
   }
 
   #closeBroken(why: string): void {
+    this.link?.leave();
     this.#isMute = true;
     this.#host.logger.warn(
       { server: "redis", client: this.id, address: this.address, why },

@@ -34,6 +34,7 @@ import { DEFAULT_REDIS_LIMITS, type RedisLimits } from "./limits.ts";
 import { isOwnScript, Monitors } from "./monitors.ts";
 import { SERVICE } from "./name.ts";
 import { Parameters } from "./parameters.ts";
+import { Proxies } from "./proxies.ts";
 import { Pushes } from "./pushes.ts";
 import { type AnsweredCall, type ClientHost, RedisClient } from "./redis-client.ts";
 import { readParameter } from "./replicated-parameters.ts";
@@ -228,12 +229,14 @@ class Clients implements ClientHost {
   readonly pushes: Pushes;
   readonly subscriptions: Subscriptions;
   readonly tracking: Tracking;
+  readonly proxies: Proxies;
   readonly monitors: Monitors;
   readonly syncReaders = new Map<ClientView, SyncReader>();
   readonly cluster: ClusterClients = new ClusterClients(this);
   readonly sentinels: Sentinels;
   readonly sentinelEvents: SentinelEvents = new SentinelEvents(this, (client) => {
     this.logRefusal("unavailable", client);
+    client.link?.leave();
     client.kill();
   });
   readonly slowLog = new SlowLog();
@@ -270,6 +273,7 @@ class Clients implements ClientHost {
     this.subscriptions = new Subscriptions(replica, this.pushes, limits.heldBytesMax / 2);
     this.tracking = new Tracking(this, limits.heldBytesMax / 2);
     this.monitors = new Monitors(replica, this.pushes);
+    this.proxies = new Proxies(replica);
     this.sentinels = new Sentinels(replica, advertise);
     this.access = access;
     this.logger = logger;

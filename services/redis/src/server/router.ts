@@ -7,6 +7,7 @@ import { client } from "./commands/client.ts";
 import { command } from "./commands/command.ts";
 import { CONNECTION_COMMANDS } from "./commands/connection.ts";
 import { info } from "./commands/info.ts";
+import { proxy } from "./commands/proxy.ts";
 import { SUBSCRIPTION_COMMANDS } from "./commands/pubsub.ts";
 import { sentinel } from "./commands/sentinel.ts";
 import { ADMINISTRATION_COMMANDS, UNSUPPORTED_COMMANDS } from "./commands/server.ts";
@@ -26,6 +27,7 @@ export const SERVER_COMMANDS: ReadonlyMap<string, ServerCommand> = new Map(
     client,
     command,
     info,
+    proxy,
     sentinel,
     ...SUBSCRIPTION_COMMANDS,
     ...ADMINISTRATION_COMMANDS,

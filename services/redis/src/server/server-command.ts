@@ -12,6 +12,8 @@ import type { LatencyHistogram, LatencySpikes } from "./latency.ts";
 import type { RedisLimits } from "./limits.ts";
 import type { Monitors } from "./monitors.ts";
 import type { Parameters } from "./parameters.ts";
+import type { Proxies } from "./proxies.ts";
+import type { ProxyLink } from "./proxy-link.ts";
 import type { Protocol } from "./resp-writer.ts";
 import type { Route } from "./router.ts";
 import type { SentinelEvents } from "./sentinel-events.ts";
@@ -96,10 +98,17 @@ export interface ClientView {
   readonly unsentBytes: number;
   /** Whether the connection is closing. The client then gets no more messages. */
   readonly isEnding: boolean;
+  /** Whether CLIENT REPLY suppresses the next reply. */
+  readonly omitsReplies: boolean;
+  /** The link, if the client has connected through `quorate proxy`. */
+  readonly link: ProxyLink | undefined;
+  beginLink(name: ByteString): void;
   /** Whether the client may learn of a change of this key. */
   maySee(key: ByteString): boolean;
   /** Sends a complete message that answers no command. */
   push(text: ByteString): void;
+  /** Sends a complete message that is a part of the answer to the running command. */
+  confirm(text: ByteString): void;
   /** Resolves when the socket has taken more bytes, or has closed. */
   written(): Promise<void>;
   /** Closes the connection when the replies so far are written. */
@@ -128,6 +137,7 @@ export interface ServerView {
   readonly cluster: ClusterClients;
   readonly sentinels: Sentinels;
   readonly sentinelEvents: SentinelEvents;
+  readonly proxies: Proxies;
   readonly monitors: Monitors;
   /** The clients that have sent REPLCONF, SYNC or PSYNC. */
   readonly syncReaders: Map<ClientView, SyncReader>;

@@ -17,6 +17,7 @@ import {
 } from "@quorate/machine";
 import type { RunningReplica } from "@quorate/server";
 import { keyEventsOf } from "./key-events.ts";
+import type { ProxyLink } from "./proxy-link.ts";
 import { byTenant, type Pushes } from "./pushes.ts";
 import { bulk } from "./replies.ts";
 import { type Protocol, writePush } from "./resp-writer.ts";
@@ -32,6 +33,7 @@ import {
 
 export interface Subscriber {
   readonly protocol: Protocol;
+  readonly link?: ProxyLink | undefined;
   /** Whether the client may learn of a change of this key. */
   maySee(key: ByteString): boolean;
   /** Sends a complete push message. */
@@ -114,6 +116,7 @@ export class Subscriptions {
       this.#ofClient.set(client, own);
     }
     own[kind].add(name);
+    client.link?.state.noteSubscription(kind, name, true);
     this.#bytes += bytes;
     const clients = this.#topics[kind].get(name);
     if (clients === undefined) this.#topics[kind].set(name, new Set([client]));
@@ -125,6 +128,7 @@ export class Subscriptions {
 
   remove(client: Subscriber, kind: SubscriptionKind, name: ByteString): void {
     if (this.#ofClient.get(client)?.[kind].delete(name) !== true) return;
+    client.link?.state.noteSubscription(kind, name, false);
     const clients = this.#topics[kind].get(name)!;
     clients.delete(client);
     const [bytes, tenant] = [bytesOfSubscription(kind, name), tenantOfName(name)];

@@ -81,7 +81,7 @@ export type Answered = (reply: Reply, index: number) => void;
 /** The approximate bytes of memory for remembering that one client has read one key, in addition to the key's name. */
 const READ_BYTES = 200;
 const SCRIPTS = /^(EVAL|FCALL)/;
-const CHANNEL = "__redis__:invalidate";
+export const INVALIDATIONS = "__redis__:invalidate";
 /**
  * The key events that no client's command causes directly, such as an expiry. With the option NOLOOP of CLIENT TRACKING, a client
  * is not told about its own changes. These events never count as its own.
@@ -374,7 +374,7 @@ export class Tracking {
         client.push(writePush([bulk("tracking-redir-broken"), integer(state.redirect)], client.protocol));
     } else if (target.protocol === 3) target.push(writePush([bulk("invalidate"), names], target.protocol));
     else if (target !== client && this.#host.subscriptions.countOf(target, "channel") > 0)
-      target.push(writePush([bulk("message"), bulk(CHANNEL), names], target.protocol));
+      target.push(writePush([bulk("message"), bulk(INVALIDATIONS), names], target.protocol));
   }
 }
 

@@ -1,4 +1,4 @@
-// Handles signals, progress and metrics for `quorate forward` and `quorate bridge relay`. Both verbs keep no state, so a kill loses nothing.
+// Handles signals, progress and metrics for `quorate forward`, `quorate bridge relay` and `quorate proxy`. These verbs store nothing.
 import { once } from "node:events";
 import { createServer, type Server } from "node:http";
 import { type Instruments, parseAddress } from "@quorate/server";
@@ -11,8 +11,10 @@ interface Work {
   /** `cause` returns the event that has aborted `signal`. */
   run(signal: AbortSignal, cause: () => HostEvent | undefined): Promise<unknown>;
   /** Prints the progress, if it has changed. */
-  show(): void;
-  readonly showMs: number;
+  show?(): void;
+  readonly showMs?: number;
+  /** The answer of `/readyz`, if the verb has that path. */
+  isReady?(): boolean;
   /** The value of `--metrics`. */
   readonly metrics: string | undefined;
   measure(instruments: Instruments): void;
@@ -32,7 +34,7 @@ export async function untilStopped({ host }: Context, work: Work): Promise<void>
     else stop.abort();
   };
   const removals = (["SIGINT", "SIGTERM", "orphaned"] as const).map((event) => host?.on(event, () => onSignal(event)));
-  const timer = setInterval(work.show, work.showMs);
+  const timer = work.show && setInterval(work.show, work.showMs);
   try {
     await work.run(stop.signal, () => cause);
   } finally {
@@ -42,10 +44,12 @@ export async function untilStopped({ host }: Context, work: Work): Promise<void>
   }
 }
 
-async function serveMetrics(address: string, { measure }: Work): Promise<Server> {
+async function serveMetrics(address: string, { isReady, measure }: Work): Promise<Server> {
   const instruments = (await import("@quorate/replica/instruments")).createInstruments();
   measure(instruments);
   const server = createServer(async ({ url }, response) => {
+    if (url === "/readyz" && isReady !== undefined)
+      return void (isReady() ? response.end("ok\n") : response.writeHead(503).end("not ok\n"));
     if (url !== "/metrics") return void response.writeHead(404).end("the metrics are at /metrics\n");
     const { contentType, text } = await instruments.scrape();
     response.writeHead(200, { "content-type": contentType }).end(text);

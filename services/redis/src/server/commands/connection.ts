@@ -211,7 +211,10 @@ async function signIn(
   const [userText, secretText] = [user === undefined ? undefined : textOf(user), textOf(secret)];
   if (secretText === undefined || (user !== undefined && userText === undefined)) return WRONG_PASS;
   try {
-    if (await client.connection.signIn(userText, secretText)) return undefined;
+    if (await client.connection.signIn(userText, secretText)) {
+      client.link?.state.noteSignIn(user === undefined ? [secret] : [user, secret]);
+      return undefined;
+    }
   } catch (failure) {
     if (failure instanceof CommandError) return error(failure.reply);
     throw failure;

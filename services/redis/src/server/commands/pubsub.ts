@@ -15,7 +15,7 @@ function change({ args, client, server }: CommandCall, kind: SubscriptionKind, i
   const { subscriptions } = server;
   const event = `${WORDS[kind]}${isNew ? "" : "un"}subscribe`;
   const confirm = (name: Reply): void =>
-    client.push(writePush([bulk(event), name, integer(subscriptions.countOf(client, kind))], client.protocol));
+    client.confirm(writePush([bulk(event), name, integer(subscriptions.countOf(client, kind))], client.protocol));
   const prefix = tenantPrefix(client.connection.tenant);
   const names = args.length > 0 || isNew ? args : subscriptions.of(client, kind).map(withoutTenant);
   for (const name of names) {

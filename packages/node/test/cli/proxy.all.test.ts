@@ -1,0 +1,82 @@
+// The command of docs/proxy.md, in front of real replicas that fail.
+import { readFileSync } from "node:fs";
+import { atEnd, endProcess, freePorts, pause, RespClient, startProcess, waitUntil } from "@quorate/test-kit";
+import { quorateCommand, startProcessCluster } from "@quorate/test-kit/process-cluster";
+import { expect, it } from "vitest";
+import { EXIT } from "../../src/cli/base/exit-code.ts";
+import { run } from "./run.ts";
+
+const page = readFileSync(new URL("../../../../docs/proxy.md", import.meta.url), "utf8");
+const WAIT_MS = 120_000;
+
+it("clients of the proxy notice no freeze, stop or kill of their replica", async () => {
+  const cluster = await startProcessCluster();
+  const [port, metricsPort] = await freePorts(2);
+  const ports = { 6380: port, 6381: metricsPort, 7001: cluster.redisPort(0), 7002: cluster.redisPort(1) };
+  const line = /^quorate (proxy .*)$/m.exec(page)![1]!.replace(/\d{4}/g, (shown) => String(Reflect.get(ports, shown)));
+  const proxy = startProcess([...(await quorateCommand()), ...line.split(" ")]);
+  const get = (path: string): Promise<string> =>
+    fetch(`http://127.0.0.1:${metricsPort}${path}`).then((response) => response.text(), String);
+  await waitUntil(async () => (await get("/readyz")) === "ok\n", "the proxy", WAIT_MS);
+
+  const counts: number[] = [];
+  const loops: Promise<void>[] = [];
+  let [isOver, failure]: [boolean, unknown] = [false, undefined];
+  atEnd(() => void (isOver = true));
+  const work = async (at: number): Promise<void> => {
+    const [producer, worker] = [await RespClient.connect(port!), await RespClient.connect(port!)];
+    for (let count = 1; !isOver; counts[at] = count++, await pause(100)) {
+      worker.send(["BLPOP", `jobs ${at}`, "0"]);
+      producer.send(["MULTI"], ["INCR", `count ${at}`], ["RPUSH", `jobs ${at}`, String(count)], ["EXEC"]);
+      expect((await producer.replies(4)).at(-1)).toBe(`[:${count} :1]`);
+      expect(await worker.reply()).toBe(`["jobs ${at}" "${count}"]`);
+    }
+  };
+  const addClients = () => loops.push(work(counts.push(0) - 1).catch((error) => void (failure ??= error)));
+  const progress = async (): Promise<void> => {
+    const before = [...counts];
+    await waitUntil(
+      () => failure !== undefined || counts.every((count, at) => count > before[at]! + 1),
+      "progress",
+      WAIT_MS,
+    );
+    expect(failure).toBeUndefined();
+  };
+  const allReady = async (): Promise<boolean> => {
+    await progress();
+    return (await get("/metrics")).match(/^quorate_proxy_replica_ready.* 1$/gm)?.length === 3;
+  };
+
+  addClients();
+  await waitUntil(allReady, "the replica that the command does not name", WAIT_MS);
+  addClients();
+  await progress();
+  cluster.process(0).kill("SIGSTOP");
+  await progress();
+  cluster.process(0).kill("SIGCONT");
+  await waitUntil(allReady, "the frozen replica", WAIT_MS);
+  await cluster.stop(1);
+  await progress();
+  await cluster.start(1);
+  await waitUntil(allReady, "the stopped replica", WAIT_MS);
+  await cluster.kill(2);
+  await progress();
+
+  isOver = true;
+  await Promise.all(loops);
+  expect(failure).toBeUndefined();
+  const metrics = await get("/metrics");
+  expect(metrics).toMatch(/^quorate_proxy_switches_total\S* [1-9]/m);
+  expect(new Set(metrics.match(/quorate_proxy_\w+/g))).toEqual(new Set(page.match(/quorate_proxy_\w+/g)));
+  await endProcess(proxy);
+  expect(proxy.exitCode).toBe(EXIT.ok);
+});
+
+it.each([
+  ["redis://ann:secret@a:1", "give them to the clients"],
+  ["redis://a:1/2", "is not the URL of a replica"],
+  ["redis://a:1 rediss://b:1", "for all replicas or for none"],
+])("quorate proxy refuses %s", async (urls, advice) => {
+  const { code, stderr } = await run("proxy", ...urls.split(" "));
+  expect([code, stderr.includes(advice), stderr.includes("secret")]).toEqual([EXIT.usage, true, false]);
+});

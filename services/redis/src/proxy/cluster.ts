@@ -1,0 +1,132 @@
+// What a proxy knows about its cluster: the id, the commands and the replicas. It assigns each new link to a replica.
+import { type Address, type Logger, NameTable, parseAddress, printAddress } from "@quorate/server";
+import { z } from "zod";
+import { TRAIT } from "../server/proxy-protocol.ts";
+import { DEFAULT_REQUEST_LIMITS } from "../server/request-parser.ts";
+import type { ProxyLimits } from "./limits.ts";
+import { Replica, type ReplicaHost } from "./replica.ts";
+
+/** The number of links that may connect and sign in at one replica at the same time. */
+const OPENING_MAX = 32;
+const REPLICAS_MAX = 256;
+const MEMBERS_MS = 5000;
+
+const commandsSchema = z.tuple([z.int(), z.array(z.tuple([z.string(), z.int()]))]);
+
+export interface ClusterOptions {
+  readonly addresses: readonly Address[];
+  readonly tls: boolean;
+  readonly logger: Logger;
+}
+
+/** A function that opens a link to the assigned replica. */
+type Opener = (replica: Replica) => void;
+
+export class Cluster implements ReplicaHost {
+  readonly limits: ProxyLimits;
+  readonly tls: boolean;
+  readonly replicas: Map<string, Replica> = new Map();
+  /** The id of the first cluster that has served. A restored cluster has another id, because it has another history. */
+  id: string | undefined;
+  /** The limits of the clients' parsers. They become those of the replicas. */
+  readonly requestLimits: { wordsMax: number; requestBytesMax: number; inlineBytesMax: number } = {
+    ...DEFAULT_REQUEST_LIMITS,
+  };
+  readonly #logger: Logger;
+  readonly #given: readonly string[];
+  readonly #waiting = new Set<Opener>();
+  #traits: NameTable<number> | undefined;
+  #membersAgeMs = Infinity;
+
+  constructor({ addresses, logger, tls }: ClusterOptions, limits: ProxyLimits) {
+    this.limits = limits;
+    this.tls = tls;
+    this.#logger = logger;
+    this.#given = addresses.map(printAddress);
+    for (const address of addresses) this.#add(address);
+  }
+
+  get isReady(): boolean {
+    return this.#withState("ready").length > 0;
+  }
+
+  /** Returns the traits of a command. An unknown command may come from an upgrade, so it gets the safest ones. */
+  traitsOf(name: Uint8Array): number {
+    return this.#traits?.find(name) ?? TRAIT.writes | TRAIT.isAlone;
+  }
+
+  async admit(replica: Replica, clusterId: string): Promise<void> {
+    this.id ??= clusterId;
+    if (clusterId !== this.id)
+      throw new Error(`it belongs to the cluster ${clusterId}, not ${this.id}; after a restore, restart the proxy`);
+    if (this.#traits !== undefined) return;
+    const [requestBytesMax, commands] = commandsSchema.parse(await replica.ask("COMMANDS"));
+    this.requestLimits.requestBytesMax = requestBytesMax;
+    this.#traits = new NameTable(new Map(commands));
+  }
+
+  changed({ name, state }: Replica, why: string | undefined): void {
+    this.#logger[state === "ready" ? "info" : "warn"]({ replica: name, state, why }, "a replica has changed its state");
+    this.assign();
+  }
+
+  /** Calls `open` as soon as a replica can take another link. */
+  request(open: Opener): void {
+    this.#waiting.add(open);
+    this.assign();
+  }
+
+  cancel(open: Opener): void {
+    this.#waiting.delete(open);
+  }
+
+  /** Gives each waiting client the replica with the fewest links. */
+  assign(): void {
+    for (const open of this.#waiting) {
+      const free = this.#withState(this.isReady ? "ready" : "slow").filter(({ opening }) => opening < OPENING_MAX);
+      if (free.length === 0) return;
+      const fewest = Math.min(...free.map(({ links }) => links));
+      const best = free.filter(({ links }) => links === fewest);
+      this.#waiting.delete(open);
+      // Many proxies with one client each must not all choose the first replica.
+      open(best[Math.floor(Math.random() * best.length)]!);
+    }
+  }
+
+  /** Whether the caller should ask for the members. Only a client that has signed in gets their addresses. */
+  takeMembersTurn(): boolean {
+    if (this.#membersAgeMs < MEMBERS_MS) return false;
+    this.#membersAgeMs = 0;
+    return true;
+  }
+
+  learn(names: readonly string[]): void {
+    for (const [name, replica] of this.replicas) {
+      if (replica.state !== "down" || names.includes(name) || this.#given.includes(name)) continue;
+      replica.close();
+      this.replicas.delete(name);
+    }
+    for (const address of names.map(parseAddress)) if (address !== undefined) this.#add(address);
+  }
+
+  check(): void {
+    this.#membersAgeMs += this.limits.checkMs;
+    for (const replica of this.replicas.values()) replica.check();
+    this.assign();
+  }
+
+  close(): void {
+    for (const replica of this.replicas.values()) replica.close();
+  }
+
+  #add(address: Address): void {
+    const replica = new Replica(address, this);
+    if (!this.replicas.has(replica.name) && this.replicas.size < REPLICAS_MAX) this.replicas.set(replica.name, replica);
+  }
+
+  /** Returns the replicas in a state, with only the first address of each member. */
+  #withState(wanted: Replica["state"]): readonly Replica[] {
+    const all = [...this.replicas.values()].filter(({ state }) => state === wanted);
+    return all.filter((replica) => all.find(({ member }) => member === replica.member) === replica);
+  }
+}

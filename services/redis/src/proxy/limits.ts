@@ -1,0 +1,34 @@
+// The limits of a proxy. It measures times by counting its own checks, so a proxy that was frozen blames no replica.
+import { HELD_BYTES_MAX } from "@quorate/server";
+
+export interface ProxyLimits {
+  /** The time between two checks of the replicas and the clients. */
+  readonly checkMs: number;
+  /** The time without an answer after which a replica counts as silent. */
+  readonly silenceMs: number;
+  /** The time after which a silent link is given up, even if its replica answers, or if a switch would cause an error. */
+  readonly patienceMs: number;
+  /** The time for which requests wait for a replica with a quorum. */
+  readonly waitMs: number;
+  /** The longest pause between two links of one client. */
+  readonly backoffMs: number;
+  /** The time without a write after which a client gives its session back. */
+  readonly sessionIdleMs: number;
+  /** The time that received requests have to finish when the proxy stops. */
+  readonly drainMs: number;
+  readonly clientsMax: number;
+  /** The memory limit for all clients together. Above it, the client with the largest buffers is disconnected. */
+  readonly heldBytesMax: number;
+}
+
+export const DEFAULT_PROXY_LIMITS: ProxyLimits = {
+  checkMs: 200,
+  silenceMs: 1000,
+  patienceMs: 15_000,
+  waitMs: 30_000,
+  backoffMs: 1000,
+  sessionIdleMs: 10_000,
+  drainMs: 5000,
+  clientsMax: 10_000,
+  heldBytesMax: HELD_BYTES_MAX,
+};

@@ -1,0 +1,104 @@
+// `quorate proxy`: one Redis address for a whole cluster (docs/proxy.md). This file accepts the clients, and stops.
+import { type AddressInfo, createServer, type Server, type Socket } from "node:net";
+import { acceptBacklog, ClientMemory, type Instruments, type Listen, type Logger, listenAt } from "@quorate/server";
+import { Cluster, type ClusterOptions } from "./cluster.ts";
+import { DEFAULT_PROXY_LIMITS, type ProxyLimits } from "./limits.ts";
+import { ProxyClient, type ProxyCounts, type ProxyHost } from "./proxy-client.ts";
+import type { Replica } from "./replica.ts";
+import { SessionPool } from "./session-pool.ts";
+
+const KEEP_ALIVE_MS = 300_000;
+
+export interface ProxyOptions extends ClusterOptions {
+  readonly limits?: Partial<ProxyLimits>;
+}
+
+export class RedisProxy implements ProxyHost {
+  readonly cluster: Cluster;
+  readonly sessions: SessionPool = new SessionPool();
+  readonly memory: ClientMemory;
+  readonly counts: ProxyCounts = { replies: 0, switches: 0, givenUp: 0 };
+  readonly logger: Logger;
+  readonly #server: Server;
+  readonly #clients = new Set<ProxyClient>();
+  #checking: NodeJS.Timeout | undefined;
+  #onEmpty = (): void => {};
+
+  constructor(options: ProxyOptions) {
+    const limits = { ...DEFAULT_PROXY_LIMITS, ...options.limits };
+    this.cluster = new Cluster(options, limits);
+    this.memory = new ClientMemory(limits.heldBytesMax);
+    this.logger = options.logger;
+    const sockets = { allowHalfOpen: true, noDelay: true, keepAlive: true, keepAliveInitialDelay: KEEP_ALIVE_MS };
+    this.#server = createServer(sockets, (socket) => this.#accept(socket));
+  }
+
+  get isReady(): boolean {
+    return this.#server.listening && this.cluster.isReady;
+  }
+
+  /** Resolves with the port, or rejects with a `ServerError`. */
+  async listen(where: Listen): Promise<number> {
+    await listenAt(where, this.#server, "proxy");
+    this.#server.on("error", (cause) => this.logger.error({ cause }, "cannot accept a client"));
+    this.#checking = setInterval(() => this.#check(), this.cluster.limits.checkMs);
+    this.#check();
+    return (this.#server.address() as AddressInfo).port;
+  }
+
+  /** Accepts no more clients, gives the received requests time to finish, and closes all connections. */
+  async close(): Promise<void> {
+    await acceptBacklog(this.#server);
+    this.#server.close();
+    for (const client of this.#clients) client.drain();
+    const late = setTimeout(() => {
+      for (const client of this.#clients) client.disconnect();
+    }, this.cluster.limits.drainMs);
+    if (this.#clients.size > 0) await new Promise<void>((resolve) => (this.#onEmpty = resolve));
+    clearTimeout(late);
+    clearInterval(this.#checking);
+    this.cluster.close();
+  }
+
+  closed(client: ProxyClient): void {
+    this.#clients.delete(client);
+    if (this.#clients.size === 0) this.#onEmpty();
+  }
+
+  measure({ counterOf, gauge }: Instruments): void {
+    const { cluster, counts, memory } = this;
+    const ofReplicas = (name: string, help: string, read: (replica: Replica) => number): void =>
+      gauge(
+        name,
+        help,
+        (set) => {
+          for (const replica of cluster.replicas.values()) set(read(replica), { replica: replica.name });
+        },
+        ["replica"],
+      );
+    gauge("proxy_clients", "Connected clients.", (set) => set(this.#clients.size));
+    gauge("proxy_buffer_bytes", "Memory of requests, replies and the states of connections.", (set) =>
+      set(memory.bytes),
+    );
+    ofReplicas("proxy_replica_ready", "1 if the replica answers and has a quorum.", ({ state }) =>
+      Number(state === "ready"),
+    );
+    ofReplicas("proxy_replica_clients", "Clients that use the replica.", ({ links }) => links);
+    counterOf("proxy_replies_total", "Commands that replicas have answered.", (set) => set(counts.replies));
+    counterOf("proxy_switches_total", "Connections to replicas that the proxy has replaced.", (set) =>
+      set(counts.switches),
+    );
+    counterOf("proxy_given_up_total", "Commands that got no reply from a replica.", (set) => set(counts.givenUp));
+  }
+
+  #accept(socket: Socket): void {
+    if (this.#clients.size < this.cluster.limits.clientsMax) this.#clients.add(new ProxyClient(socket, this));
+    else socket.on("error", () => {}).end("-ERR max number of clients reached\r\n", () => socket.destroy());
+  }
+
+  #check(): void {
+    this.cluster.check();
+    this.sessions.check();
+    for (const client of this.#clients) client.check();
+  }
+}

@@ -1,0 +1,109 @@
+// One address of a replica, and the connection on which the proxy asks that replica about itself.
+import { type Address, printAddress } from "@quorate/server";
+import { z } from "zod";
+import { RespClient, type RespReply } from "../import/resp-client.ts";
+import type { Readiness } from "../server/proxy-protocol.ts";
+import type { ProxyLimits } from "./limits.ts";
+
+const statusSchema = z.tuple([z.string(), z.int(), z.enum(["ready", "slow", "unready"])]);
+
+export interface ReplicaHost {
+  readonly limits: ProxyLimits;
+  readonly tls: boolean;
+  /** Rejects if the proxy must not use a replica of this cluster. */
+  admit(replica: Replica, clusterId: string): Promise<void>;
+  changed(replica: Replica, why: string | undefined): void;
+}
+
+export class Replica {
+  readonly address: Address;
+  readonly name: string;
+  state: Readiness | "unknown" | "silent" | "down" = "unknown";
+  /** The member number. Two addresses may lead to the same member. */
+  member = -1;
+  /** The time since the replica was last ready. */
+  unreadyMs = 0;
+  links = 0;
+  /** The number of links that are not restored yet. */
+  opening = 0;
+  readonly #host: ReplicaHost;
+  #connection: { readonly client: Promise<RespClient>; readonly end: AbortController } | undefined;
+  /** How long the open question about the status has waited. */
+  #askedMs: number | undefined;
+  #isClosed = false;
+
+  constructor(address: Address, host: ReplicaHost) {
+    this.address = address;
+    this.name = printAddress(address);
+    this.#host = host;
+  }
+
+  get hasFailed(): boolean {
+    return this.state === "silent" || this.state === "down";
+  }
+
+  check(): void {
+    const { checkMs, patienceMs, silenceMs } = this.#host.limits;
+    this.unreadyMs = this.state === "ready" ? 0 : this.unreadyMs + checkMs;
+    if (this.#askedMs === undefined) {
+      void this.#askStatus();
+      return;
+    }
+    this.#askedMs += checkMs;
+    if (this.#askedMs >= silenceMs && !this.hasFailed) this.#enter("silent");
+    // After a long partition, TCP would take minutes to send the question again.
+    if (this.#askedMs % patienceMs < checkMs) this.#connection?.end.abort();
+  }
+
+  /** Resolves with whether the replica has closed a link on purpose. */
+  async hasClosed(link: string): Promise<boolean> {
+    return (await this.ask("CLOSED", link).catch(({ message }: Error) => this.#enter("down", message))) === 1;
+  }
+
+  /** Sends a PROXY command. A connection that was open before may have been killed, so it is replaced once. */
+  async ask(...args: readonly string[]): Promise<RespReply> {
+    const wasOpen = this.#connection !== undefined;
+    return await this.#askOnce(args).catch((error) => (wasOpen ? this.#askOnce(args) : Promise.reject(error)));
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.#connection?.end.abort();
+  }
+
+  async #askOnce(args: readonly string[]): Promise<RespReply> {
+    if (this.#isClosed) throw new Error("the proxy no longer uses this replica");
+    if (this.#connection === undefined) {
+      const end = new AbortController();
+      const address = { ...this.address, tls: this.#host.tls, user: "", password: "" };
+      this.#connection = { client: RespClient.connect(address, end.signal), end };
+    }
+    const connection = this.#connection;
+    try {
+      return await (await connection.client).run("PROXY", ...args);
+    } catch (error) {
+      connection.end.abort();
+      if (this.#connection === connection) this.#connection = undefined;
+      throw error;
+    }
+  }
+
+  async #askStatus(): Promise<void> {
+    this.#askedMs = 0;
+    try {
+      const [clusterId, member, readiness] = statusSchema.parse(await this.ask("STATUS"));
+      if (readiness !== "unready") await this.#host.admit(this, clusterId);
+      this.member = member;
+      this.#enter(readiness);
+    } catch (error) {
+      this.#enter("down", (error as Error).message);
+    }
+    this.#askedMs = undefined;
+  }
+
+  #enter(state: Replica["state"], why?: string): void {
+    if (state === this.state || this.#isClosed) return;
+    this.state = state;
+    this.#host.changed(this, why);
+  }
+}

@@ -1,0 +1,219 @@
+// The unanswered requests of one client, and their session. This class decides what a link gets next, and does no I/O.
+//
+// Guarantees:
+// - A request keeps its number on all links, and is never sent with a number of another session.
+// - A repeated read never sees a later write. A write waits for earlier reads without a number, and any request behind an
+//   unanswered write gets a number, so that its reply is stored.
+// - After an `INDETERMINATE`, no request is sent until the session is attached again. The old attempt cannot be applied after that.
+import { randomUUID } from "node:crypto";
+import { type ByteString, byteString, bytesOf, copyOf, joined } from "@quorate/machine";
+import type { Words } from "@quorate/server";
+import { encodeCommand } from "../module/resp.ts";
+import { PART, TRAIT } from "../server/proxy-protocol.ts";
+import type { Cluster } from "./cluster.ts";
+import { KeptState } from "./kept-state.ts";
+import { instruction } from "./link.ts";
+import type { Session, SessionPool } from "./session-pool.ts";
+
+/** The limits above which the proxy reads no more requests. The count stays below the window of a session. */
+const REQUESTS_MAX = 1000;
+const BYTES_MAX = 1024 * 1024;
+/** The estimated memory overhead of a request. */
+const REQUEST_BYTES = 256;
+/** The number of failed replicas after which a read is not repeated, because it may have caused the failures. */
+const FAILURES_MAX = 2;
+const NAME_BYTES_MAX = 64;
+
+interface Request {
+  readonly name: Uint8Array;
+  readonly heldBytes: number;
+  bytes: ByteString;
+  /** The traits of the command, as of the last time that it was sent. */
+  traits: number;
+  /** The number in the session; 0 if the request has none. */
+  sequence: number;
+  failures: number;
+}
+
+const has = ({ traits }: Request, trait: number): boolean => (traits & trait) !== 0;
+const isPlainRead = (request: Request): boolean => has(request, TRAIT.reads) && request.sequence === 0;
+
+export class Requests {
+  readonly state: KeptState = new KeptState();
+  /** The time since the session was last needed. */
+  #idleMs = 0;
+  readonly #cluster: Cluster;
+  readonly #pool: SessionPool;
+  readonly #queue: Request[] = [];
+  #bytes = 0;
+  #session: Session | undefined;
+  #hasOpenNumbers = false;
+  #link = newLink();
+
+  constructor(cluster: Cluster, pool: SessionPool) {
+    this.#cluster = cluster;
+    this.#pool = pool;
+  }
+
+  get count(): number {
+    return this.#queue.length;
+  }
+
+  get heldBytes(): number {
+    return this.#bytes + this.state.bytes;
+  }
+
+  get isFull(): boolean {
+    return this.count >= REQUESTS_MAX || this.#bytes >= BYTES_MAX;
+  }
+
+  get isAttaching(): boolean {
+    return this.#link.session === "attaching";
+  }
+
+  /** Whether the failure of one more replica would make a read fail. */
+  get hasSuspect(): boolean {
+    return this.#queue.some(({ failures }) => failures === FAILURES_MAX - 1);
+  }
+
+  add(words: Words): void {
+    const texts = words.map(byteString);
+    const name = texts[0]!.slice(0, NAME_BYTES_MAX);
+    // A client must not give instructions to the link. Without arguments, the replica refuses the command.
+    const bytes = name.toLowerCase() === "proxy" ? instruction() : joined(encodeCommand(texts));
+    const heldBytes = REQUEST_BYTES + bytes.length;
+    this.#queue.push({ name: bytesOf(name), bytes, heldBytes, traits: 0, sequence: 0, failures: 0 });
+    this.#bytes += heldBytes;
+  }
+
+  /** Returns all that the link may get now. */
+  takeOutput(): ByteString {
+    const link = this.#link;
+    let output = "";
+    if (link.session === "attached" && this.#session === undefined) {
+      link.session = "none";
+      output += instruction("DETACH");
+    }
+    for (let next = link.isNumbering ? -1 : 0; link.sent < this.count && link.session !== "attaching"; ) {
+      const request = this.#queue[link.sent]!;
+      request.traits = this.#cluster.traitsOf(request.name);
+      if (this.#mustWait(request)) break;
+      const needsNumber = has(request, TRAIT.writes) || request.sequence > 0 || link.writes > 0;
+      if (link.session === "none" && (needsNumber || this.#hasOpenNumbers)) return output + this.#attach();
+      if (needsNumber && link.session === "attached") request.sequence ||= ++this.#session!.sequence;
+      if (request.sequence !== next)
+        output += instruction("NUMBER", request.sequence, this.#session?.acknowledged ?? 0);
+      link.isNumbering = request.sequence > 0;
+      next = link.isNumbering ? request.sequence + 1 : 0;
+      output += request.bytes;
+      this.#count(request, 1);
+    }
+    return output;
+  }
+
+  /** Takes the name of the attached session. Returns false if the open numbers cannot be resolved. */
+  attached(id: ByteString): boolean {
+    const session = this.#session!;
+    if (id !== session.id && this.#queue.some(({ sequence }) => sequence > 0)) return false;
+    if (id === "" && this.#hasOpenNumbers) return false;
+    this.#hasOpenNumbers = false;
+    this.#idleMs = 0;
+    // Without a session, the replica refuses each write with the reason.
+    this.#link.session = id === "" ? "refused" : "attached";
+    if (id === "") this.release();
+    else session.id = copyOf(id);
+    return true;
+  }
+
+  /** Removes the oldest request, which has got its reply. */
+  answered(): void {
+    const [request, signIn] = [this.#queue.shift()!, this.state.get(PART.signIn)];
+    this.#bytes -= request.heldBytes;
+    this.#count(request, -1);
+    this.state.commit(request.bytes);
+    if (request.sequence > 0) {
+      this.#session!.acknowledged = request.sequence;
+      this.#idleMs = 0;
+    }
+    if (this.state.get(PART.signIn) !== signIn) this.release();
+    if (this.#link.session === "refused" && this.#link.sent === 0) this.#link.session = "none";
+  }
+
+  /** Prepares to send all requests again on the next link. */
+  linkEnded(hasReplicaFailed: boolean): void {
+    for (const request of hasReplicaFailed ? this.#queue.slice(0, this.#link.sent) : [])
+      if (isPlainRead(request) && ++request.failures === FAILURES_MAX) request.bytes = instruction("FAIL");
+    this.#link = newLink();
+  }
+
+  /** Forgets the failures of earlier replicas, because the current one has survived the requests. */
+  acquit(): void {
+    for (const request of this.#queue) request.failures = 0;
+  }
+
+  /**
+   * Removes all requests, and returns their errors. Call it without a link. `mayContinue` says whether later requests keep their
+   * meaning; they would not after a lost SELECT or MULTI.
+   */
+  giveUp(why: string): { readonly errors: ByteString; readonly mayContinue: boolean } {
+    const requests = this.#queue.splice(0);
+    // Some clients repeat a whole pipeline if its first command gets TRYAGAIN.
+    const open = requests.findLastIndex(({ sequence }) => sequence > 0) + 1;
+    const errors =
+      `-INDETERMINATE ${why}; the command may have been applied; read before you send it again\r\n`.repeat(open) +
+      `-TRYAGAIN NOQUORUM ${why}; the command was not applied\r\n`.repeat(requests.length - open);
+    this.#bytes = 0;
+    this.#hasOpenNumbers ||= open > 0;
+    if (this.#session !== undefined) this.#session.acknowledged = this.#session.sequence;
+    const mayAllFail = requests.every(({ name }) => (this.#cluster.traitsOf(name) & TRAIT.mayFail) !== 0);
+    return { errors, mayContinue: mayAllFail && this.state.get(PART.transaction) === "" };
+  }
+
+  /** Gives the session back if the client has not written for a while, and returns whether it has done so. */
+  releaseIfIdle(): boolean {
+    const { checkMs, sessionIdleMs } = this.#cluster.limits;
+    if (this.#session === undefined || this.#hasOpenNumbers || this.isAttaching) return false;
+    this.#idleMs += checkMs;
+    if (this.#idleMs >= sessionIdleMs && this.#queue.every(({ sequence }) => sequence === 0)) this.release();
+    return this.#session === undefined;
+  }
+
+  release(): void {
+    if (this.#session !== undefined) this.#pool.giveBack(this.#session);
+    this.#session = undefined;
+  }
+
+  #mustWait(request: Request): boolean {
+    const { reads, sent } = this.#link;
+    if (sent === 0) return false;
+    return (
+      has(request, TRAIT.isAlone) || has(this.#queue[0]!, TRAIT.isAlone) || (reads > 0 && has(request, TRAIT.writes))
+    );
+  }
+
+  #attach(): ByteString {
+    this.#session ??= this.#pool.take(this.state.get(PART.signIn));
+    this.#link.session = "attaching";
+    // An unknown name opens a session. It is random, because the cluster refuses a command that equals a skipped one.
+    return instruction("ATTACH", this.#session.id || randomUUID(), ++this.#session.generation);
+  }
+
+  #count(request: Request, change: 1 | -1): void {
+    this.#link.sent += change;
+    if (has(request, TRAIT.writes)) this.#link.writes += change;
+    else if (isPlainRead(request)) this.#link.reads += change;
+  }
+}
+
+/** The progress of the current link. */
+interface LinkProgress {
+  /** The number of unanswered requests that the link has got, and of the writes and the reads without a number among them. */
+  sent: number;
+  writes: number;
+  reads: number;
+  /** Whether the replica gives the next request a number. */
+  isNumbering: boolean;
+  session: "none" | "attaching" | "attached" | "refused";
+}
+
+const newLink = (): LinkProgress => ({ sent: 0, writes: 0, reads: 0, isNumbering: false, session: "none" });

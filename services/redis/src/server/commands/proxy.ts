@@ -1,0 +1,48 @@
+// PROXY: the questions of `quorate proxy`, and the begin of its links. proxy-protocol.ts describes a link.
+import { CommandError, copyOf } from "@quorate/machine";
+import { traitsOf } from "../proxies.ts";
+import { array, bulk, error, integer } from "../replies.ts";
+import { PUSHED, type ServerCommand } from "../server-command.ts";
+
+const LINK_NAME_BYTES_MAX = 64;
+
+export const proxy: ServerCommand = {
+  name: "PROXY",
+  arity: -1,
+  group: "connection",
+  need: "none",
+  summary: "Internal: serves quorate proxy.",
+  syntax: "PROXY subcommand [argument ...]",
+  subcommands: ["closed", "commands", "fail", "link", "status"],
+  when: "answered",
+  inTransaction: "run",
+  worksWhileSubscribed: true,
+  blocksReading: true,
+  run({ args: [subcommand, name = "", cluster], client, onAnswered, server }) {
+    const { proxies, replica } = server;
+    switch (subcommand?.toLowerCase()) {
+      case "status":
+        return array([bulk(replica.genesis.clusterId), integer(replica.number ?? -1), bulk(proxies.readiness())]);
+      case "commands": {
+        const commands = server.routes.map((route) => array([bulk(route.name), integer(traitsOf(route))]));
+        return array([integer(server.limits.requestBytesMax), array(commands)]);
+      }
+      case "closed":
+        return integer(Number(proxies.hasClosed(name)));
+      case "link":
+        if (cluster === undefined || name.length > LINK_NAME_BYTES_MAX || client.link !== undefined) break;
+        if (cluster === replica.genesis.clusterId) {
+          client.beginLink(copyOf(name));
+          return PUSHED;
+        }
+        onAnswered(() => client.end());
+        return error("ERR this replica belongs to another cluster; restart the proxy");
+      // A proxy sends this in the place of a read. A thrown error also fails an open transaction.
+      case "fail":
+        throw new CommandError(
+          "ERR two replicas failed before they answered this read, so the proxy does not repeat it",
+        );
+    }
+    throw new CommandError("ERR only quorate proxy uses this command, and it must connect directly to the replicas");
+  },
+};

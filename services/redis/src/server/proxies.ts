@@ -1,0 +1,50 @@
+// What a replica tells proxies about itself. None of it is data of a user, because a proxy has no credentials.
+import { performance } from "node:perf_hooks";
+import { type ByteString, bytesOf } from "@quorate/machine";
+import type { RunningReplica } from "@quorate/server";
+import { type Readiness, TRAIT } from "./proxy-protocol.ts";
+import type { Route } from "./router.ts";
+
+const SLOW_MS = 1000;
+const CLOSED_LINKS_MAX = 32_768;
+const QUERY = [bytesOf("USER.REVISION")];
+
+export class Proxies {
+  readonly #replica: RunningReplica;
+  /** The names of the last links that the server has closed on purpose. A last frame could stay behind unread replies. */
+  readonly #closed = new Set<ByteString>();
+  #readSince: number | undefined;
+
+  constructor(replica: RunningReplica) {
+    this.#replica = replica;
+  }
+
+  /** A replica that is cut off reports a quorum until its links time out. A read that waits shows that earlier. */
+  readiness(): Readiness {
+    if (!this.#replica.ready().ready) return "unready";
+    if (this.#readSince !== undefined) return performance.now() - this.#readSince > SLOW_MS ? "slow" : "ready";
+    this.#readSince = performance.now();
+    this.#replica.read(QUERY, () => (this.#readSince = undefined));
+    return "ready";
+  }
+
+  noteClosed(link: ByteString): void {
+    if (this.#closed.add(link).size > CLOSED_LINKS_MAX) this.#closed.delete(this.#closed.values().next().value!);
+  }
+
+  hasClosed(link: ByteString): boolean {
+    return this.#closed.has(link);
+  }
+}
+
+export function traitsOf({ machineCommand, name, serverCommand }: Route): number {
+  if (name === "ping" || name === "echo") return TRAIT.mayFail;
+  if (machineCommand === undefined) return TRAIT.isAlone | (serverCommand?.translate === undefined ? 0 : TRAIT.writes);
+  if (name === "exec") return TRAIT.writes;
+  if (name === "watch") return TRAIT.isAlone;
+  const { blocks, flags } = machineCommand;
+  if (flags.includes("connection")) return 0;
+  // KEYS can consist of several reads, which cannot share a number.
+  const isAlone = blocks !== undefined || name === "keys";
+  return TRAIT.mayFail | (flags.includes("write") ? TRAIT.writes : TRAIT.reads) | (isAlone ? TRAIT.isAlone : 0);
+}

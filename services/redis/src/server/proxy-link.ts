@@ -1,0 +1,244 @@
+// The replica's end of a link of `quorate proxy` (proxy-protocol.ts). It numbers the commands, and puts the output into frames.
+//
+// Each request gets exactly one frame with a reply, and that reply is final. If this replica cannot give a final reply, it leaves the
+// link. Any client can open a link, and gains no permission by it.
+import { type ByteString, byteString, type Reply } from "@quorate/machine";
+import { isPassingRefusal, type Make, printAddress, type RunOptions, type Words } from "@quorate/server";
+import { RedisHandler } from "../connection/handler.ts";
+import type { TransactionCommands } from "../connection/transactions.ts";
+import { LinkSession, needsRepeat } from "./link-session.ts";
+import { LinkState, type TransactionFacts } from "./link-state.ts";
+import { traitsOf } from "./proxies.ts";
+import { encodeFrame, FRAME, type FrameType, TRAIT } from "./proxy-protocol.ts";
+import { OK, wholeNumber } from "./replies.ts";
+import type { Route } from "./router.ts";
+import type { ClientView, ServerView } from "./server-command.ts";
+
+export interface LinkOutput {
+  write(bytes: ByteString): void;
+  encode(reply: Reply): ByteString;
+  disconnect(reason: string): void;
+}
+
+/** The state of the transaction after a command. It is noted when the next command starts, which may be before the reply. */
+interface After {
+  transaction?: TransactionFacts;
+}
+
+interface OpenRequest {
+  readonly words: Words;
+  readonly route: Route | undefined;
+  /** The number of the request if an earlier link may have applied it, and otherwise 0. */
+  readonly repeated: number;
+  readonly after: After;
+}
+
+const SESSION_NAME_BYTES_MAX = 64;
+const NO_NUMBER = "ERR the proxy has sent this write without a number; restart the proxy";
+
+export class ProxyLink {
+  readonly state: LinkState;
+  readonly #name: ByteString;
+  readonly #client: ClientView;
+  readonly #server: ServerView;
+  readonly #output: LinkOutput;
+  readonly #transactions: TransactionCommands;
+  readonly #open: OpenRequest[] = [];
+  #phase: "restoring" | "serving" | "left" = "restoring";
+  #session: LinkSession | undefined;
+  #writeRefusal = NO_NUMBER;
+  /** The number of the next request; 0 if it has none. */
+  #sequence = 0;
+  #after: After = {};
+  /** The messages that belong to the next reply. */
+  #confirmations = "";
+  #isPinned = false;
+  #isAskingMembers = false;
+
+  constructor(name: ByteString, client: ClientView, server: ServerView, output: LinkOutput) {
+    this.#name = name;
+    this.#client = client;
+    this.#server = server;
+    this.#output = output;
+    this.#transactions = RedisHandler.of(client.connection).transactions;
+    this.state = new LinkState(client, server, this.#transactions);
+  }
+
+  /** Follows a PROXY command if it is an instruction, which gets no reply. Returns whether it is one. */
+  follow(words: Words): boolean {
+    const [instruction, first = "", second, third = ""] = words.slice(1, 5).map(byteString);
+    switch (instruction) {
+      // NUMBER sequence acknowledged: the following requests have consecutive numbers, or none after 0.
+      case "NUMBER":
+        this.#sequence = wholeNumber(first) ?? 0;
+        if (this.#session !== undefined) this.#session.acknowledged = wholeNumber(second) ?? 0;
+        break;
+      // ATTACH session generation
+      case "ATTACH":
+        this.#attach(first.slice(0, SESSION_NAME_BYTES_MAX), wholeNumber(second) ?? 0, words);
+        break;
+      case "DETACH":
+        this.#session = undefined;
+        break;
+      // WATCH database revision key
+      case "WATCH":
+        this.#restore(words, () => this.#transactions.restoreWatch(Number(first), Number(second), third));
+        break;
+      case "ABORT":
+        this.#restore(words, () => {
+          this.#transactions.current.fail();
+          return OK;
+        });
+        break;
+      case "RESTORED":
+        this.#inTurn(
+          words,
+          () => OK,
+          () => this.#serve(),
+        );
+        break;
+      // The client has closed its side of the connection.
+      case "END":
+        this.#client.blocking.leave();
+        break;
+      case "MEMBERS":
+        void this.#sendMembers();
+        break;
+      default:
+        return false;
+    }
+    return true;
+  }
+
+  /** Registers a request, and returns the options with which the state machine must run it. */
+  begin(words: Words, route: Route | undefined): RunOptions {
+    const sequence = this.#sequence === 0 ? 0 : this.#sequence++;
+    const ordering = sequence === 0 ? undefined : this.#session?.orderingOf(sequence);
+    const before = this.#after;
+    // The commands of the server report no start. Those that can change a transaction run alone.
+    const after = (this.#after = route?.serverCommand === undefined ? {} : before);
+    this.#open.push({ words, route, repeated: ordering?.isRepeated === true ? sequence : 0, after });
+    const onStart = (): void => {
+      if (after !== before) before.transaction = this.state.transactionNow();
+    };
+    return { onStart, ordering, writeRefusal: ordering === undefined ? this.#writeRefusal : undefined };
+  }
+
+  /** Answers the oldest request. Without `isShown`, the client does not get the reply. */
+  answer(reply: Reply, isShown: boolean): void {
+    const request = this.#open.shift();
+    const confirmations = this.#confirmations;
+    this.#confirmations = "";
+    if (this.#phase !== "serving") this.#checkRestored(reply);
+    else if (needsRepeat(reply)) this.leave();
+    // A protocol error belongs to no request.
+    else if (request === undefined) this.push(this.#output.encode(reply));
+    else {
+      const stored =
+        request.repeated > 0 && reply.kind === "error" && this.#session?.corrected(request.repeated, reply);
+      this.#finish(request, reply, confirmations + (isShown ? this.#output.encode(stored || reply) : ""));
+    }
+  }
+
+  confirm(bytes: ByteString): void {
+    this.#confirmations += bytes;
+  }
+
+  push(bytes: ByteString): void {
+    // A copy for PSYNC begins before the reply.
+    if (this.#server.syncReaders.has(this.#client)) this.#pin(true);
+    this.#send(FRAME.push, bytes);
+  }
+
+  /** Called every second. `isBusy` says that a request waits, or has arrived in part. */
+  check(now: number, isBusy: boolean): void {
+    if (isBusy) this.#send(FRAME.beat);
+    this.#session?.keep(now);
+  }
+
+  /** Ends the link, and asks the proxy to continue on another one. */
+  leave(): void {
+    if (this.#phase === "left") return;
+    this.#send(FRAME.leave);
+    this.#phase = "left";
+    this.#client.end();
+  }
+
+  /** Notes that the server closes the connection. Unless the link has left, the proxy must close its client too. */
+  noteClosing(): void {
+    if (this.#phase !== "left") this.#server.proxies.noteClosed(this.#name);
+  }
+
+  #finish({ after, repeated, route, words }: OpenRequest, reply: Reply, bytes: ByteString): void {
+    const { state } = this;
+    const changesSettings = route !== undefined && (traitsOf(route) & TRAIT.mayFail) === 0;
+    if (changesSettings) state.noteSettings();
+    if (route?.name === "watch" && reply.kind !== "error") state.noteWatched(words.slice(1));
+    state.noteTransaction(after.transaction ?? state.transactionNow(), reply);
+    const isPinned = changesSettings || this.#isPinned ? state.isPinned : false;
+    if (isPinned) this.#pin(true);
+    this.#output.write(state.takeFrames() + encodeFrame(FRAME.reply, bytes));
+    this.#pin(isPinned);
+    // A stored reply may be older than the tracking on this link.
+    if (repeated > 0 && state.farewell !== "") this.push(state.farewell);
+  }
+
+  #pin(isPinned: boolean): void {
+    if (isPinned !== this.#isPinned) this.#send(FRAME.pinned, isPinned ? "1" : "0");
+    this.#isPinned = isPinned;
+  }
+
+  #restore(words: Words, make: Make): void {
+    this.#inTurn(words, make, (reply) => this.#checkRestored(reply));
+  }
+
+  #checkRestored(reply: Reply): void {
+    // The proxy already has these changes.
+    this.state.takeFrames();
+    if (reply.kind !== "error" || this.#client.isEnding) return;
+    if (isPassingRefusal(reply)) this.leave();
+    else this.#output.disconnect("not-restored");
+  }
+
+  #serve(): void {
+    if (this.#phase !== "restoring") return;
+    this.#phase = "serving";
+    this.state.noteSettings();
+    this.state.noteTransaction(this.state.transactionNow(), OK);
+    this.state.takeFrames();
+    this.#send(FRAME.restored);
+  }
+
+  #attach(id: ByteString, generation: number, words: Words): void {
+    const session = new LinkSession(this.#server, this.#client.connection, id, generation);
+    this.#inTurn(
+      words,
+      () => session.attach(),
+      (reply) => {
+        if (needsRepeat(reply) || isPassingRefusal(reply)) return this.leave();
+        this.#session = reply.kind === "error" ? undefined : session;
+        this.#writeRefusal = reply.kind === "error" ? reply.text : NO_NUMBER;
+        this.#send(FRAME.attached, this.#session?.id);
+      },
+    );
+  }
+
+  /** Names the other members to a client that may also ask SENTINEL for them. */
+  async #sendMembers(): Promise<void> {
+    const { actor, signInRefusal } = this.#client.connection;
+    if (this.#isAskingMembers || (signInRefusal ?? this.#server.access.refusalFor("sign-in", actor)) !== undefined)
+      return;
+    this.#isAskingMembers = true;
+    const others = await this.#server.sentinels.others();
+    this.#isAskingMembers = false;
+    this.#send(FRAME.members, others.map(({ address }) => printAddress(address)).join(" "));
+  }
+
+  #inTurn(words: Words, make: Make, answer: (reply: Reply) => void): void {
+    this.#client.connection.local(make, answer, { when: "answered", inTransaction: "run" }, words);
+  }
+
+  #send(type: FrameType, content?: ByteString): void {
+    if (this.#phase !== "left") this.#output.write(encodeFrame(type, content));
+  }
+}

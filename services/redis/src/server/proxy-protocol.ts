@@ -1,0 +1,81 @@
+// The protocol between `quorate proxy` and a replica (docs/decisions/0046). The proxy has one connection, a link, for each client.
+//
+// A link begins with `PROXY LINK`, the commands that restore the client's connection, and `PROXY RESTORED`. The requests of the
+// client follow. `ProxyLink` lists the instructions that the proxy puts between them.
+//
+// The replica answers with frames: a byte for the type, four bytes for the length, and the content.
+import type { ByteString } from "@quorate/machine";
+
+export const FRAME = {
+  /** The bytes that answer the oldest request. They may be empty, or be several messages. */
+  reply: "R",
+  /** Bytes for the client that answer no request. */
+  push: "P",
+  /**
+   * A packed list of a part's name and of bytes to add to that part. Without the bytes, it adds the oldest request. This frame and
+   * `forget` take effect together with the next reply.
+   */
+  keep: "K",
+  /** The name of a part to remove. */
+  forget: "F",
+  /** `1` if no other link can continue the connection, and `0` if one can again. */
+  pinned: "N",
+  restored: "O",
+  /** The name of the attached session; empty if the client can get none. */
+  attached: "A",
+  /** The addresses of the other members, separated by spaces. */
+  members: "M",
+  /** A sign of life, once a second while a request waits. */
+  beat: "B",
+  /** The last frame of a link whose unanswered requests the proxy must repeat on another link. */
+  leave: "L",
+} as const;
+
+export type FrameType = (typeof FRAME)[keyof typeof FRAME];
+
+export const FRAME_HEAD_BYTES = 5;
+
+export function encodeFrame(type: FrameType, content: ByteString = ""): ByteString {
+  const { length } = content;
+  return (
+    type + String.fromCharCode(length >>> 24, (length >>> 16) & 0xff, (length >>> 8) & 0xff, length & 0xff) + content
+  );
+}
+
+/** Returns the length of the frame that begins at `at`, including its head. */
+export function frameBytes(text: ByteString, at: number): number {
+  let length = 0;
+  for (let next = 1; next < FRAME_HEAD_BYTES; next++) length = 256 * length + text.charCodeAt(at + next);
+  return FRAME_HEAD_BYTES + length;
+}
+
+/** The parts of a connection's state. Each consists of commands. A new link gets the parts in the order of their names. */
+export const PART = {
+  signIn: "1",
+  settings: "2",
+  /** The beginning of the name of each subscription's part. */
+  subscription: "3",
+  watched: "4",
+  caching: "5",
+  transaction: "6",
+  /** The only part that is not for a new link: the client gets it when a link ends. */
+  farewell: "!",
+} as const;
+
+/** What a proxy must know about a command. */
+export const TRAIT = {
+  /** It may change the replicated state. */
+  writes: 1,
+  /** It only reads the replicated state. */
+  reads: 2,
+  /** No other request may be unanswered at the same time, because it waits, or changes the connection. */
+  isAlone: 4,
+  /** Later commands of the connection keep their meaning if it fails. */
+  mayFail: 8,
+} as const;
+
+/** The answer of a replica about itself. A `slow` replica believes that it has a quorum, but its reads wait. */
+export type Readiness = "ready" | "slow" | "unready";
+
+/** The time-out of a proxy's session. It exceeds the longest wait for large commands. */
+export const SESSION_MS = 120_000;

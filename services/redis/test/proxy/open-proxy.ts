@@ -1,0 +1,146 @@
+// A proxy in front of one replica in memory. Relays between them stand for several replicas, and can fail. The proxy uses the first
+// relay that works, because all lead to the same member.
+import { once } from "node:events";
+import { type AddressInfo, connect, createServer, type Socket } from "node:net";
+import { SILENT } from "@quorate/server";
+import { atEnd, RespClient, waitUntil } from "@quorate/test-kit";
+import { createTestAccess } from "@quorate/test-kit/access";
+import type { ProxyLimits } from "../../src/proxy/limits.ts";
+import { RedisProxy } from "../../src/proxy/proxy.ts";
+import { openTestServer, type TestServer, type TestServerOptions } from "../server/open-server.ts";
+
+const HOST = "127.0.0.1";
+const NEVER = 1e9;
+
+/** One connection through a relay. */
+export class Wire {
+  /** The number of bytes that pass in each direction before the wire breaks. */
+  readonly left = { requests: Infinity, replies: Infinity };
+  /** The direction in which no bytes pass, although the wire stays open. */
+  holds: "requests" | "replies" | undefined;
+  /** All that the proxy has sent. */
+  sent = "";
+  readonly #near: Socket;
+  readonly #far: Socket;
+  #late = "";
+  #isBroken = false;
+
+  constructor(near: Socket, port: number, onLink: (wire: Wire) => void) {
+    this.#near = near;
+    const far = (this.#far = connect({ host: HOST, port, noDelay: true }));
+    for (const socket of [near, far]) socket.setEncoding("latin1").on("error", () => {});
+    near.on("data", (text: string) => {
+      if (this.sent === "" && text.includes("LINK")) onLink(this);
+      this.sent += text;
+      this.#late += this.#pass("requests", text, far);
+    });
+    far.on("data", (text: string) => this.#pass("replies", text, near));
+    near.on("close", () => this.#isBroken || this.holds !== undefined || far.destroy());
+    far.on("close", () => near.end());
+  }
+
+  /** Ends the proxy's side. The replica does not notice that. */
+  break(): void {
+    this.#isBroken = true;
+    this.#near.end();
+  }
+
+  /** Gives the replica the requests that a broken wire has held back. */
+  deliverLate(): void {
+    if (this.#late !== "") this.#far.write(this.#late, "latin1");
+    this.#late = "";
+  }
+
+  destroy(): void {
+    this.#near.destroy();
+    this.#far.destroy();
+  }
+
+  /** Returns the bytes that have not passed. */
+  #pass(direction: "requests" | "replies", text: string, to: Socket): string {
+    if (this.#isBroken || this.holds === direction) return text;
+    const count = Math.min(text.length, this.left[direction]);
+    to.write(text.slice(0, count), "latin1");
+    this.left[direction] -= count;
+    if (this.left[direction] === 0) this.break();
+    return text.slice(count);
+  }
+}
+
+export interface Relay {
+  readonly port: number;
+  readonly wires: readonly Wire[];
+  /** The port of the server. */
+  target: number;
+  /** Ends all connections, and accepts no more. */
+  kill(): void;
+}
+
+async function openRelay(target: number, onLink: (wire: Wire) => void): Promise<Relay> {
+  const wires: Wire[] = [];
+  let isDead = false;
+  // A dead relay keeps its port, so that no other test gets it.
+  const server = createServer({ noDelay: true }, (socket) =>
+    isDead ? socket.destroy() : wires.push(new Wire(socket, relay.target, onLink)),
+  );
+  await once(server.listen(0, HOST), "listening");
+  const kill = (): void => {
+    isDead = true;
+    for (const wire of wires) wire.destroy();
+  };
+  atEnd(() => void server.close());
+  atEnd(kill);
+  const relay: Relay = { port: (server.address() as AddressInfo).port, wires, target, kill };
+  return relay;
+}
+
+interface TestProxyOptions {
+  readonly relays?: number;
+  readonly limits?: Partial<ProxyLimits>;
+  readonly server?: TestServerOptions;
+  readonly onLink?: (wire: Wire) => void;
+}
+
+export interface TestProxy extends Pick<TestServer, "replica" | "connect" | "refusals"> {
+  readonly proxy: RedisProxy;
+  readonly relays: readonly Relay[];
+  /** All links so far, oldest first. */
+  readonly links: readonly Wire[];
+  /** A client of the replica itself. */
+  readonly direct: RespClient;
+  /** Changes limits. No time limit ends before a test sets it. */
+  limit(limits: Partial<ProxyLimits>): void;
+}
+
+export async function openTestProxy(options: TestProxyOptions = {}): Promise<TestProxy> {
+  const server = await openTestServer({ makeAccess: createTestAccess, deadlineMs: NEVER, ...options.server });
+  const direct = await server.connect();
+  const links: Wire[] = [];
+  const onLink = (wire: Wire): void => {
+    links.push(wire);
+    options.onLink?.(wire);
+  };
+  const relays = await Promise.all(Array.from({ length: options.relays ?? 1 }, () => openRelay(server.port, onLink)));
+  const times = { silenceMs: NEVER, patienceMs: NEVER, waitMs: NEVER, sessionIdleMs: NEVER };
+  const proxy = new RedisProxy({
+    addresses: relays.map(({ port }) => ({ host: HOST, port })),
+    tls: false,
+    logger: SILENT,
+    limits: { checkMs: 20, backoffMs: 1, drainMs: 0, ...times, ...options.limits },
+  });
+  const port = await proxy.listen({ host: HOST, port: 0 });
+  atEnd(() => proxy.close());
+  await waitUntil(() => [...proxy.cluster.replicas.values()].every(({ state }) => state === "ready"));
+  const limit = (limits: Partial<ProxyLimits>): void => void Object.assign(proxy.cluster.limits, limits);
+  return { ...server, proxy, relays, links, direct, limit, connect: () => RespClient.connect(port) };
+}
+
+/** Sends the commands of a line, which semicolons separate. Returns their number. */
+export function send(client: RespClient, line: string): number {
+  const commands = line.split("; ").map((command) => command.split(" "));
+  client.send(...commands);
+  return commands.length;
+}
+
+export const ask = async (client: RespClient, line: string): Promise<string> =>
+  (await client.replies(send(client, line))).join("; ");

@@ -1,0 +1,308 @@
+import { kernelErrors } from "@quorate/machine";
+import { atEnd, type RespClient, scaled, waitUntil } from "@quorate/test-kit";
+import { describe, expect, it, vi } from "vitest";
+import { SESSION_MS } from "../../src/server/proxy-protocol.ts";
+import { openTestServer } from "../server/open-server.ts";
+import { ask, openTestProxy, send, type TestProxy } from "./open-proxy.ts";
+
+const until = (client: RespClient, line: string, text: string): Promise<void> =>
+  waitUntil(async () => (await ask(client, line)).includes(text), `${text} from ${line}`);
+const blocked = (direct: RespClient, count: number) => until(direct, "INFO clients", `blocked_clients:${count}`);
+const sessionsOf = async (direct: RespClient): Promise<readonly string[]> =>
+  (await ask(direct, "SESSION.LIST")).match(/\d+\.\d+\.\w+/g) ?? [];
+
+/** Returns a client whose second INCR is unanswered. If the link holds only the replies, that INCR is applied. */
+async function withOpenWrite(
+  { connect, direct, links }: TestProxy,
+  holds: "requests" | "replies",
+): Promise<RespClient> {
+  const client = await connect();
+  await ask(client, "INCR n");
+  links[0]!.holds = holds;
+  send(client, "INCRBY n 1");
+  await waitUntil(() => links[0]!.sent.includes("INCRBY"));
+  if (holds === "replies") await until(direct, "GET n", "2");
+  return client;
+}
+
+describe("after a switch", () => {
+  it("a waiting pop takes one element, although it still waits at the old replica", async () => {
+    const { connect, direct, links } = await openTestProxy();
+    const client = await connect();
+    send(client, "BLPOP jobs 0");
+    await blocked(direct, 1);
+    links[0]!.break();
+    await blocked(direct, 2);
+    await ask(direct, "RPUSH jobs a b");
+    expect([await client.reply(), await ask(direct, "LRANGE jobs 0 -1")]).toEqual(['["jobs" "a"]', '["b"]']);
+  });
+
+  it("a pop gets the last element of a list, if its reply was lost", async () => {
+    const { connect, direct, links } = await openTestProxy();
+    const client = await connect();
+    send(client, "BLPOP jobs 0");
+    await blocked(direct, 1);
+    links[0]!.holds = "replies";
+    await ask(direct, "RPUSH jobs a");
+    await until(direct, "LLEN jobs", ":0");
+    links[0]!.break();
+    expect(await client.reply()).toBe('["jobs" "a"]');
+  });
+
+  it("a client discards its cache, and gets further invalidations and messages", async () => {
+    const { connect, direct, links } = await openTestProxy();
+    const client = await connect();
+    await ask(client, "HELLO 3; SUBSCRIBE news; CLIENT TRACKING ON OPTIN; CLIENT CACHING YES");
+    links[0]!.break();
+    expect([await client.reply(), await ask(client, "GET a")]).toEqual(['>["invalidate" nil]', "nil"]);
+    await ask(direct, "SET a 1");
+    await ask(direct, "PUBLISH news hello");
+    expect(await client.replies(2)).toEqual(['>["invalidate" ["a"]]', '>["message" "news" "hello"]']);
+  });
+
+  it("a write gets its stored reply, even if the new replica would refuse it", async () => {
+    const test = await openTestProxy();
+    const client = await withOpenWrite(test, "replies");
+    test.replica.press("soft");
+    test.links[0]!.break();
+    expect(await client.reply()).toBe(":2");
+    expect(await ask(client, "INCR n; DEL n")).toMatch(/^-OOM .*; :1$/);
+  });
+
+  it("a write is not repeated in another session", async () => {
+    const test = await openTestProxy();
+    const client = await withOpenWrite(test, "replies");
+    await ask(test.direct, `SESSION.END ${(await sessionsOf(test.direct))[0]}`);
+    test.links[0]!.break();
+    expect(await client.reply()).toMatch(/^-INDETERMINATE/);
+    expect(await ask(client, "INCR n")).toBe(":3");
+  });
+
+  it("a write is not repeated in another cluster", async () => {
+    const [test, other] = [await openTestProxy(), await openTestServer()];
+    Object.assign(other.replica.genesis, { clusterId: "11".repeat(16) });
+    const client = await withOpenWrite(test, "replies");
+    test.relays[0]!.target = other.port;
+    test.links[0]!.break();
+    await waitUntil(() => test.links.length > 2);
+    test.limit({ waitMs: 1 });
+    expect(await client.reply()).toMatch(/^-INDETERMINATE/);
+    expect(other.replica.submissions).toEqual([]);
+  });
+
+  it("a client whose password has changed is closed, and its write is not repeated for the user default", async () => {
+    const { connect, direct, links } = await openTestProxy();
+    await ask(direct, "ACL SETUSER ann on >old ~* +@all");
+    const client = await connect();
+    await ask(client, "AUTH ann old");
+    await ask(direct, "ACL SETUSER ann resetpass >new");
+    links[0]!.break();
+    send(client, "INCR n");
+    expect([await client.end(), await ask(direct, "GET n")]).toEqual(["", "nil"]);
+  });
+
+  it.each(["MONITOR", "PSYNC ? -1", "SUBSCRIBE __redis__:invalidate"])(
+    "a client that has sent %s is closed",
+    async (line) => {
+      const { connect, links } = await openTestProxy();
+      const client = await connect();
+      expect(await ask(client, line)).not.toMatch(/^-/);
+      links[0]!.break();
+      await client.end();
+      expect(links).toHaveLength(1);
+    },
+  );
+});
+
+describe("the proxy", () => {
+  it("leaves a silent replica", async () => {
+    const test = await openTestProxy({ relays: 2 });
+    const client = await withOpenWrite(test, "replies");
+    for (const wire of test.relays[0]!.wires) wire.holds = "replies";
+    test.limit({ silenceMs: 200 });
+    expect(await client.reply()).toBe(":2");
+  });
+
+  it("leaves a silent link to a replica that answers", async () => {
+    const test = await openTestProxy();
+    const client = await withOpenWrite(test, "replies");
+    test.limit({ patienceMs: 400 });
+    expect(await client.reply()).toBe(":2");
+  });
+
+  it("gives up without a quorum, and resolves the open write before the next command", async () => {
+    const test = await openTestProxy();
+    const client = await withOpenWrite(test, "requests");
+    test.replica.refuse("no-quorum");
+    test.limit({ waitMs: 1 });
+    expect(await client.reply()).toMatch(/^-INDETERMINATE/);
+    expect(await ask(client, "INCR n")).toMatch(/^-TRYAGAIN NOQUORUM/);
+    const other = await test.connect();
+    send(other, "SELECT 1");
+    expect(await other.end()).toMatch(/^-TRYAGAIN NOQUORUM/);
+    test.limit({ waitMs: Infinity });
+    test.replica.refuse(undefined);
+    expect(await ask(client, "GET n")).toBe('"1"');
+    test.links[0]!.deliverLate();
+    await waitUntil(() => test.replica.submissions.some(({ words }) => String(words[0]) === "INCRBY"));
+    expect(await ask(client, "INCR n")).toBe(":2");
+  });
+
+  it("runs the commands of a client that has closed its side, but keeps none of them through an outage", async () => {
+    const { connect, direct, proxy, replica } = await openTestProxy();
+    const sendAndClose = async (): Promise<string> => {
+      const client = await connect();
+      client.socket.end("INCR n\r\n");
+      return await client.end();
+    };
+    expect(await sendAndClose()).toBe(":1\r\n");
+    replica.refuse("no-quorum");
+    await waitUntil(() => !proxy.isReady);
+    expect(await sendAndClose()).toBe("");
+    replica.refuse(undefined);
+    expect(await ask(direct, "GET n")).toBe('"1"');
+  });
+
+  it("keeps the session of a pop that waits for longer than the time-out of a session", async () => {
+    const { connect, direct, replica } = await openTestProxy();
+    const client = await connect();
+    send(client, "BLPOP jobs 0");
+    await blocked(direct, 1);
+    const [now, count, ms] = [performance.now.bind(performance), replica.submissions.length, SESSION_MS / 3];
+    replica.advance(ms);
+    const clock = vi.spyOn(performance, "now").mockImplementation(() => now() + ms);
+    atEnd(() => clock.mockRestore());
+    await waitUntil(() => replica.submissions.length > count);
+    await ask(direct, "DBSIZE");
+    replica.advance(2 * ms + 1);
+    await ask(direct, "RPUSH jobs a");
+    expect(await client.reply()).toBe('["jobs" "a"]');
+  });
+
+  it.each([
+    ["an overloaded replica", { kind: "refused", reason: "overloaded" }],
+    ["a stage before the session", { kind: "reply", reply: kernelErrors.skipped.reply(), index: 1, block: undefined }],
+  ] as const)("continues a pipeline after a write that %s has refused", async (_, outcome) => {
+    const { connect, replica } = await openTestProxy();
+    const submit = replica.submit.bind(replica);
+    replica.submit = (submission, answer) =>
+      submission.session?.sequence === 2 ? answer(outcome) : submit(submission, answer);
+    expect(await ask(await connect(), "INCR n; INCR n; INCR n; INCR n")).toMatch(/^:1; -.*; :2; :3$/);
+  });
+
+  it("runs a pipeline that exceeds the window and the reply limit of a session", async () => {
+    const { connect } = await openTestProxy({
+      server: { solo: { grouped: true, config: { sessionReplyBytesMax: 4000 } } },
+    });
+    const replies = await ask(await connect(), Array(1100).fill("INCR n").join("; "));
+    expect(replies).toBe(Array.from({ length: 1100 }, (_, at) => `:${at + 1}`).join("; "));
+  });
+
+  it("reuses the sessions of closed and idle clients, separately for each user", async () => {
+    const { connect, direct, limit, links } = await openTestProxy();
+    for (const user of ["a", "b"]) await ask(direct, `ACL SETUSER ${user} on >secret ~* +@all`);
+    for (let count = 1; count <= scaled({ small: 10, all: 50, long: 20_000 }); count++) {
+      const client = await connect();
+      send(client, `AUTH ${"ab"[count % 2]} secret; INCR n; QUIT; INCR n`);
+      expect(await client.end()).toBe(`+OK\r\n:${count}\r\n+OK\r\n`);
+    }
+    limit({ sessionIdleMs: 1 });
+    const clients = [await connect(), await connect()];
+    for (const client of clients) {
+      await ask(client, "AUTH a secret; INCR m");
+      await waitUntil(() => links.at(-1)!.sent.includes("DETACH"));
+    }
+    expect(await ask(clients[0]!, "INCR m")).toBe(":3");
+    expect(await sessionsOf(direct)).toHaveLength(2);
+  });
+
+  it("serves the reads of a user who may have no session, and says why its writes fail", async () => {
+    const { connect, direct } = await openTestProxy();
+    await ask(direct, "ACL SETUSER ann on >secret ~* +@read +@transaction +set");
+    const client = await connect();
+    expect(await ask(client, "AUTH ann secret; MULTI; GET a; EXEC")).toBe("OK; OK; QUEUED; [nil]");
+    expect(await ask(client, "SET a 1")).toMatch(/^-NOPERM .*session\.attach/);
+    await ask(direct, "ACL SETUSER ann +session.attach");
+    expect(await ask(client, "SET a 1")).toBe("OK");
+  });
+
+  it("passes on no instruction of a client, and answers a protocol error after the earlier commands", async () => {
+    const client = await (await openTestProxy()).connect();
+    client.write("proxy NUMBER 7 7\r\nCLIENT REPLY SKIP\r\nINCR n\r\nINCR n\r\n*x\r\n");
+    expect(await client.end()).toMatch(/^-ERR only quorate proxy.*\r\n:2\r\n-ERR Protocol error.*\r\n$/);
+  });
+
+  it("runs no line of an HTTP request", async () => {
+    const { connect, direct } = await openTestProxy();
+    const client = await connect();
+    client.write("POST / HTTP/1.1\r\nHost: a\r\n\r\nINCR n\r\n");
+    expect([await client.end(), await ask(direct, "GET n")]).toEqual(["", "nil"]);
+  });
+
+  it("ends waits and answers the received commands when it stops", async () => {
+    const { connect, direct, proxy } = await openTestProxy({ limits: { drainMs: 60_000 } });
+    const client = await connect();
+    send(client, "BLPOP jobs 0; INCR n");
+    await blocked(direct, 1);
+    await proxy.close();
+    expect(await client.end()).toBe("*-1\r\n:1\r\n");
+  });
+
+  it("disconnects the client with the largest buffers at its memory limit", async () => {
+    const { connect } = await openTestProxy({ limits: { heldBytesMax: 100_000 } });
+    const [hostile, other] = [await connect(), await connect()];
+    hostile.write(`*2\r\n$4\r\nECHO\r\n$300000\r\n${"x".repeat(200_000)}`);
+    expect([await hostile.end(), await ask(other, "PING")]).toEqual(["", "PONG"]);
+  });
+});
+
+describe("the proxy spreads no harm:", () => {
+  it("a read that was unanswered at two failed replicas gets an error", async () => {
+    const { connect, relays, replica } = await openTestProxy({ relays: 3 });
+    const read = replica.read.bind(replica);
+    let attempts = 0;
+    replica.read = (words, ...rest) =>
+      String(words[1]) === "fatal" ? relays[attempts++]!.kill() : read(words, ...rest);
+    expect(await ask(await connect(), "GET fatal; INCR n")).toMatch(/^-ERR two replicas failed .*; :1$/);
+    expect(attempts).toBe(2);
+  });
+
+  it("CLIENT KILL closes the client, even if it also ends the proxy's own connection", async () => {
+    const { connect, direct, links } = await openTestProxy();
+    const client = await connect();
+    send(client, "BLPOP jobs 0");
+    await blocked(direct, 1);
+    expect(await ask(direct, "CLIENT KILL TYPE normal")).toBe(":2");
+    expect([await client.end(), links.length]).toEqual(["", 1]);
+  });
+
+  it("a client that a replica disconnects for its memory is closed", async () => {
+    const { connect, direct, links, refusals } = await openTestProxy({
+      server: { limits: { unsentBytesMax: 50_000 } },
+    });
+    await ask(direct, "SETRANGE large 60000 x");
+    const client = await connect();
+    send(client, "GET large");
+    expect([await client.end(), links.length, refusals]).toEqual(["", 1, ["unread-answers"]]);
+  });
+
+  it("a client that a full replica refuses is closed", async () => {
+    const { connect } = await openTestProxy({ server: { maxclients: 2 } });
+    const client = await connect();
+    send(client, "PING");
+    expect(await client.end()).toBe("-ERR max number of clients reached\r\n");
+  });
+
+  it("only a few clients connect to a replica at a time", async () => {
+    let holds: "replies" | undefined = "replies";
+    const { connect, links, proxy } = await openTestProxy({ onLink: (wire) => (wire.holds = holds) });
+    const clients = await Promise.all(Array.from({ length: 40 }, connect));
+    const replies = Promise.all(clients.map((client) => ask(client, "PING")));
+    await waitUntil(() => links.length >= 32);
+    expect([...proxy.cluster.replicas.values()].map((replica) => replica.links)).toEqual([32]);
+    expect(links.filter(({ sent }) => sent.includes("PING"))).toEqual([]);
+    holds = undefined;
+    for (const link of links) link.break();
+    expect(await replies).toEqual(Array(40).fill("PONG"));
+  });
+});
