@@ -1,5 +1,6 @@
 // The `quorate` command with defects that no counter sees; defects.ts bundles it. A key `defect:NAME` triggers the defect NAME when
-// `SET` writes it with the value `now`, or when it expires. A replica with a file `immune` beside its configuration has no defects.
+// `SET` writes it with the value `now`, when `STRLEN` reads it, or when it expires. A replica with a file `immune` beside its
+// configuration has no defects.
 import { existsSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { invariant } from "@quorate/core";
@@ -36,6 +37,12 @@ set.run = (context, args) => {
 expiry.run = (context, deadline, turn) => {
   trigger(deadline.id);
   return runExpiry(context, deadline, turn);
+};
+const strlen = redisModule.families.flatMap(({ commands }) => commands).find(({ name }) => name === "STRLEN")!;
+const runStrlen = strlen.run;
+strlen.run = (context, args) => {
+  trigger(args[0]!);
+  return runStrlen(context, args);
 };
 
 await import("../../src/bin.ts");

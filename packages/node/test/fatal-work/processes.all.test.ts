@@ -243,6 +243,12 @@ it("one command continues without a missing member, which discards its state whe
   expect(commands).toContainEqual({ user: "", words: ["SET", "defect:invariant", "now"] });
 });
 
+it("the watchdog ends a replica whose read never ends", async () => {
+  const cluster = await startDefective({ replicas: 1 });
+  await expect(ask(cluster, 0, "STRLEN defect:loop")).rejects.toThrow("closed the connection");
+  expect(logOf(cluster, 0)).toContain("a read runs far beyond its limits");
+});
+
 it("a frozen replica triggers nothing, a stalled one obeys SIGTERM, and recover can leave the work out", {
   timeout: 600_000,
 }, async () => {

@@ -1,5 +1,5 @@
 // A thread that ends the process if the work of a commit runs far beyond its limits. It first writes the unit of work into the mark,
-// so that the members can skip that unit after the restart.
+// so that the members can skip that unit after the restart. A read has the same limit, but needs no skip.
 //
 // It counts the CPU time of the process, so a replica that is frozen, starved or waiting for its disk does not trigger it. A wrong
 // alarm costs a restart, and is safe: it leads to a skip only if no member has finished the work.
@@ -35,11 +35,11 @@ const GAP_MS = 4 * SAMPLE_MS;
  */
 const PROGRAM = `
 const { openSync, writeSync } = require("node:fs");
-const { MARK, bytes, limit, member, numberCount, path, times } = require("node:worker_threads").workerData;
+const { MARK, bytes, limit, member, numberCount, path, read, times } = require("node:worker_threads").workerData;
 const mark = new Float64Array(bytes.buffer, 0, numberCount);
 const cpuMs = () => { const { system, user } = process.cpuUsage(); return (system + user) / 1000; };
-let last = { at: performance.now(), cpuMs: cpuMs(), commit: 0, step: 0 };
-let [stepMs, commitMs, stopMs, isStopping] = [0, 0, 0, false];
+let last = { at: performance.now(), cpuMs: cpuMs(), commit: 0, step: 0, read: 0 };
+let [stepMs, commitMs, readMs, stopMs, isStopping] = [0, 0, 0, 0, false];
 try {
   require("internal/process/signal").startListeningIfSignal("SIGTERM");
   process.on("SIGTERM", () => { isStopping = true; });
@@ -52,10 +52,15 @@ function end(isFatal, msg) {
   if (commit !== last.commit || numbers[MARK.step] === 0) return;
   numbers[isFatal ? MARK.suspect : MARK.running] = isFatal ? commit : 0;
   try {
-    const facts = { commit, work: commit + "/" + place, cpuMs: Math.round(Math.max(stepMs, commitMs)) };
     // The main thread may have finished the commit meanwhile, and the copy must not say that it has released less.
     for (const at of [MARK.suspect, MARK.running, MARK.place]) if (isFatal || at === MARK.running)
       writeSync(openSync(path, "r+"), copy, 8 * at, 8, 8 * at);
+  } catch {}
+  exit({ commit, work: commit + "/" + place, cpuMs: Math.round(Math.max(stepMs, commitMs)) }, msg);
+}
+
+function exit(facts, msg) {
+  try {
     writeSync(2, JSON.stringify({ level: "error", time: new Date().toISOString(), member, ...facts, msg }) + "\\n");
   } catch {}
   process.kill(process.pid, "SIGKILL");
@@ -74,17 +79,19 @@ function noteTime() {
 noteTime();
 setInterval(() => {
   noteTime();
-  const now = { at: performance.now(), cpuMs: cpuMs(), commit: mark[MARK.running], step: mark[MARK.step] };
+  const now = { at: performance.now(), cpuMs: cpuMs(), commit: mark[MARK.running], step: mark[MARK.step], read: read[0] };
   const usedMs = Math.min(now.at - last.at, now.cpuMs - last.cpuMs);
   const isSameStep = now.step !== 0 && now.step === last.step;
   stepMs = isSameStep ? stepMs + usedMs : 0;
   stopMs = isSameStep && isStopping ? stopMs + ${SAMPLE_MS} : 0;
   if (now.commit !== last.commit) commitMs = 0;
   else if (now.step !== 0 && mark[MARK.place] !== 0) commitMs += usedMs;
+  readMs = now.read !== 0 && now.read === last.read ? readMs + usedMs : 0;
   last = now;
   if (stepMs > limit[0] || commitMs > ${UNITS_PER_COMMIT} * limit[0])
     end(true, "this unit of work runs far beyond its limits; ending the process, so that the members can skip it");
   else if (stopMs >= ${STOP_MS}) end(false, "a unit of work keeps the replica from stopping; ending the process");
+  if (readMs > limit[0]) exit({ cpuMs: Math.round(readMs) }, "a read runs far beyond its limits; ending the process");
 }, ${SAMPLE_MS});
 `;
 
@@ -92,7 +99,10 @@ export class Watchdog {
   readonly #unitMs: Millis;
   readonly #limit = new Float64Array(new SharedArrayBuffer(Float64Array.BYTES_PER_ELEMENT));
   readonly #times = new Float64Array(new SharedArrayBuffer(3 * Float64Array.BYTES_PER_ELEMENT));
+  /** The number of the running read; 0 if there is none. */
+  readonly #read = new Float64Array(new SharedArrayBuffer(Float64Array.BYTES_PER_ELEMENT));
   readonly #worker: Worker;
+  #readCount = 0;
 
   constructor({ bytes, path }: MarkFile, { member, unitMs }: WatchdogOptions, logger: Logger) {
     this.#unitMs = this.#limit[0] = unitMs;
@@ -101,7 +111,16 @@ export class Watchdog {
       eval: true,
       execArgv: ["--expose-internals"],
       env: {},
-      workerData: { MARK, bytes, limit: this.#limit, member, numberCount: MARK_NUMBERS, path, times: this.#times },
+      workerData: {
+        MARK,
+        bytes,
+        limit: this.#limit,
+        member,
+        numberCount: MARK_NUMBERS,
+        path,
+        read: this.#read,
+        times: this.#times,
+      },
     });
     this.#worker.on("error", (cause) => logger.error({ cause }, "the watchdog has failed; restart the replica"));
     this.#worker.on("exit", () => (this.#times[SAMPLED] = Infinity));
@@ -111,6 +130,15 @@ export class Watchdog {
   /** Sets how many times the default step limit a command may use. */
   scale(factor: number): void {
     this.#limit[0] = this.#unitMs * Math.max(1, factor);
+  }
+
+  watchRead<Result>(read: () => Result): Result {
+    this.#read[0] = ++this.#readCount;
+    try {
+      return read();
+    } finally {
+      this.#read[0] = 0;
+    }
   }
 
   /** Returns for how long the thread could not run, without interruption, in the last `withinMs` milliseconds. */

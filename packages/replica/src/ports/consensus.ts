@@ -219,7 +219,8 @@ export class Consensus {
     const reports = new ReadReports(machine, (words, answered) =>
       this.submit({ words, user: "", notAfter: this.time + DEFAULT_DEADLINE_MS }, answered),
     );
-    this.#reads = new Reads({ machine, runtime: this.#supervisor, reports, failed, ...this.#pending });
+    const { watchdog } = options.containment;
+    this.#reads = new Reads({ machine, runtime: this.#supervisor, reports, watchdog, failed, ...this.#pending });
     const isExcused = (): boolean => this.#areOthersBusy;
     this.#stallWatch = new StallWatch({ supervisor: this.#supervisor, machine, now: clock.monotonic, isExcused });
   }

@@ -88,6 +88,7 @@ export function machineHooks(options: MachineOptions): ReplicaHooks {
   const noteLevel = (): void => {
     if (machine.level > level) keepLevel((level = machine.level));
   };
+  const scaleWatchdog = () => containment.watchdog?.scale(machine.stepsPerCommand / DEFAULT_CONFIG.stepsPerCommand);
   return {
     mark: containment.mark,
     started() {
@@ -105,11 +106,13 @@ export function machineHooks(options: MachineOptions): ReplicaHooks {
       limit.flushed(unflushedBytes());
       if (waitsForDisk) backlog.advanced(true);
     },
-    begin: () => containment.watchdog?.scale(machine.stepsPerCommand / DEFAULT_CONFIG.stepsPerCommand),
+    begin: scaleWatchdog,
     // The log has the blocks of the commit, and the store syncs the log before it flushes.
     applied(commit, replies) {
       noteLevel();
       if (machine.hasCounterDecided) COUNTER_DECISIONS.publish(commit.index);
+      // A step limit that this commit has raised holds for the next read.
+      scaleWatchdog();
       // Clients wait for the flush at the end of an epoch.
       store.flushesEarly = machine.isPreparingRemoval;
       store.release(commit.index);

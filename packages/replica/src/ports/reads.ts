@@ -9,6 +9,7 @@ import type { Read, Supervisor } from "@quorate/engine";
 import type { Machine } from "@quorate/machine";
 import type { Outcome, ReadOrigin, Words } from "@quorate/server";
 import type { Clock } from "../base/clock.ts";
+import type { Watchdog } from "../fatal-work/watchdog.ts";
 import type { ReplicaObserver } from "../telemetry/observer.ts";
 import type { CommandTicket } from "./machine.ts";
 import type { ReadReports } from "./read-reports.ts";
@@ -28,6 +29,7 @@ export interface ReadsOptions {
   /** Returns the outcome that says why the replica currently refuses reads. */
   readonly refusal: () => Outcome;
   readonly reports: ReadReports;
+  readonly watchdog: Watchdog | undefined;
   /** Called if the state cannot be read. The callback must call `Reads.stop`. */
   readonly failed: (cause: unknown) => void;
 }
@@ -164,9 +166,10 @@ export class Reads {
    * that time.
    */
   #query(words: Words, user: string, time: Millis): Outcome | Millis {
-    const { clock, machine, reports, runtime } = this.#options;
+    const { clock, machine, reports, runtime, watchdog } = this.#options;
     const start = clock.monotonic();
-    const result = machine.query(words, time, user, runtime.aheadMs);
+    const query = () => machine.query(words, time, user, runtime.aheadMs);
+    const result = watchdog === undefined ? query() : watchdog.watchRead(query);
     this.lastMs = clock.monotonic() - start;
     reports.check();
     if ("deadline" in result) return result.deadline;
