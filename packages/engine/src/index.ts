@@ -1,5 +1,7 @@
 // The public surface of the engine. To learn the protocol, begin with `core.ts`.
 
+export { type Divergence, divergenceIn } from "./apply/divergence.ts";
+export type { Wait } from "./apply/waits.ts";
 export {
   Bootstrap,
   type BootstrapReport,
@@ -7,7 +9,6 @@ export {
   type BootstrapStep,
   type BootstrapWait,
 } from "./bootstrap.ts";
-export type { Wait } from "./apply/waits.ts";
 export { Block, DIGEST_BYTES, isProposal } from "./dag/block.ts";
 export { commandsOf, isPayload } from "./dag/payload.ts";
 export { type Replayed, replayLog } from "./epochs/replay.ts";
@@ -23,7 +24,6 @@ export {
   type Rules,
   type Tuning,
 } from "./options.ts";
-export { type Divergence, divergenceIn } from "./apply/divergence.ts";
 export type { GraphBlock, GraphRound, SlotState } from "./order/graph.ts";
 export type {
   BlockLog,

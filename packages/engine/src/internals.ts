@@ -1,6 +1,8 @@
 // For the simulator and for tests only: frames, so that Byzantine members can forge them, and the rules, so that they can be applied
 // to a given DAG or broken on purpose.
 
+export { Applier } from "./apply/applier.ts";
+export { decodeCheckpoint } from "./apply/checkpoints.ts";
 export { Certifier } from "./byzantine/certifier.ts";
 export { PayloadRateLimit } from "./byzantine/payload-rate-limit.ts";
 export { Signer } from "./byzantine/signer.ts";
@@ -87,7 +89,6 @@ export {
 } from "./frame-kinds.ts";
 export { ALL, decodeMessage, encodeMessage, GONE, type Message } from "./messages.ts";
 export { Forwarder } from "./observers/forwarder.ts";
-export { decodeCheckpoint } from "./apply/checkpoints.ts";
 export type { CommitPoint, EngineCommit } from "./order/commit.ts";
 export { Committer } from "./order/committer.ts";
 export { Decider } from "./order/decider.ts";
@@ -106,4 +107,3 @@ export { StateCopy } from "./transfer/state-copy.ts";
 export { StateReceiver } from "./transfer/state-receiver.ts";
 export { StateSource } from "./transfer/state-source.ts";
 export { TargetSearch, targetStatement } from "./transfer/target-search.ts";
-export { Applier } from "./apply/applier.ts";

@@ -10,6 +10,7 @@ import {
   SIGNATURE_BYTES,
   Writer,
 } from "@quorate/core";
+import type { CounterReport } from "./apply/vouchers.ts";
 import { type BlockSignature, CertificateForm } from "./dag/certificate.ts";
 import {
   FETCH,
@@ -24,7 +25,6 @@ import {
   WANT,
 } from "./frame-kinds.ts";
 import { type CommitPoint, WRITERS } from "./order/commit.ts";
-import type { CounterReport } from "./apply/vouchers.ts";
 import type { Majority } from "./time/cluster-clock.ts";
 
 /**

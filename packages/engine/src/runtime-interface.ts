@@ -1,9 +1,9 @@
 // The interface of the runtime for servers, links and the owner of a replica. `createRuntime` implements it.
 
 import type { AuthorIndex, CommitIndex, Millis, Round } from "@quorate/core";
+import type { Divergence } from "./apply/divergence.ts";
 import type { Wait } from "./apply/waits.ts";
 import type { CommitPoint, EngineCommit } from "./order/commit.ts";
-import type { Divergence } from "./apply/divergence.ts";
 import type { GraphRound } from "./order/graph.ts";
 import type { CommandWriter, Counters, LogRecord, Read, Ticket } from "./ports.ts";
 import type { OwnCommands } from "./propose/submissions.ts";

@@ -12,6 +12,10 @@ import {
   type Round,
 } from "@quorate/core";
 import { Applier } from "./apply/applier.ts";
+import { type Checkpoint, Checkpoints, decodeCheckpoint } from "./apply/checkpoints.ts";
+import { Comparison } from "./apply/divergence.ts";
+import { Reads } from "./apply/reads.ts";
+import { Vouchers } from "./apply/vouchers.ts";
 import type { Wait } from "./apply/waits.ts";
 import { Certifier } from "./byzantine/certifier.ts";
 import { PayloadRateLimit } from "./byzantine/payload-rate-limit.ts";
@@ -38,12 +42,8 @@ import {
 } from "./frame-kinds.ts";
 import { decodeMessage, encodeMessage, type Message } from "./messages.ts";
 import type { EngineOptions } from "./options.ts";
-import { type Checkpoint, Checkpoints, decodeCheckpoint } from "./apply/checkpoints.ts";
 import type { CommitPoint, EngineCommit } from "./order/commit.ts";
-import { Comparison } from "./apply/divergence.ts";
 import { type GraphRound, graphOf } from "./order/graph.ts";
-import { Reads } from "./apply/reads.ts";
-import { Vouchers } from "./apply/vouchers.ts";
 import type { CommandWriter, Counters, LogRecord, Ports, Read, Ticket } from "./ports.ts";
 import { type OwnCommands, Submissions } from "./propose/submissions.ts";
 import { DIVERGENCE_RECORD, RECOVERY_RECORD, SIGNED_RECORD, STARTED_RECORD } from "./record-kinds.ts";

@@ -32,6 +32,7 @@ import {
   type Round,
   type Skip,
 } from "@quorate/core";
+import { oldestResumable } from "./apply/checkpoints.ts";
 import type { Wait } from "./apply/waits.ts";
 import { Attester, statementOf } from "./epochs/attestations.ts";
 import { DurableState } from "./epochs/durable-state.ts";
@@ -88,7 +89,6 @@ import {
 import type { ReplyTicket } from "./machine-adapter.ts";
 import { ForwardedRequests } from "./observers/forwarded-requests.ts";
 import { AGE_MS_MAX, CURRENT_MS, Observation } from "./observers/observation.ts";
-import { oldestResumable } from "./apply/checkpoints.ts";
 import type { EngineCommit } from "./order/commit.ts";
 import type { GraphRound } from "./order/graph.ts";
 import type { Channel, CommandWriter, Counters, LogRecord, Read } from "./ports.ts";

@@ -1,8 +1,8 @@
 // The order in which the runtime may act, on ports that are driven by hand.
 import { expect, it } from "vitest";
+import { decodeCheckpoint } from "../src/apply/checkpoints.ts";
 import { HEADS, SYNC_DONE, WANT } from "../src/frame-kinds.ts";
 import { decodeMessage, encodeMessage, GONE, MORE } from "../src/messages.ts";
-import { decodeCheckpoint } from "../src/apply/checkpoints.ts";
 import { ManualReplica } from "./manual-replica.ts";
 
 it("a single member applies a command when its block is durable, not before", () => {

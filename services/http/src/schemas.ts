@@ -12,7 +12,6 @@ import type {
   CommandsRequest,
   CommandsResponse,
   DiagnosticKind,
-  Wait,
   EpochsReport,
   ExplainReport,
   FaultRequest,
@@ -26,6 +25,7 @@ import type {
   SocketRequest,
   SocketResponse,
   StatusReport,
+  Wait,
 } from "@quorate/client/api";
 import { listOf } from "@quorate/server";
 import { z } from "zod";

@@ -4,10 +4,10 @@
 import { type CommitIndex, type Millis, Reader, type Round, Writer } from "@quorate/core";
 import type { EpochCore } from "../core.ts";
 import { readPoint, writePoint } from "../messages.ts";
+import type { CommitPoint, EngineCommit } from "../order/commit.ts";
 import type { BlockLog, LogRecord } from "../ports.ts";
 import { CHECKPOINT_RECORD } from "../record-kinds.ts";
 import type { SyncedBlockLog } from "../synced-block-log.ts";
-import type { CommitPoint, EngineCommit } from "../order/commit.ts";
 
 /**
  * The minimum log time between the last checkpoint and one that a block requests with its flag `checkpoint`. A request that comes

@@ -11,8 +11,8 @@ import {
   invariant,
   type Skips,
 } from "@quorate/core";
-import { DEFAULT_TUNING, type Rules } from "../options.ts";
 import { decodeCheckpoint } from "../apply/checkpoints.ts";
+import { DEFAULT_TUNING, type Rules } from "../options.ts";
 import type { EngineCommit } from "../order/commit.ts";
 import type { BlockLog, Crypto, Links, LogRecord, Loop, StateMachine } from "../ports.ts";
 import { EngineRuntime } from "../runtime.ts";

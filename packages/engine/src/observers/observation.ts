@@ -1,13 +1,13 @@
 // The part of a supervisor that only an observer uses: its entry in the membership, the age of its state, its sources, and the
 // forwarding of requests.
 import type { CommitIndex, Millis, Observer } from "@quorate/core";
+import { type Divergence, encodeDivergence } from "../apply/divergence.ts";
 import type { EpochChain } from "../epochs/epoch-chain.ts";
 import type { Follower } from "../epochs/follower.ts";
 import { DIFFERENCES_MAX, type History } from "../epochs/history.ts";
 import type { Peers } from "../epochs/peers.ts";
 import { type Batch, Relay } from "../epochs/relay.ts";
 import type { Tuning } from "../options.ts";
-import { type Divergence, encodeDivergence } from "../apply/divergence.ts";
 import type { BlockLog, Loop, Ticket } from "../ports.ts";
 import type { Keys } from "../supervisor-interface.ts";
 import type { Tracer } from "../trace-events.ts";

@@ -28,7 +28,6 @@ import {
   type Skip,
   type Skips,
   skippedWork,
-  skipsCounters,
 } from "@quorate/core";
 import type { CommitWait } from "../apply/waits.ts";
 import { type EpochChain, stakeOf } from "../epochs/epoch-chain.ts";
@@ -421,10 +420,13 @@ export class SkipAgreement<T extends Ticket> implements Agreement {
   }
 
   #isOverruledBy({ index, skips }: SkipDecision): boolean {
+    // A consent binds no member, so a Byzantine one can reveal such a decision when all have gone on with another one. They would
+    // then all discard their states. The comparison of the digests finds a member whose state really differs.
+    if (recordedSkips(skips).length < skips.length) return false;
     const { history, machine } = this.#ports;
     const { partial } = history;
     const applied = index <= history.index ? machine.skipsOf(index) : partial?.index === index ? partial.skips : skips;
-    return compareSkips(applied, skips) < 0 && compareSkips(recordedSkips(applied), recordedSkips(skips)) !== 0;
+    return compareSkips(applied, skips) < 0;
   }
 
   #discardState(index: CommitIndex): void {
@@ -609,16 +611,10 @@ export class SkipAgreement<T extends Ticket> implements Agreement {
   }
 
   #decide(decision: SkipDecision): void {
-    const { history, host, trace } = this.#ports;
-    const { index, isForced, skips } = decision;
-    // The state does not show whether a commit ran with `COUNTERS_ONCE`, so only the decision before this one can tell.
-    const isCountedOtherwise =
-      endsWithSkip(skips, NOTHING) && skipsCounters(skips) !== skipsCounters(this.skipsOf(index));
-    if (isForced) host?.mark.overruled(index);
+    if (decision.isForced) this.#ports.host?.mark.overruled(decision.index);
     this.#records.addDecision(decision);
-    trace("skip-decided", factsOf(index, decision));
-    if (isCountedOtherwise && index <= (history.partial?.index ?? history.index)) this.#discardState(index);
-    else this.checkState();
+    this.#ports.trace("skip-decided", factsOf(decision.index, decision));
+    this.checkState();
     this.#ports.changed(true);
   }
 }

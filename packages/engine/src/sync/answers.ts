@@ -2,13 +2,13 @@
 //
 // Each member has one queue of limited size, at most one read of the block log at a time, and a budget of bytes.
 import { type AuthorIndex, type BlockRef, invariant, type Millis, type Round } from "@quorate/core";
+import type { Checkpoints } from "../apply/checkpoints.ts";
 import type { EpochCore } from "../core.ts";
 import { Block, isProposal, readWord, withoutSignatures } from "../dag/block.ts";
 import { blocksIn } from "../dag/block-record.ts";
 import { isProvedBy, lastRoundOfChain } from "../dag/stripped-blocks.ts";
 import { SYNC_DONE } from "../frame-kinds.ts";
 import { ALL, FETCH_MAX, GONE, type Message, MORE, type Outcome } from "../messages.ts";
-import type { Checkpoints } from "../apply/checkpoints.ts";
 import type { LogRecord, Ports } from "../ports.ts";
 import type { Budgets } from "./budgets.ts";
 

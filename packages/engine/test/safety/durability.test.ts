@@ -1,7 +1,7 @@
 // Rules 15 and 17 of docs/safety.md: nothing counts before it is durable, and the block log deletes nothing that a restart needs.
 import { describe, expect, it } from "vitest";
-import { FETCH, RECOVERY, RECOVERY_REQUEST, WANT } from "../../src/frame-kinds.ts";
 import { decodeCheckpoint } from "../../src/apply/checkpoints.ts";
+import { FETCH, RECOVERY, RECOVERY_REQUEST, WANT } from "../../src/frame-kinds.ts";
 import { ScriptedCluster } from "./scripted-cluster.ts";
 
 const SHORT_LOG = { gcDepth: 8, weakDepth: 4, checkpointCommits: 4 };

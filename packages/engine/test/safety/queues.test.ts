@@ -2,11 +2,11 @@
 
 import { product } from "@quorate/sim";
 import { describe, expect, it } from "vitest";
+import { Checkpoints } from "../../src/apply/checkpoints.ts";
 import type { Block } from "../../src/dag/block.ts";
 import { Handover } from "../../src/epochs/handover.ts";
 import { FRONTIER, FRONTIER_REQUEST } from "../../src/frame-kinds.ts";
 import { DEFAULT_RULES, DEFAULT_TUNING } from "../../src/options.ts";
-import { Checkpoints } from "../../src/apply/checkpoints.ts";
 import { OwnBlocks } from "../../src/propose/own-blocks.ts";
 import { ScriptedCluster } from "./scripted-cluster.ts";
 

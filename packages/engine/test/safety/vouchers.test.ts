@@ -1,10 +1,10 @@
 // Rules 31 and 32 of docs/safety.md: when a member applies a commit that it cannot count, and when it skips the counters.
 import { COUNTERS, COUNTERS_OFF, COUNTERS_ONCE, createCommittee, NOTHING, printSkip, type Skip } from "@quorate/core";
 import { expect, it, vi } from "vitest";
+import { type CounterReport, Vouchers } from "../../src/apply/vouchers.ts";
 import { decodeFrame, encodeFrame, type Frame } from "../../src/epochs/frames.ts";
 import { type SkipPromise, SkipRecords } from "../../src/epochs/skip-records.ts";
 import { SKIP_STATUS } from "../../src/frame-kinds.ts";
-import { type CounterReport, Vouchers } from "../../src/apply/vouchers.ts";
 import type { StateMachine } from "../../src/ports.ts";
 import { SkipAgreement } from "../../src/skips/agreement.ts";
 import { MARK, MARK_NUMBERS, WorkMark } from "../../src/skips/work-mark.ts";
@@ -200,11 +200,10 @@ function decisionOf(...skips: readonly Skip[]) {
 }
 
 it.each([
-  { discards: 0, lists: [[NOTHING]] },
-  { discards: 0, lists: [[COUNTERS_ONCE], [COUNTERS_ONCE, NOTHING]] },
-  { discards: 1, lists: [[COUNTERS_ONCE], [NOTHING]] },
-  { discards: 1, lists: [[NOTHING], [COUNTERS_ONCE, NOTHING]] },
-])("a skip of nothing discards a state only if it changes whether the counters run: case %#", ({ discards, lists }) => {
+  { discards: 0, lists: [[COUNTERS_ONCE], [NOTHING], [COUNTERS_ONCE, NOTHING]] },
+  { discards: 0, lists: [[NOTHING], [COUNTERS_OFF, NOTHING]] },
+  { discards: 1, lists: [[COUNTERS_OFF]] },
+])("a decision discards no state if a member may have signed it without a promise: case %#", ({ discards, lists }) => {
   const { agreement, discardState } = startMember({}, { index: NEXT });
   for (const skips of lists) agreement.decided(decisionOf(...skips), true);
   expect(discardState).toHaveBeenCalledTimes(discards);

@@ -7,7 +7,7 @@ import type { ExplainInput } from "./explain-input.ts";
 import { downMembers } from "./explain-members.ts";
 import { printTransfer } from "./print-transfer.ts";
 
-type Finding = Pick<Diagnostic, "kind" | "rule" | "todo" | "what">;
+type Description = Pick<Diagnostic, "kind" | "rule" | "todo" | "what">;
 
 /**
  * Returns the diagnostic for a replica that does not take part in the newest epoch that it knows, such as a learner or a removed
@@ -20,7 +20,7 @@ export function findOutsideEpoch(input: ExplainInput): Diagnostic | undefined {
   return found && { severity: "critical", members, ...(forMs === undefined ? {} : { forMs }), ...found };
 }
 
-function waitOf(input: ExplainInput): (Finding & Partial<Pick<Diagnostic, "severity">>) | undefined {
+function waitOf(input: ExplainInput): (Description & Partial<Pick<Diagnostic, "severity">>) | undefined {
   const { status } = input;
   const { appliedIndex, epoch, quorum, replica, role } = status;
   const { atLeast, print } = stakeWords(status.members);
@@ -49,7 +49,7 @@ function waitOf(input: ExplainInput): (Finding & Partial<Pick<Diagnostic, "sever
   return undefined;
 }
 
-function waitOfLearner(input: ExplainInput): Finding {
+function waitOfLearner(input: ExplainInput): Description {
   const { appliedIndex, members, mode, replica, transfer } = input.status;
   if (members.every(({ up }) => !up))
     return {

@@ -167,11 +167,15 @@ const interruptedSkip = (name: string, parts: Partial<Scenario>): Scenario =>
     ...parts,
   });
 
-/** Lets the `liars` tell the `invited` members that they wait at the same commit. They never vouch, promise or sign. */
-export function invitePromises(run: ScenarioRun, liars: readonly AuthorIndex[], invited: readonly AuthorIndex[]): void {
+/** Lets the `byzantine` members tell the `invited` members that they wait at the same commit. They never vouch, promise or sign. */
+export function invitePromises(
+  run: ScenarioRun,
+  byzantine: readonly AuthorIndex[],
+  invited: readonly AuthorIndex[],
+): void {
   run.world.network.tamper = (frame, from, to) => {
     const epoch = run.world.replicas[from]!.runtime?.epoch;
-    if (!liars.includes(from) || epoch === undefined) return frame;
+    if (!byzantine.includes(from) || epoch === undefined) return frame;
     if (frame[0] === SKIP_STATUS)
       return encodeFrame({ kind: SKIP_STATUS, epoch: epoch.epoch, applied: 0, reports: [] });
     const message = frame[0] === HEADS ? decodeMessage(frame, epoch.members.length) : undefined;
