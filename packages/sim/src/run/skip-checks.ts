@@ -1,5 +1,5 @@
 // Checks the rules for skipped work (safety.md, rules 29 and 30) against what the honest replicas have really applied.
-import { type AuthorIndex, COUNTERS_ONCE, type CommitIndex, endsWithSkip, parseSkip } from "@quorate/core";
+import { type AuthorIndex, COUNTERS_ONCE, type CommitIndex, endsWithSkip, NOTHING, parseSkip } from "@quorate/core";
 import type { TraceEvent, TraceFacts } from "@quorate/engine";
 import type { Replica } from "../world/replica.ts";
 
@@ -22,8 +22,12 @@ export class SkipChecks {
 
   /** `highest` is the last commit that any honest replica has applied. */
   traced(member: AuthorIndex, event: TraceEvent, { forced, skips, work }: TraceFacts, highest: CommitIndex): void {
-    if ((event !== "skip-proposed" && event !== "skip-decided") || forced === "true") return;
+    if (event !== "skip-proposed" && event !== "skip-decided") return;
     const { index, skip } = parseSkip(String(work))!;
+    // This decision replaces the signed proposals, and the state does not record it.
+    if (event === "skip-decided" && skip === NOTHING)
+      for (const key of this.#signed.keys()) if (key.endsWith(` ${index}`)) this.#signed.delete(key);
+    if (forced === "true") return;
     // A replica may have applied such a commit. `Causes.released` checks that the results are equal.
     if (endsWithSkip([skip], COUNTERS_ONCE)) return;
     if (event === "skip-proposed") this.#signed.set(`${member} ${index}`, Number(skips));
