@@ -35,7 +35,14 @@ export type {
   PendingCommand,
   RunOptions,
 } from "./connection/entry.ts";
-export { ACCESS_REVOKED, indeterminateText, OUT_OF_SPACE, refusalText, spaceRefusal } from "./connection/errors.ts";
+export {
+  ACCESS_REVOKED,
+  indeterminateText,
+  OUT_OF_SPACE,
+  refusalText,
+  spaceRefusal,
+  WAS_FROZEN,
+} from "./connection/errors.ts";
 export type { ConnectionHandler, HandlerContext } from "./connection/extension.ts";
 export { NameTable } from "./connection/names.ts";
 export { SharedByConnections } from "./connection/shared.ts";

@@ -57,6 +57,8 @@ export const readFailed = (why: string): string =>
 /** Returns the error text for a command that timed out, or whose connection closed, before it was submitted. */
 export const neverSent = (why: string): string => `NOQUORUM ${why}; the command was not applied`;
 
+export const WAS_FROZEN: string = neverSent("this replica was frozen");
+
 export const NO_AUTH = "NOAUTH Authentication required.";
 
 export const OUT_OF_SPACE =

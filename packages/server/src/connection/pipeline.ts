@@ -27,7 +27,16 @@ import { speaksFor } from "../access/signed-command-mode.ts";
 import { type Outcome, PAUSE_MS_MAX, type Words } from "../replica-api.ts";
 import type { RunningReplica } from "../running-replica.ts";
 import type { Ending, Entry, Make } from "./entry.ts";
-import { indeterminateText, isPassing, neverSent, notInTime, readFailed, refusalText, spaceRefusal } from "./errors.ts";
+import {
+  indeterminateText,
+  isPassing,
+  neverSent,
+  notInTime,
+  readFailed,
+  refusalText,
+  spaceRefusal,
+  WAS_FROZEN,
+} from "./errors.ts";
 import type { ConnectionHandler, HandlerPipeline } from "./extension.ts";
 import { EntryQueue } from "./queue.ts";
 import type { SharedByConnections } from "./shared.ts";
@@ -344,7 +353,7 @@ export class Pipeline implements HandlerPipeline {
 
   #submit(entry: Entry, command: TableEntry): void {
     if (this.#shared.freezes.isThawing()) {
-      this.refuse(entry, neverSent("this replica was frozen"));
+      this.refuse(entry, WAS_FROZEN);
       return;
     }
     const { ordering, session = ordering?.numbering(), clientSignature, notAfter } = entry.options;

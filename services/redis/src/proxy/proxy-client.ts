@@ -46,6 +46,8 @@ export class ProxyClient implements LinkListener, MemoryUser {
   #endedMs: number | undefined;
   /** Whether the client has closed its side. It may repeat its requests on a new connection, so they must not outlast a failure. */
   #hasClosed = false;
+  /** Whether the last link that has ended had another reason than a limit of the session. */
+  #hasLinkFailed = false;
   #output = "";
   #isPinned = false;
   /** The number of links that have ended since the last progress, and of the open ones among them that the proxy has left. */
@@ -119,7 +121,7 @@ export class ProxyClient implements LinkListener, MemoryUser {
         this.#host.cluster.learn(content.split(" "));
         break;
       case FRAME.leave:
-        this.#switch(false);
+        this.#switch(false, content === "1");
         break;
       case FRAME.beat:
         break;
@@ -154,6 +156,7 @@ export class ProxyClient implements LinkListener, MemoryUser {
   check(): void {
     const { checkMs, waitMs } = this.#host.cluster.limits;
     const link = this.#link;
+    if (this.#hasClosed && link === undefined && !this.#host.cluster.isReady) this.#finish();
     const isServed = link !== undefined && this.#checkLink(link);
     if (!isServed && this.#phase !== "finished" && this.#requests.count > 0) this.#waitedMs += checkMs;
     if (this.#waitedMs >= waitMs) this.#giveUp(`the proxy has found no replica with a quorum for ${waitMs} ms`);
@@ -163,7 +166,8 @@ export class ProxyClient implements LinkListener, MemoryUser {
 
   #inputEnded(): void {
     this.#hasClosed = true;
-    const isInFailure = this.#link?.isRestored !== true && (this.#phase === "served" || !this.#host.cluster.isReady);
+    const isAfterFailure = this.#phase === "served" && this.#hasLinkFailed;
+    const isInFailure = this.#link?.isRestored !== true && (isAfterFailure || !this.#host.cluster.isReady);
     if (isInFailure) this.#finish();
     else this.drain();
   }
@@ -237,8 +241,9 @@ export class ProxyClient implements LinkListener, MemoryUser {
     this.#link = new Link(this.#host.cluster, replica, this.#requests.state.restore(), this);
   };
 
-  #switch(hasReplicaFailed: boolean): void {
-    if (this.#isPinned || this.#hasClosed) {
+  #switch(hasReplicaFailed: boolean, isForLimit = false): void {
+    this.#hasLinkFailed = !isForLimit;
+    if (this.#isPinned || (this.#hasClosed && this.#hasLinkFailed)) {
       this.#finish();
       return;
     }

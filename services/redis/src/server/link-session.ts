@@ -27,6 +27,9 @@ export const needsRepeat = (reply: Reply): boolean =>
   reply.kind === "error" &&
   (reply.id === undefined ? /^(NOQUORUM|LOADING|INDETERMINATE) /.test(reply.text) : PASSING_IDS.has(reply.id));
 
+/** Whether a reply that needs a repeat only reports a limit of the session, and no failure. */
+export const isAtLimit = (reply: Reply): boolean => reply.kind === "error" && reply.text.startsWith("WINDOW ");
+
 export class LinkSession {
   id: ByteString;
   acknowledged = 0;
@@ -35,6 +38,8 @@ export class LinkSession {
   readonly #generation: number;
   /** The number of the last command that has run through an earlier link. */
   #repeatedUpTo = 0;
+  #correctedUpTo = 0;
+  #attachedBy: Pick<Connection, "actor" | "signedIn"> | undefined;
   #submitted = 0;
   #keptAt = 0;
 
@@ -47,6 +52,8 @@ export class LinkSession {
 
   /** Attaches the session, or a new one if it has ended. Resolves with the reply of SESSION.ATTACH. */
   async attach(): Promise<Reply> {
+    const { actor, signedIn } = this.#connection;
+    this.#attachedBy = { actor, signedIn };
     const reply = await this.#submit();
     const [id, last] = reply.kind === "array" ? reply.items : [];
     if (id?.kind === "bulk" && last?.kind === "integer") {
@@ -74,20 +81,29 @@ export class LinkSession {
 
   /** Returns the reply for a repeated command that got an error. This replica may refuse a command that another one has applied. */
   corrected(sequence: number, refusal: Reply): Reply {
+    const { actor, signedIn } = this.#connection;
+    // The read runs as the system, and outside the work queue. So only the client that has attached gets it, once for each number.
+    const isSameClient = actor === this.#attachedBy?.actor && signedIn === this.#attachedBy.signedIn;
+    if (!isSameClient || sequence <= this.#correctedUpTo || this.#accessRefusal() !== undefined)
+      return error(indeterminateText("this connection may not read the stored reply", {}));
+    this.#correctedUpTo = sequence;
     const outcome = this.#server.replica.readStale(["SESSION.OUTCOME", this.id, String(sequence)].map(bytesOf));
     const [state, stored] = outcome.kind === "reply" && outcome.reply.kind === "array" ? outcome.reply.items : [];
     if (state?.kind !== "bulk") return error(indeterminateText("this replica cannot read the stored reply", {}));
     return state.value === "applied" ? stored! : refusal;
   }
 
+  #accessRefusal(): string | undefined {
+    const [{ actor, signInRefusal }, { access, replica }] = [this.#connection, this.#server];
+    return signInRefusal ?? access.refusal(actor, replica.commands.get("session.attach")!);
+  }
+
   /** Submits SESSION.ATTACH past the connection, which may have an open transaction. */
   async #submit(): Promise<Reply> {
-    const [connection, { access, replica }] = [this.#connection, this.#server];
     this.#keptAt = performance.now();
-    const refusal =
-      connection.signInRefusal ?? access.refusal(connection.actor, replica.commands.get("session.attach")!);
+    const refusal = this.#accessRefusal();
     if (refusal !== undefined) return error(refusal);
-    return await submitFor(replica, connection, [
+    return await submitFor(this.#server.replica, this.#connection, [
       "SESSION.ATTACH",
       this.id,
       String(this.#generation),

@@ -6,7 +6,7 @@ import { type ByteString, byteString, type Reply } from "@quorate/machine";
 import { isPassingRefusal, type Make, printAddress, type RunOptions, type Words } from "@quorate/server";
 import { RedisHandler } from "../connection/handler.ts";
 import type { TransactionCommands } from "../connection/transactions.ts";
-import { LinkSession, needsRepeat } from "./link-session.ts";
+import { isAtLimit, LinkSession, needsRepeat } from "./link-session.ts";
 import { LinkState, type TransactionFacts } from "./link-state.ts";
 import { traitsOf } from "./proxies.ts";
 import { encodeFrame, FRAME, type FrameType, TRAIT } from "./proxy-protocol.ts";
@@ -129,15 +129,15 @@ export class ProxyLink {
     const request = this.#open.shift();
     const confirmations = this.#confirmations;
     this.#confirmations = "";
-    if (this.#phase !== "serving") this.#checkRestored(reply);
-    else if (needsRepeat(reply)) this.leave();
-    // A protocol error belongs to no request.
-    else if (request === undefined) this.push(this.#output.encode(reply));
-    else {
-      const stored =
-        request.repeated > 0 && reply.kind === "error" && this.#session?.corrected(request.repeated, reply);
-      this.#finish(request, reply, confirmations + (isShown ? this.#output.encode(stored || reply) : ""));
+    if (this.#phase !== "serving") {
+      this.#checkRestored(reply);
+      return;
     }
+    const final = this.#finalReply(reply, request?.repeated ?? 0);
+    if (final === undefined) this.leave(isAtLimit(reply));
+    // A protocol error belongs to no request.
+    else if (request === undefined) this.push(this.#output.encode(final));
+    else this.#finish(request, reply, confirmations + (isShown ? this.#output.encode(final) : ""));
   }
 
   confirm(bytes: ByteString): void {
@@ -157,9 +157,9 @@ export class ProxyLink {
   }
 
   /** Ends the link, and asks the proxy to continue on another one. */
-  leave(): void {
+  leave(isForLimit = false): void {
     if (this.#phase === "left") return;
-    this.#send(FRAME.leave);
+    this.#send(FRAME.leave, isForLimit ? "1" : "0");
     this.#phase = "left";
     this.#client.end();
   }
@@ -167,6 +167,15 @@ export class ProxyLink {
   /** Notes that the server closes the connection. Unless the link has left, the proxy must close its client too. */
   noteClosing(): void {
     if (this.#phase !== "left") this.#server.proxies.noteClosed(this.#name);
+  }
+
+  /** Returns the reply for the client, or undefined if the proxy must repeat the request. */
+  #finalReply(reply: Reply, repeated: number): Reply | undefined {
+    if (reply.kind !== "error") return reply;
+    const corrected = (repeated > 0 && this.#session?.corrected(repeated, reply)) || reply;
+    // A command such as SESSION.RESOLVE can have an error of sessions as its own result. Each repeat would get it again.
+    const isStored = corrected !== reply && corrected.kind === "error" && corrected.text === reply.text;
+    return needsRepeat(reply) && !isStored ? undefined : corrected;
   }
 
   #finish({ after, repeated, route, words }: OpenRequest, reply: Reply, bytes: ByteString): void {

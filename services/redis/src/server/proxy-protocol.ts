@@ -27,7 +27,10 @@ export const FRAME = {
   members: "M",
   /** A sign of life, once a second while a request waits. */
   beat: "B",
-  /** The last frame of a link whose unanswered requests the proxy must repeat on another link. */
+  /**
+   * The last frame of a link whose unanswered requests the proxy must repeat on another link. `1` if the link has only reached a
+   * limit of the session, and otherwise `0`.
+   */
   leave: "L",
 } as const;
 

@@ -6,6 +6,7 @@ import {
   indeterminateText,
   type RunningReplica,
   refusalText,
+  WAS_FROZEN,
 } from "@quorate/server";
 import { error } from "./replies.ts";
 
@@ -16,6 +17,7 @@ export function submitFor(
   { actor, stamp }: Sender,
   words: readonly ByteString[],
 ): Promise<Reply> {
+  if (replica.connections.freezes.isThawing()) return Promise.resolve(error(WAS_FROZEN));
   const submission = { words: words.map(bytesOf), user: actor, stamp, notAfter: replica.now() + DEFAULT_DEADLINE_MS };
   return new Promise((resolve) =>
     replica.submit(submission, (outcome) => {

@@ -1,5 +1,7 @@
+import { createConnection } from "node:net";
 import { kernelErrors } from "@quorate/machine";
 import { atEnd, type RespClient, scaled, waitUntil } from "@quorate/test-kit";
+import { createTestAccess } from "@quorate/test-kit/access";
 import { describe, expect, it, vi } from "vitest";
 import { SESSION_MS } from "../../src/server/proxy-protocol.ts";
 import { openTestServer } from "../server/open-server.ts";
@@ -198,6 +200,21 @@ describe("the proxy", () => {
     expect(replies).toBe(Array.from({ length: 1100 }, (_, at) => `:${at + 1}`).join("; "));
   });
 
+  it("continues at the reply limit of a session for a client that has closed its side", async () => {
+    const { connect, links } = await openTestProxy({ server: { solo: { config: { sessionReplyBytesMax: 4000 } } } });
+    const client = await connect();
+    client.socket.end(`SETRANGE large 3000 x\r\n${"GET large\r\nINCR n\r\n".repeat(4)}`);
+    expect((await client.end()).match(/:\d+/g)).toEqual([":3001", ":1", ":2", ":3", ":4"]);
+    expect(links.length).toBeGreaterThan(1);
+  });
+
+  it("passes on an error of sessions that is the command's own result", async () => {
+    const { connect, direct } = await openTestProxy();
+    await ask(direct, "SESSION.OPEN");
+    const [id] = await sessionsOf(direct);
+    expect(await ask(await connect(), `SESSION.RESOLVE ${id} 999999; INCR n`)).toMatch(/^-WINDOW .*; :1$/);
+  });
+
   it("reuses the sessions of closed and idle clients, separately for each user", async () => {
     const { connect, direct, limit, links } = await openTestProxy();
     for (const user of ["a", "b"]) await ask(direct, `ACL SETUSER ${user} on >secret ~* +@all`);
@@ -253,6 +270,44 @@ describe("the proxy", () => {
     const [hostile, other] = [await connect(), await connect()];
     hostile.write(`*2\r\n$4\r\nECHO\r\n$300000\r\n${"x".repeat(200_000)}`);
     expect([await hostile.end(), await ask(other, "PING")]).toEqual(["", "PONG"]);
+  });
+});
+
+describe("a replica", () => {
+  it.each([
+    ["only once", "on", "PROXY NUMBER 1 0; UNKNOWN", 1],
+    ["to no client that has signed out", "on", "RESET", 0],
+    ["to no other user", "on", "AUTH bob secret", 0],
+    ["to no user that has lost the permission", "-session.attach", "PING", 0],
+  ])("gives a stored reply in the place of a refusal %s", async (_, rule, line, count) => {
+    const { connect, port, replica } = await openTestServer({ makeAccess: createTestAccess });
+    const direct = await connect();
+    for (const user of ["ann", "bob"]) await ask(direct, `ACL SETUSER ${user} on >secret ~* +@all`);
+    await ask(direct, "SET a private");
+    const link = createConnection(port, "127.0.0.1").on("error", () => {});
+    atEnd(() => void link.destroy());
+    let frames = "";
+    link.setEncoding("latin1").on("data", (text) => (frames += text));
+    const run = async (commands: string): Promise<string> => {
+      frames = "";
+      link.write(`${commands}; PROXY NUMBER 0 0; THE-END; `.replaceAll("; ", "\r\n"));
+      await waitUntil(() => frames.includes("THE-END"));
+      return frames;
+    };
+    await run(`PROXY LINK name ${replica.genesis.clusterId}; AUTH ann secret; PROXY RESTORED; PROXY ATTACH none 1`);
+    await run(`PROXY NUMBER 1 0; GET a; PROXY ATTACH ${(await sessionsOf(direct))[0]} 2`);
+    await ask(direct, `ACL SETUSER ann ${rule}`);
+    const replies = await run(`${line}; PROXY NUMBER 1 0; UNKNOWN`);
+    expect(replies.match(/private|INDETERMINATE/g)).toEqual([...Array(count).fill("private"), "INDETERMINATE"]);
+  });
+
+  it.each(["CONFIG SET maxmemory-policy allkeys-lru", "ACL DELUSER a b"])("refuses %s after a freeze", async (line) => {
+    const { connect, replica } = await openTestServer({ makeAccess: createTestAccess });
+    const client = await connect();
+    await ask(client, "PING");
+    replica.connections.freezes.isThawing = () => true;
+    expect(await ask(client, line)).toMatch(/NOQUORUM this replica was frozen/);
+    expect(replica.submissions).toEqual([]);
   });
 });
 
