@@ -1,5 +1,5 @@
 // What a proxy knows about its cluster: the id, the commands and the replicas. It assigns each new link to a replica.
-import { type Address, type Logger, NameTable, parseAddress, printAddress } from "@quorate/server";
+import { type Address, type Logger, listOf, NameTable, parseAddress, printAddress } from "@quorate/server";
 import { z } from "zod";
 import { TRAIT } from "../server/proxy-protocol.ts";
 import { DEFAULT_REQUEST_LIMITS } from "../server/request-parser.ts";
@@ -11,7 +11,7 @@ const OPENING_MAX = 32;
 const REPLICAS_MAX = 256;
 const MEMBERS_MS = 5000;
 
-const commandsSchema = z.tuple([z.int(), z.array(z.tuple([z.string(), z.int()]))]);
+const commandsSchema = z.tuple([z.int(), listOf(z.tuple([z.string(), z.int()]))]);
 
 export interface ClusterOptions {
   readonly addresses: readonly Address[];
