@@ -102,7 +102,7 @@ it("restores to random commits have the state of that commit, through the life o
     120_000,
   );
   restarting.stop();
-  expect(logOf(cluster, 0)).toContain("have agreed to leave out the work");
+  expect(logOf(cluster, 0)).toContain("have agreed to skip the part of a commit");
   await work();
   // The restarted members do not have the commits that the observer has missed, so the observer copies their state.
   await Promise.all([0, 1, 2].map((replica) => cluster.stop(replica)));
