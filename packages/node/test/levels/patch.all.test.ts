@@ -103,7 +103,9 @@ it.each([1, 3])(
     const starts = all((member) => cluster.start(member, [], patch).catch(() => undefined));
     const logOf = (): string => readFileSync(join(cluster.directoryOf(0), "log.jsonl"), "utf8");
     await waitUntil(() => logOf().includes("counts-lacking"), "the advice in the log", 60_000);
-    expect(await (await fetch(`${cluster.httpUrl(0)}/readyz`)).text()).toContain("with the previous version");
+    // The engine reports the wait one iteration after its log line.
+    const readiness = async (): Promise<string> => (await fetch(`${cluster.httpUrl(0)}/readyz`)).text();
+    await waitUntil(async () => (await readiness()).includes("with the previous version"), "the advice of /readyz");
     await all((member) => cluster.kill(member));
     await starts;
 
