@@ -140,6 +140,7 @@ const reportOf = ({ replicas }: ScenarioRun, member: number): Level => supportOf
 const rollingUpgrade = defineScenario({
   name: "rolling-upgrade",
   about: "three members are upgraded under load; one returns to the old build, and withdraws its report",
+  survivesFatalWork: true,
   uses: upgradeWorkload(),
   script(run) {
     const [a, b, c] = run.replicas as readonly [Replica, Replica, Replica];
