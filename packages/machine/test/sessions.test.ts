@@ -323,7 +323,7 @@ describe("an ordered command", () => {
     expect(driver.send(pop, pop)).toEqual(Array(2).fill('1) "jobs"\n2) "a"'));
   });
 
-  it("cannot be ended by another user, who gets a session of its own", () => {
+  it("cannot be ended by another user; that user gets a new session", () => {
     const driver = new Driver();
     const nameOf = (user: string, id: string, generation: number): string => {
       driver.user = user;

@@ -91,7 +91,7 @@ export function forceSkip(run: ScenarioRun, name: string): boolean {
 }
 
 /**
- * Simulates an operator who forces a skip after a random wait. If a replica has applied the commit, a forced skip would lose writes,
+ * The simulated operator forces a skip after a random wait. If a replica has applied the commit, a forced skip would lose writes,
  * and the checkers would report that loss as a defect. So the operator then waits, and ends the run once no member can supply
  * the commit. `doomed` gets the commits of forced skips, at which all replicas must fail from then on.
  */

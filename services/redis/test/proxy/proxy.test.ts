@@ -233,7 +233,7 @@ describe("the proxy", () => {
     expect(await sessionsOf(direct)).toHaveLength(2);
   });
 
-  it("serves the reads of a user who may have no session, and says why its writes fail", async () => {
+  it("serves reads if the user may not open a session, and says why writes then fail", async () => {
     const { connect, direct } = await openTestProxy();
     await ask(direct, "ACL SETUSER ann on >secret ~* +@read +@transaction +set");
     const client = await connect();
