@@ -10,6 +10,7 @@ import {
   randomMachineScenario,
   randomMemberScenario,
   randomOutageScenario,
+  randomRiderScenario,
   randomScenario,
   randomTransferScenario,
   randomUpgradeScenario,
@@ -180,6 +181,14 @@ export const incidents: Campaign = {
   to: 3_000,
   size: 100,
   run: (from, to) => runSeeds(from, to, randomIncidentScenario),
+  report: reportSeeds,
+};
+
+export const riders: Campaign = {
+  about: "crash mode, with faults directly after a member has sent a rider",
+  to: 3_000,
+  size: 100,
+  run: (from, to) => runSeeds(from, to, randomRiderScenario),
   report: reportSeeds,
 };
 

@@ -32,6 +32,7 @@ export {
 } from "./dag/certificate.ts";
 export { Dag } from "./dag/dag.ts";
 export { addMember, hasMember, makeMask } from "./dag/mask.ts";
+export { authorsOf, memberOf, riderOf } from "./dag/riders.ts";
 export { isProvedBy, StrippedBlocks } from "./dag/stripped-blocks.ts";
 export { statementOf } from "./epochs/attestations.ts";
 export { EpochChain } from "./epochs/epoch-chain.ts";

@@ -103,6 +103,11 @@ export interface Links {
  */
 export interface Ticket {
   /**
+   * Whether the command may leave in a rider. After a crash, a rider can be applied after commands of the member's next process.
+   * That is acceptable for the command of a client, which has lost its connection, but not for a replica's reports about itself.
+   */
+  readonly mayRide?: boolean | undefined;
+  /**
    * Byzantine mode: called when the command is put into a block. Other members then see the command, whether or not that block is
    * ordered.
    */
@@ -291,6 +296,8 @@ export interface Ports<T extends Ticket = Ticket> {
    * commands will probably be committed soon.
    */
   readonly accepted?: ((payload: Uint8Array) => void) | undefined;
+  /** Replaces the pacemaker's choice whether to send a rider. The simulator draws it at random, because any choice must be safe. */
+  readonly wantsRider?: (() => boolean) | undefined;
   /** Called when the runtime begins or ceases to need a snapshot (`Runtime.needsState`), and when it has recovered. */
   needChanged?(): void;
   /** Called each time that the engine takes a rare path. */

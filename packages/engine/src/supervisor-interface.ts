@@ -178,6 +178,8 @@ export interface SupervisorPorts<T extends Ticket = Ticket> {
   execute(command: Uint8Array, answer: (result: Forwarded) => void, from: MemberNumber): void;
   /** Called with the payload of each accepted block that has commands. See `Ports.accepted`. */
   readonly accepted?: (payload: Uint8Array) => void;
+  /** See `Ports.wantsRider`. */
+  readonly wantsRider?: (() => boolean) | undefined;
   /** Called when `epoch`, `self`, `role` or `peers` may have changed. */
   changed?(): void;
   readonly trace?: Tracer;

@@ -1269,6 +1269,7 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
           if (this.#stateSource.isWaiting) this.#stateSource.applied(timeBefore, at, loop.now());
         }),
         accepted: this.#ports.accepted,
+        wantsRider: this.#ports.wantsRider,
         needChanged: () => this.#schedule(),
         crypto: cryptoOf(epoch, self, keys),
         counters: this.counters,

@@ -41,6 +41,40 @@ export function afterLoneWriter(
   return [...opening, ...shifted];
 }
 
+/**
+ * Returns each way to add a rider of `member` to the round `round`, which must follow a complete round. The member has kept the
+ * rider or has forgotten it. Each member first votes for it within that round, or in the next one, or never.
+ */
+export function* everyRider(
+  { members }: Committee,
+  dag: readonly BlockSpec[],
+  member: number,
+  round: number,
+): Generator<readonly BlockSpec[]> {
+  const all = [...members.keys()];
+  const author = all.length + member;
+  const rider = { author, round, strongParents: all, sameRoundVotes: [], hasCommands: true, previous: round - 1 };
+  const next = dag.find((block) => block.author === member && block.round >= round);
+  const has = (voter: number, at: number): boolean => dag.some((block) => block.author === voter && block.round === at);
+  const choices = all.map((voter) => [...[round, round + 1].filter((at) => has(voter, at)), Number.POSITIVE_INFINITY]);
+  for (const votesFrom of product(choices)) {
+    const blocks = dag.map((block): BlockSpec => {
+      const votes = block.round >= votesFrom[block.author]!;
+      return {
+        ...block,
+        ...(votes && block.round === round && { sameRoundVotes: [...block.sameRoundVotes, author] }),
+        ...(votes && block.round === round + 1 && { strongParents: [...block.strongParents, author] }),
+        ...(block === next && { hasCommands: false, restarted: votesFrom[member] !== round }),
+      };
+    });
+    yield blocks.toSpliced(
+      blocks.findIndex((block) => block.round === round),
+      0,
+      rider,
+    );
+  }
+}
+
 function* grow(
   committee: Committee,
   rounds: number,

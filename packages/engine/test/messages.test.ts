@@ -40,7 +40,7 @@ const MESSAGES: readonly Message[] = [
   { kind: FETCH, blocks: [{ round: 4, author: 2 }] },
   { kind: FRONTIER_REQUEST, id: 3 },
   { kind: FRONTIER, id: 3, round: 8 },
-  { kind: RECOVERY_REQUEST, needsRounds: true },
+  { kind: RECOVERY_REQUEST, round: 1_000_000 },
   { kind: RECOVERY, round: 5, rounds: [5, 6, 7] },
   { kind: REFUSAL, round: 300 },
   { kind: SIGNATURE, digests: new Uint8Array(64).fill(1), signature: new Uint8Array(64).fill(2) },

@@ -4,9 +4,31 @@ import { describe, expect, it } from "vitest";
 import { DEFAULT_RULES } from "../src/options.ts";
 import { committeeOf } from "./committee.ts";
 import { compareWithOracle } from "./compare-with-oracle.ts";
-import { afterLoneWriter, everyDag } from "./every-dag.ts";
+import { afterLoneWriter, everyDag, everyRider } from "./every-dag.ts";
 import { Oracle } from "./oracle.ts";
 import { checkPrefix, printEngine, printOracle } from "./print-log.ts";
+
+const committee = committeeOf(3, 1);
+const rules = { ...DEFAULT_RULES, gcDepth: 8, weakDepth: 4 };
+
+function logOf(blocks: readonly BlockSpec[]): readonly string[] {
+  const replica = new DagLog(committee, rules);
+  for (const block of blocks) replica.add(block);
+  replica.advance();
+  return replica.commits.map(printEngine);
+}
+
+function checkAllViews(blocks: readonly BlockSpec[]): void {
+  const oracle = new Oracle(committee, rules, blocks);
+  const whole = oracle.log(new Set(blocks), "bold").map(printOracle);
+  const [log, where] = [logOf(blocks), JSON.stringify(blocks)];
+  checkPrefix(oracle.log(new Set(blocks), "careful").map(printOracle), log, where);
+  // By induction over the blocks left out, this covers every view of every DAG.
+  checkPrefix(log, whole, where);
+  for (const left of blocks)
+    if (!blocks.some((block) => block !== left && oracle.historyOf(block).has(left)))
+      checkPrefix(logOf(blocks.filter((block) => block !== left)), whole, where);
+}
 
 describe("the engine's log", () => {
   it("agrees with the oracle on random DAGs, in every order of arrival", () => {
@@ -29,31 +51,24 @@ describe("the engine's log", () => {
   it.each([undefined, 0, 1, 2])(
     "agrees with the oracle on the DAGs of three rounds of three members, and on all their views, with the lone writer %s",
     (writer) => {
-      const committee = committeeOf(3, 1);
-      const rules = { ...DEFAULT_RULES, gcDepth: 8, weakDepth: 4 };
-      const blockLogOf = (blocks: readonly BlockSpec[]) => {
-        const replica = new DagLog(committee, rules);
-        for (const block of blocks) replica.add(block);
-        replica.advance();
-        return replica.commits.map(printEngine);
-      };
       const oneIn = scaled({ small: writer === undefined ? 13 : 101, all: 1 });
       let count = 0;
       for (const dag of everyDag(committee, 3)) {
         count += 1;
         if (count % oneIn !== 0) continue;
-        const blocks = writer === undefined ? dag : afterLoneWriter(committee, writer, dag);
-        const oracle = new Oracle(committee, rules, blocks);
-        const whole = oracle.log(new Set(blocks), "bold").map(printOracle);
-        const where = `DAG ${count}: ${JSON.stringify(blocks)}`;
-        checkPrefix(oracle.log(new Set(blocks), "careful").map(printOracle), blockLogOf(blocks), where);
-        // By induction over the blocks left out, this covers every view of every DAG.
-        checkPrefix(blockLogOf(blocks), whole, where);
-        for (const left of blocks)
-          if (!blocks.some((block) => block !== left && oracle.historyOf(block).has(left)))
-            checkPrefix(blockLogOf(blocks.filter((block) => block !== left)), whole, where);
+        checkAllViews(writer === undefined ? dag : afterLoneWriter(committee, writer, dag));
       }
       expect(count).toBeGreaterThan(3000);
     },
   );
+
+  it.each([0, 1, 2])("agrees with the oracle on these DAGs with each possible rider of member %i", (member) => {
+    const oneIn = scaled({ small: 3001, all: 53, long: 1 });
+    let count = 0;
+    for (const dag of everyDag(committee, 3))
+      if (++count % oneIn === 0)
+        for (const blocks of everyRider(committee, afterLoneWriter(committee, 0, dag), member, 3))
+          checkAllViews(blocks);
+    expect(count).toBeGreaterThan(oneIn);
+  });
 });

@@ -1,5 +1,5 @@
 // The rules of the log written down once more, as plainly as possible: sets of blocks, no increments, no shortcuts. The engine
-// must agree with it on every DAG.
+// must agree with it on every DAG. Of n members, member m makes its riders as author n + m.
 
 import { activeStakeMin, type Committee } from "@quorate/core";
 import type { BlockSpec } from "@quorate/sim";
@@ -63,8 +63,10 @@ export class Oracle {
       const list = owners;
       const writer = this.#loneWriter(commits);
       const first = list.includes(writer) ? list.indexOf(writer) : Math.floor(round / WAVE);
-      for (let rank = 0; rank < list.length && owners === list; rank++) {
-        const author = list[(first + rank) % list.length]!;
+      const rotation = list.map((_, rank) => list[(first + rank) % list.length]!);
+      const hasRiders = this.#committee.fault.byzantine === 0;
+      for (const author of rotation.flatMap((owner) => (hasRiders ? [members.length + owner, owner] : [owner]))) {
+        if (owners !== list) break;
         const block = this.#at(view, round, author);
         const decision = decisions(round, author);
         if (decision === "skip") continue;
@@ -78,7 +80,7 @@ export class Oracle {
         if (fresh.length === 0) continue;
         for (const older of fresh) ordered.add(older);
         const turn = (older: BlockSpec) => (older.author + round) % members.length;
-        fresh.sort((a, b) => a.round - b.round || turn(a) - turn(b));
+        fresh.sort((a, b) => a.round - b.round || turn(a) - turn(b) || b.author - a.author);
         const before = commits.at(-1);
         const covering = (before?.covering ?? []).filter(
           (old) => old.round > round - gcDepth && !this.historyOf(block!).has(old),
@@ -96,15 +98,22 @@ export class Oracle {
     return commits;
   }
 
-  /** Returns the author of the last two blocks with commands, or -1. */
+  /** Returns the member that made the last two blocks with commands, or -1. */
   #loneWriter(commits: readonly OracleCommit[]): number {
     const [last, before] = commits.flatMap(({ blocks }) => blocks.filter(({ isTick }) => !isTick)).reverse();
-    return this.#committee.fault.byzantine === 0 && before && last!.author === before.author ? before.author : -1;
+    if (this.#committee.fault.byzantine > 0 || before === undefined) return -1;
+    return this.#memberOf(last!.author) === this.#memberOf(before.author) ? this.#memberOf(before.author) : -1;
   }
 
-  #parentsOf({ round, author, strongParents, weakParents = [], previous }: BlockSpec): BlockSpec[] {
+  #memberOf(author: number): number {
+    return author % this.#committee.members.length;
+  }
+
+  #parentsOf({ round, author, sameRoundVotes, strongParents, weakParents = [], previous }: BlockSpec): BlockSpec[] {
     const names = [...strongParents.map((other) => ({ round: round - 1, author: other })), ...weakParents];
-    if (previous > 0) names.push({ round: previous, author });
+    if (previous > 0) names.push({ round: previous, author: this.#memberOf(author) });
+    const rider = this.#committee.members.length + author;
+    if (sameRoundVotes.includes(rider)) names.push({ round, author: rider });
     return names.map((name) => this.#blocks.get(name.round * 100 + name.author)!);
   }
 
@@ -136,18 +145,22 @@ export class Oracle {
       ];
       if (block !== undefined && stakeOf(votes) >= thresholds.quorum) return "commit";
       if (stakeOf(above.filter((vote) => !names(vote, author))) >= thresholds.skip) return "skip";
+      const member = this.#memberOf(author);
+      const isRider = author !== member;
+      const own = this.#at(view, round, member);
+      if (isRider && own !== undefined && !own.restarted && !own.sameRoundVotes.includes(author)) return "skip";
       if (block === undefined) {
         for (let later = round + 1; later <= top; later++) {
-          const next = this.#at(view, later, author);
+          const next = this.#at(view, later, member);
           if (next === undefined) continue;
-          if (next.previous < round && next.recovered !== true) return "skip";
+          if (next.previous < round && next.recovered !== true && !(isRider && next.restarted)) return "skip";
           break;
         }
       }
       for (let later = round + WAVE; later <= top; later++) {
         for (let rank = 0; rank < owners.length; rank++) {
           const owner = owners[(Math.floor(later / WAVE) + rank) % owners.length]!;
-          if (later === round + WAVE && owner === author) continue;
+          if (later === round + WAVE && owner === member) continue;
           const decision = of(later, owner);
           if (decision === "skip") continue;
           if (decision === "undecided") return "undecided";
@@ -178,7 +191,7 @@ export class Oracle {
         const naming = history
           .filter((vote) => vote.round === round + 1)
           .filter((vote) => vote.strongParents.includes(member) || (vote.author === member && vote.previous === round))
-          .reduce((sum, { author }) => sum + stakes[author]!, 0);
+          .reduce((sum, { author }) => sum + (stakes[author] ?? 0), 0);
         const credit = next[member]!;
         if (made && naming >= thresholds.quorum)
           next[member] = credit === -1 ? slotDrop : Math.min(slotDrop, credit + 1);

@@ -11,6 +11,7 @@ const INPUTS = {
   commands: 1,
   isTicking: false,
   isNeeded: true,
+  hasLoneWriter: false,
 };
 
 it("a member makes no block after a snapshot until the block can have a parent quorum", () => {

@@ -1,4 +1,4 @@
-// Random DAGs that members following the rules could make: absences, sparse and weak parents, votes in the same round.
+// Random DAGs that members following the rules could make: absences, sparse and weak parents, votes in the same round, and riders.
 
 import type { Committee } from "@quorate/core";
 import type { BlockSpec, Rng } from "@quorate/sim";
@@ -12,7 +12,7 @@ export interface RandomDagOptions {
 export function randomDag(rng: Rng, committee: Committee, { rounds, weakDepth }: RandomDagOptions): BlockSpec[] {
   const members = [...committee.members.keys()];
   const isQuorum = (authors: Iterable<number>): boolean =>
-    [...authors].reduce((sum, author) => sum + committee.stakes[author]!, 0) >= committee.thresholds.quorum;
+    [...authors].reduce((sum, author) => sum + (committee.stakes[author] ?? 0), 0) >= committee.thresholds.quorum;
   const made: Map<number, BlockSpec>[] = [new Map()];
   const last = new Map<number, BlockSpec>();
   const awayUntil = members.map(() => 0);
@@ -21,6 +21,11 @@ export function randomDag(rng: Rng, committee: Committee, { rounds, weakDepth }:
   const listing = rng.next();
   const commandShare = rng.next() * rng.next();
   const forgetting = rng.pick([0, 0, 0.5]);
+  const riding = committee.fault.byzantine > 0 ? 0 : rng.pick([0, 0.5, 1]);
+  const crashing = rng.pick([0.1, 0.4]);
+  const authors = [...members, ...(riding > 0 ? members.map((member) => members.length + member) : [])];
+  /** The members whose next block is the first one after a start. */
+  const started = new Set<number>();
   const clocks = members.map(() => rng.integer(50));
   // One member writes more than the others, so that it often is the lone writer. That member changes, and sometimes there is none.
   let writer = 0;
@@ -33,7 +38,7 @@ export function randomDag(rng: Rng, committee: Committee, { rounds, weakDepth }:
     // The second time around, members make blocks only while the round lacks a parent quorum.
     for (const [turn, author] of [...order, ...order].entries()) {
       if (turn >= members.length) {
-        if (present.has(author) || isQuorum(present.keys())) continue;
+        if (present.has(author) || (isQuorum(present.keys()) && !(started.has(author) && rng.chance(0.5)))) continue;
       } else if (awayUntil[author]! > round) continue;
       else if (rng.chance(absence)) {
         awayUntil[author] = round + rng.integer(6);
@@ -44,7 +49,7 @@ export function randomDag(rng: Rng, committee: Committee, { rounds, weakDepth }:
       // A block keeps the votes that its author gave in the round before.
       if (own?.round === round - 1) for (const other of [author, ...own.sameRoundVotes]) strong.add(other);
       for (const other of rng.shuffle([...before.keys()])) if (!isQuorum(strong)) strong.add(other);
-      const weakParents = members.flatMap((other) => {
+      const weakParents = authors.flatMap((other) => {
         if (other === author || strong.has(other) || !rng.chance(0.4)) return [];
         const older = made
           .slice(Math.max(1, round - weakDepth), Math.max(1, round - 1))
@@ -54,18 +59,30 @@ export function randomDag(rng: Rng, committee: Committee, { rounds, weakDepth }:
       // After a gap of two rounds a Byzantine author may leave out what it made before, if it says so.
       const recovered = own !== undefined && own.round < round - 1 && rng.chance(forgetting);
       clocks[author]! += rng.integer(10);
-      const block: BlockSpec = {
+      const restarted = started.delete(author) || (riding > 0 && rng.chance(0.05));
+      let block: BlockSpec = {
         author,
         round,
         strongParents: [...strong],
         sameRoundVotes: [...present.keys()].filter(() => rng.chance(listing)),
         weakParents,
         hasCommands: rng.chance(author === writer ? 0.9 : commandShare),
-        isTick: rng.chance(0.2),
+        isTick: rng.chance(0.2) || restarted,
         previous: recovered ? 0 : (own?.round ?? 0),
         recovered,
+        restarted,
         time: clocks[author]!,
       };
+      if (own?.round === round - 1 && block.hasCommands && !block.isTick && rng.chance(riding)) {
+        const rider = members.length + author;
+        present.set(rider, { ...block, author: rider, sameRoundVotes: [] });
+        // A crash erases the block. The member makes another one later in this round, or in a later round.
+        if (turn < members.length && rng.chance(crashing)) {
+          started.add(author);
+          continue;
+        }
+        block = { ...block, hasCommands: false, sameRoundVotes: [...block.sameRoundVotes, rider] };
+      }
       present.set(author, block);
       last.set(author, block);
     }

@@ -61,8 +61,9 @@ export class RandomView extends DagLog {
    * dropped.
    */
   receive(count = 1): void {
+    // A rider has a higher author than the block that has it as a parent.
     for (const tip of this.#waiting.splice(0, count))
-      for (const block of [...this.#oracle.historyOf(tip)].sort((a, b) => a.round - b.round)) {
+      for (const block of [...this.#oracle.historyOf(tip)].sort((a, b) => a.round - b.round || b.author - a.author)) {
         if (this.view.has(block)) continue;
         this.view.add(block);
         if (block.round > this.committer.horizon) this.add(block);

@@ -89,6 +89,7 @@ export { fuzzFrames, randomForgeryScenario } from "./scenario/random-forgeries.t
 export { randomIncidentScenario } from "./scenario/random-incidents.ts";
 export { randomMemberScenario } from "./scenario/random-members.ts";
 export { randomOutageScenario } from "./scenario/random-outages.ts";
+export { randomRiderScenario } from "./scenario/random-riders.ts";
 export {
   type RandomOptions,
   randomMachineScenario,

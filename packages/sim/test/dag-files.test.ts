@@ -19,6 +19,9 @@ it.each([
   ["members A B C\nA1\nA2", "the parent quorum is 2"],
   ["members A B C\nA1\nB1 +A1\nC1\nB2: C1", "B1 votes for A1, which must be a parent"],
   ["members A B C\nA1\nB1: A1", "votes are for blocks of the same round"],
+  ["members A B C\nA1'", "a rider needs a block of its member"],
+  ["members A B C\nA1\nB1\nA2': B1\nA2': B1", "has a rider in round 2 already"],
+  ["members A B C\nA1\nB1\nA2': B1\nA2: B1", "it must vote for A2'"],
   ["members A B C\ncrash", "a number is missing"],
   ["members A B C\ncrash 2", "members"],
 ])("refuses %j", (text, message) => {

@@ -6,10 +6,13 @@ const path = new URL("../.run/index.mjs", import.meta.url).href;
 
 export const {
   CANARIES,
+  committeeOf,
   crashDuringHandover,
   detect,
   distantLearner,
   distantMember,
+  equalStakes,
+  findScenario,
   fuzzFrames,
   interruptTransfer,
   randomFatalScenario,
@@ -25,4 +28,5 @@ export const {
   randomWorkerScenario,
   runScenario,
   SCENARIOS,
+  World,
 } = (await import(path)) as typeof simulator;

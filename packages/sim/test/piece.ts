@@ -7,6 +7,7 @@ import { LEVEL_CANARIES } from "./level-canaries.ts";
 import { MACHINE_CANARIES } from "./machine-canaries.ts";
 import { RARE_PATH_CANARIES } from "./rare-path-canaries.ts";
 import { RECOVERY_CANARIES } from "./recovery-canaries.ts";
+import { RIDER_CANARIES } from "./rider-canaries.ts";
 import { SKIP_CANARIES } from "./skip-canaries.ts";
 import { TRANSFER_CANARIES } from "./transfer-canaries.ts";
 
@@ -19,6 +20,7 @@ export const CANARIES: readonly Canary[] = [
   ...EPOCH_CANARIES,
   ...TRANSFER_CANARIES,
   ...RECOVERY_CANARIES,
+  ...RIDER_CANARIES,
   ...LEVEL_CANARIES,
   ...SKIP_CANARIES,
   ...MACHINE_CANARIES,

@@ -466,23 +466,23 @@ export const faultRequest: z.ZodType<FaultRequest> = z.strictObject({
   fault: z.enum(["kill", "freeze", "cut", "slow", "equivocate", "heal"]),
 });
 
+const graphBlock = z.strictObject({
+  author: whole,
+  round: whole,
+  commands: whole,
+  parents: listOf(whole),
+  votes: whole,
+  isOrdered: z.boolean(),
+});
+const slotState = z.enum(["direct", "indirect", "empty", "skipped", "open"]).nullable();
+
 const graphReport: z.ZodType<GraphReport> = z.strictObject({
   rounds: listOf(
     z.strictObject({
       round: whole,
-      blocks: listOf(
-        z
-          .strictObject({
-            author: whole,
-            round: whole,
-            commands: whole,
-            parents: listOf(whole),
-            votes: whole,
-            isOrdered: z.boolean(),
-          })
-          .nullable(),
-      ),
-      slots: listOf(z.enum(["direct", "indirect", "empty", "skipped", "open"]).nullable()),
+      blocks: listOf(graphBlock.nullable()),
+      slots: listOf(slotState),
+      riders: listOf(graphBlock.extend({ slot: slotState })),
     }),
   ),
 });

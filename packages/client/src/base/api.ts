@@ -641,6 +641,14 @@ export interface GraphRound {
   readonly blocks: readonly (GraphBlock | null)[];
   /** The states of the round's slots, indexed by author. An entry is null if that author owns no slot in the round. */
   readonly slots: readonly (SlotState | null)[];
+  /** The riders of the round: blocks without votes, in which commands left their member before its sync. */
+  readonly riders: readonly GraphRider[];
+}
+
+/** A rider. Its `author` is the member that has sent it. */
+export interface GraphRider extends GraphBlock {
+  /** The state of the rider's slot; null if its member owns no slot in the round. */
+  readonly slot: SlotState | null;
 }
 
 /** The response of `GET /v1/graph`: the last rounds, as this replica sees them. Empty if members may be Byzantine. */

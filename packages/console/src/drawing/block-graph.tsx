@@ -106,11 +106,16 @@ export function drawGraph(surface: Surface, { chosen, column, names, rounds, row
   context.strokeStyle = colors.accent;
   context.lineWidth = 2;
   context.stroke(chosenVotes);
-  for (const [at, { blocks, round, slots }] of rounds.entries()) {
+  for (const [at, { blocks, riders, round, slots }] of rounds.entries()) {
     for (const [author, block] of blocks.entries()) {
       const box = { x: xOf(at) - size, y: yOf(author) - size, size: 2 * size };
       if (block !== null) drawBlock(surface, box, block, slots[author] ?? (block.isOrdered ? "empty" : "open"));
       else if (slots[author] === "skipped") drawSkipped(surface, box);
+      const rider = riders.find((each) => each.author === author);
+      if (rider !== undefined) {
+        const corner = { x: box.x - 0.6 * size, y: box.y - 0.6 * size, size: 1.55 * size, isRound: true };
+        drawBlock(surface, corner, rider, rider.slot ?? (rider.isOrdered ? "empty" : "open"));
+      }
       if (chosen?.round !== round || chosen.author !== author) continue;
       context.strokeStyle = colors.accent;
       context.lineWidth = 2;
@@ -123,21 +128,22 @@ interface Box {
   readonly x: number;
   readonly y: number;
   readonly size: number;
+  readonly isRound?: boolean;
 }
 
 /**
- * Draws one block of the graph as a square. The square is filled once the block has its place in the log, with a stronger colour
- * if the block has commands than if it is empty.
+ * Draws one block of the graph as a square, or a rider as a circle. The shape is filled once the block has its place in the log,
+ * with a stronger colour if the block has commands than if it is empty.
  */
 function drawBlock(
   { colors, context, font }: Surface,
-  { size, x, y }: Box,
+  { isRound, size, x, y }: Box,
   { commands, isOrdered }: GraphBlock,
   state: SlotState,
 ): void {
   const isDecided = state !== "open" && (state !== "skipped" || (isOrdered && commands > 0));
   context.beginPath();
-  context.roundRect(x, y, size, size, 4);
+  context.roundRect(x, y, size, size, isRound ? size / 2 : 4);
   context.fillStyle = colors.card;
   context.fill();
   if (isDecided) {

@@ -15,20 +15,39 @@ interface ExplainSlotProps {
 export function ExplainSlot({ names, quorum, rounds, slot, total }: ExplainSlotProps) {
   return (
     <p class="explain-slot" aria-live="polite">
-      {slot === undefined ? <Legend /> : textOf({ names, quorum, rounds, slot, total })}
+      {slot === undefined ? (
+        <Legend hasRiders={rounds.some(({ riders }) => riders.length > 0)} />
+      ) : (
+        textOf({ names, quorum, rounds, slot, total }) + riderTextOf({ names, quorum, rounds, slot, total })
+      )}
     </p>
   );
 }
 
-function Legend() {
+function Legend({ hasRiders }: { readonly hasRiders: boolean }) {
   return (
     <span class="legend">
       <span class="committed">{t("committed, with its number of commands", "已提交，数字为命令数")}</span>
       <span class="empty">{t("committed, without commands", "已提交，没有命令")}</span>
       <span class="open">{t("not decided yet", "尚未决定")}</span>
+      {hasRiders && (
+        <span class="committed rider">
+          {t("rider: commands that left before the sync", "先行块：在同步前发出的命令")}
+        </span>
+      )}
       <span>{t("Choose a block to learn why.", "选择一个区块查看原因。")}</span>
     </span>
   );
+}
+
+function riderTextOf({ names, rounds, slot, total }: ExplainSlotProps & { readonly slot: ChosenSlot }): string {
+  const rider = rounds.find(({ round }) => round === slot.round)?.riders.find(({ author }) => author === slot.author);
+  if (rider === undefined) return "";
+  const sent = t(
+    ` ${names[slot.author]} sent its commands ahead in a rider, which is referenced by ${rider.votes} of ${total}.`,
+    ` ${names[slot.author]} 用先行块提前发出了命令，该先行块获得 ${rider.votes}/${total} 的引用。`,
+  );
+  return rider.isOrdered ? sent + t(" These commands are final.", " 这些命令已最终确定。") : sent;
 }
 
 function textOf({ names, quorum, rounds, slot, total }: ExplainSlotProps & { readonly slot: ChosenSlot }): string {

@@ -211,10 +211,8 @@ export class Reads {
    * as a parent.
    */
   #votedFor({ round, sameRoundVotes }: Block): readonly Block[] {
-    const { committee, dag } = this.#core;
-    return committee.members.flatMap((_, member) =>
-      hasMember(sameRoundVotes, member) ? (dag.get(round, member) ?? []) : [],
-    );
+    const { dag } = this.#core;
+    return dag.stakes.flatMap((_, other) => (hasMember(sameRoundVotes, other) ? (dag.get(round, other) ?? []) : []));
   }
 
   /**
@@ -222,12 +220,12 @@ export class Reads {
    * (`sameRoundVotes`). Always true for a round at or below the horizon.
    */
   #isHere(author: AuthorIndex, round: Round): boolean {
-    const { committee, dag, committer } = this.#core;
+    const { dag, committer } = this.#core;
     if (round <= committer.horizon) return true;
     const block = dag.get(round, author);
     if (block === undefined) return false;
-    return committee.members.every(
-      (_, member) => !hasMember(block.sameRoundVotes, member) || dag.get(round, member) !== undefined,
+    return dag.stakes.every(
+      (_, other) => !hasMember(block.sameRoundVotes, other) || dag.get(round, other) !== undefined,
     );
   }
 }

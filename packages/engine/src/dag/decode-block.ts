@@ -30,14 +30,14 @@ export function decodeBlock(
 }
 
 /**
- * Whether the block has at most one parent from each member, and lists its weak parents (those older than the previous round) in
+ * Whether the block has at most one older parent from each author, and lists its weak parents (those older than the previous round) in
  * ascending order of their authors.
  */
 function hasOrderedParents(block: Block, members: number): boolean {
   let last = -1;
   let isOrdered = true;
   block.forEachWeakParent(members, (round, author) => {
-    if (author === block.author) isOrdered &&= round === block.previous;
+    if (author === block.member) isOrdered &&= round === block.previous;
     else {
       isOrdered &&= author > last && !hasMember(block.strongParents, author);
       last = author;

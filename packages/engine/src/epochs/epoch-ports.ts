@@ -107,8 +107,8 @@ export function commitOf<T extends Ticket>(
   commit: EngineCommit,
   skips: Skips,
 ): EpochCommit<T> {
-  const blocks = commit.blocks.map(({ aheadMs, author, commands, payload, round, tickets, time }) => ({
-    author: members[author]!.number,
+  const blocks = commit.blocks.map(({ aheadMs, commands, member, payload, round, tickets, time }) => ({
+    author: members[member]!.number,
     round,
     time,
     aheadMs,

@@ -39,7 +39,7 @@ export interface CommitPoint {
   readonly ownersChanged: boolean;
   /** The owner whose slot came first in the anchor's round. */
   readonly firstOwner: AuthorIndex;
-  /** The authors of the last `WRITERS` blocks with commands in this epoch, in the order of the log. Empty in Byzantine mode. */
+  /** The members that made the last `WRITERS` blocks with commands in this epoch, in the order of the log. Empty in Byzantine mode. */
   readonly writers: readonly AuthorIndex[];
 }
 

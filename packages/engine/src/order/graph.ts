@@ -34,6 +34,14 @@ export interface GraphRound {
   readonly blocks: readonly (GraphBlock | null)[];
   /** The state of each author's slot, indexed by author; null if the author owns no slot in the round. */
   readonly slots: readonly (SlotState | null)[];
+  /** The riders of the round: blocks without votes, in which commands left their member before its sync. */
+  readonly riders: readonly GraphRider[];
+}
+
+/** A rider. Its `author` is the member that has sent it. */
+interface GraphRider extends GraphBlock {
+  /** The state of the rider's slot; null if its member owns no slot in the round. */
+  readonly slot: SlotState | null;
 }
 
 /** Describes the rounds of the DAG from round `from` on, as this replica sees them. */
@@ -41,14 +49,17 @@ export function graphOf(committee: Committee, dag: Dag, committer: Committer, fr
   const rounds: GraphRound[] = [];
   for (let round = Math.max(from, dag.floor + 1); round <= dag.top; round++) {
     const state = dag.at(round);
-    const owners = committer.slots.of(round);
+    const slots = committer.slots.orderOf(round);
+    const stateOf = (author: AuthorIndex): SlotState | null =>
+      slots.includes(author)
+        ? slotOf(state, author, round < committer.undecidedRound, committee.thresholds.quorum)
+        : null;
     rounds.push({
       round,
       blocks: committee.members.map((_, author) => describe(state?.blocks[author], dag.members)),
-      slots: committee.members.map((_, author) =>
-        owners.includes(author)
-          ? slotOf(state, author, round < committer.undecidedRound, committee.thresholds.quorum)
-          : null,
+      slots: committee.members.map((_, author) => stateOf(author)),
+      riders: (state?.blocks ?? []).flatMap((block) =>
+        block?.isRider ? { ...describe(block, dag.members)!, slot: stateOf(block.author) } : [],
       ),
     });
   }
@@ -57,9 +68,9 @@ export function graphOf(committee: Committee, dag: Dag, committer: Committer, fr
 
 function describe(block: Block | undefined, members: number): GraphBlock | null {
   if (block === undefined) return null;
-  const { author, commands, inCommittedHistory, isEmpty, round, voteStake } = block;
+  const { commands, inCommittedHistory, isEmpty, member, round, voteStake } = block;
   return {
-    author,
+    author: member,
     round,
     commands,
     parents: membersOf(block.strongParents, members),

@@ -27,6 +27,8 @@ export interface PacemakerInputs {
    * more rounds.
    */
   readonly isNeeded: boolean;
+  /** Whether one member has made all recent commands. Its slot then comes first, and needs only its nearest quorum. */
+  readonly hasLoneWriter: boolean;
 }
 
 /**
@@ -61,6 +63,8 @@ const RETURN_RATE_MIN = 0.75;
  * block in this many recent rounds.
  */
 const RECENT_ROUNDS = 3;
+/** A rider saves one sync, and costs each member one more frame and record. That pays only if a sync takes longer than this. */
+const RIDER_SYNC_MS_MIN: Millis = 1;
 
 export class Pacemaker {
   readonly #committee: Committee;
@@ -180,6 +184,16 @@ export class Pacemaker {
     this.wakeAt = Number.POSITIVE_INFINITY;
   }
 
+  /**
+   * Whether these commands should leave in a rider. Safety does not depend on the result.
+   *
+   * If another member has opened the round, the others have probably voted already. With many commands, all members write at the
+   * same time anyway, and the processor is the limit.
+   */
+  wantsRider(round: Round, commands: number): boolean {
+    return this.#syncMs > RIDER_SYNC_MS_MIN && commands <= FEW_COMMANDS && this.#dag.top < round;
+  }
+
   /** Returns the round in which to make a block now, or 0 if no block is due. */
   next(now: Millis, inputs: PacemakerInputs): Round {
     if (this.#isReturnPending) this.#measureReturn(now, inputs.commands);
@@ -193,7 +207,7 @@ export class Pacemaker {
 
   #next(
     now: Millis,
-    { commands, undecidedRound, isNeeded, isTicking, isWriting, ownRound, roundMin }: PacemakerInputs,
+    { commands, hasLoneWriter, undecidedRound, isNeeded, isTicking, isWriting, ownRound, roundMin }: PacemakerInputs,
   ): Round {
     const { tip, top } = this.#dag;
     this.wakeAt = Number.POSITIVE_INFINITY;
@@ -206,7 +220,7 @@ export class Pacemaker {
     if (!isWanted && !isNeeded) return 0;
     if (round < tip) return round;
     const until = Math.max(
-      this.#isReady(round) ? now : this.#membersUntil(now, round, isWanted),
+      (hasLoneWriter && isWanted) || this.#isReady(round) ? now : this.#membersUntil(now, round, isWanted),
       this.#expectsCommands(commands) ? this.#committedAt + this.batchMs : now,
     );
     if (now >= until) return round;

@@ -98,16 +98,8 @@ export class Recovery {
   /** The position in the block log of the newest recovery record that this process has appended. */
   #position = 0;
   #askAt: Millis = 0;
-  /**
-   * The members that recover from a lost disk and have asked the others to make further rounds, each with the time at which its
-   * request expires.
-   */
-  readonly #requests = new Map<AuthorIndex, Millis>();
-  /**
-   * For each member that has sent a recovery request, the time until which this replica's status reports that member as
-   * recovering. Each further request extends the time.
-   */
-  readonly #recovering = new Map<AuthorIndex, Millis>();
+  /** The last request of each member that recovers: the round for which it waits, and the time at which the request expires. */
+  readonly #requests = new Map<AuthorIndex, { readonly round: Round; readonly until: Millis }>();
 
   /**
    * Creates the object that runs this member's recovery after a lost disk. It calls `known` once it has found the highest round
@@ -148,15 +140,19 @@ export class Recovery {
     return [...this.#state.replies.keys()].reduce((sum, member) => sum + stakes[member]!, 0) < thresholds.readQuorum;
   }
 
-  /** Whether another member is recovering, and needs the cluster to make more rounds before it can make its first block. */
+  /**
+   * Whether another member is recovering, and needs the cluster to make more rounds before it can make its first block.
+   *
+   * The rounds stop at that block. Close members could otherwise outrun a distant one, so that its commands come too late for any
+   * commit. Among them is the id of its new block log, without which it must recover again in each epoch.
+   */
   get areRoundsRequested(): boolean {
-    return this.#requests.size > 0;
+    for (const { round } of this.#requests.values()) if (round > this.#core.own.round) return true;
+    return false;
   }
 
   get wakeAt(): Millis {
-    let least = this.isActive ? this.#askAt : Number.POSITIVE_INFINITY;
-    for (const until of this.#requests.values()) least = Math.min(least, until);
-    return least;
+    return this.isActive ? this.#askAt : Number.POSITIVE_INFINITY;
   }
 
   /** Begins a recovery. Call it if the block log may lack blocks that this member has made, for example after a lost disk. */
@@ -195,21 +191,17 @@ export class Recovery {
     if (this.#state.kind === "rejoining" && this.#core.own.chain.kind === "intact") this.#becomeWriting();
   }
 
-  /**
-   * Records that the member `from` is recovering from a lost disk. `needsRounds` means that it asks the cluster to keep making
-   * blocks, until the round is reached in which it may make its own first block.
-   */
-  requested(from: AuthorIndex, needsRounds: boolean, now: Millis): void {
-    this.#recovering.set(from, now + REQUEST_MS);
-    if (needsRounds) this.#requests.set(from, now + REQUEST_MS);
+  /** Records that the member `from` is recovering from a lost disk, and asks the cluster to make blocks up to this round. */
+  requested(from: AuthorIndex, round: Round, now: Millis): void {
+    this.#requests.set(from, { round, until: now + REQUEST_MS });
   }
 
   isRecovering(member: AuthorIndex, now: Millis): boolean {
-    return (this.#recovering.get(member) ?? 0) > now;
+    return (this.#requests.get(member)?.until ?? 0) > now;
   }
 
   linkDown(member: AuthorIndex): void {
-    this.#recovering.delete(member);
+    this.#requests.delete(member);
   }
 
   replied(from: AuthorIndex, reply: Reply): void {
@@ -217,7 +209,7 @@ export class Recovery {
   }
 
   run(now: Millis): void {
-    for (const [member, until] of this.#requests) if (until <= now) this.#requests.delete(member);
+    for (const [member, { until }] of this.#requests) if (until <= now) this.#requests.delete(member);
     const state = this.#state;
     if (state.kind === "asking") {
       const highest = this.#highestRound(state.replies);
@@ -225,8 +217,9 @@ export class Recovery {
     } else if (state.kind === "writing" && this.#blockLog.isDurable(this.#position)) this.#end(state.round);
     if (!this.isActive || now < this.#askAt) return;
     this.#askAt = now + RESEND_MS;
+    const { chain } = this.#core.own;
     for (const [member, isLinked] of this.#core.pacemaker.linked.entries())
-      if (isLinked) this.#send(member, { kind: RECOVERY_REQUEST, needsRounds: this.#state.kind !== "asking" });
+      if (isLinked) this.#send(member, { kind: RECOVERY_REQUEST, round: chain.kind === "broken" ? chain.roundMin : 0 });
   }
 
   #becomeAsking(): void {

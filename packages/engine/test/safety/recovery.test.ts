@@ -20,7 +20,7 @@ function answers(cluster: ScriptedCluster): number {
   const count = (): number => cluster.messages(FRONTIER).length + cluster.messages(RECOVERY).length;
   const before = count();
   cluster.send(1, { kind: FRONTIER_REQUEST, id: 1 });
-  cluster.send(1, { kind: RECOVERY_REQUEST, needsRounds: false });
+  cluster.send(1, { kind: RECOVERY_REQUEST, round: 0 });
   return count() - before;
 }
 
@@ -127,7 +127,7 @@ describe("a member that has lost its disk", () => {
 it("a member answers a recovery with its proposal, whose certificate the lost disk may have had", () => {
   const cluster = new ScriptedCluster({ byzantine: true });
   cluster.sendBlock(1, 1);
-  cluster.send(2, { kind: RECOVERY_REQUEST, needsRounds: false });
+  cluster.send(2, { kind: RECOVERY_REQUEST, round: 0 });
   expect([cluster.head(0), cluster.messages(RECOVERY)[0]?.round]).toEqual([0, 1]);
 });
 
@@ -152,7 +152,7 @@ it("a member that has lost its disk applies no commit before a read quorum has a
 it("a member whose stake is a quorum returns to its event loop while it makes rounds for a recovery", () => {
   const cluster = new ScriptedCluster({ stakes: [3, 1, 1] });
   cluster.instantSyncs = 1000;
-  cluster.post(1, { kind: RECOVERY_REQUEST, needsRounds: true });
+  cluster.post(1, { kind: RECOVERY_REQUEST, round: 1_000_000 });
   for (let frames = 0; frames < 10; frames++) cluster.send(1, { kind: FRONTIER_REQUEST, id: 1 });
   expect(cluster.head(0)).toBeGreaterThan(4);
   expect(cluster.instantSyncs).toBeGreaterThan(0);

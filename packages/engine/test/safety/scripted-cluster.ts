@@ -37,6 +37,7 @@ export interface Draft {
   readonly previous?: Round;
   readonly previousDigest?: Uint8Array;
   readonly recovered?: boolean;
+  readonly restarted?: boolean;
   /** Whether the block has a tick, which makes it count as not empty even without commands. */
   readonly tick?: boolean;
   readonly checkpoint?: boolean;
@@ -145,8 +146,9 @@ export class ScriptedCluster {
     this.run();
   }
 
-  submit(): void {
-    this.runtime.submit(Uint8Array.of(1), { fail: () => undefined });
+  /** Submits a command. If it may ride, member 0 sends a rider whenever the rules allow one. */
+  submit({ mayRide = false } = {}): void {
+    this.runtime.submit(Uint8Array.of(1), { mayRide, fail: () => undefined });
     this.run();
   }
 
@@ -230,6 +232,12 @@ export class ScriptedCluster {
     return [...new Map(blocks.filter(isOwnKind).map((block) => [block.round, block])).values()];
   }
 
+  /** The riders that member 0 has sent to member 1 since its start. */
+  get sentRiders(): readonly Block[] {
+    const frames = this.#sent.filter(({ frame, to }) => to === 1 && frame[0] === BLOCK_KIND);
+    return frames.map(({ frame }) => new Block(frame, this.committee.members.length)).filter(({ isRider }) => isRider);
+  }
+
   get ownRounds(): readonly Round[] {
     return this.ownBlocks.map(({ round }) => round);
   }
@@ -292,6 +300,7 @@ export class ScriptedCluster {
       links: { send: (to, _, frame) => this.#take(to, frame), flush: () => undefined },
       machine: this.machine,
       crypto: cryptoOf(0),
+      wantsRider: () => true,
     };
   }
 

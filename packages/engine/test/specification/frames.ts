@@ -57,7 +57,7 @@ const MESSAGES: Samples<messages.Message> = {
   FETCH: { blocks: [ref] },
   FRONTIER_REQUEST: { id: 200 },
   FRONTIER: { id: 200, round: 300 },
-  RECOVERY_REQUEST: { needsRounds: true },
+  RECOVERY_REQUEST: { round: 1_000_000 },
   RECOVERY: { round: 300, rounds },
   SIGNATURE: { digests: new Uint8Array(32), signature },
   REFUSAL: { round: 300 },

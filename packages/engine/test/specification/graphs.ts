@@ -19,6 +19,7 @@ import { Dag } from "../../src/dag/dag.ts";
 import { decodeBlock } from "../../src/dag/decode-block.ts";
 import { addMember, makeMask } from "../../src/dag/mask.ts";
 import { commandsOf } from "../../src/dag/payload.ts";
+import { riderOf } from "../../src/dag/riders.ts";
 import { DEFAULT_RULES, type Rules } from "../../src/options.ts";
 import type { EngineCommit } from "../../src/order/commit.ts";
 import { Committer } from "../../src/order/committer.ts";
@@ -64,7 +65,8 @@ function close(specs: BlockSpec[], { stakes }: Committee): BlockSpec[] {
     const strongParents = specs.filter((spec) => spec.round === round - 1).map(({ author }) => author);
     for (const author of all) {
       const previous = specs.findLast((spec) => spec.author === author)?.round ?? 0;
-      specs.push({ author, round, previous, strongParents, sameRoundVotes: all, hasCommands: false });
+      const restarted = specs.some((spec) => spec.author === riderOf(author, all.length) && spec.round > previous);
+      specs.push({ author, round, previous, restarted, strongParents, sameRoundVotes: all, hasCommands: false });
     }
   }
   return specs;
@@ -110,7 +112,7 @@ class BlockWriter {
     };
     const malformed = {
       "another epoch": this.#certify(changed(4, 1)),
-      "an unknown flag": this.#certify(changed(1, 16)),
+      "an unknown flag": this.#certify(changed(1, 32)),
       "a wrong number of commands": this.#certify(changed(24, 4)),
       "no quorum of parents": this.#certify(
         this.#content({ ...next, previous: 0, recovered: true, strongParents: [] }),
@@ -122,7 +124,14 @@ class BlockWriter {
         this.#content({ ...next, weakParents: [{ author: other, round: round - 1 }] }),
       ),
     };
-    if (this.#committee.fault.byzantine === 0) return { malformed, forged: {} };
+    if (this.#committee.fault.byzantine === 0) {
+      const rider = { ...next, author: riderOf(author, this.#committee.members.length) };
+      const riders = {
+        "a rider without commands": this.#content({ ...rider, hasCommands: false }),
+        "a rider with a flag": this.#content({ ...rider, restarted: true }),
+      };
+      return { malformed: { ...malformed, ...riders }, forged: {} };
+    }
     const content = this.#content(next);
     const flipped = this.#certify(content);
     flipped[flipped.length - 3]! ^= 1;
@@ -143,6 +152,7 @@ class BlockWriter {
     weakParents = [],
     previous,
     recovered = false,
+    restarted = false,
     round,
     ...spec
   }: BlockSpec): Uint8Array {
@@ -151,9 +161,10 @@ class BlockWriter {
     const [strongParents, sameRoundVotes] = [makeMask(members.length), makeMask(members.length)];
     for (const other of spec.strongParents) addMember(strongParents, other);
     for (const other of [author, ...spec.sameRoundVotes]) addMember(sameRoundVotes, other);
-    const commands = Array.from({ length: hasCommands ? rng.integer(3) : 0 }, () => randomCommand(rng));
+    const count = author >= members.length ? 1 + rng.integer(2) : restarted ? 0 : rng.integer(3);
+    const commands = Array.from({ length: hasCommands ? count : 0 }, () => randomCommand(rng));
     const header = {
-      ...{ author, epoch, weakParents, previous, recovered, round, sameRoundVotes, strongParents },
+      ...{ author, epoch, weakParents, previous, recovered, restarted, round, sameRoundVotes, strongParents },
       time: FIRST_TIME + 1_000_003 * (spec.time ?? 0),
       aheadMs: rng.pick([0, 0, 2 ** 40 + round]),
       commands: commands.length,

@@ -103,19 +103,20 @@ Epoch = namedtuple("Epoch", "number committee index time state")
 class Committee:
     def __init__(self, members, c, f):
         self.members, self.m, self.c, self.f, self.byzantine = members, len(members), c, f, f > 0
+        self.authors = self.m if self.byzantine else 2 * self.m
         n = sum(member.stake for member in members)
         require(1 <= self.m <= 100 and n >= 3 * f + 2 * c + 1, "the committee is invalid")
         self.quorum, self.skip, self.link = n - f - c, 2 * (f + c) + 1, n - 2 * (f + c)
 
     def stake(self, authors):
-        return sum(self.members[author].stake for author in set(authors))
+        return sum(self.members[author].stake for author in set(authors) if author < self.m)
 
     def is_quorum(self, authors):
         return self.stake(authors) >= self.quorum
 
 
 # Blocks
-RECOVERED, TICK, BYZANTINE, CHECKPOINT = 1, 2, 4, 8
+RECOVERED, TICK, BYZANTINE, CHECKPOINT, RESTARTED = 1, 2, 4, 8, 16
 
 
 def split_block(data, committee):
@@ -134,13 +135,14 @@ def read_block(data, committee):
     require(r.u8() == 1, "the first byte is not 1")
     b.flags, b.author, late_count, b.epoch = r.u8(), r.u8(), r.u8(), r.uint(32)
     b.round, b.previous, b.time, b.count, b.ahead = r.uint(32), r.uint(32), r.uint(64), r.uint(32), r.uint(48)
-    b.strong, b.same = r.mask(committee.m), r.mask(committee.m)
+    b.strong, b.same = r.mask(committee.authors), r.mask(committee.authors)
     b.late = [(r.u8(), r.uint(32)) for _ in range(late_count)]
     _previous_digest = r.bytes(32) if committee.byzantine else None
     b.payload = r.bytes(r.remaining())
     b.commands = read_payload(b.payload)
     b.ref, b.empty = (b.round, b.author), not b.commands and not b.flags & TICK
-    own = [(b.previous, b.author)] if b.previous else []
+    b.member, rider = b.author % committee.m, committee.m + b.author
+    own = ([(b.previous, b.member)] if b.previous else []) + ([(b.round, rider)] if rider in b.same else [])
     b.parents = set([(b.round - 1, a) for a in b.strong if b.round > 1] + [(round, a) for a, round in b.late] + own)
     return b
 
@@ -154,18 +156,20 @@ def read_payload(payload):
 
 def check_well_formed(b, genesis, epoch, committee):
     require(b.epoch == epoch.number, f"the block has the epoch {b.epoch}")
-    require(not b.flags & ~(RECOVERED | TICK | BYZANTINE | CHECKPOINT), "the block has an unknown flag")
+    require(not b.flags & ~(RECOVERED | TICK | BYZANTINE | CHECKPOINT | RESTARTED), "the block has an unknown flag")
     require(bool(b.flags & BYZANTINE) == committee.byzantine, "flag 4 differs from the mode")
-    require(b.author < committee.m, "the author does not exist")
+    require(not (committee.byzantine and b.flags & RESTARTED), "flag 16 is only for crash mode")
+    require(b.author < committee.authors, "the author does not exist")
     require(b.previous < b.round < 2**31 and b.time <= 2**47, "previous, round or time is out of range")
     require(b.author in b.same, "same lacks the author")
-    require((b.author in b.strong) == (0 < b.previous == b.round - 1), "strong contradicts previous")
-    require(all(a < committee.m and 1 <= round <= b.round - 2 for a, round in b.late), "a late parent is out of range")
-    require(all(round == b.previous for a, round in b.late if a == b.author), "a late parent contradicts previous")
-    others = [a for a, _ in b.late if a != b.author]
+    require((b.member in b.strong) == (0 < b.previous == b.round - 1), "strong contradicts previous")
+    require(all(a < committee.authors and 1 <= round <= b.round - 2 for a, round in b.late), "a late parent is out of range")
+    require(all(round == b.previous for a, round in b.late if a == b.member), "a late parent contradicts previous")
+    others = [a for a, _ in b.late if a != b.member]
     require(ascends(others) and b.strong.isdisjoint(others), "the late parents do not ascend, or are in strong")
     require(len(b.payload) <= genesis.payload_bytes_max, "the payload is too large")
     require(len(b.commands) == b.count, "the payload has another number of commands")
+    require(b.author == b.member or (b.count and not b.flags and 0 < b.previous == b.round - 1), "the rider is invalid")
 
 
 def ascends(values):
@@ -182,8 +186,8 @@ class Graph:
         b = read_block(data, self.committee)
         check_well_formed(b, self.genesis, self.epoch, self.committee)
         require(b.round == 1 or self.committee.is_quorum(b.strong), "strong holds no quorum")
-        if 0 < b.previous == b.round - 1 and not b.flags & RECOVERED and (b.previous, b.author) in self.blocks:
-            require(self.blocks[b.previous, b.author].same <= b.strong, "strong lacks an author of the previous same")
+        if 0 < b.previous == b.round - 1 and not b.flags & RECOVERED and (b.previous, b.member) in self.blocks:
+            require(self.blocks[b.previous, b.member].same <= b.strong, "strong lacks an author of the previous same")
         if self.committee.byzantine:
             check_certificate(b, self.genesis, self.committee)
         require(b.ref not in self.blocks, "the author already has a block in this round")
@@ -281,12 +285,17 @@ def direct_decision(graph, slot):
         return COMMIT
     if committee.stake(b.author for b in graph.rounds[round + 1] if a not in b.strong) >= committee.skip:
         return SKIP
-    first = next((b for r in range(round, graph.highest_round + 1) for b in graph.rounds[r] if b.author == a), None)
+    owner = a % committee.m
+    first = next((b for r in range(round, graph.highest_round + 1) for b in graph.rounds[r] if b.author == owner), None)
+    if a != owner and first and first.flags & RESTARTED:
+        return UNDECIDED
+    if a != owner and first and first.round == round and a not in first.same:
+        return SKIP
     return SKIP if first and first.previous < round < first.round and not first.flags & RECOVERED else UNDECIDED
 
 
 def indirect_decision(graph, slot, owners, decisions):
-    own = (slot[0] + 2, slot[1])
+    own = (slot[0] + 2, slot[1] % graph.committee.m)
     later = next((s for s in slots(graph, owners, own[0]) if s != own and decisions[s] != SKIP), None)
     if later is None or decisions[later] == UNDECIDED:
         return UNDECIDED
@@ -296,6 +305,8 @@ def indirect_decision(graph, slot, owners, decisions):
 
 def decide(graph, owners, first_round):
     ordered, decisions = list(slots(graph, owners, first_round)), {}
+    if not graph.committee.byzantine:
+        ordered = [(round, a) for round, owner in ordered for a in (graph.committee.m + owner, owner)]
     for slot in reversed(ordered):  # Rule 4 needs the decisions of later slots.
         decision = direct_decision(graph, slot)
         decisions[slot] = indirect_decision(graph, slot, owners, decisions) if decision == UNDECIDED else decision
@@ -318,7 +329,8 @@ class Log:
         while pending and self.anchor_round <= 2**30:
             if pending[0][0][0] != round:
                 round = pending[0][0][0]
-                pending[:len(owners)] = self.writer_first(pending[:len(owners)])
+                size = len(owners) * (1 if self.committee.byzantine else 2)
+                pending[:size] = self.writer_first(pending[:size])
             slot, decision = pending.pop(0)
             if decision == UNDECIDED and (slot not in self.graph.blocks or self.new_blocks(self.graph.blocks[slot])):
                 return
@@ -329,8 +341,8 @@ class Log:
                 pending = decide(self.graph, owners, self.anchor_round + 1)
 
     def writer_first(self, row):
-        for rank, ((_, owner), _) in enumerate(row):
-            if self.committee.f == 0 and self.writers[-2:] == [owner, owner]:
+        for rank, ((_, author), _) in enumerate(row):
+            if self.committee.f == 0 and self.writers[-2:] == [author % self.committee.m] * 2:
                 return row[rank:] + row[:rank]
         return row
 
@@ -341,13 +353,13 @@ class Log:
 
     def commit(self, anchor):
         horizon = anchor.round - self.gc_depth
-        blocks = sorted(self.new_blocks(anchor), key=lambda b: (b.round, (b.author + anchor.round) % self.committee.m))
+        blocks = sorted(self.new_blocks(anchor), key=lambda b: (b.round, (b.author + anchor.round) % self.committee.m, -b.author))
         self.index, self.time = self.index + 1, max(self.time, anchor.time)
         self.covering = [ref for ref in self.covering if ref not in anchor.history and ref[0] > horizon] + [anchor.ref]
         for round in range(max(0, self.anchor_round - 3, horizon) + 1, anchor.round - 2):
             self.credits = [self.new_credit(x, self.in_time((round, a), anchor)) for a, x in enumerate(self.credits)]
         self.committed.update(b.ref for b in blocks)
-        self.writers += [b.author for b in blocks if b.commands]
+        self.writers += [b.member for b in blocks if b.commands]
         self.anchor_round = anchor.round
         self.digest.add_commit(self.index, self.time, anchor, blocks, self.covering, self.credits)
         return {
@@ -444,7 +456,7 @@ def verify_epoch_certificate(data, genesis, epoch):
 # The frames of the vectors are for three members. Kinds count from 2 and from 16, and n is a varint.
 FRAMES = dict(enumerate([
     "HEADS rounds n n n n n n n n n flag flag n n sized", "WANT rounds n n", "SYNC_DONE u8 n", "FETCH list(ref)", "FRONTIER_REQUEST n",
-    "FRONTIER n n", "RECOVERY_REQUEST flag", "RECOVERY n rounds", "SIGNATURE sized sized", "REFUSAL n",
+    "FRONTIER n n", "RECOVERY_REQUEST n", "RECOVERY n rounds", "SIGNATURE sized sized", "REFUSAL n",
 ], start=2)) | dict(enumerate([
     "POSITION n flag", "EPOCH_CERTIFICATE sized", "EPOCH_SIGNATURE n signature", "FOLLOW n n n n flag",
     "OFFER n list(signed_claim) signed_claim flag flag n", "NO_OFFER n flag n", "PIECE n n flag sized", "ATTEST n n n",
@@ -503,10 +515,12 @@ def check_refusals(vector, key, validate):
         raise Invalid(f"{key}[{i}] is valid by the rules")
 
 
-def compare_commits(derived, vector):
+def compare_commits(derived, vector, m):
     expected = vector["commits"]
     for i, (ours, theirs) in enumerate(zip(derived, expected)):
         # A replica reports only some parts of a commit. The digest covers the others.
+        if "recorded" in vector:
+            ours["blocks"] = [[round, author % m] for round, author in ours["blocks"]]
         for key in ("index", "time", "blocks", "digest") if "recorded" in vector else {**ours, **theirs}:
             require(ours.get(key) == theirs.get(key), f"commit {i} has {key} {ours.get(key)}, not {theirs.get(key)}")
     has_more = vector.get("mayHaveMoreCommits") and len(derived) > len(expected)
@@ -522,7 +536,7 @@ def check_graph(vector):
     graph = Graph(genesis, epoch)
     for i, block in enumerate(vector["blocks"]):
         within(f"blocks[{i}]", graph.add, bytes.fromhex(block))
-    compare_commits(list(Log(graph, vector["slotDrop"], vector["slotRegain"]).commits()), vector)
+    compare_commits(list(Log(graph, vector["slotDrop"], vector["slotRegain"]).commits()), vector, epoch.committee.m)
     check_refusals(vector, "invalidBlocks", graph.validate)
     check_refusals(vector, "invalidEpochs", lambda data: verify_epoch_certificate(data, genesis, genesis.epoch))
 

@@ -67,8 +67,10 @@ export function recordRun(seed: number) {
     const countsOwn = (author: number): boolean => epoch.fault.byzantine > 0 || stakes[author]! >= thresholds.quorum;
     const blocks = logged
       .filter(({ bytes }) => readWord(bytes, 4) === number)
-      .filter(({ bytes, member }) => bytes[2] !== authorOf(member) || countsOwn(bytes[2]))
-      .map(({ bytes }) => new Block(bytes, epoch.members.length));
+      .flatMap(({ bytes, member }) => {
+        const block = new Block(bytes, epoch.members.length);
+        return block.member !== authorOf(member) || countsOwn(block.member) ? block : [];
+      });
     const last = epochs[number + 1]?.start ?? Number.POSITIVE_INFINITY;
     return {
       recorded: `seed ${seed}, epoch ${number}`,
@@ -97,6 +99,8 @@ export function recordRun(seed: number) {
  * certificate.
  */
 function distinct(blocks: readonly Block[]): Block[] {
-  const copies = blocks.toSorted((a, b) => a.round - b.round || Number(b.isStripped) - Number(a.isStripped));
+  const copies = blocks.toSorted(
+    (a, b) => a.round - b.round || Number(b.isRider) - Number(a.isRider) || Number(b.isStripped) - Number(a.isStripped),
+  );
   return [...new Map(copies.map((block) => [`${block.round} ${block.author}`, block])).values()];
 }

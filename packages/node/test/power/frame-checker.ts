@@ -67,9 +67,10 @@ export class FrameChecker {
     this.#checkFirst(`signature of ${member} for the ${this.#places.get(digest)}`, fromHex(digest));
   }
 
-  #checkBlock({ author, content, recovered, round }: Block, member: AuthorIndex, isRecovering: boolean): void {
+  #checkBlock(block: Block, member: AuthorIndex, isRecovering: boolean): void {
+    const { author, content, recovered, round } = block;
     // Members also forward blocks of others.
-    if (author !== member) return;
+    if (block.member !== member) return;
     const place = `block of ${author} in round ${round}`;
     const isNew = this.#checkFirst(place, content);
     const digest = this.#digestOf(content);

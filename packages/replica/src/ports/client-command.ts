@@ -36,6 +36,11 @@ export class ClientCommand implements CommandTicket {
     this.#since = options.clock.monotonic();
   }
 
+  /** Only the commands of clients have a stamp. */
+  get mayRide(): boolean {
+    return this.#submission.stamp !== undefined;
+  }
+
   proposed(): void {
     this.#canBeCopied = this.#submission.clientSignature !== undefined;
   }

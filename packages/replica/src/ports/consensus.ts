@@ -214,7 +214,9 @@ export class Consensus {
       accepted: options.onBlock,
       changed: () => this.#placeChanged(),
       machine: this.#machine,
-      trace: (event, facts) => this.#logTraceEvent(event, facts),
+      // Riders are too frequent for the log.
+      trace: (event, facts) =>
+        event === "rider-sent" ? options.observer.sentRider() : this.#logTraceEvent(event, facts),
     });
     const reports = new ReadReports(machine, (words, answered) =>
       this.submit({ words, user: "", notAfter: this.time + DEFAULT_DEADLINE_MS }, answered),

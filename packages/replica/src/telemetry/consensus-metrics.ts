@@ -31,6 +31,10 @@ export function consensusMetrics({ counter, counterOf, gauge, histogram }: Instr
     LATENCY_BUCKETS,
   );
   const syncs = histogram("wal_fsync_seconds", "Duration of a sync of the block log.", LATENCY_BUCKETS);
+  const riders = total(
+    "riders_total",
+    "Riders that this member has sent: blocks whose commands leave before a slow sync.",
+  );
   const commits = total("commits_total", "Applied commits.");
   const blocks = total("committed_blocks_total", "Blocks in applied commits.");
   const commands = total("committed_commands_total", "Commands in applied commits, of all members.");
@@ -71,6 +75,7 @@ export function consensusMetrics({ counter, counterOf, gauge, histogram }: Instr
   return {
     iterated: ({ tookMs }) => iterations.observe(tookMs / 1000),
     synced: ({ tookMs }) => syncs.observe(tookMs / 1000),
+    sentRider: () => void riders.count++,
     committed(facts) {
       commits.count += 1;
       blocks.count += facts.blocks;

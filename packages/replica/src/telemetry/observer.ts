@@ -4,6 +4,8 @@ import type { Outcome } from "@quorate/server";
 export interface ReplicaObserver {
   iterated(facts: { readonly tookMs: number }): void;
   synced(facts: { readonly tookMs: number }): void;
+  /** Called when commands leave in a rider, before their sync. */
+  sentRider(): void;
   committed(facts: { readonly blocks: number; readonly commands: number; readonly tookMs: number }): void;
   /** Called when a command of a local client has been answered. */
   answered(kind: Outcome["kind"], tookMs: number): void;
@@ -34,6 +36,7 @@ export interface ReplicaObserver {
 export const NO_OBSERVER: ReplicaObserver = {
   iterated() {},
   synced() {},
+  sentRider() {},
   committed() {},
   answered() {},
   read() {},

@@ -222,7 +222,7 @@ export function expensiveRequest({ members }: Committee, round: number, rng: Rng
       );
     }
     default:
-      return encodeMessage({ kind: RECOVERY_REQUEST, needsRounds: false });
+      return encodeMessage({ kind: RECOVERY_REQUEST, round: 0 });
   }
 }
 

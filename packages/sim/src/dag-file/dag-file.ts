@@ -1,7 +1,7 @@
 // DAG files: a block graph as text. docs/reference/dag-files.md describes the notation.
 import { type AuthorIndex, type Committee, createCommittee, defaultCrash, type Round } from "@quorate/core";
 import type { Rules } from "@quorate/engine";
-import { type EngineCommit, graphOf, type SlotState } from "@quorate/engine/internals";
+import { type EngineCommit, graphOf, memberOf, riderOf, type SlotState } from "@quorate/engine/internals";
 import { type BlockName, type BlockSpec, DagLog } from "./dag-log.ts";
 
 export interface DagFile {
@@ -67,35 +67,43 @@ export function parseDagFile(text: string): DagFile {
   });
   const parsed = parseBlocks(blocks.join("|"), names);
   checkParents(parsed, committee);
+  checkRiders(parsed, committee);
   return { committee, rules, blocks: parsed, expected };
 }
 
 /**
  * Parses a list of blocks in the notation of DAG files, separated by `|`. For example, `C3*: A2 B2 +A3` is the block of member C
  * in round 3. The `*` means that it has commands, A2 and B2 are its parents, and `+A3` is a vote for the block A3 of the same
- * round. The author's previous block is always a parent, even if it is not listed.
+ * round. The author's previous block is always a parent, even if it is not listed. `C3'` is the rider of C in round 3, and `C3!`
+ * has the flag `restarted`.
  */
 export function parseBlocks(text: string, names: readonly string[]): readonly BlockSpec[] {
   const known = new Set<string>();
   const last = new Map<AuthorIndex, Round>();
   const find = (name: string, line: string): BlockName => {
-    const [, author = "", round = ""] = /^([A-Za-z]+)(\d+)$/.exec(name) ?? [];
+    const [, author = "", round = "", mark] = /^([A-Za-z]+)(\d+)(')?$/.exec(name) ?? [];
     const member = names.indexOf(author);
     if (member < 0 || Number(round) < 1 || Number(round) > ROUND_MAX)
       throw new DagFileError(`${line}: ${name} is not a block of a member`);
-    return { author: member, round: Number(round) };
+    return { author: mark === undefined ? member : riderOf(member, names.length), round: Number(round) };
   };
   return text.split("|").map((part) => {
     const line = part.trim();
     const [head = "", ...words] = line.split(/[:\s]+/).filter((word) => word !== "");
-    const { author, round } = find(head.replace("*", ""), line);
-    const previous = last.get(author) ?? 0;
+    const name = head.replace(/[*!]$/, "");
+    const { author, round } = find(name, line);
+    const member = memberOf(author, names.length);
+    const previous = author === member ? (last.get(member) ?? 0) : round - 1;
+    if (author !== member && !known.has(`${names[member]}${previous}`))
+      throw new DagFileError(`${line}: a rider needs a block of its member in the round before`);
+    if (known.has(name) && author !== member)
+      throw new DagFileError(`${line}: the member has a rider in round ${round} already`);
     if (previous >= round) throw new DagFileError(`${line}: the author has a block of round ${previous} already`);
     const missing = words.find((word) => !known.has(word.replace("+", "")));
     if (missing !== undefined)
       throw new DagFileError(`${line}: there is no block ${missing.replace("+", "")} before it`);
     last.set(author, round);
-    known.add(head.replace("*", ""));
+    known.add(name);
     const votes = words.filter((word) => word.startsWith("+")).map((word) => find(word.slice(1), line));
     const parents = words.filter((word) => !word.startsWith("+")).map((word) => find(word, line));
     if (votes.some((vote) => vote.round !== round) || parents.some((parent) => parent.round >= round))
@@ -105,8 +113,9 @@ export function parseBlocks(text: string, names: readonly string[]): readonly Bl
       round,
       strongParents: parents.filter((parent) => parent.round === round - 1).map((parent) => parent.author),
       sameRoundVotes: votes.map((vote) => vote.author),
-      weakParents: parents.filter((parent) => parent.round < round - 1 && parent.author !== author),
-      hasCommands: head.endsWith("*"),
+      weakParents: parents.filter((parent) => parent.round < round - 1 && parent.author !== member),
+      hasCommands: head.endsWith("*") || author !== member,
+      restarted: head.endsWith("!"),
       previous,
     };
   });
@@ -118,12 +127,20 @@ export function decideDag({ blocks, committee, rules }: DagFile): DagAnswer {
   for (const block of blocks) replica.add(block);
   replica.advance();
   const { dag, committer } = replica;
-  const slots = graphOf(committee, dag, committer, 1).flatMap(({ blocks: made, round, slots: states }) =>
-    committer.slots.of(round).map((author) => {
-      const state = states[author]!;
-      const votes = made[author]?.votes;
-      return { slot: nameOf({ author, round }, committee), state, because: reasonOf(state, votes, committee) };
-    }),
+  const answer = (name: BlockName, state: SlotState, votes?: number): SlotAnswer => ({
+    slot: nameOf(name, committee),
+    state,
+    because: reasonOf(state, votes, committee),
+  });
+  const slots = graphOf(committee, dag, committer, 1).flatMap(({ blocks: made, riders, round, slots: states }) =>
+    committer.slots
+      .of(round)
+      .flatMap((author) => [
+        ...riders
+          .filter((rider) => rider.author === author)
+          .map(({ slot, votes }) => answer({ author: riderOf(author, dag.members), round }, slot!, votes)),
+        answer({ author, round }, states[author]!, made[author]?.votes),
+      ]),
   );
   return { slots, log: printLog(replica.commits, committee) };
 }
@@ -136,7 +153,7 @@ export function printLog(commits: readonly EngineCommit[], committee: Committee)
 }
 
 function nameOf({ author, round }: BlockName, { members }: Committee): string {
-  return `${members[author]!.name}${round}`;
+  return `${members[memberOf(author, members.length)]!.name}${round}${author < members.length ? "" : "'"}`;
 }
 
 function reasonOf(state: SlotState, votes: number | undefined, { thresholds: { quorum } }: Committee): string {
@@ -163,9 +180,10 @@ function reasonOf(state: SlotState, votes: number | undefined, { thresholds: { q
 function checkParents(blocks: readonly BlockSpec[], committee: Committee): void {
   const { stakes, thresholds } = committee;
   for (const block of blocks) {
-    const { author, previous, round, strongParents } = block;
+    const { previous, round, strongParents } = block;
+    const author = memberOf(block.author, stakes.length);
     const parents = new Set(previous === round - 1 ? [author, ...strongParents] : strongParents);
-    const stake = [...parents].reduce((sum, member) => sum + stakes[member]!, 0);
+    const stake = [...parents].reduce((sum, member) => sum + (stakes[member] ?? 0), 0);
     const name = nameOf(block, committee);
     if (round > 1 && stake < thresholds.quorum)
       throw new DagFileError(
@@ -176,6 +194,19 @@ function checkParents(blocks: readonly BlockSpec[], committee: Committee): void 
     if (broken !== undefined)
       throw new DagFileError(
         `${name}: ${nameOf({ author, round: round - 1 }, committee)} votes for ${nameOf({ author: broken, round: round - 1 }, committee)}, which must be a parent`,
+      );
+  }
+}
+
+/** Throws if the block that follows a rider contradicts it, which no member would do. */
+function checkRiders(blocks: readonly BlockSpec[], committee: Committee): void {
+  const members = committee.members.length;
+  for (const rider of blocks.filter(({ author }) => author >= members)) {
+    const next = blocks.find(({ author, round }) => author === memberOf(rider.author, members) && round >= rider.round);
+    if (next === undefined || next.restarted === true) continue;
+    if (next.round > rider.round || next.hasCommands || !next.sameRoundVotes.includes(rider.author))
+      throw new DagFileError(
+        `${nameOf(next, committee)}: it must vote for ${nameOf(rider, committee)} and have no commands, or have the mark ! of a restart`,
       );
   }
 }

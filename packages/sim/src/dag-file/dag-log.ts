@@ -3,17 +3,21 @@ import { type AuthorIndex, type Committee, concatBytes, type Millis, type Round 
 import { DEFAULT_RULES, type Rules } from "@quorate/engine";
 import {
   addMember,
+  authorsOf,
   Block,
   Committer,
   Dag,
   type EngineCommit,
   headerBytesMax,
   makeMask,
+  memberOf,
+  riderOf,
   writeHeader,
 } from "@quorate/engine/internals";
 
 export interface BlockName {
   readonly round: Round;
+  /** The member, or for a rider the result of `riderOf`. */
   readonly author: AuthorIndex;
 }
 
@@ -36,6 +40,7 @@ export interface BlockSpec extends BlockName {
   readonly previous: Round;
   readonly time?: Millis;
   readonly recovered?: boolean;
+  readonly restarted?: boolean;
 }
 
 /** Builds a DAG from blocks, and collects the commits that follow from it. Add each block after its parents. */
@@ -58,7 +63,8 @@ export class DagLog {
       if (parent !== undefined) parents.add(parent);
     };
     for (const author of spec.strongParents) reach(spec.round - 1, author);
-    if (spec.previous > 0) reach(spec.previous, spec.author);
+    if (spec.previous > 0) reach(spec.previous, block.member);
+    if (block.hasRider) reach(spec.round, riderOf(spec.author, members));
     block.forEachWeakParent(members, reach);
     this.dag.add(block, [...parents]);
     this.committer.accepted(block);
@@ -77,18 +83,20 @@ function makeBlock(spec: BlockSpec, members: number): Block {
     isTick = false,
     previous,
     recovered = false,
+    restarted = false,
     round,
     sameRoundVotes,
     strongParents,
     time = 0,
   } = spec;
-  const [parents, votes] = [makeMask(members), makeMask(members)];
+  const authors = authorsOf(members, false);
+  const [parents, votes] = [makeMask(authors), makeMask(authors)];
   for (const other of strongParents) addMember(parents, other);
-  if (previous > 0 && previous === round - 1) addMember(parents, author);
+  if (previous > 0 && previous === round - 1) addMember(parents, memberOf(author, members));
   for (const other of [author, ...sameRoundVotes]) addMember(votes, other);
   const bytes = new Uint8Array(headerBytesMax(members));
   const [commands, tick] = [Number(hasCommands && !isTick), hasCommands && isTick];
-  const header = { epoch: 0, author, round, previous, time, commands, recovered, tick };
+  const header = { epoch: 0, author, round, previous, time, commands, recovered, restarted, tick };
   const start = writeHeader(
     bytes,
     bytes.length,

@@ -91,6 +91,7 @@ export class ScenarioRun implements WorkloadHost {
       disk,
       adversaries,
       survivesFatalWork: scenario.survivesFatalWork,
+      riderShare: scenario.riderShare,
       createMachine: (...args) => uses.createMachine(...args),
       observer: this.recorder,
       ...(sink === undefined ? {} : { sink }),

@@ -13,7 +13,7 @@ export const EPOCH_ROUNDS: number = 2 ** 31;
 
 /** Combines the epoch, round and author of a block into one number, for use as a map key. */
 export const placeOf = (epoch: number, round: Round, author: AuthorIndex): number =>
-  (epoch * EPOCH_ROUNDS + round) * 128 + author;
+  (epoch * EPOCH_ROUNDS + round) * 256 + author;
 
 /**
  * A list of the block log records that all state the same kind of fact, such as the round of the replica's last own block, which

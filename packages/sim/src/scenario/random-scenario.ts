@@ -97,6 +97,7 @@ export function randomScenario(seed: number | string, options: RandomOptions = {
     delays,
     noticeMs: [50 * pace, 400 * pace],
     disk,
+    riderShare: rng.fork("riders").pick([undefined, 0.5, 1]),
     rules: {
       gcDepth,
       weakDepth: rng.pick([4, gcDepth / 2]),

@@ -23,6 +23,7 @@ import { OUTAGES } from "./named/outages.ts";
 import { PARTIAL_COPIES } from "./named/partial-copies.ts";
 import { RECEIPTS } from "./named/receipts.ts";
 import { REMOVED_KEYS } from "./named/removed-keys.ts";
+import { RIDERS } from "./named/riders.ts";
 import { unseatedMemberAnswers } from "./named/selected-members.ts";
 import { SIGNATURE_COSTS } from "./named/signature-costs.ts";
 import { STALLS } from "./named/stalls.ts";
@@ -33,6 +34,7 @@ import { randomForgeryScenario } from "./random-forgeries.ts";
 import { randomIncidentScenario } from "./random-incidents.ts";
 import { randomMemberScenario } from "./random-members.ts";
 import { randomOutageScenario } from "./random-outages.ts";
+import { randomRiderScenario } from "./random-riders.ts";
 import {
   type RandomOptions,
   randomMachineScenario,
@@ -50,6 +52,7 @@ export const SCENARIOS: readonly Scenario[] = [
   ...EXPIRY,
   ...LINKS_AND_CLOCKS,
   ...DURABILITY,
+  ...RIDERS,
   ...DISTANT,
   ...PARTIAL_COPIES,
   ...TRANSITIONS,
@@ -121,6 +124,11 @@ export const RANDOM_SCENARIOS: readonly RandomKind[] = [
     name: "incidents",
     about: "the same with fatal work, two builds and changes of the members together",
     create: randomIncidentScenario,
+  },
+  {
+    name: "riders",
+    about: "crash mode, with faults directly after a member has sent a rider",
+    create: randomRiderScenario,
   },
 ];
 

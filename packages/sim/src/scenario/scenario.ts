@@ -42,6 +42,8 @@ export interface Scenario {
   readonly uses?: Workload;
   /** See `WorldOptions.survivesFatalWork`. */
   readonly survivesFatalWork?: boolean;
+  /** See `WorldOptions.riderShare`. */
+  readonly riderShare?: number | undefined;
   readonly faults: readonly TimedFault[];
   readonly ending: Ending;
   readonly adversaries: Adversaries;

@@ -102,6 +102,8 @@ export interface ReplicaOptions {
   readonly wire: Wire;
   readonly createMachine: (cluster: Cluster, build: Build, rng?: Rng) => Machine;
   readonly survivesFatalWork?: boolean | undefined;
+  /** See `WorldOptions.riderShare`. */
+  readonly riderShare?: number | undefined;
   readonly observer: Partial<ReplicaObserver>;
 }
 
@@ -450,10 +452,11 @@ export class Replica implements Endpoint {
   }
 
   #ports(skips: SkipPorts | undefined): SupervisorPorts<CommandTicket> {
-    const { clock, disk, events, observer, rng, self, trace, wire } = this.#options;
+    const { clock, disk, events, observer, riderShare, rng, self, trace, wire } = this.#options;
     const later = this.#later;
     return {
       keys: toyKeys(this.publicKeys),
+      wantsRider: riderShare === undefined ? undefined : () => rng.chance(riderShare),
       skips,
       keepCertificate: (certificate) => {
         this.#act();
@@ -581,15 +584,16 @@ export class Replica implements Endpoint {
     let [submitted, answered] = [0, 0];
     return new Server({
       machine: this.machine,
-      submit: (command, { fail, reply }) => {
+      submit: (command, { fail, mayRide, reply }) => {
         const number = ++submitted;
+        const isReport = byteString(command.subarray(0, 64)).includes("LEVEL.SUPPORT");
         const replyInOrder = (result: Reply): void => {
           invariant(number > answered, "a command was applied after one that was submitted later");
           // The report of a build is never postponed, so a feeder's upstream can apply it before the commands of clients.
-          if (!byteString(command.subarray(0, 64)).includes("LEVEL.SUPPORT")) answered = number;
+          if (!isReport) answered = number;
           reply(result);
         };
-        this.#submit(command, { fail, reply: replyInOrder });
+        this.#submit(command, { mayRide: mayRide && !isReport, fail, reply: replyInOrder });
       },
       read: (words, answer) => this.#read({ words, answer }),
       repliesLate: () => this.#runtime?.role === "observer",

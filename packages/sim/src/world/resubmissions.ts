@@ -41,6 +41,7 @@ export function withResubmissions(send: Submit): Submit {
   function submit(command: Uint8Array, ticket: CommandTicket): void {
     if (postponed.length === 0)
       send(command, {
+        mayRide: true,
         reply: (reply) => (reply === POSTPONED ? postpone([command, ticket]) : ticket.reply(reply)),
         fail: (outcome) => ticket.fail(outcome),
       });

@@ -56,8 +56,8 @@ export class Trace {
 /** Returns a short description of a frame or a log record, for the trace. */
 export function describeFrame(bytes: Uint8Array, members: number): string {
   if (bytes[0] !== BLOCK_KIND) return `${bytes.length} bytes of kind ${bytes[0]}`;
-  const { author, commands, round } = new Block(bytes, members);
-  return `the block of ${author} in round ${round} with ${commands} commands`;
+  const { commands, isRider, member, round } = new Block(bytes, members);
+  return `the ${isRider ? "rider" : "block"} of ${member} in round ${round} with ${commands} commands`;
 }
 
 function hex(word: number): string {

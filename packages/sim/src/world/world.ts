@@ -49,6 +49,8 @@ export interface WorldOptions {
   readonly adversaries?: Adversaries;
   /** Whether the replicas keep the mark and the promises with which they survive work that ends them. Default: false. */
   readonly survivesFatalWork?: boolean | undefined;
+  /** The probability that a member sends a rider when the rules allow one. By default, its pacemaker chooses. */
+  readonly riderShare?: number | undefined;
   readonly createMachine?: (cluster: Cluster, build: Build, rng?: Rng) => Machine;
   /** Callbacks that receive the actions of the honest replicas. */
   readonly observer?: Partial<ReplicaObserver>;
@@ -134,7 +136,15 @@ export class World {
 
   #createReplica(
     self: AuthorIndex,
-    { createMachine = newMachine, disk = FAST_DISK, operators, rules, survivesFatalWork, tuning }: WorldOptions,
+    {
+      createMachine = newMachine,
+      disk = FAST_DISK,
+      operators,
+      riderShare,
+      rules,
+      survivesFatalWork,
+      tuning,
+    }: WorldOptions,
     observer: Partial<ReplicaObserver>,
     wire: Wire,
   ): Replica {
@@ -152,6 +162,7 @@ export class World {
       wire,
       createMachine,
       survivesFatalWork,
+      riderShare,
       observer,
     });
   }

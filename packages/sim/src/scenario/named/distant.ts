@@ -5,7 +5,7 @@ import { DEFAULT_WORKLOAD } from "../../workload/workload.ts";
 import { FAST_DISK } from "../../world/disk.ts";
 import { megabits } from "../../world/network.ts";
 import { defineScenario, type Scenario } from "../scenario.ts";
-import { expectEvents, expectNote, when } from "./expect.ts";
+import { expectEvents, expectNote, noteWrite, when } from "./expect.ts";
 
 const ROUND_TRIP_MS: Millis = 276;
 const VALUE = "v".repeat(50_000);
@@ -98,7 +98,22 @@ export function distantLearner(load: DistantLoad): Scenario {
   });
 }
 
+const distantRecovery = distant(2, {
+  name: "distant-recovery",
+  about:
+    "a distant member loses its disk, and epochs are short: the rounds that the others make for it do not outrun it",
+  rules: { weakDepth: 4, epochRounds: 12, gcDepth: 64 },
+  faults: [{ at: 500, fault: { verb: "wipe", member: 2, restartMs: 10 } }],
+  chaosMs: [8_000, 8_000],
+  script: (run) => run.after(6_000, () => noteWrite(run, 2, "write")),
+  check: (run) => [
+    ...expectNote(run, "write", { most: 4 * ROUND_TRIP_MS }),
+    ...expectEvents(run, "recovery-started", 1, 1),
+  ],
+});
+
 export const DISTANT: readonly Scenario[] = [
+  distantRecovery,
   distantMember({ stateMb: 2, writtenMbPerSecond: 4, withinMs: 8_000 }, 2_000, 0),
   distantLearner({ stateMb: 8, writtenMbPerSecond: 3, withinMs: 8_000 }),
 ];
