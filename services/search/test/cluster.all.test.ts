@@ -131,11 +131,15 @@ it("an import copies documents with their expiry, and the index of the target fi
     user: "",
     password: "",
   });
+  for (const name of ["imported", "missing"]) await source.run("FT.CREATE", name, "SCHEMA", "t", "TEXT");
+  const notes: string[] = [];
+  const note = (line: string) => void notes.push(line);
   await importRedis(
     { ...serversOf(other), database: 0 },
-    { target: serversOf(cluster), match: undefined, replace: false, isDryRun: false, report: expect.fail },
+    { target: serversOf(cluster), match: undefined, replace: false, isDryRun: false, report: expect.fail, note },
     { total: 0, copied: 0, bytes: 0, kept: 0, gone: 0, failed: 0 },
   );
+  expect(notes).toEqual(['search index "missing" in database 0 is left out; create it with FT.CREATE']);
   expect(await target.run("FT.SEARCH", "imported", "word")).toMatch(/imported:1.*9007199254740993/);
   expect(await target.run("TTL", "imported:1")).toMatch(/^:3\d{3}$/);
 });

@@ -31,8 +31,8 @@ export function addImport(program: Command, context: Context): void {
       `
 From Redis, Valkey or an RDB file, it copies functions, and keys of all types with their expiry times, from databases 0 to 15 or
 from the one in the URL. With --match or a database, functions are not copied. The source is only read, and a file is checked
-before the first write. Each key that cannot be copied is printed with the reason. Users, scripts, indexes and settings are not
-copied.
+before the first write. Each key that cannot be copied, or that exists already, is printed to stderr with the reason. Users,
+scripts, settings and search indexes are not copied. A copy from a server without --follow names the indexes that the cluster lacks.
 
 If the import is interrupted, run it again: it continues with the keys that are missing. A large key is read in parts, so if it
 changes meanwhile, its copy can mix old and new data. For an exact copy, stop all writers first, or use --follow.

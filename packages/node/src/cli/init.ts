@@ -92,6 +92,11 @@ Examples:
     );
 }
 
+/** TLS is a setting of each replica, so a backup does not show whether its cluster had TLS. */
+const WITHOUT_TLS = `warning: the new cluster serves clients without TLS, and only on 127.0.0.1.
+If the old cluster had TLS, restore again with --secure --authority DIR, where DIR has the old ca.crt and ca.key.
+`;
+
 export function addRestore(program: Command, context: Context): void {
   const command = program
     .command("restore")
@@ -113,6 +118,7 @@ The new cluster has the keys, users, locks, sessions, ledger and feature level o
 members. Its folder of each member also contains the backup, which the member reads at its first start.
 If this version no longer supports the level of the backup, the cluster gets the lowest supported level.
 Without --value-mib, the largest value has the same size as in the old cluster.
+A backup has no settings of replicas: without --secure, the new cluster serves clients without TLS.
 With --secure, the new administrator replaces a user of the same name in the backup. Add --authority with the
 folder of the old cluster, so that clients keep their ca.crt and their certificates.
 An encrypted backup needs its key. Each member then gets that option as a setting, and encrypts its data.
@@ -139,6 +145,7 @@ Examples:
           services: facts.services,
           encryption,
         });
+        if (options.secure !== true) context.stderr(WITHOUT_TLS);
       };
       if (until === undefined && !namesFolder(place)) return await restore(place, place);
       // A replay can take long, so a mistake in the options must show before it.

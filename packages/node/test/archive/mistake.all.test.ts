@@ -8,7 +8,7 @@ import { startProcessCluster } from "@quorate/test-kit/process-cluster";
 import { beforeAll, describe, expect, it, onTestFinished } from "vitest";
 import { EXIT } from "../../src/cli/base/exit-code.ts";
 import { consoleExamples } from "../cli/console-examples.ts";
-import { readPage } from "../cli/page-shell.ts";
+import { openShell, readPage } from "../cli/page-shell.ts";
 import { run } from "../cli/run.ts";
 import { filesIn, madeBackups, metricOf, restore, type State, stateOf } from "./archives.ts";
 
@@ -29,6 +29,7 @@ it("the runbook restores each write before a mistake, and none after it", async 
   expect(await client.run("ACL", "SETUSER", "ann", "on", `#${hash}`, "+@all", "~*")).toBe("OK");
   await client.run("ETCD.TXN", "IF", "4", "a", "VERSION", "=", "0", "THEN", "3", "PUT", "/config", "swordfish");
   await client.run("SET", "large", "swordfish".repeat(500_000));
+  expect(await client.run(..."FT.CREATE orders PREFIX 1 item: SCHEMA title TEXT".split(" "))).toBe("OK");
   // After an idle time, log time is older than the next command.
   await pause(300);
   const moment = new Date().toISOString();
@@ -43,10 +44,13 @@ it("the runbook restores each write before a mistake, and none after it", async 
     await ann.run(...line.split(" "));
   await waitUntil(async () => (await metricOf(cluster.httpUrl(0), "archive_lag_seconds")) === 0, "the archive");
 
+  const shell = await openShell();
+  await shell.run("quorate init --members a=10.0.0.1:9001 --dir cluster --secure");
   const names: Record<string, string> = { "/backups": folder, "2027-01-31T12:00:00Z": moment, restored: dir };
+  names["cluster"] = join(shell.directory, "cluster");
   const examples = consoleExamples(readPage("docs/repair.md"));
-  const [ranges, commands, whole, some] = examples.map(({ line, output }) => async () => {
-    const words = line.replaceAll("'", "").split(" ").slice(1);
+  const [ranges, commands, whole] = examples.map(({ line, output }) => async () => {
+    const words = line.split(" ").slice(1);
     const { code, stderr, stdout } = await run(...words.map((word) => names[word] ?? word));
     expect(code, stderr).toBe(0);
     const shape = (text: string) => text.replace(/\/\S+/g, "PATH").replace(/\d+/g, "0").replace(/\s+/g, " ").trim();
@@ -58,6 +62,7 @@ it("the runbook restores each write before a mistake, and none after it", async 
   const [, commit] = /(\d+) +ann +0 +ok +FLUSHALL/.exec(await commands!())!;
   names["1206"] = String(Number(commit) - 1);
   await whole!();
+  expect(readFileSync(join(dir, "a/ca.crt"))).toEqual(readFileSync(join(shell.directory, "cluster/ca.crt")));
 
   const list = async (...flags: readonly string[]) =>
     (await run("archive", "commands", folder, "--seconds", "3600", ...flags)).stdout;
@@ -70,7 +75,8 @@ it("the runbook restores each write before a mistake, and none after it", async 
   expect(await list("--around", commit!, "--limit", "1")).toMatch(/^.*\n.*FLUSHALL\n$/);
 
   const byTime = temporaryDirectory("restored");
-  await run("restore", folder, "--until", moment, "--members", "a=127.0.0.1:1", "--dir", byTime);
+  const plain = await run("restore", folder, "--until", moment, "--members", "a=127.0.0.1:1", "--dir", byTime);
+  expect(plain.stderr).toMatch(/^warning: .* without TLS.*\n.*--secure --authority/m);
   for (const made of [dir, byTime]) {
     const copy = await startProcessCluster({ replicas: 1, backup: join(made, "a/initial-state") });
     const reader = await RespClient.connect(copy.redisPort(0));
@@ -80,14 +86,26 @@ it("the runbook restores each write before a mistake, and none after it", async 
     const numberIn = (reply: string): number => Number(/:(\d+)/.exec(reply)![1]);
     expect(numberIn(await reader.run("LOCK.TRY", "lock", "new", "1000"))).toBeGreaterThan(numberIn(lastToken));
     expect(numberIn(await reader.run("ETCD.PUT", "/other", "1"))).toBeGreaterThan(numberIn(lastRevision));
-    names["redis://127.0.0.1:7101"] = `redis://127.0.0.1:${copy.redisPort(0)}`;
   }
 
-  names["redis://127.0.0.1:7001"] = `redis://127.0.0.1:${cluster.redisPort(0)}`;
-  expect(await some!()).toContain("copied 1490 of 1500 keys");
-  expect(await client.run("MGET", "order:9", "order:10", "order:500", "large")).toBe(
-    '["after the mistake" "paid" "open" nil]',
+  // The copy goes to a secure cluster that has the keys from after the mistake.
+  const [second, variables, copy] = examples.slice(3);
+  expect(await shell.run(second!.line, { names: { 1206: names["1206"], "/backups": folder } })).not.toContain(
+    "warning",
   );
+  const start = "quorate start --config quorate.yaml";
+  await Promise.all([
+    shell.serve(start, { folder: "cluster/a" }),
+    shell.serve(start, { folder: "second/a", machine: 4 }),
+  ]);
+  const signedIn = (line: string, exitCode = 0) => shell.run(`${variables!.line}\n${line}`, { exitCode });
+  const call = (words: string) => signedIn(`quorate call --url https://10.0.0.1:8001 ${words}`);
+  await call(`MSET ${orders(0, 10).join(" later ")} later`);
+  expect(await signedIn(copy!.line.replace(/^.*?quorate/, "quorate"), EXIT.unavailable)).toContain("Set REDISCLI_AUTH");
+  expect(await signedIn(`QUORATE_TOKEN= ${copy!.line}`, EXIT.unavailable)).toContain("set QUORATE_TOKEN");
+  const output = await signedIn(copy!.line);
+  for (const shown of copy!.output.split("\n").filter((each) => each !== "…")) expect(output).toContain(shown);
+  expect(await call("MGET order:9 order:10 order:500 large")).toBe('1) "later"\n2) "paid"\n3) "open"\n4) (nil)');
 });
 
 describe.each(["plain", "encrypted"] as const)("a %s archive", (kind) => {

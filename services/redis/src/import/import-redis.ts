@@ -1,7 +1,16 @@
 // Copies the keys of a running Redis server into a cluster. It only reads, so it also works with servers that refuse replicas.
 import { type ByteString, DATABASES } from "@quorate/machine";
 import { type ImportCounts, type ImportOptions, KeyGone, PARTIAL_KEYS, withWriter } from "./import-writer.ts";
-import { databasesOf, expiryOf, forEachKey, librariesOf, NotCopied, READERS, type Step } from "./read-value.ts";
+import {
+  databasesOf,
+  expiryOf,
+  forEachKey,
+  indexesOf,
+  librariesOf,
+  NotCopied,
+  READERS,
+  type Step,
+} from "./read-value.ts";
 import { RespClient, type Servers } from "./resp-client.ts";
 
 export interface RedisSource extends Servers {
@@ -32,6 +41,7 @@ export async function importRedis(from: RedisSource, options: ImportOptions, cou
           const [type, isKept] = await Promise.all([source.run("TYPE", key), writer.keeps(key)]);
           if (!isKept) await writer.copy(key, stepsOf(source, key, String(type)), worker);
         });
+        await writer.noteIndexes(await indexesOf(source));
       }
     });
   } finally {

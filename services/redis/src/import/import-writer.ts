@@ -14,7 +14,7 @@ import {
   quote,
 } from "@quorate/machine";
 import { printAddress } from "@quorate/server";
-import { NotCopied, PART_BYTES, type Step } from "./read-value.ts";
+import { indexesOf, NotCopied, PART_BYTES, type Step } from "./read-value.ts";
 import { ConnectionLost, RespClient, RespError, type RespReply, type Servers } from "./resp-client.ts";
 
 export interface ImportOptions {
@@ -25,8 +25,10 @@ export interface ImportOptions {
   readonly replace: boolean;
   /** Whether to check the keys against the limits of the cluster, without writing them. */
   readonly isDryRun: boolean;
-  /** Called for each key that was not copied. */
+  /** Called for each key that could not be copied. */
   readonly report: (problem: string) => void;
+  /** Called for each key, library and search index that the import leaves out by design. */
+  readonly note: (omission: string) => void;
 }
 
 export interface ImportCounts {
@@ -62,6 +64,7 @@ export class KeyGone extends Error {
 
 const partialName = (worker: number): ByteString => `quorate:import:${worker}`;
 const ownerName = (partial: ByteString): ByteString => `${partial}:owner`;
+const KEPT = "exists already, and stays as it is";
 const PARTIAL_LOST =
   "a second import or an eviction has removed its first parts; run one import at a time, and repeat this one";
 
@@ -73,7 +76,10 @@ export async function withWriter(
 ): Promise<void> {
   const target = await RespClient.connectAny(options.target);
   try {
-    if ((await target.send(["CHANGES.RANGE"])) instanceof RespError)
+    const probe = await target.send(["CHANGES.RANGE"]);
+    if (probe instanceof RespError && probe.message.startsWith("NOAUTH"))
+      throw new ConnectionLost("the cluster of --to needs a password; set QUORATE_TOKEN");
+    if (probe instanceof RespError)
       throw new ConnectionLost(`${options.target.addresses.map(printAddress).join()} is not a replica of Quorate`);
     await work(new ImportWriter(target, limitsIn(await target.send(LIMITS_QUERY)), options, counts));
   } finally {
@@ -118,7 +124,7 @@ export class ImportWriter {
   async keeps(key: ByteString): Promise<boolean> {
     if (this.#options.replace || this.#database >= DATABASES) return false;
     const exists = (await this.#target.send(["EXISTS", key])) === 1;
-    if (exists) this.#counts.kept++;
+    if (exists) this.#keep(key);
     return exists;
   }
 
@@ -166,7 +172,7 @@ export class ImportWriter {
         return;
       }
       if (isPartial && !(await this.#write([release], partial, isOwn))) throw new NotCopied(PARTIAL_LOST);
-      counts.kept++;
+      this.#keep(key);
       return;
     } catch (error) {
       if (error instanceof KeyGone) counts.gone++;
@@ -182,9 +188,25 @@ export class ImportWriter {
       checkedSize(words, this.#config);
       await this.#write([() => words], "");
     } catch (error) {
-      if (error instanceof RespError && /Library '\w{1,4096}' already exists/.test(error.message)) return;
-      this.#fail(`the library ${quote(source.slice(0, 200).split("\n")[0]!)}`, error);
+      const library = `the library ${quote(source.slice(0, 200).split("\n")[0]!)}`;
+      if (error instanceof RespError && /Library '\w{1,4096}' already exists/.test(error.message))
+        this.#options.note(`${library} ${KEPT}`);
+      else this.#fail(library, error);
     }
+  }
+
+  /** Names those of the source's search indexes that the selected database lacks. */
+  async noteIndexes(names: readonly ByteString[]): Promise<void> {
+    const own = await indexesOf(this.#target);
+    for (const name of names.filter((each) => !own.includes(each)))
+      this.#options.note(
+        `search index ${quote(name)} in database ${this.#database} is left out; create it with FT.CREATE`,
+      );
+  }
+
+  #keep(key: ByteString): void {
+    this.#counts.kept++;
+    this.#options.note(`key ${quote(key)} in database ${this.#database} ${KEPT}`);
   }
 
   /** Reports that a key is not copied. Throws `error` if it concerns more than that key. */

@@ -185,6 +185,11 @@ export async function librariesOf(source: RespClient): Promise<readonly ByteStri
   return itemsOf(reply).map((library) => textOf(fieldsOf(library).get("library_code")));
 }
 
+/** Returns the names of the search indexes of the selected database, or none if the server refuses to list them. */
+export async function indexesOf(server: RespClient): Promise<readonly ByteString[]> {
+  return itemsOf(await server.send(["FT._LIST"])).map(textOf);
+}
+
 /** Returns the replication id of a server, the offset after its last write, and whether it follows another server. */
 export async function placeOf(
   source: RespClient,

@@ -128,7 +128,7 @@ describe("quorate import of a file", () => {
     const cluster = await openCluster();
     const target = { addresses: [{ host: "127.0.0.1", port: cluster.port }], tls: false, user: "", password: "" };
     const counts = { total: 0, copied: 0, bytes: 0, kept: 0, gone: 0, failed: 0 };
-    const options = { target, match: undefined, replace: false, isDryRun: false, report() {} };
+    const options = { target, match: undefined, replace: false, isDryRun: false, report() {}, note() {} };
     const part: Step = (key) => ["RPUSH", key, ...Array<string>(1500).fill("x")];
     async function* steps(): AsyncGenerator<Step> {
       yield* [part, part];
@@ -150,7 +150,7 @@ describe("quorate import of a file", () => {
       const cluster = await openCluster();
       const target = { addresses: [{ host: "127.0.0.1", port: cluster.port }], tls: false, user: "", password: "" };
       const counts = { total: 0, copied: 0, bytes: 0, kept: 0, gone: 0, failed: 0 };
-      const options = { target, match: undefined, replace: false, isDryRun: false, report() {} };
+      const options = { target, match: undefined, replace: false, isDryRun: false, report() {}, note() {} };
       const value = "x".repeat(300_000);
       async function* steps(): AsyncGenerator<Step> {
         yield (key) => ["HSET", key, "a", value];

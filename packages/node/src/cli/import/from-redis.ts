@@ -22,7 +22,7 @@ import { untilStopped } from "../base/until-stopped.ts";
 
 const PROGRESS_MS = 1000;
 
-type Options = Omit<ImportOptions, "report">;
+type Options = Omit<ImportOptions, "note" | "report">;
 
 export const copyFromRedis = (source: RedisSource, options: Options, context: Context): Promise<void> =>
   copy(options, context, (all, counts) => importRedis(source, all, counts));
@@ -54,14 +54,15 @@ async function copy(
   run: (options: ImportOptions, counts: ImportCounts) => Promise<void>,
 ): Promise<void> {
   const counts: ImportCounts = { total: 0, copied: 0, bytes: 0, kept: 0, gone: 0, failed: 0 };
+  const note = (line: string): void => context.stderr(`${line}\n`);
   const report = (problem: string): void => {
     context.exitCode = EXIT.failed;
-    context.stderr(`${problem}\n`);
+    note(problem);
   };
   const progress = (): string => printCounts(counts, options.isDryRun);
   const timer = setInterval(() => context.stderr(`${progress()}\n`), PROGRESS_MS);
   try {
-    await run({ ...options, report }, counts);
+    await run({ ...options, note, report }, counts);
   } catch (error) {
     if (error instanceof RespError) throw refused(error);
     if (!(error instanceof ConnectionLost) || counts.copied === 0) throw error;
@@ -72,8 +73,12 @@ async function copy(
   context.stdout(`${progress()}\n`);
 }
 
-const refused = (error: RespError): Error =>
-  new ConnectionLost(`a server refused a command: ${error.message}`, { cause: error });
+function refused(error: RespError): Error {
+  const advice = error.message.startsWith("NOAUTH")
+    ? "\nSet REDISCLI_AUTH to the password or token of the source, and QUORATE_TOKEN to that of the cluster of --to."
+    : "";
+  return new ConnectionLost(`a server refused a command: ${error.message}${advice}`, { cause: error });
+}
 
 const mebibytes = (bytes: number): string => `${(bytes / 2 ** 20).toFixed(1)} MiB`;
 
