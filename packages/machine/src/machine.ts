@@ -45,7 +45,7 @@ import { runSteps } from "./base/steps.ts";
 import { BUILT_IN_MODULES, commandTable } from "./built-in.ts";
 import { countsInForce, LEVELS_KEY, type LevelRecord, levelIn, levelOfEpoch, reportOf } from "./cluster/levels.ts";
 import { type Cluster, type Roster, UNNAMED_COUNTS } from "./cluster/members.ts";
-import { type AuditStats, auditStats } from "./features/audit/trails.ts";
+import { type AuditStats, auditStats, type Flush, lastFlush } from "./features/audit/trails.ts";
 import { membershipOf } from "./features/members/selection.ts";
 import { Receipts } from "./features/receipts/receipts.ts";
 import { takeReport } from "./features/settings/eviction.ts";
@@ -167,6 +167,8 @@ export interface Stats {
   /** How long each member must wait, in log time, until its rate limits let a command start. Empty in crash mode. */
   readonly rateLimitWaitMs?: ReadonlyMap<string, Millis>;
   readonly audit: AuditStats;
+  /** The last FLUSHALL, FLUSHDB or SWAPDB outside of tenants. */
+  readonly lastFlush: Flush | undefined;
   readonly derivedIndexes: DerivedIndexStats;
   readonly captures?: readonly CaptureCounts[];
 }
@@ -453,6 +455,7 @@ export class Machine {
       refusedCommands: guard.isOn ? this.#parts.guard.refused : undefined,
       rateLimitWaitMs: new Map(isByzantine ? members.roster.members.map(waitOf) : []),
       audit: auditStats(context),
+      lastFlush: lastFlush(context),
       derivedIndexes: derivedIndexes.stats,
       captures: [...meta.derivedIndexes.values()]
         .flatMap((all) => all.filter(isCapture))

@@ -282,4 +282,5 @@ it("a user that may flush displaces no entry of administration", () => {
   runAs(driver, "ann", `EVAL "for _ = 1, 100 do redis.call('FLUSHDB') end" 0`);
   expect(linesOf(driver, "admin")).toEqual(admin);
   expect(driver.machine.stats.audit.flushes).toEqual({ first: 71, last: 100 });
+  expect(driver.machine.stats.lastFlush).toMatchObject({ number: 100, commit: driver.machine.index });
 });

@@ -676,6 +676,7 @@ class OpenReplica implements OpenedReplica {
       epochStart: this.epoch.start,
       isOpening: this.#instance === undefined,
       isOpenDespiteUsers: this.stats()?.isOpenDespiteUsers === true,
+      isImporting: this.stats()?.isImporting === true,
       suspendedWork: this.stats()?.suspended ?? 0,
       stoppedFeeds: this.stats()?.captures?.filter(({ isStopped }) => isStopped).length ?? 0,
       since: this.#statusHistory?.durations() ?? {},

@@ -394,7 +394,10 @@ export const explainReport: z.ZodType<ExplainReport> = z.strictObject({
 const column = listOf(z.number().nullable());
 
 const clusterEvent: z.ZodType<ClusterEvent> = z.union([
-  z.strictObject({ time: whole, kind: z.enum(["started", "quorum-lost", "quorum-regained"]) }),
+  z.strictObject({
+    time: whole,
+    kind: z.enum(["started", "quorum-lost", "quorum-regained", "import-began", "import-ended"]),
+  }),
   z.strictObject({ time: whole, kind: z.enum(["member-down", "member-up", "work-skipped"]), name: z.string() }),
   z.strictObject({
     time: whole,
@@ -404,6 +407,7 @@ const clusterEvent: z.ZodType<ClusterEvent> = z.union([
     removed: listOf(z.string()),
   }),
   z.strictObject({ time: whole, kind: z.literal("level"), level: whole }),
+  z.strictObject({ time: whole, kind: z.literal("flush"), command: z.string(), commit: whole, count: whole }),
 ]);
 
 const figuresReport = z.strictObject({

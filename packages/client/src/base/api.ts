@@ -504,7 +504,7 @@ export type FigureName =
 
 /** An event in the cluster that a replica has observed. `time` is in Unix milliseconds. */
 export type ClusterEvent = { readonly time: number } & (
-  | { readonly kind: "started" | "quorum-lost" | "quorum-regained" }
+  | { readonly kind: "started" | "quorum-lost" | "quorum-regained" | "import-began" | "import-ended" }
   | { readonly kind: "member-down" | "member-up"; readonly name: string }
   | {
       readonly kind: "epoch";
@@ -515,6 +515,8 @@ export type ClusterEvent = { readonly time: number } & (
   | { readonly kind: "level"; readonly level: number }
   /** The cluster has skipped the work `name`, because it ended the replicas. */
   | { readonly kind: "work-skipped"; readonly name: string }
+  /** FLUSHALL, FLUSHDB or SWAPDB has run `count` times since the previous sample. The other fields describe the last one. */
+  | { readonly kind: "flush"; readonly command: string; readonly commit: number; readonly count: number }
 );
 
 /**
@@ -706,6 +708,7 @@ export type DiagnosticKind =
   | "encryption-pending"
   | "encryption-incomplete"
   | "default-user-open"
+  | "import-mode"
   | "work-suspended"
   | "work-fatal"
   | "work-skipped"

@@ -2,7 +2,7 @@
 import { computed, type ReadonlySignal } from "@preact/signals";
 import type { FigureName } from "@quorate/client/api";
 import { type Samples, samples } from "../cluster/live.ts";
-import { bytes, milliseconds, percent, rate } from "../format.ts";
+import { bytes, count, milliseconds, percent, rate } from "../format.ts";
 import { remembered, t } from "../preferences.ts";
 import { Chart, type ChartData, isPointed } from "./chart.tsx";
 
@@ -39,6 +39,7 @@ const readLatency = linesOf(["readMs", "median", "中位数"], ["readSlowMs", "s
 const syncs = linesOf(["syncMs", "median", "中位数"], ["syncSlowMs", "slowest 1 %", "最慢 1 %"]);
 const memory = linesOf(["memoryBytes", "memory", "内存"], ["logBytes", "block log", "区块日志"]);
 const processor = linesOf(["cpu", "of one core", "单核占比"]);
+const keys = linesOf(["keys", "in all databases", "所有数据库合计"]);
 
 /** The tick distances for an axis of bytes. They are powers of two, so that the axis shows whole MiB. */
 const BINARY = Array.from({ length: 24 }, (_, at) => 2 ** (20 + at));
@@ -121,6 +122,16 @@ export function Charts() {
           help={t(
             "A replica uses one core for commands. Near 100\u00a0%, latency grows: send large reads elsewhere.",
             "副本用一个核心处理命令。接近 100\u00a0% 时延迟上升：请把大量读取移到别处。",
+          )}
+        />
+        <Chart
+          title={t("Number of keys", "键的数量")}
+          data={keys}
+          format={count}
+          least={10}
+          help={t(
+            "After a sudden fall, look for a flush in the recent events. Expiry and eviction also remove keys.",
+            "如果骤降，请在最近事件中查找清空操作。过期和淘汰也会删除键。",
           )}
         />
       </div>

@@ -154,6 +154,10 @@ export function inChinese({ amount = 0, kind, members = [], wait }: Diagnostic, 
       "集群已有用户，但客户端无需登录：用户 default 没有密码",
       "所有客户端都改为登录之后，以管理员身份运行 ACL SETUSER default off",
     ],
+    "import-mode": [
+      "集群处于导入模式：不淘汰任何键，只有租户的键会过期",
+      "请完成导入；如要放弃，以管理员身份运行 CONFIG SET import-mode no",
+    ],
     "work-suspended": [
       `${amount} 项工作执行失败，已被挂起`,
       "以管理员身份运行 WORK.LIST；排除原因后运行 WORK.RETRY，或运行 WORK.DROP",

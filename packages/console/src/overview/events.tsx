@@ -56,6 +56,19 @@ function describe(event: ClusterEvent, replica: string): readonly [colour: strin
       return ["good", t(`${event.name} returned.`, `${event.name} 已恢复。`)];
     case "work-skipped":
       return ["bad", t(`The cluster skipped the fatal work ${event.name}.`, `集群跳过了致命的工作 ${event.name}。`)];
+    case "import-began":
+      return ["warn", t("Import mode began.", "导入模式已开始。")];
+    case "import-ended":
+      return ["good", t("Import mode ended.", "导入模式已结束。")];
+    case "flush": {
+      const { command, commit, count } = event;
+      const last = t(`${command} ran in commit ${commit}.`, `提交 ${commit} 执行了 ${command}。`);
+      const others = t(
+        ` The audit log has ${count - 1} more just before it.`,
+        `审计日志中还有紧邻其前的 ${count - 1} 次。`,
+      );
+      return ["warn", count > 1 ? last + others : last];
+    }
     case "level":
       return ["soft", t(`The feature level rose to ${event.level}.`, `功能级别升至 ${event.level}。`)];
     case "epoch": {

@@ -42,7 +42,22 @@ describe.skipIf(chromium === undefined)("the console", () => {
     await page.getByRole("heading", { name: "All 5 replicas are ready" }).waitFor();
     await page.getByText("Any 2 of them may fail now").waitFor();
     for (const name of ["r1", "r5"]) await row(name).getByText("MiB").waitFor();
-    expect(await page.locator(".chart").count()).toBe(6);
+    expect(await page.locator(".chart").count()).toBe(7);
+  });
+
+  it("shows import mode, and a flush with its commit", async () => {
+    const { page } = await visit("");
+    const warning = page.getByText("The cluster is in import mode");
+    await cluster.redis(2, "CONFIG", "SET", "import-mode", "yes");
+    await warning.waitFor();
+    // The replica reports only the flushes after its first sample as a ready replica, so the test repeats the flush.
+    const flushes = async () => {
+      await cluster.redis(2, "FLUSHALL");
+      return await page.getByText(/FLUSHALL ran in commit \d+\./).count();
+    };
+    await expect.poll(flushes, { interval: 1000, timeout: 60_000 }).toBeGreaterThan(0);
+    await cluster.redis(2, "CONFIG", "SET", "import-mode", "no");
+    await warning.waitFor({ state: "detached" });
   });
 
   it("has a menu with groups, and explains the blocks without the word vote", async () => {

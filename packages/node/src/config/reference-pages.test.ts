@@ -79,6 +79,7 @@ describe("docs/reference/metrics.md", () => {
         isUpgrading: false,
         isImporting: false,
         isOpenDespiteUsers: false,
+        lastFlush: undefined,
       }),
       transport,
       directory: tmpdir(),

@@ -27,6 +27,8 @@ export interface ExplainInput {
   readonly epochStart?: number;
   /** Whether the user `default` needs no password although there are other users. */
   readonly isOpenDespiteUsers?: boolean;
+  /** Whether the setting `import-mode` suspends expiry and eviction. */
+  readonly isImporting?: boolean;
   /** The number of units of background work that have failed, and do not run again until an administrator retries them. */
   readonly suspendedWork?: number;
   /** The number of feeds that have stopped, in all databases. */

@@ -44,7 +44,9 @@ function findInOwnCluster(input: ExplainInput): Diagnostic[] {
   // A member that runs no epoch knows no rounds and no quorum.
   if (input.wait === "epoch-state" && !input.status.ready) return [...findWait(input), ...explainSpace(input)];
   const inCluster = [findWait, findInReplica, findInMembers, findInLearners, findInSpares, findInLevel];
-  return [...inCluster, findInUsers, findInWork, findSkippedWork, findInFeeds].flatMap((findIn) => findIn(input));
+  return [...inCluster, findInUsers, findImport, findInWork, findSkippedWork, findInFeeds].flatMap((findIn) =>
+    findIn(input),
+  );
 }
 
 /**
@@ -77,6 +79,19 @@ function findInFeeds({ stoppedFeeds = 0 }: ExplainInput): readonly Diagnostic[] 
       what: `${stoppedFeeds} ${stoppedFeeds === 1 ? "feed has" : "feeds have"} stopped recording changes`,
       rule: "a feed stops if its owner loses a permission, or if a client writes to its stream",
       todo: "find the reason with FEED.LIST and FEED.INFO in each database; then run FEED.RESTART or FEED.DROP",
+    },
+  ];
+}
+
+function findImport({ isImporting }: ExplainInput): readonly Diagnostic[] {
+  if (isImporting !== true) return [];
+  return [
+    {
+      kind: "import-mode",
+      severity: "warning",
+      what: "the cluster is in import mode: it evicts no key, and only the keys of tenants expire",
+      rule: "while quorate import --follow runs or can be resumed, only the commands of its source remove keys",
+      todo: "finish the import; to give it up, run CONFIG SET import-mode no as an administrator",
     },
   ];
 }

@@ -50,6 +50,21 @@ it("events name new epochs and levels, but not those through which a replica cat
   expect(eventsOf(...statuses, at(3, 2, 4))).toEqual(["3 epoch 2 e", "4 level 2", "7 epoch 3  e"]);
 });
 
+it("events name new flushes and changes of import mode, but no flush from before the start", () => {
+  const events = new Events(0);
+  for (const [at, number] of [4, 4, 5, 5, 8].entries())
+    events.observeData(
+      { isImporting: at === 1, lastFlush: { number, commit: 10 * number, command: "FLUSHDB" } },
+      at + 1,
+    );
+  expect(events.after(0).map((event) => Object.values(event).join(" "))).toEqual([
+    "2 import-began",
+    "3 import-ended",
+    "3 flush FLUSHDB 50 1",
+    "5 flush FLUSHDB 80 3",
+  ]);
+});
+
 it("a member that comes and goes cannot fill the memory with events", () => {
   const statuses = Array.from({ length: 300 }, (_, at) => statusReport({ members: [{}, { up: at % 2 === 0 }] }));
   expect(eventsOf(...statuses)).toHaveLength(200);

@@ -26,6 +26,7 @@ export class Events {
   #known: { readonly epoch: number; readonly level: number; readonly names: readonly string[] } | undefined;
 
   #lastSkip: string | undefined;
+  #data: { readonly flushes: number; readonly isImporting: boolean } | undefined;
 
   constructor(startedAt: number) {
     this.#events.push({ time: startedAt, kind: "started" });
@@ -50,6 +51,18 @@ export class Events {
     if (last === undefined || last.name === this.#lastSkip) return;
     this.#lastSkip = last.name;
     if (time - last.time < SKIP_AGE_MS_MAX) this.#events.push({ time, kind: "work-skipped", name: last.name });
+  }
+
+  /** Records flushes and changes of import mode. The replica must be ready, because it would otherwise show old states. */
+  observeData({ isImporting, lastFlush }: Pick<Stats, "isImporting" | "lastFlush">, time: number): void {
+    const now = { flushes: lastFlush?.number ?? 0, isImporting };
+    const before = this.#data ?? now;
+    this.#data = now;
+    if (isImporting !== before.isImporting)
+      this.#events.push({ time, kind: isImporting ? "import-began" : "import-ended" });
+    const count = now.flushes - before.flushes;
+    if (lastFlush !== undefined && count > 0)
+      this.#events.push({ time, kind: "flush", command: lastFlush.command, commit: lastFlush.commit, count });
   }
 
   #observeLinks({ members, quorum, replica }: StatusReport, time: number): void {

@@ -100,6 +100,7 @@ export class Figures {
     const stats = sources.stats();
     this.#events.observe(status, time);
     this.#events.observeSkip(stats?.skips.last, time);
+    if (status.ready && stats !== undefined) this.#events.observeData(stats, time);
     this.#samples.push({
       time,
       writes: rate(this.#writes.count, seconds),

@@ -53,6 +53,7 @@ function metrics() {
       isUpgrading: false,
       isImporting: false,
       isOpenDespiteUsers: false,
+      lastFlush: undefined,
       audit: {
         admin: { first: 1, last: 2 },
         keys: { first: 4, last: 9 },

@@ -95,3 +95,17 @@ export function auditStats(context: KernelContext): AuditStats {
   });
   return { admin: admin!, keys: keys!, refused: refused!, flushes: flushes! };
 }
+
+/** The fields of an entry of the trail `flushes` that name no user. `number` counts the entries from 1. */
+export interface Flush {
+  readonly number: number;
+  readonly commit: number;
+  readonly command: string;
+}
+
+export function lastFlush(context: KernelContext): Flush | undefined {
+  const record = context.records(AUDIT).peek(entryKey("flushes", boundsOf(context, "flushes").last));
+  if (record === undefined) return undefined;
+  const { number, commit, command } = JSON.parse(record.slice(CHAIN_HASH_BYTES)) as Flush;
+  return { number, commit, command };
+}
