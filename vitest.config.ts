@@ -5,7 +5,7 @@ import { atScale } from "./packages/test-kit/src/scale.ts";
 import { SkippedTests } from "./packages/test-kit/src/skipped-tests.ts";
 import { TestOrder } from "./packages/test-kit/src/test-order.ts";
 import { TestTimes } from "./packages/test-kit/src/test-times.ts";
-import { vitePlugin as countedModules } from "./scripts/counted.mjs";
+import { vitePlugin as countedModules } from "./scripts/build/counted.mjs";
 
 /** The test files for code that does no I/O. */
 const PURE = [

@@ -3,9 +3,9 @@
 // It is two folders below the package, where the command finds its version in `../../package.json`.
 import { existsSync, mkdirSync, mkdtempSync, rmSync, statSync } from "node:fs";
 import { join } from "node:path";
-import { buildConsole } from "./console.mjs";
-import { esbuildPlugin as countedModules } from "./counted.mjs";
-import { newestSource, replaceFolder } from "./sources.mjs";
+import { buildConsole } from "./build/console.mjs";
+import { esbuildPlugin as countedModules } from "./build/counted.mjs";
+import { newestSource, replaceFolder } from "./build/sources.mjs";
 
 /**
  * Bundles `packages/<name>/src/bin.ts` unless the bundle is up to date, and returns the path of the bundle. `root` is the folder

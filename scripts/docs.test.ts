@@ -8,11 +8,11 @@ import { EXIT } from "../packages/node/src/cli/base/exit-code.ts";
 import { createProgram, runCommand } from "../packages/node/src/cli/program.ts";
 import { blocksOf } from "../packages/node/test/cli/console-examples.ts";
 import { main as runSim } from "../packages/sim/src/cli/main.ts";
-import { anchorOf } from "./anchor.mjs";
-import { commandPages } from "./command-pages.ts";
+import { workspacesOf } from "./build/workspaces.mjs";
+import { anchorOf } from "./docs/anchor.mjs";
+import { commandPages } from "./docs/command-pages.ts";
+import { referencePages } from "./docs/reference-pages.ts";
 import { figureFiles } from "./figures/figures.ts";
-import { referencePages } from "./reference-pages.ts";
-import { workspacesOf } from "./workspaces.mjs";
 
 const root = join(dirname(fileURLToPath(import.meta.url)), "..");
 const GUIDES = "packages/node/test/cli/guides.all.test.ts";

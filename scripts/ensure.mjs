@@ -8,8 +8,8 @@ import { existsSync, readdirSync, readFileSync, statSync } from "node:fs";
 import { basename, dirname, join, resolve } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import { isDeepStrictEqual } from "node:util";
-import { CONTRACTS, foldersOfTests } from "./test-folders.mjs";
-import { workspacesOf } from "./workspaces.mjs";
+import { workspacesOf } from "./build/workspaces.mjs";
+import { CONTRACTS, foldersOfTests } from "./testing/test-folders.mjs";
 
 const root = join(dirname(fileURLToPath(import.meta.url)), "..");
 const [task = "", ...rest] = process.argv.slice(2);
@@ -18,7 +18,7 @@ const LOCK = "package-lock.json";
 const loader = pathToFileURL(join(root, "scripts/loader.mjs")).href;
 const node = (...args) => [process.execPath, "--conditions=@quorate/source", "--import", loader, ...args];
 /** Like `node`, but the program fails if a counter decides in one of its replicas. */
-const ordinaryWork = (...args) => node("--require", join(root, "scripts/counter-check.cjs"), ...args);
+const ordinaryWork = (...args) => node("--require", join(root, "scripts/testing/counter-check.cjs"), ...args);
 /** The folder with the compiler and the linters. */
 const TOOLS = "scripts";
 const tool = (name, ...args) => [process.execPath, join(root, TOOLS, "node_modules", name), ...args];
@@ -41,21 +41,21 @@ const tasks = {
   "test:long": () => [node(join(root, "scripts/campaigns/run.ts"), ...rest)],
   "test:mutations": () => [node(join(root, "scripts/mutations/run.ts"), ...rest)],
   "test:redis": () => [node(join(root, "scripts/redis-tests/run.ts"), ...rest)],
-  "test:bullmq": () => [node(join(root, "scripts/bullmq-tests.ts"), ...rest)],
+  "test:bullmq": () => [node(join(root, "scripts/testing/bullmq-tests.ts"), ...rest)],
   "test:etcd": () => [node(join(root, "services/etcd/test/programs/run.ts"), ...rest)],
   "test:etcd-robustness": () => [node(join(root, "services/etcd/test/programs/robustness.ts"), ...rest)],
   "test:ethereum": () => [node(join(root, "packages/evm/test/state-tests.ts"), ...rest)],
-  "test:slither": () => [node(join(root, "scripts/slither.ts"))],
+  "test:slither": () => [node(join(root, "scripts/testing/slither.ts"))],
   "test:kubernetes": () => [["bash", join(root, "deploy/test/run.sh"), "kubernetes"]],
   "test:compose": () => [["bash", join(root, "deploy/test/run.sh"), "compose"]],
-  build: () => [node(join(root, "scripts/build.ts"))],
+  build: () => [node(join(root, "scripts/build/build.ts"))],
   "level:keep": () => [node(join(root, "scripts/release/keep-level.ts"))],
   release: () => [node(join(root, "scripts/release/prepare.ts"), ...rest)],
   "release:compare": () => [node(join(root, "scripts/release/compare.ts"), ...rest)],
   "release:publish": () => [node(join(root, "scripts/release/publish.ts"), ...rest)],
   contracts: () => [],
-  screenshots: () => [node(join(root, "scripts/screenshots.ts"), ...rest)],
-  docs: () => [node(join(root, "scripts/write-docs.ts"))],
+  screenshots: () => [node(join(root, "scripts/docs/screenshots.ts"), ...rest)],
+  docs: () => [node(join(root, "scripts/docs/write-docs.ts"))],
   example: ([name = ""] = rest) => {
     const names = readdirSync(join(root, "examples")).filter((name) =>
       existsSync(join(root, "examples", name, "main.ts")),

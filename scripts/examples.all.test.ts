@@ -6,7 +6,7 @@ import { fileURLToPath } from "node:url";
 import { scaled, WITH_LARGE_PROGRAMS } from "@quorate/test-kit";
 import { installSeaweedfs } from "@quorate/test-kit/seaweedfs";
 import { describe, expect, it } from "vitest";
-import { checkAuction, checkJobRunner } from "./check-examples.ts";
+import { checkAuction, checkJobRunner } from "./testing/check-examples.ts";
 
 const root = fileURLToPath(new URL("..", import.meta.url));
 

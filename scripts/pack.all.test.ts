@@ -15,8 +15,8 @@ import { beforeAll, describe, expect, it, type TestContext } from "vitest";
 import { blocksOf } from "../packages/node/test/cli/console-examples.ts";
 import { readPage } from "../packages/node/test/cli/page-shell.ts";
 import { followServerGuide } from "../packages/node/test/cli/server-guide.ts";
-import { type BuiltPackage, buildPackages, buildStandalone, PUBLISHED } from "./build.ts";
-import { checkAuction, checkJobRunner } from "./check-examples.ts";
+import { type BuiltPackage, buildPackages, buildStandalone, PUBLISHED } from "./build/build.ts";
+import { checkAuction, checkJobRunner } from "./testing/check-examples.ts";
 
 const root = fileURLToPath(new URL("..", import.meta.url));
 const run = promisify(execFile);

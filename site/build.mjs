@@ -15,7 +15,7 @@ import { basename, dirname, extname, join, relative } from "node:path";
 import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
 import { build, serve } from "vitepress";
-import { buildConsole } from "../scripts/console.mjs";
+import { buildConsole } from "../scripts/build/console.mjs";
 
 const site = dirname(fileURLToPath(import.meta.url));
 const root = dirname(site);

@@ -5,8 +5,8 @@ import { dirname, join, relative, sep } from "node:path";
 import { fileURLToPath } from "node:url";
 import type { BuildOptions, Plugin } from "esbuild";
 import { instrument } from "../../packages/instrument/src/index.ts";
+import { countedCode, isCounted } from "../build/counted.mjs";
 import { bundleOptions } from "../bundle.mjs";
-import { countedCode, isCounted } from "../counted.mjs";
 
 const ROOT = join(dirname(fileURLToPath(import.meta.url)), "../..");
 const PROBE = join(ROOT, "packages/node/test/kernel/probe.ts");

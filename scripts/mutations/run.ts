@@ -7,7 +7,7 @@ import { cpSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } 
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { workspacesOf } from "../workspaces.mjs";
+import { workspacesOf } from "../build/workspaces.mjs";
 import { MUTATIONS, type Mutation, mutate } from "./mutations.ts";
 
 const ROOT = fileURLToPath(new URL("../..", import.meta.url));

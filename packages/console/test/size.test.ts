@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { gzipSync } from "node:zlib";
 import { expect, it } from "vitest";
-import { buildConsole } from "../../../scripts/console.mjs";
+import { buildConsole } from "../../../scripts/build/console.mjs";
 
 it("the console loads at most 150 kB of compressed script, and 445 kB with all lessons", async () => {
   const folder = await buildConsole(fileURLToPath(new URL("../../..", import.meta.url)));

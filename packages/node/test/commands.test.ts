@@ -4,7 +4,7 @@ import { BUILT_IN_MODULES } from "@quorate/machine";
 import { redisModule } from "@quorate/redis/module";
 import { Driver } from "@quorate/test-kit/driver";
 import { describe, expect, it } from "vitest";
-import { commandPages } from "../../../scripts/command-pages.ts";
+import { commandPages } from "../../../scripts/docs/command-pages.ts";
 import { allModules, EXAMPLE_GENESIS } from "../src/services/services.ts";
 
 const MODULES = await allModules(EXAMPLE_GENESIS);

@@ -1,5 +1,5 @@
 // The host: all that the module of a service can read and change. Only the members that docs/reference/modules.md lists are
-// published for applications; scripts/module-page.ts selects them. The others are internal.
+// published for applications; scripts/docs/module-page.ts selects them. The others are internal.
 //
 // Each function charges the meter for its own work, or does a small, fixed amount of work. None gives access to savepoints, tenants or
 // rate limits. The built-in features also get `KernelContext`.

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { instrument } from "@quorate/instrument";
 import { expect, it } from "vitest";
-import { isCounted } from "../../../../scripts/counted.mjs";
+import { isCounted } from "../../../../scripts/build/counted.mjs";
 
 const SOURCES = fileURLToPath(new URL("../../../machine/src", import.meta.url));
 const PAGE = readFileSync(new URL("../../../../docs/architecture.md", import.meta.url), "utf8");

@@ -15,7 +15,7 @@ import { UNFLUSHED_BYTES, UnflushedLimit } from "./unflushed-limit.ts";
 
 export type CommandTicket = ReplyTicket<Reply>;
 
-/** Publishes the index of each commit in which a counter has decided, for scripts/counter-check.cjs. */
+/** Publishes the index of each commit in which a counter has decided, for scripts/testing/counter-check.cjs. */
 const COUNTER_DECISIONS = channel("quorate:counter-decision");
 
 export interface MachineOptions {

@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 
-const CONTRACTS = fileURLToPath(new URL("../services/ledger/contracts", import.meta.url));
+const CONTRACTS = fileURLToPath(new URL("../../services/ledger/contracts", import.meta.url));
 
 /**
  * The source of a script that imitates the native Solidity compiler `solc`, which the static analyzer Slither expects. The script

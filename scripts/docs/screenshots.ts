@@ -11,13 +11,13 @@ import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
 import type { ExplainReport, FiguresReport } from "@quorate/client/api";
 import { endScope } from "@quorate/test-kit";
-import { findChromium } from "../packages/client/test/browser/chromium.ts";
-import { ConsolePage, LocalCluster, openBrowser } from "../packages/console/test/browser/open-console.ts";
-import { rpc } from "../services/ledger/test/rpc.ts";
-import { Wallet } from "../services/ledger/test/wallet.ts";
+import { findChromium } from "../../packages/client/test/browser/chromium.ts";
+import { ConsolePage, LocalCluster, openBrowser } from "../../packages/console/test/browser/open-console.ts";
+import { rpc } from "../../services/ledger/test/rpc.ts";
+import { Wallet } from "../../services/ledger/test/wallet.ts";
 import { flawsOf } from "./picture-health.ts";
 
-const PICTURES = fileURLToPath(new URL("../docs/pictures", import.meta.url));
+const PICTURES = fileURLToPath(new URL("../../docs/pictures", import.meta.url));
 /** How long the clients run before the screenshots are taken, so that the charts have data. */
 const LOAD_MS = 60_000;
 const REPLICAS = 5;

@@ -9,7 +9,7 @@ import { fileURLToPath } from "node:url";
 import { threadId } from "node:worker_threads";
 import { workspacesOf } from "./workspaces.mjs";
 
-const ROOT = join(dirname(fileURLToPath(import.meta.url)), "..");
+const ROOT = join(dirname(fileURLToPath(import.meta.url)), "../..");
 const TOOL = join(ROOT, "packages/instrument");
 const require = createRequire(import.meta.url);
 
@@ -114,7 +114,7 @@ export function hashOfCounts() {
     .filter((path) => /(?<!\.test)\.ts$/.test(path) && (isCounted(path) || HOSTS.test(nameOf(path))))
     .map(nameOf);
   const textOf = (name) => readFileSync(join(ROOT, name), "utf8").replaceAll("\r", "");
-  return hashOf(...[...names.sort(), "scripts/counted.mjs", "package-lock.json"].map(textOf)).slice(0, 16);
+  return hashOf(...[...names.sort(), "scripts/build/counted.mjs", "package-lock.json"].map(textOf)).slice(0, 16);
 }
 
 export function countedCode(path) {

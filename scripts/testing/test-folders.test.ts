@@ -2,7 +2,7 @@ import { fileURLToPath } from "node:url";
 import { expect, it } from "vitest";
 import { CONTRACTS, foldersOfTests } from "./test-folders.mjs";
 
-const ROOT = fileURLToPath(new URL("..", import.meta.url));
+const ROOT = fileURLToPath(new URL("../..", import.meta.url));
 const [EVM, REDIS] = ["packages/evm/test/programs", "services/redis/test/programs"];
 const FOLDERS = ["scripts", EVM, REDIS, CONTRACTS];
 

@@ -1,7 +1,7 @@
 // Generates the reference page for the interface between the kernel and a service, from the declarations and their doc comments.
 import { readFileSync } from "node:fs";
 
-const SOURCES = new URL("../packages/machine/src/", import.meta.url);
+const SOURCES = new URL("../../packages/machine/src/", import.meta.url);
 
 type Published = readonly [file: string, members: string];
 

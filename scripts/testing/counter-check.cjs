@@ -1,4 +1,4 @@
-// Makes a program exit with 1 if a counter decides in any replica that it starts: `node --require ./scripts/counter-check.cjs`.
+// Makes a program exit with 1 if a counter decides in any replica that it starts: `node --require ./scripts/testing/counter-check.cjs`.
 //
 // The examples and benchmarks run replicas in their own process, in children and in grandchildren, and kill some of them, so the
 // metrics cannot be collected at the end. But a replica publishes each decision on a diagnostics channel. This file loads

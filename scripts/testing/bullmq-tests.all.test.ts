@@ -8,7 +8,7 @@ import { fileURLToPath } from "node:url";
 import { atEnd, isFree, startProcess, temporaryDirectory } from "@quorate/test-kit";
 import { describe, expect, it } from "vitest";
 
-const ENSURE = fileURLToPath(new URL("ensure.mjs", import.meta.url));
+const ENSURE = fileURLToPath(new URL("../ensure.mjs", import.meta.url));
 const PORT = 6379;
 const FAILING_TESTS = `import { connect } from "node:net";
 const socket = connect(${PORT}, process.env.REDIS_HOST);

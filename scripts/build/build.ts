@@ -10,7 +10,7 @@ import { COPY, countedCode, isCounted } from "./counted.mjs";
 import { writeStandalone } from "./standalone.ts";
 import { workspacesOf } from "./workspaces.mjs";
 
-const ROOT = join(dirname(fileURLToPath(import.meta.url)), "..");
+const ROOT = join(dirname(fileURLToPath(import.meta.url)), "../..");
 const SOURCE_CONDITION = "@quorate/source";
 /** The workspaces that are published as packages. */
 export const PUBLISHED = workspacesOf(ROOT).filter(({ manifest }) => manifest.files !== undefined);
@@ -28,7 +28,7 @@ export interface BuiltPackage {
 }
 
 export function buildPackages(destination: string): readonly BuiltPackage[] {
-  run(process.execPath, [join(ROOT, "scripts/console.mjs")]);
+  run(process.execPath, [join(ROOT, "scripts/build/console.mjs")]);
   run(process.execPath, [join(ROOT, "services/ledger/contracts/compile.mjs")]);
   return PUBLISHED.map((workspace) => {
     const source = join(ROOT, workspace.folder);

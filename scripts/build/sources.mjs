@@ -6,7 +6,7 @@ import { workspacesOf } from "./workspaces.mjs";
 /** Returns the latest modification time, in ms, of the sources, the build scripts and the lock file of the installed packages. */
 export function newestSource(root) {
   let newest = Math.max(
-    ...["package-lock.json", "scripts/bundle.mjs", "scripts/console.mjs", "scripts/counted.mjs"].map(
+    ...["package-lock.json", "scripts/bundle.mjs", "scripts/build/console.mjs", "scripts/build/counted.mjs"].map(
       (path) => statSync(join(root, path)).mtimeMs,
     ),
   );

@@ -13,7 +13,7 @@ await endScope();
 process.exit(0);`;
 
 it("a program with the counter check fails when a counter has decided in a replica that was killed since", () => {
-  const flags = ["--conditions=@quorate/source", "--import=./loader.mjs", "--require=./counter-check.cjs"];
+  const flags = ["--conditions=@quorate/source", "--import=../loader.mjs", "--require=./counter-check.cjs"];
   const { status, stderr } = spawnSync(process.execPath, [...flags, "--input-type=module", "--eval", PROGRAM], {
     cwd: fileURLToPath(new URL(".", import.meta.url)),
     encoding: "utf8",

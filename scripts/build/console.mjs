@@ -39,4 +39,4 @@ export async function buildConsole(root) {
   return folder;
 }
 
-if (process.argv[1] === fileURLToPath(import.meta.url)) await buildConsole(join(dirname(process.argv[1]), ".."));
+if (process.argv[1] === fileURLToPath(import.meta.url)) await buildConsole(join(dirname(process.argv[1]), "../.."));

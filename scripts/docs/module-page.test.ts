@@ -1,9 +1,9 @@
 import { readFileSync } from "node:fs";
 import type { CommandContext } from "@quorate/machine";
 import { describe, expect, expectTypeOf, it } from "vitest";
-import { presenceModule } from "../examples/presence/module.ts";
-import { CountedIndex } from "../packages/machine/src/keys/counted-index.ts";
-import { Scripts } from "../packages/machine/src/run/scripts.ts";
+import { presenceModule } from "../../examples/presence/module.ts";
+import { CountedIndex } from "../../packages/machine/src/keys/counted-index.ts";
+import { Scripts } from "../../packages/machine/src/run/scripts.ts";
 import { declarationOf, moduleChapters } from "./module-page.ts";
 
 const namesOf = (name: string, file: string): string[] => declarationOf(name, file).members.map((each) => each.name);
@@ -19,7 +19,7 @@ describe("the interface of modules", () => {
   });
 
   it("publishes each member that the example of a service uses", () => {
-    const source = readFileSync(new URL("../examples/presence/module.ts", import.meta.url), "utf8");
+    const source = readFileSync(new URL("../../examples/presence/module.ts", import.meta.url), "utf8");
     const { deadlines = [], families, records = [] } = presenceModule;
     const given = [presenceModule, ...deadlines, ...records, ...families, ...families.flatMap((each) => each.commands)];
     const used = [...given.flatMap(Object.keys), ...source.match(/(?<=\b(context|access|records(\(\w+\))?)\.)\w+/g)!];
