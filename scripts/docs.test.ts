@@ -146,7 +146,7 @@ describe("documentation", () => {
 
   it("mentions feature levels only for upgrades, for contributors, and in generated pages", () => {
     const isReference =
-      /^(CHANGELOG|CONTRIBUTING|docs\/(commands(\/internal)?\.md|decisions\/|reference\/(design-terms|errors|modules|specification)))/;
+      /^(CHANGELOG|CONTRIBUTING|docs\/(commands(\/internal)?\.md|contributing\/|decisions\/|reference\/(design-terms|errors|modules|specification)))/;
     const mentions = pages.filter(({ path, text }) => !isReference.test(path) && /feature\s+level/i.test(text));
     expect(mentions.map(({ path }) => path)).toEqual(["docs/upgrades.md"]);
   });
@@ -202,8 +202,8 @@ describe("documentation", () => {
   it("names a test for each guide with other commands than tests, examples and those above", () => {
     const isCovered = (line: string): boolean =>
       /^(\w+=\S+ )?npm run (test:|example\b|sim -- --live\b)/.test(line) || runnable.some((one) => one.line === line);
-    // The Chinese pages have the code of the English ones.
-    const guides = pages.filter(({ path }) => /^(README.md|docs\/(?!zh)|examples\/)/.test(path));
+    // The Chinese pages have the code of the English ones. The pages for contributors show the tools of the repository.
+    const guides = pages.filter(({ path }) => /^(README.md|docs\/(?!zh|contributing)|examples\/)/.test(path));
     const needTests = guides.filter(({ text }) => !shellLines(text).every(isCovered)).map(({ path }) => path);
     expect(needTests.sort()).toEqual(Object.keys(RUN_BY).sort());
     for (const [page, tests] of Object.entries(RUN_BY))

@@ -1,4 +1,4 @@
-# A tag publishes; a start by hand is a dry run. CONTRIBUTING.md lists the variables and secrets.
+# A tag publishes; a start by hand is a dry run. docs/contributing/releases.md lists the variables and secrets.
 name: Release
 on:
   push:

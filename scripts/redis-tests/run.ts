@@ -136,7 +136,7 @@ function allTestsOf({ failures, passed }: Result): Result {
   return { passed: all, failures: new Map() };
 }
 
-if (!hasReference()) throw new Error("Redis 7.4 is not installed; CONTRIBUTING.md shows how to install it");
+if (!hasReference()) throw new Error("Redis 7.4 is not installed; docs/contributing/tests.md shows how to install it");
 const args = process.argv.slice(2);
 const chosen = args.filter((arg) => !arg.startsWith("--"));
 const tests = findTests();

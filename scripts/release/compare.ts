@@ -52,7 +52,7 @@ async function compare(previous: string, present: string, seeds: number): Promis
       );
       if (differences.length > 0)
         throw new ReleaseError(
-          `results of level ${level} have changed, so replicas would diverge during an upgrade; keep the old results at that level, see CONTRIBUTING.md`,
+          `results of level ${level} have changed, so replicas would diverge during an upgrade; keep the old results at that level, see docs/contributing/releases.md`,
         );
     }
 }

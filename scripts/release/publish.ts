@@ -36,7 +36,8 @@ runScript(() => {
   const version: string = tag?.slice(1) ?? JSON.parse(readFileSync(join(ROOT, "package.json"), "utf8")).version;
   if (isPush) checkReleased(ROOT, version, LEVEL_MAX);
   const variable = (name: keyof typeof PLACEHOLDERS): string => {
-    if (isPush && !process.env[name]) throw new ReleaseError(`${name} is missing; set it as CONTRIBUTING.md describes`);
+    if (isPush && !process.env[name])
+      throw new ReleaseError(`${name} is missing; set it as docs/contributing/releases.md describes`);
     return process.env[name] || PLACEHOLDERS[name];
   };
   const [npm, charts] = [variable("NPM_REGISTRY"), variable("CHART_REPOSITORY")];

@@ -23,7 +23,7 @@ function report() {
   const { size } = new Set(fs.readFileSync(notes, "utf8").trim().split("\n"));
   fs.rmSync(notes);
   console.error(
-    `a counter has decided in ${size} of the commits; declare more steps (CONTRIBUTING.md, "Counted code")`,
+    `a counter has decided in ${size} of the commits; declare more steps (docs/contributing/checks.md, "Counted code")`,
   );
   process.exitCode ||= 1;
 }

@@ -1,5 +1,5 @@
 // Feature levels. The level of a cluster is part of its state, and selects the behaviour and the formats of all replicas. So
-// replicas of two releases give the same results. CONTRIBUTING.md says how to add a level.
+// replicas of two releases give the same results. docs/contributing/releases.md says how to add a level.
 
 export type Level = number;
 

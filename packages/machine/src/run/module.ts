@@ -19,7 +19,7 @@
 //    Keep nothing between commands, except through `cached`.
 // 6. Write examples. The tests run them in order on an empty machine and compare the output exactly.
 // 7. Extend the generator in `test/redis/<family>.ts`, so that the comparison with a real Redis covers the command.
-// 8. Each change of a result or a record needs a feature level: see CONTRIBUTING.md.
+// 8. Each change of a result or a record needs a feature level: see docs/contributing/releases.md.
 
 import type { MemberNumber } from "@quorate/core";
 import type { Deadline } from "../accounts/deadlines.ts";

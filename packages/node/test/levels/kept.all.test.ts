@@ -1,5 +1,5 @@
 // This build must run the data of each supported feature level as the build that wrote them did, and restore the backups of all
-// levels. CONTRIBUTING.md says what a failure means.
+// levels. docs/contributing/releases.md says what a failure means.
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { LEVEL_MAX, lowestLevel } from "@quorate/core";

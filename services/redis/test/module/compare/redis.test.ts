@@ -14,7 +14,7 @@ const version = redisVersion();
 const usable = hasReference();
 if (!usable) {
   process.stderr.write(
-    `\n*** SKIPPED: the comparison with Redis needs redis-server 7.4 (found ${version ?? "none"}); CONTRIBUTING.md shows how to install it ***\n\n`,
+    `\n*** SKIPPED: the comparison with Redis needs redis-server 7.4 (found ${version ?? "none"}); docs/contributing/tests.md shows how to install it ***\n\n`,
   );
 }
 
