@@ -1,7 +1,7 @@
 // The CI starts every test file, and the nightly workflow every campaign.
 import { execFile, spawnSync } from "node:child_process";
 import { readFileSync } from "node:fs";
-import { join, relative } from "node:path";
+import { join, posix, relative } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { expect, it } from "vitest";
@@ -31,6 +31,12 @@ it("no test is selected by the size long, which the CI does not run", () => {
 it("the nightly workflow has a job for each campaign", () => {
   const { jobs } = parse(readFileSync(join(ROOT, ".github/workflows/nightly.yml"), "utf8"));
   expect(jobs.campaign.strategy.matrix.name.toSorted()).toEqual(Object.keys(campaigns).sort());
+});
+
+it("Dependabot watches each lock file", () => {
+  const { updates } = parse(readFileSync(join(ROOT, ".github/dependabot.yml"), "utf8"));
+  const folders = git("ls-files", "*package-lock.json").map((path) => posix.dirname(`/${path}`));
+  expect(updates[0].directories.toSorted()).toEqual(folders.sort());
 });
 
 it("the workflows name each action of another repository by its commit", () => {

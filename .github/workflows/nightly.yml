@@ -147,6 +147,34 @@ jobs:
       - run: bash -c "$COMMAND"
       - if: failure()
         run: echo "::error::To repeat this job, run $COMMAND"
+  # A release needs a green run, so this job covers only the packages that users install. Dependabot watches the others.
+  audit:
+    runs-on: ubuntu-latest
+    timeout-minutes: 30
+    env:
+      COMMAND: npm audit --omit=dev
+    steps:
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
+      - uses: actions/setup-node@820762786026740c76f36085b0efc47a31fe5020 # v7.0.0
+        with:
+          node-version: "24"
+      - run: bash -c "$COMMAND"
+      - if: failure()
+        run: echo "::error::To repeat this job, run $COMMAND"
+  # socket-input.ts, unread-input.ts and watchdog.ts use internals of Node.js, and `engines` has no upper limit.
+  newest-node:
+    runs-on: ubuntu-latest
+    timeout-minutes: 30
+    env:
+      COMMAND: npm run test:all -- socket-input unread-input cluster/freeze fatal-work/processes
+    steps:
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
+      - uses: actions/setup-node@820762786026740c76f36085b0efc47a31fe5020 # v7.0.0
+        with:
+          node-version: latest
+      - run: bash -c "$COMMAND"
+      - if: failure()
+        run: echo "::error::To repeat this job, run $COMMAND"
   suite:
     name: ${{ matrix.name }}
     runs-on: ubuntu-latest

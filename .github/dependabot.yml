@@ -1,0 +1,29 @@
+version: 2
+updates:
+  - package-ecosystem: npm
+    directories:
+      - /
+      - /bench
+      - /examples
+      - /examples/edge
+      - /examples/shared/long
+      - /examples/verified-compute
+      - /packages/console/test/browser
+      - /packages/engine/test/model
+      - /packages/evm/test/programs
+      - /scripts
+      - /scripts/regexes
+      - /services/ledger/contracts
+      - /services/ledger/test/programs
+      - /services/ledger/test/programs/long
+      - /services/redis/test/programs
+      - /site
+    schedule:
+      interval: monthly
+    groups:
+      compatible:
+        update-types: [minor, patch]
+  - package-ecosystem: github-actions
+    directories: [/, /.github/actions/prepare]
+    schedule:
+      interval: monthly
