@@ -17,6 +17,20 @@ const LAYERS = [
   "waiting",
   "authoring",
 ];
+/** The folders of the replica, lowest first. */
+const REPLICA_LAYERS = [
+  "base",
+  "crypto",
+  "transport",
+  "backup-format",
+  "disk",
+  "backup",
+  "members",
+  "telemetry",
+  "fatal-work",
+  "ports",
+  "report",
+];
 
 /** Of the workspace, the source files at `path` may import only the files at `allowed`. */
 const only = (name, path, allowed) => ({
@@ -75,6 +89,12 @@ module.exports = {
       inside("(core|engine|machine|server|replica)/"),
       API_TYPES,
     ]),
+    ...REPLICA_LAYERS.map((layer, at) =>
+      only(`replica-${layer}-knows-only-lower-folders`, inside(`replica/src/${layer}/`), [
+        inside("(?!replica/)"),
+        inside(`replica/src/(${REPLICA_LAYERS.slice(0, at + 1).join("|")})/`),
+      ]),
+    ),
     only("sim-is-pure", "^packages/sim/src/", [
       inside("(core|counters|engine|machine|sim)/"),
       "^services/[^/]+/src/module/",

@@ -16,16 +16,8 @@ export { readChain } from "./backup/archive/reader.ts";
 export type { CommitRecorder } from "./backup/archive/recorder.ts";
 export { reencryptArchive } from "./backup/archive/reencrypt.ts";
 export { replayArchive } from "./backup/archive/replay.ts";
-export { type Backup, type BackupFacts, backupBytes, checkBackup, openBackup } from "./backup/backup-file.ts";
 export { type BackupPlace, folderPlace, listBelow, s3Place } from "./backup/backup-places.ts";
 export { type BackupScheduleOptions, recorderFor, scheduleBackups } from "./backup/backup-schedule.ts";
-export {
-  backupKeyId,
-  checkEncryptedBackup,
-  encryptDownload,
-  onlyEncrypted,
-  reencryptBackup,
-} from "./backup/encrypted-backup.ts";
 export { isScheduledName, type Moment, scheduledName } from "./backup/names.ts";
 export { readS3Credentials } from "./backup/s3/credentials.ts";
 export {
@@ -38,10 +30,20 @@ export {
   type S3Options,
 } from "./backup/s3/location.ts";
 export { type S3Object, S3Objects } from "./backup/s3/objects.ts";
+export { type Backup, type BackupFacts, backupBytes, checkBackup, openBackup } from "./backup-format/backup-file.ts";
+export {
+  backupKeyId,
+  checkEncryptedBackup,
+  encryptDownload,
+  onlyEncrypted,
+  reencryptBackup,
+} from "./backup-format/encrypted-backup.ts";
 export { viaDraft } from "./base/draft.ts";
+export { heapLimitBytes } from "./base/heap-limit.ts";
 export { writeNewFile } from "./base/new-file.ts";
 export { deviceError, isErrorOfPath, REPEAT, StorageError, type StorageErrorCode } from "./base/storage-error.ts";
 export { syncPath, syncWithParents } from "./base/sync-path.ts";
+export { readVersion } from "./base/version.ts";
 export { writeStream } from "./base/write-stream.ts";
 export type { Cipher } from "./crypto/cipher.ts";
 export { type EncryptionKeys, makeEncryptionKey, parseEncryptionKeys } from "./crypto/encryption-key.ts";
@@ -65,7 +67,6 @@ export { SUPERSEDED_FILE, successorOf } from "./disk/log/superseded.ts";
 export { bestState, openStopped, type StoppedState, verifyStates } from "./disk/state/stopped-states.ts";
 export { requestSkip, type SkipAnswer } from "./fatal-work/skip-request.ts";
 export { readWorkReport } from "./fatal-work/work-report.ts";
-export { heapLimitBytes } from "./heap-limit.ts";
 export type { NextKey } from "./members/key-ring.ts";
 export { nextKeyFile, nextKeyPath } from "./members/next-key-file.ts";
 export { joinWords, type NewKey, rotationWords } from "./members/signed-words.ts";
@@ -73,7 +74,6 @@ export { DivergenceError } from "./ports/divergence.ts";
 export { isUndecided } from "./report/explain-stall.ts";
 export { printDuration } from "./report/print-duration.ts";
 export { printTransfer } from "./report/print-transfer.ts";
-export { readVersion } from "./report/version.ts";
 export { limitLines } from "./telemetry/limited-log.ts";
 export { createLogger, type RootLogger } from "./telemetry/logger.ts";
 export { type StartStep, StartSteps } from "./telemetry/start-steps.ts";

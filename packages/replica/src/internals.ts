@@ -1,5 +1,5 @@
-export { backupPieces } from "./backup/backup-file.ts";
 export { send as sendToS3 } from "./backup/s3/request.ts";
+export { backupPieces } from "./backup-format/backup-file.ts";
 export { SYSTEM_CLOCK } from "./base/clock.ts";
 export { certificateKey, makeCertificate } from "./crypto/certificate.ts";
 export { openDataDirectory } from "./disk/log/data-directory.ts";

@@ -3,7 +3,7 @@ import { existsSync } from "node:fs";
 import { basename } from "node:path";
 import type { StatusReport } from "@quorate/client/api";
 import type { Logger } from "@quorate/server";
-import { reencryptBackup } from "./backup/encrypted-backup.ts";
+import { reencryptBackup } from "./backup-format/encrypted-backup.ts";
 import { type EncryptionKeys, findKey } from "./crypto/encryption-key.ts";
 import type { DataDirectory } from "./disk/log/data-directory.ts";
 

@@ -62,8 +62,10 @@ import {
   type Words,
 } from "@quorate/server";
 import type { CommitRecorder } from "./backup/archive/recorder.ts";
-import { openBackup } from "./backup/backup-file.ts";
+import { openBackup } from "./backup-format/backup-file.ts";
 import { type Clock, SYSTEM_CLOCK } from "./base/clock.ts";
+import { type Distrust, distrustAfter } from "./base/distrust.ts";
+import { heapLimitBytes } from "./base/heap-limit.ts";
 import { deviceError, StorageError } from "./base/storage-error.ts";
 import type { EncryptionKeys } from "./crypto/encryption-key.ts";
 import { createNodeCrypto } from "./crypto/index.ts";
@@ -71,14 +73,12 @@ import { publicKeyOf } from "./crypto/keys.ts";
 import type { Durability } from "./disk/log/data-directory.ts";
 import type { Files } from "./disk/log/files.ts";
 import { clusterOf } from "./disk/state/open-state.ts";
-import { heapLimitBytes } from "./heap-limit.ts";
 import { isLarge, submitInParts } from "./large-commands.ts";
 import { admit, type Description } from "./members/admit.ts";
 import { FirstLinks } from "./members/first-links.ts";
 import { KeyRing, type NextKey } from "./members/key-ring.ts";
 import { checkName, firstPlace, type Place } from "./members/place.ts";
 import { CandidateReports } from "./ports/candidate-reports.ts";
-import { type Distrust, distrustAfter } from "./ports/distrust.ts";
 import { execute } from "./ports/forwarding.ts";
 import { type Instance, openInstance } from "./ports/instance.ts";
 import type { InstanceOptions } from "./ports/instance-options.ts";

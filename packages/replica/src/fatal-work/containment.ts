@@ -1,23 +1,36 @@
 // The files and the thread with which a replica survives work that ends its process (docs/fatal-work.md).
-import type { CommitIndex } from "@quorate/core";
+import type { CommitIndex, Millis } from "@quorate/core";
 import type { Commit, SkipPorts, WorkMark } from "@quorate/engine";
+import { UnusableData } from "../base/distrust.ts";
 import { CorruptState, StorageError } from "../base/storage-error.ts";
+import type { EncryptionKeys } from "../crypto/encryption-key.ts";
 import type { DataDirectory } from "../disk/log/data-directory.ts";
 import { SkipFile } from "../disk/log/skip-file.ts";
-import { UnusableData } from "../ports/distrust.ts";
-import type { InstanceOptions } from "../ports/instance-options.ts";
+import type { StateOptions } from "../disk/state/open-state.ts";
 import { MarkFile } from "./mark-file.ts";
 import { answerSkipRequest, type SkipAnswer } from "./skip-request.ts";
 import { Watchdog } from "./watchdog.ts";
 import { encryptWorkReport, writeWorkReport } from "./work-report.ts";
 
+export interface ContainmentOptions extends Pick<StateOptions, "genesisHash" | "logger"> {
+  /** The configured name of this replica. */
+  readonly name: string;
+  readonly directory: string;
+  /** Whether a replica whose block log is corrupt recovers from the other members. If false, a corrupt log causes an error. */
+  readonly rebuild: boolean;
+  /** See `ReplicaOptions.watchdogMs`. */
+  readonly watchdogMs: Millis | undefined;
+  /** Returns the keys for encryption at rest, as they are after the last rotation. */
+  readonly currentKeys: () => EncryptionKeys | undefined;
+}
+
 export class Containment {
-  readonly #options: InstanceOptions;
+  readonly #options: ContainmentOptions;
   readonly #skips: SkipFile;
   readonly #markFile: MarkFile;
   readonly watchdog: Watchdog | undefined;
 
-  constructor(options: InstanceOptions, { bootId, id, start }: DataDirectory) {
+  constructor(options: ContainmentOptions, { bootId, id, start }: DataDirectory) {
     const { currentKeys, directory, logger, name, watchdogMs } = options;
     const keys = currentKeys();
     this.#options = options;
@@ -79,7 +92,7 @@ export class Containment {
   }
 }
 
-function readSkipFile({ directory, genesisHash, rebuild }: InstanceOptions, isLogLost: boolean): SkipFile {
+function readSkipFile({ directory, genesisHash, rebuild }: ContainmentOptions, isLogLost: boolean): SkipFile {
   try {
     return new SkipFile(directory, genesisHash, isLogLost);
   } catch (error) {

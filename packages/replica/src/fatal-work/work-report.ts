@@ -4,11 +4,11 @@ import { existsSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { concatBytes, decodeCommand, isRejection } from "@quorate/core";
 import { type Commit, commandsOf } from "@quorate/engine";
-import { backupKeyId, encryptBackup, plainBytes } from "../backup/encrypted-backup.ts";
+import { backupKeyId, encryptBackup, plainBytes } from "../backup-format/encrypted-backup.ts";
 import { DRAFT, replaceDurably } from "../base/draft.ts";
 import { onDevice, StorageError } from "../base/storage-error.ts";
+import { readVersion } from "../base/version.ts";
 import type { EncryptionKeys } from "../crypto/encryption-key.ts";
-import { readVersion } from "../report/version.ts";
 
 const NAME = "fatal-work";
 

@@ -1,29 +1,24 @@
 // What one run of a replica needs.
 
-import type { CommitIndex, Millis } from "@quorate/core";
+import type { CommitIndex } from "@quorate/core";
 import type { SupervisorPorts } from "@quorate/engine";
 import type { SpacePressure } from "@quorate/server";
 import type { CommitRecorder } from "../backup/archive/recorder.ts";
 import type { Clock } from "../base/clock.ts";
-import type { EncryptionKeys } from "../crypto/encryption-key.ts";
+import type { Distrust } from "../base/distrust.ts";
 import type { Durability } from "../disk/log/data-directory.ts";
 import type { Files } from "../disk/log/files.ts";
 import type { StateOptions } from "../disk/state/open-state.ts";
+import type { ContainmentOptions } from "../fatal-work/containment.ts";
 import type { KeyRing } from "../members/key-ring.ts";
 import type { Place } from "../members/place.ts";
 import type { ReplicaObserver } from "../telemetry/observer.ts";
 import type { StartStep } from "../telemetry/start-steps.ts";
 import type { Transport } from "../transport/transport.ts";
-import type { Distrust } from "./distrust.ts";
 
-export interface InstanceOptions extends StateOptions {
-  /** The configured name of this replica. */
-  readonly name: string;
+export interface InstanceOptions extends StateOptions, ContainmentOptions {
   readonly keys: KeyRing;
-  readonly directory: string;
   readonly durability: Durability;
-  /** Whether a replica whose block log is corrupt recovers from the other members. If false, a corrupt log causes an error. */
-  readonly rebuild: boolean;
   /**
    * The data that the replica must discard at this start because it has found corruption: only its state, or all its data.
    * Undefined if it may use all data in the directory.
@@ -31,10 +26,6 @@ export interface InstanceOptions extends StateOptions {
   readonly distrust: Distrust | undefined;
   readonly snapshotBytesPerSecond: number | undefined;
   readonly byzantineMin: number | undefined;
-  /** See `ReplicaOptions.watchdogMs`. */
-  readonly watchdogMs: Millis | undefined;
-  /** Returns the keys for encryption at rest, as they are after the last rotation. */
-  readonly currentKeys: () => EncryptionKeys | undefined;
   /** Called after the directory is locked against other processes, and before its data is read. */
   readonly onLocked: () => Promise<void>;
   /** Called after the data directory is opened, and before the state is opened. */

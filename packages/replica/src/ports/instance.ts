@@ -5,6 +5,7 @@
 // then applies the log again, or fetches a snapshot if the log does not reach back that far. If the log is corrupt, or the state
 // has diverged, the instance starts as after a lost disk: such a log cannot be trusted.
 
+import { distrustAfter, UnusableData } from "../base/distrust.ts";
 import { CorruptState, deviceError, StorageError } from "../base/storage-error.ts";
 import { type DataDirectory, openDataDirectory, statePaths } from "../disk/log/data-directory.ts";
 import { nodeFiles } from "../disk/log/node-files.ts";
@@ -14,7 +15,6 @@ import { StateTrial } from "../disk/state/state-trial.ts";
 import { removeSuperseded } from "../disk/state/stopped-states.ts";
 import { Containment } from "../fatal-work/containment.ts";
 import { Consensus } from "./consensus.ts";
-import { distrustAfter, UnusableData } from "./distrust.ts";
 import type { InstanceOptions } from "./instance-options.ts";
 import { prepareConsensus } from "./prepare.ts";
 

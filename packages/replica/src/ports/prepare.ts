@@ -9,13 +9,13 @@ import {
   type Rules,
   type SupervisorStart,
 } from "@quorate/engine";
+import { UnusableData } from "../base/distrust.ts";
 import { type DataDirectory, DEFAULT_LOG_TUNING } from "../disk/log/data-directory.ts";
 import { keepLevel } from "../disk/log/level-file.ts";
 import { nodeFiles } from "../disk/log/node-files.ts";
 import type { OpenedState } from "../disk/state/open-state.ts";
 import type { Containment } from "../fatal-work/containment.ts";
 import type { ConsensusOptions } from "./consensus.ts";
-import { UnusableData } from "./distrust.ts";
 import { DivergenceError, describeDivergence } from "./divergence.ts";
 import type { InstanceOptions } from "./instance-options.ts";
 

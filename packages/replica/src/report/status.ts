@@ -3,10 +3,10 @@ import type { PeerReport, StatusReport, TransferReport } from "@quorate/client/a
 import { createCommittee, type EpochMember, type Genesis, LEVEL_MAX } from "@quorate/core";
 import type { Peer } from "@quorate/engine";
 import { commonLevel, presentObservers, supportOf } from "@quorate/machine";
+import { readVersion } from "../base/version.ts";
 import type { Place } from "../members/place.ts";
 import type { Instance } from "../ports/instance.ts";
 import type { ConsensusStatus } from "../ports/status.ts";
-import { readVersion } from "./version.ts";
 
 export interface StatusOptions {
   /** The replica's open data directory, state machine and consensus; undefined while they are being opened or reopened. */

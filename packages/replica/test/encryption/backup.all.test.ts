@@ -4,8 +4,13 @@ import { Readable } from "node:stream";
 import { buffer } from "node:stream/consumers";
 import { temporaryDirectory } from "@quorate/test-kit";
 import { describe, expect, it } from "vitest";
-import { backupBytes, backupPieces, checkBackup } from "../../src/backup/backup-file.ts";
-import { encryptBackup, encryptDownload, onlyEncrypted, reencryptBackup } from "../../src/backup/encrypted-backup.ts";
+import { backupBytes, backupPieces, checkBackup } from "../../src/backup-format/backup-file.ts";
+import {
+  encryptBackup,
+  encryptDownload,
+  onlyEncrypted,
+  reencryptBackup,
+} from "../../src/backup-format/encrypted-backup.ts";
 import { parseEncryptionKeys } from "../../src/crypto/encryption-key.ts";
 
 const [old, fresh] = ["a", "b"].map((digit) => parseEncryptionKeys(digit.repeat(64))[0]);

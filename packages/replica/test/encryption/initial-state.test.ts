@@ -2,7 +2,7 @@ import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { temporaryDirectory } from "@quorate/test-kit";
 import { expect, it, vi } from "vitest";
-import { backupBytes, backupPieces, checkBackup } from "../../src/backup/backup-file.ts";
+import { backupBytes, backupPieces, checkBackup } from "../../src/backup-format/backup-file.ts";
 import { parseEncryptionKeys } from "../../src/crypto/encryption-key.ts";
 import { ReplicaEncryption } from "../../src/replica-encryption.ts";
 

@@ -8,11 +8,11 @@ import { type Commit, type CommittedBlock, isPayload } from "@quorate/engine";
 import type { Reply } from "@quorate/machine";
 import { listOf } from "@quorate/server";
 import { z } from "zod";
+import { encryptBackup, plainBytes } from "../../backup-format/encrypted-backup.ts";
+import { HASH_BYTES, parseHead } from "../../backup-format/framing.ts";
 import { StorageError } from "../../base/storage-error.ts";
 import type { EncryptionKeys } from "../../crypto/encryption-key.ts";
 import type { BackupPlace, PlaceEntry } from "../backup-places.ts";
-import { encryptBackup, plainBytes } from "../encrypted-backup.ts";
-import { HASH_BYTES, parseHead } from "../framing.ts";
 import type { Decisions } from "./decisions.ts";
 
 const FORMAT = "quorate-archive-1";

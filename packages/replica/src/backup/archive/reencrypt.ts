@@ -1,9 +1,9 @@
 // Moves the archive of a backup to another key.
 import { readFile } from "node:fs/promises";
 import { basename, dirname } from "node:path";
+import { type BackupTrust, backupKeyId, reencryptBackup } from "../../backup-format/encrypted-backup.ts";
 import type { EncryptionKeys } from "../../crypto/encryption-key.ts";
 import { folderPlace } from "../backup-places.ts";
-import { type BackupTrust, backupKeyId, reencryptBackup } from "../encrypted-backup.ts";
 import { archivesOf, isScheduledName } from "../names.ts";
 import { decodeFile } from "./archive-file.ts";
 import { listFiles } from "./catalog.ts";

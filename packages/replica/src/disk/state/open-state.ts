@@ -20,11 +20,11 @@ import {
   restoreInSteps,
 } from "@quorate/machine";
 import type { Logger } from "@quorate/server";
-import { backupPieces, checkBackup } from "../../backup/backup-file.ts";
+import { backupPieces, checkBackup } from "../../backup-format/backup-file.ts";
+import { heapLimitBytes } from "../../base/heap-limit.ts";
 import { CorruptState, deviceError, StorageError, stateError } from "../../base/storage-error.ts";
 import type { EncryptionKeys } from "../../crypto/encryption-key.ts";
 import { createNodeCrypto, keyStream, verifySignature } from "../../crypto/node-crypto.ts";
-import { heapLimitBytes } from "../../heap-limit.ts";
 import type { DataDirectory } from "../log/data-directory.ts";
 import { makeFolders } from "../log/node-files.ts";
 import { encryptState } from "./encrypt-state.ts";

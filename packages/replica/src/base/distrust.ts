@@ -1,5 +1,5 @@
 // Which data a replica gives up after it has found corruption.
-import { CorruptState } from "../base/storage-error.ts";
+import { CorruptState } from "./storage-error.ts";
 
 export interface Distrust {
   /**
