@@ -215,7 +215,7 @@ it("the errors of a batch count for its size limit", async () => {
   expect(text.match(/response too large/g)?.length).toBeGreaterThan(40);
 });
 
-it("a batch of slow calls ends at its limit of time (L6)", async () => {
+it("a batch of slow calls ends at its limit of time", async () => {
   const { cluster, url } = await start();
   // Each call counts as two seconds, whatever the machine.
   Object.defineProperty(cluster.replica(0), "lastReadMs", { value: 2001 });

@@ -1,5 +1,5 @@
 // All deadlines, in log time. Each tenant, owner and kind has a timer queue, in which the deadlines are ordered by time. So timer
-// queues can be served in turn (run/scheduler.ts), and all deadlines of a dropped owner share one key prefix.
+// queues can be served in turn (run/turns.ts), and all deadlines of a dropped owner share one key prefix.
 //
 // The deadlines of keys also have separate queues for each keyspace (the id of a database's current keys). After a flush, those
 // queues never run: the garbage list deletes them. So they cannot delay the expiry of the keys that exist.
@@ -240,7 +240,7 @@ export class Deadlines {
   }
 
   /**
-   * Returns a record that says which source of work runs next; see run/scheduler.ts. Undoing a unit of work does not restore its
+   * Returns a record that says which source of work runs next; see run/turns.ts. Undoing a unit of work does not restore its
    * earlier value.
    */
   turns(key: ByteString): ByteString {

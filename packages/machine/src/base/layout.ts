@@ -25,7 +25,7 @@
 //   w b                            the same for bytes
 //   w r                            the bytes that all members may write in a second
 //   w s                            the scripts whose compilation a member has paid for
-//   w t group                      the turns of the sources of work, while some have to wait (run/scheduler.ts)
+//   w t group                      the turns of the sources of work, while some have to wait (run/turns.ts)
 //   z ...                          suspended work (suspensions.ts)
 //   y ...                          tenants (accounts/tenants.ts)
 import { afterPrefix, type ByteString } from "./byte-string.ts";

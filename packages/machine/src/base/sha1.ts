@@ -1,5 +1,5 @@
-// Computes the SHA-1 of a byte string, in hex, which is how scripts are named. It is implemented here because the machine has no
-// access to a cryptographic library in browsers.
+// Computes the SHA-1 of a byte string, in hex, which is how scripts are named. Scripts can call it too. It is implemented here so that
+// the build counts its work, which it does not do for a library.
 import type { ByteString } from "./byte-string.ts";
 
 const BLOCK_BYTES = 64;

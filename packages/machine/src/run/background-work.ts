@@ -11,10 +11,10 @@ import { applyReads, Eviction, fittingBytes } from "../keys/eviction.ts";
 import { deadlineSources, dueQueues, kindOf } from "./due-deadlines.ts";
 import type { BuiltInModule, KernelContext } from "./kernel-context.ts";
 import { runTurn } from "./scheduled-work.ts";
-import type { Source } from "./scheduler.ts";
 import { CAPTURE } from "./stages/tenant.ts";
 import { moduleOfDerivedIndex } from "./table.ts";
 import type { Task } from "./task.ts";
+import type { Source } from "./turns.ts";
 import { refusal } from "./work.ts";
 
 type Steps = Generator<undefined, void>;

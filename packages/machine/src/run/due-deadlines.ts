@@ -1,4 +1,4 @@
-// Runs due deadlines as units of work. Each timer queue is a source of work (scheduler.ts). Its tenant pays for its deadlines. A
+// Runs due deadlines as units of work. Each timer queue is a source of work (turns.ts). Its tenant pays for its deadlines. A
 // deadline that fails is suspended.
 import { invariant, type Millis } from "@quorate/core";
 import { type Deadline, deadlineOf, type TimerQueue, type TimerQueueName } from "../accounts/deadlines.ts";
@@ -10,7 +10,7 @@ import type { KernelContext, RegisteredDeadline } from "./kernel-context.ts";
 import type { Progress, Turn } from "./module.ts";
 import { pacedAt } from "./pace.ts";
 import { billOneOf } from "./scheduled-work.ts";
-import { measure, type Source } from "./scheduler.ts";
+import { measure, type Source } from "./turns.ts";
 
 /**
  * How long a clock update waits for a commit that has steps left for it. Then it runs without any, only to advance its clock. Without this

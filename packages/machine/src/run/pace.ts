@@ -11,7 +11,7 @@ import { WRITE_STEPS } from "../accounts/budget.ts";
 import type { Meta } from "../accounts/meta.ts";
 import type { ByteString } from "../base/byte-string.ts";
 import type { KernelContext } from "./kernel-context.ts";
-import type { Account, Source } from "./scheduler.ts";
+import type { Account, Source } from "./turns.ts";
 
 /** How long after a commit with a command the cluster counts as busy with writes. */
 const WRITING_MS = 1000;

@@ -1,4 +1,4 @@
-// The order of the work around the commands of a commit. Three groups of sources take turns (scheduler.ts), each with its own account:
+// The order of the work around the commands of a commit. Three groups of sources take turns (turns.ts), each with its own account:
 //
 // - Background work: deadlines that run no commands, derived indexes, eviction and garbage. pace.ts gives its steps.
 // - Clock updates, which advance the clock of a module, such as that of etcd's leases. They get the same steps again, because the module
@@ -10,7 +10,7 @@ import { EvictionSource, garbageSources, indexSources } from "./background-work.
 import { deadlineSources, dueQueues, kindOf } from "./due-deadlines.ts";
 import type { KernelContext } from "./kernel-context.ts";
 import { Pace, StepAccount } from "./pace.ts";
-import { type Account, type Source, Turns } from "./scheduler.ts";
+import { type Account, type Source, Turns } from "./turns.ts";
 
 type Steps = Generator<undefined, void>;
 

@@ -3,7 +3,7 @@ import { ReadShares } from "./read-shares.ts";
 
 afterEach(() => void vi.useRealTimers());
 
-it("users that read without a pause share half of the time equally, however many connections they have (L6)", async () => {
+it("users that read without a pause share half of the time equally, however many connections they have", async () => {
   vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout", "performance"] });
   const shares = new ReadShares();
   const usedMs = { eve: 0, ann: 0 };

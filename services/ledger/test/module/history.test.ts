@@ -84,7 +84,7 @@ it("historyBytes removes the old values with their block", () => {
   expect(placesOf("v")).toEqual(placesOf("t"));
 });
 
-it.runIf(atScale("all"))("a block with more events than one query can return is read in parts (L7)", () => {
+it.runIf(atScale("all"))("a block with more events than one query can return is read in parts", () => {
   const ledger = new LedgerDriver({}, { cluster: clusterOf(3) });
   let secret = 500;
   const send = (count: number) => {

@@ -326,7 +326,7 @@ describe("parked transactions", () => {
     expect(ledger.keys.filter((key) => /^[pqm]/.test(key))).toEqual([]);
   });
 
-  it.runIf(atScale("all"))("an account parks for a minute in half of the free room of a member (L5)", () => {
+  it.runIf(atScale("all"))("an account parks for a minute in half of the free room of a member", () => {
     const ledger = new LedgerDriver();
     const data = `0x${"00".repeat(120_000)}`;
     const park = (nonce: number) => ledger.send(ledger.alice.sign({ nonce, to: CAROL, data, gas: 2 ** 24 }))[0];
@@ -340,22 +340,19 @@ describe("parked transactions", () => {
   });
 });
 
-it.runIf(atScale("all"))(
-  "a user with many accounts leaves room for the parked transactions of other users (L5)",
-  () => {
-    const ledger = new LedgerDriver();
-    for (const [at, name] of ["ann", "eve"].entries())
-      ledger.cli(`USER.SET ${name} TOKENHASH ${String(at).repeat(64)} +@all`);
-    const data = `0x${"00".repeat(120_000)}`;
-    const park = (account: number) =>
-      ledger.send(new Wallet(account).sign({ nonce: 1, to: CAROL, data, gas: 2 ** 24 }))[0];
-    ledger.user = "eve";
-    for (let account = 11; account <= 27; account++) expect(park(account)).toBe("parked");
-    expect(park(28)).toContain("txpool is full");
-    ledger.user = "ann";
-    expect(park(28)).toBe("parked");
-  },
-);
+it.runIf(atScale("all"))("a user with many accounts leaves room for the parked transactions of other users", () => {
+  const ledger = new LedgerDriver();
+  for (const [at, name] of ["ann", "eve"].entries())
+    ledger.cli(`USER.SET ${name} TOKENHASH ${String(at).repeat(64)} +@all`);
+  const data = `0x${"00".repeat(120_000)}`;
+  const park = (account: number) =>
+    ledger.send(new Wallet(account).sign({ nonce: 1, to: CAROL, data, gas: 2 ** 24 }))[0];
+  ledger.user = "eve";
+  for (let account = 11; account <= 27; account++) expect(park(account)).toBe("parked");
+  expect(park(28)).toContain("txpool is full");
+  ledger.user = "ann";
+  expect(park(28)).toBe("parked");
+});
 
 describe("ledger and keys", () => {
   it("reads in MULTI see the transaction before them", () => {

@@ -136,7 +136,7 @@ describe("a replica with expensive patterns", () => {
   });
 });
 
-describe("a tenant with slow patterns (A3)", () => {
+describe("a tenant with slow patterns", () => {
   async function openTenants(limits: NonNullable<TestServerOptions["limits"]>) {
     const { connect, refusals } = await openTestServer({ makeAccess: createAccess, limits });
     const tokenOf = (name: string): string => name.padEnd(32, "0");
