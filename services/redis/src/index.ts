@@ -6,6 +6,7 @@ import { redisModule } from "./module/index.ts";
 import type { ProxyOptions, RedisProxy } from "./proxy/proxy.ts";
 import type { RedisSettings } from "./server/redis-server.ts";
 
+export { ConnectionLost, type RespAddress, RespClient, RespError, type Servers } from "./client/resp-client.ts";
 export { type ForwardCounts, forward } from "./forward/forward.ts";
 export { type Endpoint, ForwardError } from "./forward/sides.ts";
 export { Follower, type FollowProgress } from "./import/follow.ts";
@@ -13,7 +14,6 @@ export { importFile } from "./import/import-file.ts";
 export { importRedis, type RedisSource } from "./import/import-redis.ts";
 export type { ImportCounts, ImportOptions } from "./import/import-writer.ts";
 export { RdbFile } from "./import/rdb-file.ts";
-export { ConnectionLost, type RespAddress, RespClient, RespError, type Servers } from "./import/resp-client.ts";
 export { type VerifyCounts, type VerifyOptions, verify } from "./import/verify.ts";
 export { type RedisSettings, redisExtension };
 

@@ -3,7 +3,7 @@
 
 import { type ByteString, textOf } from "@quorate/machine";
 import { printAddress } from "@quorate/server";
-import { ConnectionLost, RespClient, RespError, type RespReply, type Servers } from "../import/resp-client.ts";
+import { ConnectionLost, RespClient, RespError, type RespReply, type Servers } from "../client/resp-client.ts";
 import { ForwardError, Interrupted } from "./sides.ts";
 
 /** The reply timeout. It is needed because a broken network can leave a connection open. */

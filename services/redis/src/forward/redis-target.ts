@@ -2,8 +2,8 @@
 // that this connector has written last, and changes it atomically with the data. So a write that arrives twice or late has no effect.
 import { randomUUID } from "node:crypto";
 import { type ByteString, quote, utf8 } from "@quorate/machine";
-import { itemsOf, READERS } from "../import/read-value.ts";
-import { RespError } from "../import/resp-client.ts";
+import { itemsOf, READERS } from "../client/read-value.ts";
+import { RespError } from "../client/resp-client.ts";
 import { isBookkeeping, isMark, POSITION_KEYS, RESET } from "../module/feeds/format.ts";
 import { Link, wordsOf } from "./link.ts";
 import {

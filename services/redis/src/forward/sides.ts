@@ -1,6 +1,6 @@
 // The two sides of a connector. After each failure, the connector closes both and opens them again.
 import type { ByteString } from "@quorate/machine";
-import type { Servers } from "../import/resp-client.ts";
+import type { Servers } from "../client/resp-client.ts";
 import type { FeedChange } from "../module/feeds/format.ts";
 
 export interface RedisEndpoint extends Servers {

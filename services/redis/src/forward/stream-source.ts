@@ -2,8 +2,8 @@
 
 import { type ByteString, quote } from "@quorate/machine";
 import { printAddress } from "@quorate/server";
-import { fieldsOf, idAfter, itemsOf } from "../import/read-value.ts";
-import { RespError, type RespReply } from "../import/resp-client.ts";
+import { fieldsOf, idAfter, itemsOf } from "../client/read-value.ts";
+import { RespError, type RespReply } from "../client/resp-client.ts";
 import { changeIn, DEFER, FEED_KEYS, isBookkeeping, isMark, STOP } from "../module/feeds/format.ts";
 import { Link } from "./link.ts";
 import { ForwardError, type Item, type Page, type RedisEndpoint, type SideOptions, type Source } from "./sides.ts";

@@ -4,12 +4,12 @@
 import { randomUUID } from "node:crypto";
 import { setTimeout as pause } from "node:timers/promises";
 import { type ByteString, DATABASES, type MachineConfig } from "@quorate/machine";
+import { RespError, type RespReply, type Servers } from "../client/resp-client.ts";
 import { Link, wordsOf } from "../forward/link.ts";
 import { ForwardError, Interrupted } from "../forward/sides.ts";
 import type { Words } from "./command-stream.ts";
 import { LIMITS_QUERY, limitsIn } from "./import-writer.ts";
 import { type Place, retryMs } from "./primary-link.ts";
-import { RespError, type RespReply, type Servers } from "./resp-client.ts";
 
 /** How far an import has come: the number of writes of an incomplete first copy, or the next command of the primary. */
 export type Position = { readonly copied: number } | (Place & { readonly database: number });

@@ -4,14 +4,14 @@
 // once and as a whole, and is acknowledged only after its commit. A refused command stops the import.
 import { setTimeout as pause, setImmediate } from "node:timers/promises";
 import { type MachineConfig, quote } from "@quorate/machine";
+import { NotCopied, PART_BYTES, placeOf } from "../client/read-value.ts";
+import { ConnectionLost, RespClient, RespError, type Servers } from "../client/resp-client.ts";
 import { ForwardError } from "../forward/sides.ts";
 import { CommandStream, refusal, type Transaction, type Words } from "./command-stream.ts";
 import { FollowTarget, type Position, type Refusal } from "./follow-target.ts";
 import { checkedSize, checkKey, sizeOf } from "./import-writer.ts";
 import { FullCopyNeeded, type Place, PrimaryLink } from "./primary-link.ts";
 import { RdbFile } from "./rdb-file.ts";
-import { NotCopied, PART_BYTES, placeOf } from "./read-value.ts";
-import { ConnectionLost, RespClient, RespError, type Servers } from "./resp-client.ts";
 
 export interface FollowOptions {
   readonly source: Servers;

@@ -1,5 +1,6 @@
 // Copies the keys and functions of an RDB file into a cluster. The whole file is checked before the first write.
 import { globOf } from "@quorate/machine";
+import { NotCopied, PART_BYTES, type Step } from "../client/read-value.ts";
 import {
   type ImportCounts,
   type ImportOptions,
@@ -9,7 +10,6 @@ import {
   withWriter,
 } from "./import-writer.ts";
 import type { FileKey, RdbFile } from "./rdb-file.ts";
-import { NotCopied, PART_BYTES, type Step } from "./read-value.ts";
 
 /** The number of small keys that are written concurrently, and their total size. */
 const WINDOW = { keys: 1000, bytes: 4 * 1024 * 1024 };

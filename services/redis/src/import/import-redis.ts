@@ -1,6 +1,5 @@
 // Copies the keys of a running Redis server into a cluster. It only reads, so it also works with servers that refuse replicas.
 import { type ByteString, DATABASES } from "@quorate/machine";
-import { type ImportCounts, type ImportOptions, KeyGone, PARTIAL_KEYS, withWriter } from "./import-writer.ts";
 import {
   databasesOf,
   expiryOf,
@@ -10,8 +9,9 @@ import {
   NotCopied,
   READERS,
   type Step,
-} from "./read-value.ts";
-import { RespClient, type Servers } from "./resp-client.ts";
+} from "../client/read-value.ts";
+import { RespClient, type Servers } from "../client/resp-client.ts";
+import { type ImportCounts, type ImportOptions, KeyGone, PARTIAL_KEYS, withWriter } from "./import-writer.ts";
 
 export interface RedisSource extends Servers {
   /** The only database to import. Default: all databases, and the functions. */

@@ -14,8 +14,8 @@ import {
   quote,
 } from "@quorate/machine";
 import { printAddress } from "@quorate/server";
-import { indexesOf, NotCopied, PART_BYTES, type Step } from "./read-value.ts";
-import { ConnectionLost, RespClient, RespError, type RespReply, type Servers } from "./resp-client.ts";
+import { indexesOf, NotCopied, PART_BYTES, type Step } from "../client/read-value.ts";
+import { ConnectionLost, RespClient, RespError, type RespReply, type Servers } from "../client/resp-client.ts";
 
 export interface ImportOptions {
   readonly target: Servers;

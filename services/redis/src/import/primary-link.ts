@@ -3,9 +3,9 @@
 import type { Socket } from "node:net";
 import { setTimeout as pause } from "node:timers/promises";
 import type { ByteString } from "@quorate/machine";
+import { ConnectionLost, RespClient, type Servers } from "../client/resp-client.ts";
 import { ForwardError } from "../forward/sides.ts";
 import { encodeCommand } from "../module/resp.ts";
-import { ConnectionLost, RespClient, type Servers } from "./resp-client.ts";
 import { Spool, TemporaryFile } from "./spool.ts";
 
 /** A place in the stream of commands of a primary: its replication id, and the number of bytes before that place. */

@@ -5,12 +5,12 @@
 import { fstatSync, readSync } from "node:fs";
 import { setImmediate } from "node:timers/promises";
 import { type ByteString, CommandError, formatDouble, quote } from "@quorate/machine";
+import { CREATE_STREAM, END_STREAM, NotCopied, parts, type Step } from "../client/read-value.ts";
 import { formatId } from "../module/commands/stream-id.ts";
 import { crc64, NO_CHECKSUM } from "../module/rdb/crc64.ts";
 import { decodeValue, type Part, skipModuleItems } from "../module/rdb/decode.ts";
 import { OPCODE } from "../module/rdb/format.ts";
 import { DumpReader } from "../module/rdb/reader.ts";
-import { CREATE_STREAM, END_STREAM, NotCopied, parts, type Step } from "./read-value.ts";
 
 export interface FileKey {
   readonly kind: "key";

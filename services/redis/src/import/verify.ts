@@ -14,13 +14,13 @@ import {
   parseUntrustedJson,
   quote,
 } from "@quorate/machine";
+import { databasesOf, expiryOf, forEachKey, librariesOf, placeOf, READERS } from "../client/read-value.ts";
+import { RespClient, RespError, type Servers } from "../client/resp-client.ts";
 import { ForwardError } from "../forward/sides.ts";
 import { unpackSketch } from "../module/commands/hyperloglog.ts";
 import { isBookkeeping } from "../module/feeds/format.ts";
 import { parsePosition } from "./follow-target.ts";
 import type { Place } from "./primary-link.ts";
-import { databasesOf, expiryOf, forEachKey, librariesOf, placeOf, READERS } from "./read-value.ts";
-import { RespClient, RespError, type Servers } from "./resp-client.ts";
 
 export interface VerifyOptions {
   readonly source: Servers & { readonly database: number | undefined };

@@ -3,7 +3,7 @@ import { randomUUID } from "node:crypto";
 import type { Socket } from "node:net";
 import { type ByteString, byteString } from "@quorate/machine";
 import { onInput } from "@quorate/server";
-import { dial } from "../import/resp-client.ts";
+import { dial } from "../client/resp-client.ts";
 import { encodeCommand } from "../module/resp.ts";
 import { FRAME, FRAME_HEAD_BYTES, type FrameType, frameBytes } from "../server/proxy-protocol.ts";
 import type { Cluster } from "./cluster.ts";

@@ -1,7 +1,7 @@
 // One address of a replica, and the connection on which the proxy asks that replica about itself.
 import { type Address, printAddress } from "@quorate/server";
 import { z } from "zod";
-import { RespClient, type RespReply } from "../import/resp-client.ts";
+import { RespClient, type RespReply } from "../client/resp-client.ts";
 import type { Readiness } from "../server/proxy-protocol.ts";
 import type { ProxyLimits } from "./limits.ts";
 
