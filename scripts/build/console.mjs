@@ -20,6 +20,7 @@ export async function buildConsole(root) {
     bundle: true,
     splitting: true,
     minify: true,
+    charset: "utf8",
     format: "esm",
     platform: "browser",
     target: "es2022",
