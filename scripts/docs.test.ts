@@ -8,11 +8,11 @@ import { EXIT } from "../packages/node/src/cli/base/exit-code.ts";
 import { createProgram, runCommand } from "../packages/node/src/cli/program.ts";
 import { blocksOf } from "../packages/node/test/cli/console-examples.ts";
 import { main as runSim } from "../packages/sim/src/cli/main.ts";
-import { anchorOf } from "./anchor.mjs";
-import { commandPages } from "./command-pages.ts";
+import { workspacesOf } from "./build/workspaces.mjs";
+import { anchorOf } from "./docs/anchor.mjs";
+import { commandPages } from "./docs/command-pages.ts";
+import { referencePages } from "./docs/reference-pages.ts";
 import { figureFiles } from "./figures/figures.ts";
-import { referencePages } from "./reference-pages.ts";
-import { workspacesOf } from "./workspaces.mjs";
 
 const root = join(dirname(fileURLToPath(import.meta.url)), "..");
 const GUIDES = "packages/node/test/cli/guides.all.test.ts";
@@ -146,7 +146,7 @@ describe("documentation", () => {
 
   it("mentions feature levels only for upgrades, for contributors, and in generated pages", () => {
     const isReference =
-      /^(CHANGELOG|CONTRIBUTING|docs\/(commands(\/internal)?\.md|decisions\/|reference\/(design-terms|errors|modules|specification)))/;
+      /^(CHANGELOG|CONTRIBUTING|docs\/(commands(\/internal)?\.md|contributing\/|decisions\/|reference\/(design-terms|errors|modules|specification)))/;
     const mentions = pages.filter(({ path, text }) => !isReference.test(path) && /feature\s+level/i.test(text));
     expect(mentions.map(({ path }) => path)).toEqual(["docs/upgrades.md"]);
   });
@@ -202,8 +202,8 @@ describe("documentation", () => {
   it("names a test for each guide with other commands than tests, examples and those above", () => {
     const isCovered = (line: string): boolean =>
       /^(\w+=\S+ )?npm run (test:|example\b|sim -- --live\b)/.test(line) || runnable.some((one) => one.line === line);
-    // The Chinese pages have the code of the English ones.
-    const guides = pages.filter(({ path }) => /^(README.md|docs\/(?!zh)|examples\/)/.test(path));
+    // The Chinese pages have the code of the English ones. The pages for contributors show the tools of the repository.
+    const guides = pages.filter(({ path }) => /^(README.md|docs\/(?!zh|contributing)|examples\/)/.test(path));
     const needTests = guides.filter(({ text }) => !shellLines(text).every(isCovered)).map(({ path }) => path);
     expect(needTests.sort()).toEqual(Object.keys(RUN_BY).sort());
     for (const [page, tests] of Object.entries(RUN_BY))

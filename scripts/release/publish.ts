@@ -2,7 +2,7 @@
 import { cpSync, readFileSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
 import { LEVEL_MAX } from "@quorate/core";
-import { workspacesOf } from "../workspaces.mjs";
+import { workspacesOf } from "../build/workspaces.mjs";
 import { outputOf, ROOT, runScript, step } from "./steps.ts";
 import { CHART, checkReleased, ReleaseError } from "./versions.ts";
 
@@ -36,7 +36,8 @@ runScript(() => {
   const version: string = tag?.slice(1) ?? JSON.parse(readFileSync(join(ROOT, "package.json"), "utf8")).version;
   if (isPush) checkReleased(ROOT, version, LEVEL_MAX);
   const variable = (name: keyof typeof PLACEHOLDERS): string => {
-    if (isPush && !process.env[name]) throw new ReleaseError(`${name} is missing; set it as CONTRIBUTING.md describes`);
+    if (isPush && !process.env[name])
+      throw new ReleaseError(`${name} is missing; set it as docs/contributing/releases.md describes`);
     return process.env[name] || PLACEHOLDERS[name];
   };
   const [npm, charts] = [variable("NPM_REGISTRY"), variable("CHART_REPOSITORY")];

@@ -1,8 +1,17 @@
 // Copies the keys of a running Redis server into a cluster. It only reads, so it also works with servers that refuse replicas.
 import { type ByteString, DATABASES } from "@quorate/machine";
+import {
+  databasesOf,
+  expiryOf,
+  forEachKey,
+  indexesOf,
+  librariesOf,
+  NotCopied,
+  READERS,
+  type Step,
+} from "../client/read-value.ts";
+import { RespClient, type Servers } from "../client/resp-client.ts";
 import { type ImportCounts, type ImportOptions, KeyGone, PARTIAL_KEYS, withWriter } from "./import-writer.ts";
-import { databasesOf, expiryOf, forEachKey, librariesOf, NotCopied, READERS, type Step } from "./read-value.ts";
-import { RespClient, type Servers } from "./resp-client.ts";
 
 export interface RedisSource extends Servers {
   /** The only database to import. Default: all databases, and the functions. */
@@ -32,6 +41,7 @@ export async function importRedis(from: RedisSource, options: ImportOptions, cou
           const [type, isKept] = await Promise.all([source.run("TYPE", key), writer.keeps(key)]);
           if (!isKept) await writer.copy(key, stepsOf(source, key, String(type)), worker);
         });
+        await writer.noteIndexes(await indexesOf(source));
       }
     });
   } finally {

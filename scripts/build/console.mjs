@@ -20,6 +20,7 @@ export async function buildConsole(root) {
     bundle: true,
     splitting: true,
     minify: true,
+    charset: "utf8",
     format: "esm",
     platform: "browser",
     target: "es2022",
@@ -39,4 +40,4 @@ export async function buildConsole(root) {
   return folder;
 }
 
-if (process.argv[1] === fileURLToPath(import.meta.url)) await buildConsole(join(dirname(process.argv[1]), ".."));
+if (process.argv[1] === fileURLToPath(import.meta.url)) await buildConsole(join(dirname(process.argv[1]), "../.."));
