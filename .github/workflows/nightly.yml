@@ -191,6 +191,7 @@ jobs:
           - { name: bullmq, command: "npm run test:bullmq -- .campaign/bullmq --replicas 1" }
           - { name: etcd, command: "npm run test:etcd" }
           - { name: etcd-robustness, command: "npm run test:etcd-robustness -- --runs 120" }
+          - { name: etcd-robustness-riders, command: "npm run test:etcd-robustness -- --sync-ms 3" }
           - { name: kubernetes, command: "npm run test:kubernetes", containers: true }
           - { name: compose, command: "npm run test:compose", containers: true }
     env:

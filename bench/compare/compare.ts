@@ -5,13 +5,13 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { fileURLToPath, pathToFileURL } from "node:url";
+import { withSlowSyncs } from "@quorate/test-kit";
 import type { Findings } from "../../packages/sim/src/cli/experiment.ts";
 import { copyBundle, ROOT } from "../cluster/bundle.ts";
 import { etcdVersion, startEtcd } from "../cluster/etcd.ts";
 import { medianOf } from "../cluster/median.ts";
 import { type Members, startReplicas } from "../cluster/members.ts";
 import { type Network, onLoopback } from "../cluster/network.ts";
-import { withSlowSyncs } from "../cluster/slow-syncs.ts";
 import { warmUntilSteady } from "../cluster/steady.ts";
 import type { LoadOptions, LoadResult } from "./messages.ts";
 
@@ -67,10 +67,26 @@ export function benchCompare(runs: number, loads: readonly Load[] = LOADS, syncD
         rows.push(rowOf(load, await measureInTurns(systems, load, runs)));
         console.error(JSON.stringify(rows.at(-1)));
       }
+      if (syncDelayMs > 0) {
+        const compared = await measureInTurns(await Promise.all(systems.map(atLeader)), WRITES[0]!, runs);
+        rows.unshift({ ...rowOf(WRITES[0]!, compared), load: "writes, 1 connection, to etcd's leader" });
+      }
       return { tables: { "": rows }, notes: [`etcd ${etcdVersion() ?? "is not installed"}`] };
     },
     { syncDelayMs },
   );
+}
+
+/** Returns the system with the address of etcd's leader for all members. A follower needs one more round trip for each write. */
+async function atLeader(system: System): Promise<System> {
+  if (system.name !== "etcd") return system;
+  const { members } = system.network;
+  for (const member of members) {
+    const metrics = await (await fetch(`http://${member.http.host}:${member.http.port}/metrics`)).text();
+    if (metrics.includes("\netcd_server_is_leader 1"))
+      return { ...system, network: { ...system.network, members: members.map(() => member) } };
+  }
+  throw new Error("etcd has no leader");
 }
 
 /** Starts Quorate, and etcd if it is installed, prepares both, and calls `use`. Stops both systems afterwards. */
@@ -80,7 +96,7 @@ export async function withBoth<T>(
 ): Promise<T> {
   const newNetwork = async (): Promise<Network> => {
     const network = await onLoopback(3);
-    return syncDelayMs === 0 ? network : withSlowSyncs(network, syncDelayMs);
+    return { ...network, atReplica: (index, command) => network.atReplica(index, withSlowSyncs(command, syncDelayMs)) };
   };
   const bundle = await copyBundle();
   process.once("exit", bundle.remove);

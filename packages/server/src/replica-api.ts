@@ -46,6 +46,8 @@ export interface Submission {
    * of the same origin keep their order, but those of different origins may overtake each other.
    */
   readonly origin?: object | undefined;
+  /** Whether this is the whole command of a client, which may therefore leave in a rider (docs/safety.md). Default: false. */
+  readonly mayRide?: boolean;
   readonly user: string;
   readonly session?: Numbering;
   readonly clientSignature?: Uint8Array;

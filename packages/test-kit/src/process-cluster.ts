@@ -35,6 +35,7 @@ import { freePorts } from "./ports.ts";
 import { endProcess, environment, spawnGuarded, startProcess } from "./process.ts";
 import { whileStarting } from "./replica-starts.ts";
 import { RespClient } from "./resp.ts";
+import { withSlowSyncs } from "./slow-syncs.ts";
 import { temporaryDirectory } from "./temporary-directory.ts";
 import { pause, waitUntil } from "./wait.ts";
 
@@ -76,6 +77,8 @@ export interface ProcessClusterOptions {
   readonly nodeFlags?: readonly string[];
   /** How long a replica may take to start. Default: a minute. */
   readonly readyMs?: number;
+  /** The time by which each sync of the replicas is delayed. A delay needs strace. Default: 0. */
+  readonly syncDelayMs?: number;
 }
 
 /** Returns the start of a command line that runs `quorate` as users do: the Node.js binary and the path of the bundle. */
@@ -104,6 +107,7 @@ export async function startProcessCluster({
   nodeFlags = [],
   operators,
   readyMs = 60_000,
+  syncDelayMs = 0,
 }: ProcessClusterOptions = {}): Promise<ProcessCluster> {
   const command = [process.execPath, ...nodeFlags, entry ?? (await quorateCommand())[1]!];
   const encryption = encryptionFile === undefined ? [] : ["--encryption-file", encryptionFile];
@@ -143,6 +147,7 @@ export async function startProcessCluster({
     flags: [...encryption, ...flags, ...(heapMib !== undefined && heapMib < HEAP_MIB_MIN ? ["--unsafe-heap"] : [])],
     ports: [...ports],
     readyMs,
+    syncDelayMs,
   });
   await Promise.all(members.map((_, index) => cluster.start(index)));
   return cluster;
@@ -157,6 +162,7 @@ interface Parts {
   readonly etcd: boolean;
   readonly ports: number[];
   readonly readyMs: number;
+  readonly syncDelayMs: number;
 }
 
 export class ProcessCluster {
@@ -225,6 +231,16 @@ export class ProcessCluster {
     return most;
   }
 
+  /** Returns the number of riders that the serving replicas have sent since their starts. */
+  async riders(): Promise<number> {
+    let sum = 0;
+    for (const index of this.serving) {
+      const text = await (await fetch(`${this.httpUrl(index)}/metrics`)).text();
+      sum += Number(/^quorate_riders_total\S* (\d+)$/m.exec(text)![1]);
+    }
+    return sum;
+  }
+
   /** The folder with the replica's configuration, key, data and log. */
   directoryOf(index: number): string {
     return join(this.#parts.directory, `r${index + 1}`);
@@ -264,7 +280,12 @@ export class ProcessCluster {
     const log = openSync(path, "a");
     const child = spawnGuarded(
       [
-        ...[...command, "start", "--config", join(this.directoryOf(index), "quorate.yaml")],
+        ...[
+          ...withSlowSyncs(command, this.#parts.syncDelayMs),
+          "start",
+          "--config",
+          join(this.directoryOf(index), "quorate.yaml"),
+        ],
         ...servers.flatMap((name) => [`--${name}-listen`, `127.0.0.1:${this.port(index, name)}`]),
         ...flags,
         ...more,

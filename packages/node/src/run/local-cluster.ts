@@ -31,7 +31,7 @@ import { type AdditionalModules, allModules, EXTENSIONS } from "../services/serv
 
 export interface LocalClusterOptions
   extends AdditionalModules,
-    Pick<ReplicaOptions, "durability" | "logger" | "clock" | "files"> {
+    Pick<ReplicaOptions, "durability" | "logger" | "clock" | "files" | "observer"> {
   /**
    * Whether to check `modules` for determinism: each of their commands runs twice, and the replica stops if the results differ.
    * Default: true, unless NODE_ENV is production. Only a local cluster has this check, because all replicas must agree on it.

@@ -29,6 +29,19 @@ describe.each(POWER_KINDS.map((kind, place) => ({ ...kind, place })))("$name", (
     expect(counts["indeterminate"]).toBeGreaterThan(rounds);
   });
 
+  it.runIf(byzantine === 0)("keep them too if slow syncs make them send riders", async () => {
+    const { counts, problems } = await runPowerRounds({
+      seed,
+      rounds,
+      replicas,
+      byzantine,
+      commandsMax: 150,
+      syncMs: 3,
+    });
+    expect(problems).toEqual([]);
+    expect(counts["riders"]).toBeGreaterThan(0);
+  });
+
   it("fail these checks within ten rounds when their disks confirm syncs that they did not do", async () => {
     const faulty = { seed, rounds: 10, replicas, byzantine, ignoreSyncs: true, readyWithinMs: 3_000 };
     const { problems } = await runPowerRounds(faulty);

@@ -5,6 +5,7 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { nodeFiles } from "@quorate/replica";
+import { NO_OBSERVER } from "@quorate/replica/internals";
 import { type Logger, SILENT } from "@quorate/server";
 import { createRng, type Rng } from "@quorate/sim";
 import { type VolatileFiles, volatileFiles } from "../../../replica/test/disk/log/volatile-files.ts";
@@ -40,6 +41,8 @@ export interface PowerOptions {
    */
   readonly states?: readonly StateLeft[];
   readonly readyWithinMs?: number;
+  /** The delay of each sync of all block logs. Default: 0. */
+  readonly syncMs?: number;
 }
 
 export interface PowerReport {
@@ -49,9 +52,10 @@ export interface PowerReport {
 
 export async function runPowerRounds(options: PowerOptions): Promise<PowerReport> {
   const directory = await mkdtemp(join(tmpdir(), "quorate-power-"));
-  const slowness: Slowness = { directory: "", syncMs: 0 };
+  const slowness: Slowness = { directory: "", syncMs: 0, otherSyncMs: options.syncMs ?? 0 };
   const disk = volatileFiles(slowFiles(nodeFiles, slowness));
   const lines: string[] = [];
+  let riders = 0;
   let cluster: LocalCluster | undefined;
   try {
     const { byzantine, replicas } = options;
@@ -62,10 +66,11 @@ export async function runPowerRounds(options: PowerOptions): Promise<PowerReport
       directory: members,
       files: disk,
       logger: collecting(lines),
+      observer: { ...NO_OBSERVER, sentRider: () => void riders++ },
     });
     const { counts, problems } = await new Outages({ cluster, disk, slowness }, directory, options).run();
     // The replicas' warnings explain the problems.
-    return { counts, problems: problems.length > 0 ? [...problems, ...lines] : [] };
+    return { counts: { ...counts, riders }, problems: problems.length > 0 ? [...problems, ...lines] : [] };
   } finally {
     // With a disk that does not sync, replicas cannot stop in order.
     if (cluster !== undefined) await killAll(cluster);

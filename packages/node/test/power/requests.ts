@@ -10,7 +10,7 @@ export const wordsOf = (line: string): Uint8Array[] => line.split(" ").map((word
 
 export function write(replica: RunningReplica, line: string, session?: Submission["session"]): Promise<Outcome> {
   return withTimeout((answer) => {
-    const submission = { words: wordsOf(line), notAfter: replica.now() + DEADLINE_MS, user: "" };
+    const submission = { words: wordsOf(line), notAfter: replica.now() + DEADLINE_MS, user: "", mayRide: true };
     replica.submit(session === undefined ? submission : { ...submission, session }, answer);
   });
 }

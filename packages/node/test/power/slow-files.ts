@@ -6,10 +6,14 @@ import { pause } from "@quorate/test-kit";
 export interface Slowness {
   directory: string;
   syncMs: number;
+  /** The delay of the syncs of all other files. Default: 0. */
+  readonly otherSyncMs?: number;
 }
 
 export function slowFiles(files: Files, slowness: Slowness): Files {
-  const isSlow = (path: string): boolean => slowness.syncMs > 0 && path.startsWith(slowness.directory);
+  const delayOf = (path: string): number =>
+    (path.startsWith(slowness.directory) && slowness.syncMs) || (slowness.otherSyncMs ?? 0);
+  const isSlow = (path: string): boolean => delayOf(path) > 0;
   const wrap = (path: string, file: OpenFile): OpenFile => ({
     size: file.size,
     // The other files are synced as in production: in the replica's own thread if the write is small.
@@ -21,7 +25,7 @@ export function slowFiles(files: Files, slowness: Slowness): Files {
     writeLater: (bytes, position) => file.writeLater(bytes, position),
     read: (into, position) => file.read(into, position),
     async sync() {
-      if (isSlow(path)) await pause(slowness.syncMs);
+      if (isSlow(path)) await pause(delayOf(path));
       await file.sync();
     },
     close: () => file.close(),

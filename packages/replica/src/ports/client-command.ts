@@ -36,9 +36,8 @@ export class ClientCommand implements CommandTicket {
     this.#since = options.clock.monotonic();
   }
 
-  /** Only the commands of clients have a stamp. */
   get mayRide(): boolean {
-    return this.#submission.stamp !== undefined;
+    return this.#submission.mayRide === true;
   }
 
   proposed(): void {

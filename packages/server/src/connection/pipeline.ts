@@ -378,6 +378,7 @@ export class Pipeline implements HandlerPipeline {
         notAfter: notAfter ?? this.#replica.now() + this.#options.deadlineMs + partsMs + GRACE_MS,
         origin: this,
         request: entry,
+        mayRide: true,
         pauseMsMax: notAfter === undefined ? PAUSE_MS_MAX : 0,
         ...(session === undefined ? undefined : { session }),
         ...(clientSignature === undefined ? undefined : { clientSignature }),

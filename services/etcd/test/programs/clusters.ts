@@ -23,8 +23,14 @@ const INDEXES = [0, 1, 2];
  */
 export async function startQuorate(
   entry?: string,
+  syncDelayMs = 0,
 ): Promise<Members & { readonly cluster: ProcessCluster; readonly redisUrl: string }> {
-  const cluster = await startProcessCluster({ etcd: true, flags: ["--etcd-progress", "1"], ...(entry && { entry }) });
+  const cluster = await startProcessCluster({
+    etcd: true,
+    syncDelayMs,
+    flags: ["--etcd-progress", "1"],
+    ...(entry && { entry }),
+  });
   return {
     cluster,
     urls: INDEXES.map((index) => cluster.etcdUrl(index)),

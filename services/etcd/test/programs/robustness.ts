@@ -70,19 +70,24 @@ const FAULTS = Object.entries<Fault>({
  */
 const TRAFFICS = ["EtcdPutDeleteLease", "Kubernetes", "EtcdPut", "KubernetesCreateDelete", "EtcdDelete"];
 
-function readRuns(): number {
+function readOptions(): { readonly runs: number; readonly syncDelayMs: number } {
   try {
-    const { runs } = parseArgs({ options: { runs: { type: "string", default: "30" } } }).values;
-    if (/^\d+$/.test(runs)) return Number(runs);
+    const options = { runs: { type: "string", default: "30" }, "sync-ms": { type: "string", default: "0" } } as const;
+    const { runs, "sync-ms": syncMs } = parseArgs({ options }).values;
+    if (/^\d+ \d+$/.test(`${runs} ${syncMs}`)) return { runs: Number(runs), syncDelayMs: Number(syncMs) };
   } catch {
     // The usage follows.
   }
-  console.error("use: npm run test:etcd-robustness -- [--runs N]\n\n  --runs N  with faults (default: 30)");
+  console.error(`use: npm run test:etcd-robustness -- [--runs N] [--sync-ms N]
+
+  --runs N     with faults (default: 30)
+  --sync-ms N  delays each sync, so that the members send riders; needs strace`);
   return process.exit(2);
 }
 
-const [runs, program, entry] = [readRuns(), robustness(), (await quorateCommand())[1]!];
+const [{ runs, syncDelayMs }, program, entry] = [readOptions(), robustness(), (await quorateCommand())[1]!];
 const suite = new Suite({ start: startQuorate, victim: undefined });
+let riders = 0;
 
 /**
  * Runs one traffic pattern of etcd's robustness tests against a new cluster, and injects one fault. Resolves with the verdict of
@@ -91,7 +96,7 @@ const suite = new Suite({ start: startQuorate, victim: undefined });
 async function run(traffic: string, fault: Fault): Promise<readonly [string, string]> {
   beginScope();
   try {
-    const { cluster, urls } = await startQuorate(entry);
+    const { cluster, urls } = await startQuorate(entry, syncDelayMs);
     const output = await suite.beside(
       [program, urls.join(), traffic, join(TOOLS, `history-${Date.now()}.html`)],
       async () => {
@@ -101,6 +106,7 @@ async function run(traffic: string, fault: Fault): Promise<readonly [string, str
         await someWrites(cluster);
       },
     );
+    riders += await cluster.riders();
     return [output.trim().split("\n").at(-1)!, output];
   } catch (error) {
     return ["no verdict", (error as Error).stack!];
@@ -129,6 +135,7 @@ for (let number = 0; number < runs; number++) {
   const [verdict, output] = await run(traffic, fault);
   suite.count(`${traffic}, ${name}: ${verdict}`, verdict.startsWith("valid"), output);
 }
+if (syncDelayMs > 0) suite.count(`the members have sent ${riders} riders`, riders > 0, "");
 plantLostEvent();
 const [verdict, output] = await run("EtcdPut", someTime);
 suite.count(`a planted lost event is found: ${verdict}`, /^invalid: (watch|revision \d+ has no)/.test(verdict), output);
