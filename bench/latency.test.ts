@@ -9,8 +9,8 @@ const three = { members: 3, fault: { crash: 1, byzantine: 0 }, sync: 1 };
 const loadedCommands = scaled({ small: 500, all: 500, long: 2_000 });
 const four = { members: 4, fault: { crash: 0, byzantine: 1 }, sync: 1, loadedCommands };
 
-describe("a command is acknowledged after two messages and two syncs", () => {
-  it("on an idle cluster", () => expect(mean(idleLatencies(three))).toBeLessThan(4.1));
+describe("a command is acknowledged after two messages and at most two syncs", () => {
+  it("on an idle cluster, with a rider", () => expect(mean(idleLatencies(three))).toBeLessThan(3.1));
 
   it("under load, after half a round until the next block", () => {
     expect(mean(loadedLatencies(three))).toBeLessThan(5.1);

@@ -1,6 +1,7 @@
-// Broken rules for riders, which the campaign `riders` must find.
+// Broken rules for riders.
 import { type Block, Decider, OwnBlocks } from "@quorate/engine/internals";
 import { randomRiderScenario } from "../src/scenario/random-riders.ts";
+import { findScenario } from "../src/scenario/registry.ts";
 import { type Canary, replace } from "./canary.ts";
 
 export const RIDER_CANARIES: readonly Canary[] = [
@@ -26,7 +27,7 @@ export const RIDER_CANARIES: readonly Canary[] = [
   {
     name: "restart-ignored",
     about: "replicas skip a forgotten rider in spite of the flag `restarted`",
-    scenario: randomRiderScenario,
+    scenario: (seed) => findScenario("rider-forgotten", seed)!,
     sabotage() {
       const { hasNoRider } = Decider.prototype;
       replace(Decider.prototype, "hasNoRider", function (this: Decider, state, author) {

@@ -24,7 +24,7 @@ function read(vectors: object): string {
 }
 
 it("the engine gives the published vectors", async () => {
-  const graphs = [makeGraph(6, false, 12), makeGraph(7, false, 12), makeGraph(9, true, 4), makeGraph(10, true, 4)];
+  const graphs = [makeGraph(6, false, 12), makeGraph(1, false, 12), makeGraph(9, true, 4), makeGraph(10, true, 4)];
   // One line for each block and each commit.
   const text = JSON.stringify({ graphs, frames: SAMPLE_FRAMES }).replace(/("\w{60,}"|\}),/g, "$1,\n");
   await expect(`${text}\n`).toMatchFileSnapshot(VECTORS);
