@@ -917,6 +917,14 @@ export const MUTATIONS: readonly Mutation[] = [
     test: `${SAFETY}/riders.test.ts`,
   },
   {
+    rule: 34,
+    name: "rider-behind-open-command",
+    file: `${ENGINE}/core.ts`,
+    from: "this.#submissions.waitingBytes > end - start",
+    to: "false",
+    test: `${SAFETY}/riders.test.ts`,
+  },
+  {
     name: "failed-nested-command-kept",
     file: "packages/machine/src/run/runner.ts",
     from: "      if (before !== undefined) this.savepoints.rollback(before);\n      if (error instanceof OverBudget) throw error;\n      budget.step(FAILURE_STEPS);",

@@ -51,6 +51,8 @@ export interface OwnCommands<T extends Ticket> {
 export interface PayloadSource {
   /** Number of commands that wait for a block. */
   readonly count: number;
+  /** The total size of the submitted commands that are not applied yet, whether or not a block has them. */
+  readonly waitingBytes: number;
   /** Takes the commands for the next block. */
   take(): Payload | undefined;
   /** Puts the commands of a block that can never be committed back at the head of the queue. */

@@ -27,7 +27,7 @@ export class Fetcher {
 
   run(now: Millis): void {
     this.wakeAt = Number.POSITIVE_INFINITY;
-    const { dag, blockManager, pacemaker } = this.#core;
+    const { dag, blockManager, own, pacemaker } = this.#core;
     if (blockManager.missing.size === 0) {
       if (this.#attempts.size > 0) this.#attempts.clear();
       return;
@@ -40,6 +40,7 @@ export class Fetcher {
     for (const missing of isMissing) {
       // The block's parents are missing too. `CatchUp` fetches whole rounds.
       if (missing.round > dag.tip) continue;
+      if (own.isUnsynced(missing)) continue;
       let attempt = this.#attempts.get(missing);
       if (attempt === undefined) this.#attempts.set(missing, (attempt = { count: 0, at: now + patience }));
       if (attempt.at <= now) {

@@ -33,7 +33,10 @@ describe("of several own blocks", () => {
   function create() {
     const [{ blocks, failures }, resubmitted] = [blocksWithCommands(), [] as number[]];
     const again = (payload: Uint8Array) => void resubmitted.unshift(payload[0]!);
-    const own = new OwnBlocks({ count: 0, take: () => undefined, again, abandoned: () => undefined }, () => undefined);
+    const own = new OwnBlocks(
+      { count: 0, waitingBytes: 0, take: () => undefined, again, abandoned: () => undefined },
+      () => undefined,
+    );
     for (const block of blocks) own.made(block as unknown as Block);
     return { blocks, failures, own, resubmitted };
   }

@@ -1,7 +1,7 @@
 // Rules 33 to 36 of docs/safety.md. The riders of the members 0, 1 and 2 have the authors 3, 4 and 5.
 import { describe, expect, it } from "vitest";
 import { hasMember } from "../../src/dag/mask.ts";
-import { FRONTIER, FRONTIER_REQUEST, WANT } from "../../src/frame-kinds.ts";
+import { FETCH, FRONTIER, FRONTIER_REQUEST, WANT } from "../../src/frame-kinds.ts";
 import { ScriptedCluster, type Setup } from "./scripted-cluster.ts";
 
 const CLIENT = { mayRide: true };
@@ -39,7 +39,7 @@ describe("a member's own rider", () => {
     expect([applied(cluster).length, cluster.runtime.status().waitingBytes]).toEqual([1, 0]);
   });
 
-  it("does not follow a block that is not durable, and is referenced by the next block during its sync", () => {
+  it("is referenced by the next block during its sync", () => {
     const cluster = withUnsyncedRider();
     cluster.submit(CLIENT);
     cluster.sendRounds(2, 3, { commands: 1 });
@@ -47,6 +47,37 @@ describe("a member's own rider", () => {
     cluster.run();
     expect([cluster.sentRiders.length, cluster.ownBlocks[2]]).toMatchObject([1, { round: 3, commands: 1 }]);
     expect(hasMember(cluster.ownBlocks[2]!.strongParents, 3)).toBe(true);
+  });
+
+  it("is not fetched while the blocks of the others wait for its sync", () => {
+    const cluster = withUnsyncedRider();
+    cluster.sendRounds(2, 2, { votes: [3] });
+    cluster.sendRounds(3, 3, { parents: [1, 2, 3] });
+    cluster.sendRounds(100, 100);
+    expect([cluster.messages(FETCH), cluster.messages(WANT)]).toEqual([[], []]);
+    cluster.finishSync();
+    expect(cluster.messages(WANT).length).toBe(1);
+  });
+
+  it("is not made while an earlier command can still be postponed", () => {
+    const cluster = afterFirstRound();
+    cluster.machine.progress = "working";
+    cluster.submit(CLIENT);
+    cluster.sendRounds(2, 2, { votes: [3] });
+    cluster.submit(CLIENT);
+    cluster.sendRounds(3, 3, { parents: [0, 1, 2, 3] });
+    expect([cluster.sentRiders.length, cluster.ownBlocks.some(({ commands }) => commands > 0)]).toEqual([1, true]);
+  });
+
+  it("does not follow an empty block that is not durable", () => {
+    const cluster = afterFirstRound();
+    cluster.holdsSyncs = true;
+    cluster.sendRounds(2, 2);
+    cluster.submit(CLIENT);
+    cluster.sendRounds(3, 3, { commands: 1 });
+    cluster.holdsSyncs = false;
+    cluster.run();
+    expect([cluster.sentRiders, cluster.ownBlocks[2]!.commands]).toEqual([[], 1]);
   });
 
   it("carries no command of the replica itself", () => {

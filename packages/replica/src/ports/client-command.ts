@@ -36,8 +36,9 @@ export class ClientCommand implements CommandTicket {
     this.#since = options.clock.monotonic();
   }
 
+  /** While earlier commands wait to be submitted again, a forgotten rider could overtake them. */
   get mayRide(): boolean {
-    return this.#submission.mayRide === true;
+    return this.#submission.mayRide === true && !this.#options.resubmissions.isWaiting;
   }
 
   proposed(): void {

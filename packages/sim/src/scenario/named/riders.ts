@@ -78,4 +78,17 @@ const riderFromLog = defineScenario({
   ],
 });
 
-export const RIDERS: readonly Scenario[] = [riderForgotten, riderFromLog];
+const riderAfterRestarts = defineScenario({
+  ...riderFromLog,
+  name: "rider-after-restarts",
+  about: "a member lacks only the last rider of a stopped member, and gets it from members that have restarted since",
+  rules: { ...riderFromLog.rules, checkpointCommits: 8 },
+  script(run) {
+    // A real block log keeps old records for a while, so no snapshot is needed.
+    for (const { disk } of run.world.replicas) disk.forget = () => undefined;
+    riderFromLog.script!(run);
+  },
+  faults: [1, 2, 3].map((member) => ({ at: 970 + member, fault: { verb: "reboot", member } })),
+});
+
+export const RIDERS: readonly Scenario[] = [riderForgotten, riderFromLog, riderAfterRestarts];
