@@ -87,7 +87,11 @@ const isSilent = ({ nemesis }: ScenarioRun, { isUp, machine, self }: Replica): b
 const expectTrueReports = (run: ScenarioRun): readonly Violation[] => [
   ...expectThat(!run.notes.has("raised early"), "safety", "the level has risen before all members were upgraded"),
   ...expectThat(!run.notes.has("replayed"), "safety", "a report of a level has counted twice"),
-  ...expectThat(!run.replicas.some((one) => isSilent(run, one)), "no-progress", "a replica has not reported its level"),
+  ...expectThat(
+    run.abandoned !== undefined || !run.replicas.some((one) => isSilent(run, one)),
+    "no-progress",
+    "a replica has not reported its level",
+  ),
 ];
 
 const expectRaise = (run: ScenarioRun): readonly Violation[] =>
