@@ -1,7 +1,8 @@
 // Rules 33 to 36 of docs/safety.md. The riders of the members 0, 1 and 2 have the authors 3, 4 and 5.
 import { describe, expect, it } from "vitest";
 import { hasMember } from "../../src/dag/mask.ts";
-import { FETCH, FRONTIER, FRONTIER_REQUEST, WANT } from "../../src/frame-kinds.ts";
+import { FETCH, FRONTIER, FRONTIER_REQUEST, HEADS, SYNC_DONE, WANT } from "../../src/frame-kinds.ts";
+import { ALL } from "../../src/messages.ts";
 import { ScriptedCluster, type Setup } from "./scripted-cluster.ts";
 
 const CLIENT = { mayRide: true };
@@ -145,6 +146,17 @@ describe("the rider of another member", () => {
     cluster.sendBlock(4, 2, { commands: 1 });
     cluster.sendBlock(1, 2, { votes: [4] });
     expect(seen).toBe(1);
+  });
+
+  it("is requested with its whole round only if it has left the others' memory, and a request has brought no progress", () => {
+    const cluster = afterFirstRound();
+    cluster.sendBlock(2, 2, { votes: [4] });
+    const heads = { ...cluster.messages(HEADS)[0]!, echo: 1, rounds: [0, 1, 900] };
+    for (const _ of [1, 2]) {
+      cluster.send(2, heads);
+      cluster.send(2, { kind: SYNC_DONE, outcome: ALL, position: 0 });
+    }
+    expect(cluster.messages(WANT).map(({ rounds }) => rounds[2])).toEqual([2, 1]);
   });
 
   it("is sent to a member that catches up, even if each part has room for only one block", () => {

@@ -65,6 +65,13 @@ it("events name new flushes and changes of import mode, but no flush from before
   ]);
 });
 
+it("events keep only the newest flushes", () => {
+  const events = new Events(0);
+  for (let number = 1; number <= 300; number++)
+    events.observeData({ isImporting: false, lastFlush: { number, commit: number, command: "FLUSHDB" } }, number);
+  expect([events.after(0).length, events.after(280).length]).toEqual([20, 20]);
+});
+
 it("a member that comes and goes cannot fill the memory with events", () => {
   const statuses = Array.from({ length: 300 }, (_, at) => statusReport({ members: [{}, { up: at % 2 === 0 }] }));
   expect(eventsOf(...statuses)).toHaveLength(200);

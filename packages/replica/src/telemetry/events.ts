@@ -3,6 +3,8 @@ import type { ClusterEvent, StatusReport } from "@quorate/client/api";
 import type { Stats } from "@quorate/machine";
 
 const EVENTS_MAX = 200;
+/** Ordinary users can flush, so their events must not push out the others. */
+const FLUSHES_MAX = 20;
 const SKIP_AGE_MS_MAX = 3_600_000;
 /**
  * The time after a start during which a member or a quorum that was never reachable does not count as lost, because links need a
@@ -63,6 +65,8 @@ export class Events {
     const count = now.flushes - before.flushes;
     if (lastFlush !== undefined && count > 0)
       this.#events.push({ time, kind: "flush", command: lastFlush.command, commit: lastFlush.commit, count });
+    const flushes = this.#events.filter(({ kind }) => kind === "flush");
+    if (flushes.length > FLUSHES_MAX) this.#events.splice(this.#events.indexOf(flushes[0]!), 1);
   }
 
   #observeLinks({ members, quorum, replica }: StatusReport, time: number): void {
