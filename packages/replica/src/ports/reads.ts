@@ -3,6 +3,8 @@
 // The engine releases reads in the order of their arrival. One connection can send a thousand slow reads in one batch, so after a
 // slow read, the later reads of its connection wait behind those of all other connections. The reads of a connection keep their
 // order: the connection could not send a reply before the earlier ones, so the replies would fill the heap.
+//
+// A user can open many connections. So after a user's turn, the reads of all its connections wait behind those of other users.
 
 import type { Millis } from "@quorate/core";
 import type { Read, Supervisor } from "@quorate/engine";
@@ -20,6 +22,15 @@ import type { ReadReports } from "./read-reports.ts";
  */
 const SLOW_READ_MS = 2;
 const TURN_MS = 10;
+/** The turn of a user is longer than that of a connection, so that the user's connections take turns too. */
+const USER_TURN_MS = 2 * TURN_MS;
+
+interface UserTurn {
+  readonly start: Millis;
+  usedMs: Millis;
+  /** The reads that wait for the user's next turn. Undefined until this turn is over. */
+  postponed: Read[] | undefined;
+}
 
 export interface ReadsOptions {
   readonly machine: Machine;
@@ -46,6 +57,7 @@ export class Reads {
    * passed their read barrier in the meantime.
    */
   readonly #waiting = new Map<ReadOrigin, ClientRead[]>();
+  readonly #userTurns = new Map<string, UserTurn>();
   /** The number of reads that have no answer yet. */
   size = 0;
   /** The duration of the last query. */
@@ -84,7 +96,7 @@ export class Reads {
   }
 
   run(read: ClientRead): void {
-    const { failed, runtime } = this.#options;
+    const { clock, failed, runtime } = this.#options;
     const { origin } = read;
     // The time is set before the read waits, so that one commit serves all reads behind an overdue read.
     read.wall = Math.min(read.wall, runtime.time);
@@ -94,6 +106,12 @@ export class Reads {
       return;
     }
     const isWanted = !this.#isStopped && origin?.isClosed !== true;
+    const postponed = isWanted ? this.#userTurns.get(read.user)?.postponed : undefined;
+    if (postponed !== undefined) {
+      postponed.push(origin === undefined ? read : this.#nextTurn(origin, [read]));
+      return;
+    }
+    const start = clock.monotonic();
     let outcome: Outcome | Millis | undefined;
     try {
       if (isWanted) outcome = this.#query(read.words, read.user, read.wall);
@@ -107,6 +125,26 @@ export class Reads {
     }
     if (isWanted && this.lastMs >= SLOW_READ_MS && this.size > 1) this.#endTurn(origin);
     this.finish(read, outcome);
+    if (this.size > 0) this.#charge(read, start);
+    else if (this.#userTurns.size > 0) this.#userTurns.clear();
+  }
+
+  /** Adds the time of a read, including the encoding of its reply, to the turn of its user. */
+  #charge({ since, user }: ClientRead, start: Millis): void {
+    const { clock, runtime } = this.#options;
+    let turn = this.#userTurns.get(user);
+    if (turn?.postponed !== undefined || this.#isStopped) return;
+    // If the read has arrived after the turn began, all reads that waited then have had their turn.
+    if (turn === undefined || since > turn.start)
+      this.#userTurns.set(user, (turn = { start, usedMs: 0, postponed: undefined }));
+    turn.usedMs += clock.monotonic() - start;
+    if (turn.usedMs < USER_TURN_MS) return;
+    const postponed: Read[] = (turn.postponed = []);
+    const release = (method: keyof Read) => (): void => {
+      this.#userTurns.delete(user);
+      for (const read of postponed.splice(0)) read[method]();
+    };
+    runtime.read({ ready: release("ready"), fail: release("fail") });
   }
 
   #endTurn(origin: ReadOrigin | undefined): void {

@@ -74,6 +74,13 @@ describe("a connection with many slow reads", () => {
     expect([ran, reads.size]).toEqual([["slow1", "other", "slow2", "fast3", "slow4"], 0]);
   });
 
+  it("lets another user read before the other connections of its own user", () => {
+    const { ran, reads, release } = start();
+    reads.add([bytesOf("ann")], () => {}, "ann", { isClosed: false });
+    release(100);
+    expect([ran.slice(0, 3), reads.size]).toEqual([["slow1", "ann", "other"], 0]);
+  });
+
   it("runs no more of them after it has closed", () => {
     const { origin, ran, reads, release } = start();
     release(2);
