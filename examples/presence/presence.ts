@@ -7,7 +7,8 @@ import type { Reply } from "@quorate/machine";
 import {
   type ClientServer,
   Connection,
-  listenAt,
+  gatedClient,
+  listenForClients,
   printAddress,
   type ServerHost,
   type Service,
@@ -22,11 +23,20 @@ export const { presenceModule } = await importCounted<typeof import("./module.ts
  * Starts the HTTP server of the presence service. `PUT /DEVICE/MILLISECONDS` is a heartbeat, and `GET /DEVICE` asks whether a
  * device is present. The Authorization header holds a token.
  */
-async function start({ access, instruments, listen, replica, tls }: ServerHost): Promise<ClientServer> {
+async function start(host: ServerHost): Promise<ClientServer> {
+  const { access, instruments, listen, replica, tls } = host;
   const requests = instruments.counter("presence_requests_total", "Requests of devices, by outcome.", ["outcome"]);
   const open = new Set<Connection>();
-  const answer = async ({ headers, method, url = "" }: IncomingMessage, response: ServerResponse): Promise<void> => {
-    const connection = new Connection({ replica, access, onBroken: () => response.destroy() });
+  const answer = async (
+    { headers, method, socket, url = "" }: IncomingMessage,
+    response: ServerResponse,
+  ): Promise<void> => {
+    const connection = new Connection({
+      replica,
+      access,
+      client: gatedClient(socket),
+      onBroken: () => response.destroy(),
+    });
     open.add(connection);
     response.once("close", () => open.delete(connection) && connection.close());
     // Without a valid token, the connection refuses the command if the cluster has users.
@@ -41,7 +51,7 @@ async function start({ access, instruments, listen, replica, tls }: ServerHost):
     );
   };
   const server = (tls === undefined ? createHttpServer() : createHttpsServer(tls)).on("request", answer);
-  await listenAt(listen, server, "presence");
+  await listenForClients(host, server, "presence");
   return {
     name: "presence",
     address: printAddress({ ...listen, port: (server.address() as AddressInfo).port }),

@@ -681,6 +681,7 @@ class OpenReplica implements OpenedReplica {
       stoppedFeeds: this.stats()?.captures?.filter(({ isStopped }) => isStopped).length ?? 0,
       since: this.#statusHistory?.durations() ?? {},
       logTimeAheadMs: this.#instance?.consensus.aheadMs ?? 0,
+      lastOverload: this.connections.gate.lastOverload,
       eventLoopLagMs: { p99: p99Ms, max: maxMs },
       linkProblems: hasLinkProblems ? (this.#options.linkProblems?.() ?? {}) : {},
       ...(ready ? {} : { notReadyBecause: why }),

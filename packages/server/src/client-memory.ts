@@ -1,9 +1,9 @@
-// Bounds the memory that all clients of a server hold together.
+// Bounds the memory that all clients hold together.
 import { getHeapStatistics } from "node:v8";
 
 /**
- * The memory limit for the requests and replies of all connections of a server. It is at most a quarter of the JavaScript heap,
- * so that even a small heap leaves enough memory for the state machine.
+ * The default memory limit for the clients of all servers. It is at most a quarter of the JavaScript heap, and much of it is in
+ * buffers outside of the heap. The rest is left to the state machine.
  */
 export const HELD_BYTES_MAX: number = Math.min(512 * 1024 * 1024, getHeapStatistics().heap_size_limit / 4);
 
@@ -16,16 +16,16 @@ export interface MemoryUser {
 /** Counts the buffers of all clients. If the total exceeds the limit, it disconnects the clients with the largest buffers. */
 export class ClientMemory {
   bytes = 0;
-  readonly #bytesMax: number;
+  bytesMax: number;
   readonly #users = new Map<MemoryUser, number>();
 
   constructor(bytesMax: number) {
-    this.#bytesMax = bytesMax;
+    this.bytesMax = bytesMax;
   }
 
   /** The used fraction of the memory limit, from 0 to 1. */
   get fill(): number {
-    return this.bytes / this.#bytesMax;
+    return this.bytes / this.bytesMax;
   }
 
   /**
@@ -33,10 +33,12 @@ export class ClientMemory {
    * all clients then exceeds the limit, it disconnects the clients with the largest buffers.
    */
   reserve(user: MemoryUser, bytes: number): void {
-    this.bytes += bytes - (this.#users.get(user) ?? 0);
+    const more = bytes - (this.#users.get(user) ?? 0);
+    this.bytes += more;
     if (bytes === 0) this.#users.delete(user);
     else this.#users.set(user, bytes);
-    while (this.bytes > this.#bytesMax) this.#disconnectLargest();
+    // A disconnected client releases its memory by this method. That must not nest a further disconnection.
+    while (more > 0 && this.bytes > this.bytesMax) this.#disconnectLargest();
   }
 
   #disconnectLargest(): void {

@@ -50,6 +50,8 @@ export { TURN_MS_MAX, WorkQueue } from "./connection/work-queue.ts";
 export { currentBackup } from "./current-backup.ts";
 export { failureOf, splitError } from "./failure.ts";
 export { fetchWith } from "./fetch-with.ts";
+export { gatedClient, type Overload } from "./gate/gate.ts";
+export type { GatedClient } from "./gate/gated-client.ts";
 export {
   type Counter,
   countRefusals,
@@ -68,6 +70,7 @@ export {
   tokenKeyOf,
 } from "./join-token.ts";
 export { listOf } from "./list-of.ts";
+export { type ListenerHost, listenForClients } from "./listen-for-clients.ts";
 export { type Logger, SILENT } from "./log.ts";
 export { invitedName, JOIN_TOKEN_MS, memberCommand } from "./member-command.ts";
 export { MemberUrls } from "./member-urls.ts";
@@ -89,7 +92,7 @@ export {
   type Words,
 } from "./replica-api.ts";
 export { extended, Resubmissions } from "./resubmissions.ts";
-export type { MissingRoute, Route, RouteSession, RouteSocket } from "./route.ts";
+export type { MissingRoute, Route, RouteMemory, RouteSession, RouteSocket } from "./route.ts";
 export type { ConnectionExtension, RunningReplica } from "./running-replica.ts";
 export {
   type ClientControls,
@@ -104,6 +107,6 @@ export {
 export type { GenesisSection, InitialMember, RouteHost, ServerDefinition, ServerHost, Service } from "./service.ts";
 export { addressSchema, commaList, listenSchema, MEMBER_ADDRESSES, type Setting } from "./settings.ts";
 export { SiteGuard } from "./site-guard.ts";
-export { onInput } from "./socket-input.ts";
-export { BoundedResponse, joinUnreadChunks } from "./unread-input.ts";
+export { onInput, plainStreamOf, readThroughStream } from "./socket-input.ts";
+export { CountedResponse, joinUnreadChunks } from "./unread-input.ts";
 export { isPassingRefusal, OPENING_MS, Opening, repeatRefused } from "./waiting.ts";

@@ -11,7 +11,12 @@ export interface Route {
    */
   readonly need: Extract<Need, "sign-in" | "rules">;
   /** Creates the object that answers one client's messages. Called for each POST, and for each WebSocket. */
-  open(signIn: SignIn, socket: RouteSocket | undefined): RouteSession;
+  open(signIn: SignIn, socket: RouteSocket | undefined, memory: RouteMemory): RouteSession;
+}
+
+export interface RouteMemory {
+  /** Adds to the memory that the route keeps for the client, or subtracts from it. The client may be disconnected for it. */
+  hold(bytes: number): void;
 }
 
 /** An HTTP path that a service could serve, but does not serve in this cluster. */

@@ -1,15 +1,13 @@
-// Reads sockets through one shared buffer. A stream allocates 64 KiB for each read, which takes longer than a small command.
-//
-// Node.js offers this as the option `onread`, but only for sockets that a program dials. This module sets the same fields on any
-// socket. If a version of Node.js lacks them, the socket stays a plain stream.
+// Changes how Node.js reads sockets. All code of the servers that depends on the internals of sockets is in this file.
 import { Socket } from "node:net";
-import { type Duplex, Readable } from "node:stream";
+import { Duplex, Readable } from "node:stream";
 
 interface SocketInternals {
   readonly _handle?: { useUserBuffer?(buffer: Uint8Array): void } | null;
   [field: symbol]: unknown;
 }
 
+const intercepted = new WeakSet<Duplex>();
 const shared = Buffer.allocUnsafeSlow(64 * 1024);
 const fields = Object.getOwnPropertySymbols(new Socket());
 const [BUFFER, CALLBACK] = ["kBuffer", "kBufferCb"].map((name) => fields.find((field) => field.description === name));
@@ -18,6 +16,10 @@ const [BUFFER, CALLBACK] = ["kBuffer", "kBufferCb"].map((name) => fields.find((f
  * Passes a socket's input to a listener, like `socket.on("data", listener)`. To avoid allocations, the input is read into one
  * buffer that all sockets share. Other listeners of the `data` event do not get all data. With `borrows`, the listener gets no
  * copy, so the bytes are valid only during the call.
+ *
+ * A stream allocates 64 KiB for each read, which takes longer than a small command. Node.js avoids that with the option `onread`,
+ * but only for sockets that a program dials. This function sets the same fields on any socket. If a version of Node.js lacks
+ * them, the socket stays a plain stream.
  */
 export function onInput(
   socket: Duplex,
@@ -31,10 +33,12 @@ export function onInput(
   // closes.
   const { pause, read, resume } = Readable.prototype;
   Object.assign(socket, { pause, read, resume });
+  const isIntercepted = intercepted.has(socket);
   internals[BUFFER] = shared;
   internals[CALLBACK] = (length: number): boolean => {
     // During a pause, the stream keeps the data in order and limits their size.
-    if (socket.readableFlowing !== true || socket.readableLength > 0) return socket.push(copyOfInput(length));
+    if (isIntercepted || socket.readableFlowing !== true || socket.readableLength > 0)
+      return socket.push(copyOfInput(length));
     listener(borrows ? shared.subarray(0, length) : copyOfInput(length));
     return true;
   };
@@ -45,4 +49,72 @@ function copyOfInput(length: number): Buffer {
   const bytes = Buffer.allocUnsafe(length);
   shared.copy(bytes, 0, 0, length);
   return bytes;
+}
+
+export interface Interceptor {
+  /** Gets each chunk that the socket reads, and null at the end. After the result false, the socket waits for `read`. */
+  receive(chunk: Buffer | null): boolean;
+  /** Called when the consumer of the socket may want input again. */
+  onDemand(): void;
+}
+
+export interface InterceptedInput {
+  /** Whether the socket has a consumer that takes input now. */
+  isWanted(): boolean;
+  /** Passes a chunk, or null for the end, to the consumer. */
+  deliver(chunk: Buffer | null): void;
+  /** Lets the socket read from the network, if it has stopped. */
+  read(): void;
+}
+
+/** Diverts the input of a socket before it reaches the socket's stream. The consumer uses the socket as usual. */
+export function interceptInput(socket: Socket, { onDemand, receive }: Interceptor): InterceptedInput {
+  const { _read, push } = socket;
+  let [hasRoom, hasEnded] = [true, false];
+  intercepted.add(socket);
+  socket.push = (chunk: Buffer | null) => {
+    hasEnded ||= chunk === null;
+    return receive(chunk);
+  };
+  socket._read = () => {
+    hasRoom = true;
+    onDemand();
+  };
+  // A stream does not repeat a call of `_read` that has got no input.
+  socket.on("resume", onDemand).on("newListener", (event) => event === "readable" && process.nextTick(onDemand));
+  return {
+    isWanted: () => hasRoom && (socket.readableFlowing === true || socket.listenerCount("readable") > 0),
+    deliver(chunk) {
+      hasRoom = push.call(socket, chunk);
+      // As in Node.js, a paused socket without unread input emits `end`.
+      if (chunk === null) socket.read(0);
+    },
+    read() {
+      if (!hasEnded) _read.call(socket, 0);
+    },
+  };
+}
+
+const ignore = (): void => {};
+
+/** Makes the HTTP/1.1 parser of Node.js read the stream of its socket. It bypasses the stream until another listener is added. */
+export function readThroughStream(socket: Socket): void {
+  socket.on("data", ignore).off("data", ignore);
+}
+
+/** Wraps a socket for an HTTP/2 server of Node.js, which would bypass the stream of a real socket, and so the gate. */
+export function plainStreamOf(socket: Socket): Duplex {
+  const stream = new Duplex({
+    readableHighWaterMark: 1,
+    read: () => void socket.resume(),
+    writev: (parts, done) => void socket.write(Buffer.concat(parts.map(({ chunk }) => chunk)), done),
+    final: (done) => void socket.end(done),
+    destroy(error, done) {
+      socket.destroy();
+      done(error);
+    },
+  });
+  onInput(socket, (bytes) => stream.push(bytes) || socket.pause());
+  socket.on("close", () => stream.destroy());
+  return stream.on("error", ignore);
 }

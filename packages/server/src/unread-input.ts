@@ -2,6 +2,7 @@
 // chunk of one byte or a short request takes about a hundred times its size on the heap.
 import { type IncomingMessage, ServerResponse } from "node:http";
 import type { Readable } from "node:stream";
+import { gatedClient } from "./gate/gate.ts";
 
 const NO_BYTES = Buffer.alloc(0);
 
@@ -34,45 +35,22 @@ export function joinUnreadChunks(stream: Readable): void {
   };
 }
 
-/** The memory limit for the refused requests of one connection whose responses wait for earlier ones. */
-const REFUSED_BYTES_MAX = 128 * 1024;
 /** The memory of a request with its response, and of each name or value of a header, in addition to their text. */
 const [REQUEST_BYTES, HEADER_BYTES] = [4096, 64];
 
 const memoryOf = ({ rawHeaders, url = "" }: IncomingMessage): number =>
   rawHeaders.reduce((sum, text) => sum + HEADER_BYTES + text.length, REQUEST_BYTES + url.length);
 
-/** The newest response of each connection while it waits for earlier ones, and the memory of the refused requests before it. */
-const queued = new WeakMap<object, { readonly response: ServerResponse; readonly refusedBytes: number }>();
-
 /**
- * The option `ServerResponse` for servers of HTTP/1.1. Unlike a listener, it also sees the requests that Node.js refuses itself.
- *
- * One read can contain thousands of pipelined requests. Node.js keeps each of them until its response is sent, even if the server
- * has refused it or has destroyed the socket. So beyond `REFUSED_BYTES_MAX`, a connection takes no more requests, and closes.
+ * The option `ServerResponse` for servers of HTTP/1.1. It counts each request as memory of its client until the response is sent,
+ * because Node.js keeps all pipelined requests. Unlike a listener, it also sees the requests that Node.js refuses itself.
  */
-export class BoundedResponse<Request extends IncomingMessage = IncomingMessage> extends ServerResponse<Request> {
+export class CountedResponse<Request extends IncomingMessage = IncomingMessage> extends ServerResponse<Request> {
   constructor(...parameters: [Request]) {
     super(...parameters);
-    const { socket } = this.req;
+    const [client, bytes] = [gatedClient(this.req.socket), memoryOf(this.req)];
     joinUnreadChunks(this.req);
-    const last = queued.get(socket);
-    const refusedBytes = (last?.refusedBytes ?? 0) + (last?.response.writableEnded ? memoryOf(last.response.req) : 0);
-    if (socket.destroyed || refusedBytes > REFUSED_BYTES_MAX) {
-      this.setHeader("Connection", "close");
-      // Node.js has no public way to stop the parser within a read.
-      const { parser } = socket as { parser?: { onIncoming: typeof discard } | null };
-      if (parser) parser.onIncoming = discard;
-    }
-    queued.set(socket, { response: this, refusedBytes });
-    this.once("socket", () => {
-      if (queued.get(socket)?.response === this) queued.delete(socket);
-    });
+    client.hold(bytes);
+    this.on("finish", () => client.hold(-bytes));
   }
-}
-
-/** Discards a parsed request with its body. The result tells the parser to continue as usual. */
-function discard(request: IncomingMessage): 0 {
-  Object.assign(request, { upgrade: false, push: () => true });
-  return 0;
 }

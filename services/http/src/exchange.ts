@@ -7,12 +7,12 @@ import type { Fault, MemberCondition } from "@quorate/client/api";
 import { parseUntrustedJson } from "@quorate/machine";
 import {
   type Access,
-  type ClientMemory,
   type ClientServer,
+  type GatedClient,
+  gatedClient,
   type Instruments,
   type Logger,
   type MemberUrls,
-  type MemoryUser,
   type Need,
   NO_SIGN_IN,
   type Opening,
@@ -59,10 +59,6 @@ export interface ServerContext {
   /** All servers through which the replica serves clients, one per protocol. */
   readonly servers: readonly ClientServer[];
   readonly faults: FaultControls | undefined;
-  /** The total size of the request bodies that are in memory. */
-  readonly bodies: { bytes: number };
-  /** Tracks the memory that the unread answers and queued commands of all clients use. */
-  readonly memory: ClientMemory;
   readonly refusals: RefusalLog;
   /**
    * Tracks the period from the start of the server until its replica is ready for the first time. Commands and sign-ins wait
@@ -95,10 +91,11 @@ export class ClientGone extends Error {
   override readonly name: string = "ClientGone";
 }
 
-export class Exchange implements MemoryUser {
+export class Exchange {
   readonly request: IncomingMessage;
   readonly response: ServerResponse;
   readonly server: ServerContext;
+  readonly client: GatedClient;
   /** The values of the route's path parameters, still percent-encoded. */
   params: Readonly<Record<string, string>> = {};
   /** The pattern of the route, for logs and metrics. The path itself may contain private data. */
@@ -109,6 +106,7 @@ export class Exchange implements MemoryUser {
   signIn: SignIn = NO_SIGN_IN;
   readonly path: string;
   readonly #query: string;
+  readonly #reserve: (bytes: number) => void;
   #bodyBytes = 0;
 
   constructor(server: ServerContext, request: IncomingMessage, response: ServerResponse) {
@@ -119,20 +117,26 @@ export class Exchange implements MemoryUser {
     const end = url.indexOf("?");
     this.path = end < 0 ? url : url.slice(0, end);
     this.#query = end < 0 ? "" : url.slice(end + 1);
-    response.once("close", () => {
-      server.bodies.bytes -= this.#bodyBytes;
-      server.memory.reserve(this, 0);
-    });
+    this.client = gatedClient(request.socket);
+    this.#reserve = this.client.reservation();
+    response.once("close", () => this.#reserve(0));
   }
 
   /** Reports how many bytes of this request's answer are in memory, so that they count against the memory limit for all clients. */
   reserveMemory(bytes: number): void {
-    if (!this.response.destroyed) this.server.memory.reserve(this, bytes);
+    if (!this.response.destroyed) this.#reserve(this.#bodyBytes + bytes);
   }
 
-  disconnect(): void {
-    this.server.refusals.add("memory", { remote: this.request.socket.remoteAddress, route: this.route });
-    this.response.destroy();
+  #holdBody(bytes: number): void {
+    this.#bodyBytes += bytes;
+    this.reserveMemory(0);
+  }
+
+  /** Encodes a value as JSON. If that alone exceeds the memory for clients, disconnects the client and returns undefined. */
+  encode(value: object): Buffer | undefined {
+    const bytes = jsonBytes(value, this.server.replica.connections.gate.memory.bytesMax);
+    if (bytes === undefined) this.client.disconnect();
+    return bytes;
   }
 
   header(name: string): string | undefined {
@@ -193,7 +197,7 @@ export class Exchange implements MemoryUser {
 
   /** Reads the request body. It refuses a body that exceeds the size limits, so it never holds more than they allow. */
   body(): Promise<Buffer> {
-    const { limits, bodies } = this.server;
+    const { limits } = this.server;
     const { request, response } = this;
     const encoding = this.header("content-encoding") ?? "identity";
     if (encoding !== "identity")
@@ -214,10 +218,8 @@ export class Exchange implements MemoryUser {
         if (length + chunk.length > body.length)
           body = Buffer.concat([body], Math.max(length + chunk.length, 2 * length));
         length += chunk.copy(body, length);
-        this.#bodyBytes += chunk.length;
-        bodies.bytes += chunk.length;
+        this.#holdBody(chunk.length);
         if (length > limits.bodyBytesMax) refuse(tooLarge(limits.bodyBytesMax));
-        else if (bodies.bytes > limits.bodyBytesTotalMax) refuse(tooManyBodies());
       });
       request.once("end", () => resolve(body.subarray(0, length)));
       request.once("error", (cause) => reject(new ClientGone("the client disconnected during its request", { cause })));
@@ -230,13 +232,9 @@ export class Exchange implements MemoryUser {
     if (this.contentType !== "application/json")
       throw problem("MEDIATYPE", "send the body as JSON, with Content-Type: application/json");
     const body = await this.body();
-    const { bodies, limits } = this.server;
     // The request keeps its values until it is answered, and they can take much more memory than their text.
-    const bytes = VALUE_BYTES * countValues(body);
-    if (this.response.destroyed) throw new ClientGone("the client disconnected during its request");
-    if (bodies.bytes + bytes > limits.bodyBytesTotalMax) throw tooManyBodies();
-    this.#bodyBytes += bytes;
-    bodies.bytes += bytes;
+    this.#holdBody(VALUE_BYTES * countValues(body));
+    if (this.client.isClosed) throw new ClientGone("the client disconnected during its request");
     return parseJson(body, schema);
   }
 
@@ -258,7 +256,7 @@ export class Exchange implements MemoryUser {
     const close = this.server.isClosing() || isUnread ? { Connection: "close" } : {};
     // A pipelined response has no socket until the responses before it are sent.
     if (response.socket !== null) this.reserveMemory(bytes.length);
-    if (response.destroyed) return;
+    if (this.client.isClosed) return;
     const { ageMs } = this.server.replica;
     const bodiless = status === 204 || status === 304;
     response.writeHead(status, {
@@ -281,10 +279,9 @@ export class Exchange implements MemoryUser {
   }
 
   #sendValue(status: number, contentType: string, body: object, headers: Headers): void {
-    if (this.response.destroyed) return;
-    const bytes = jsonBytes(body, this.server.limits.heldBytesMax);
-    if (bytes === undefined) this.disconnect();
-    else this.send(status, contentType, bytes, headers);
+    if (this.client.isClosed) return;
+    const bytes = this.encode(body);
+    if (bytes !== undefined) this.send(status, contentType, bytes, headers);
   }
 
   sendText(status: number, text: string, headers: Headers = {}): void {
@@ -361,8 +358,4 @@ function wholeNumber(text: string, name: string, min: number): number {
 
 function tooLarge(max: number): HttpProblem {
   return problem("TOOLARGE", `the body is larger than ${max} bytes; send less at once`);
-}
-
-function tooManyBodies(): HttpProblem {
-  return problem("OVERLOADED", "too many large requests at once; try again in a moment");
 }

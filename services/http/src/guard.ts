@@ -64,7 +64,7 @@ export async function authenticate(exchange: Exchange): Promise<string | undefin
       const [user, secret] = /^bearer$/i.test(scheme)
         ? [undefined, credentials]
         : basicCredentials(scheme, credentials);
-      return await server.access.signIn(user, secret);
+      return await server.access.signIn(user, secret, exchange.client);
     }
     if (server.replica.usersRevision === undefined) throw notSignedIn(exchange);
     return userOfSignIn(server.replica, credentials);

@@ -8,13 +8,12 @@ import { createServer as createTlsServer } from "node:https";
 import type { AddressInfo, Socket } from "node:net";
 import type { Duplex } from "node:stream";
 import {
-  BoundedResponse,
-  ClientMemory,
   type ClientServer,
+  CountedResponse,
   type Counter,
   type Listen,
   type Logger,
-  listenAt,
+  listenForClients,
   MemberUrls,
   type MissingRoute,
   NO_SIGN_IN,
@@ -38,6 +37,7 @@ import { matchRoute, openApiDocument, type RouteMatch } from "./routes.ts";
 import { postToRoute, RouteClient } from "./service-routes.ts";
 import { ClientSocket } from "./socket.ts";
 import { isTunnelPath, TunnelClient, tunnelAt } from "./tunnel.ts";
+import { countUnfinishedMessages, MESSAGE_PARTS_MAX } from "./unfinished-messages.ts";
 import { Watches } from "./watches.ts";
 
 const STOPPING = "this replica is stopping; resume on another replica";
@@ -66,11 +66,6 @@ export async function startHttpServer(options: HttpServerOptions): Promise<Clien
 }
 
 const SOCKET_PATH = "/v1/ws";
-/**
- * The maximum number of fragments of a WebSocket message, and of the received chunks of one fragment. Each one takes about 200 bytes
- * of the heap until the message is complete, even if it has only one byte and the client has not signed in.
- */
-const MESSAGE_PARTS_MAX = 1024;
 
 type SocketClient = ClientSocket | RouteClient | TunnelClient;
 
@@ -117,8 +112,7 @@ class HttpServer implements ClientServer {
     this.#limits = { ...DEFAULT_HTTP_LIMITS, ...limits };
     this.#guard = new SiteGuard({ service: this.name, host: listen.host, hosts, origins });
     this.#connections = new Connections(this.#limits.connectionsMax);
-    const memory = new ClientMemory(this.#limits.heldBytesMax);
-    this.#admission = new Admission(this.#limits, memory);
+    this.#admission = new Admission(this.#limits);
     this.#refusals = new RefusalLog(logger, instruments);
     this.#requests = instruments.counter("http_requests_total", "HTTP requests, by route and status.", [
       "route",
@@ -149,8 +143,6 @@ class HttpServer implements ClientServer {
       consoleDirectory,
       faults,
       watches,
-      bodies: { bytes: 0 },
-      memory,
       refusals: this.#refusals,
       opening: new Opening(),
       openApi: () => (openApi ??= JSON.stringify(openApiDocument(replica.status().version))),
@@ -158,7 +150,7 @@ class HttpServer implements ClientServer {
     };
     const { headBytesMax, headTimeoutMs, requestTimeoutMs } = this.#limits;
     const serverOptions = {
-      ServerResponse: BoundedResponse,
+      ServerResponse: CountedResponse,
       maxHeaderSize: headBytesMax,
       headersTimeout: Math.min(headTimeoutMs, requestTimeoutMs),
       requestTimeout: requestTimeoutMs,
@@ -213,8 +205,7 @@ class HttpServer implements ClientServer {
     server.on("tlsClientError", (error, socket) =>
       this.#refusals.add("tls", { remote: socket.remoteAddress, error: error.message }),
     );
-    await listenAt({ host, port }, server, this.name);
-    this.#context.replica.connections.freezes.guard(server, this.name, this.#logger);
+    await listenForClients({ ...this.#context, listen: { host, port } }, server, this.name);
     server.on("error", (error) =>
       this.#logger.error({ server: "http", error: error.message }, "the HTTP server failed"),
     );
@@ -272,7 +263,7 @@ class HttpServer implements ClientServer {
     const { socket } = request;
     const end = this.#connections.begin(socket);
     const match = this.#match(request.method ?? "", exchange.path);
-    const admitted = this.#admission.admit(socket, isHealthCheck(match));
+    const admitted = this.#admission.admit(socket);
     if (admitted instanceof HttpProblem) {
       exchange.sendProblem(this.#logRefusal(admitted, request));
       end();
@@ -327,7 +318,8 @@ class HttpServer implements ClientServer {
     // No client can sign in before the replica knows its users. Probes and `/v1/explain` must answer immediately.
     const { opening, replica } = exchange.server;
     const mayWait = route.isProbe !== true && route.isPublicWhileLoading !== true;
-    if (mayWait && !opening.isOver && replica.usersRevision === undefined) await opening.over;
+    if (mayWait && !opening.isOver && replica.usersRevision === undefined)
+      await exchange.client.signingIn(opening.over);
     exchange.params = params;
     const isLoading = route.isPublicWhileLoading === true && exchange.server.replica.usersRevision === undefined;
     exchange.need = isLoading ? "none" : route.need;
@@ -361,7 +353,8 @@ class HttpServer implements ClientServer {
     const { access } = exchange.server;
     try {
       const isConfirmed = isForSocket && (await access.catchUp());
-      const user = await authenticate(exchange);
+      const user = await exchange.client.signingIn(authenticate(exchange));
+      exchange.client.admit(user);
       return user === undefined ? NO_SIGN_IN : access.signedIn(user, isConfirmed);
     } catch (error) {
       if (error instanceof HttpProblem && exchange.request.headers.authorization !== undefined)
@@ -412,7 +405,7 @@ class HttpServer implements ClientServer {
       if (refused !== undefined) throw this.#logRefusal(refused, request);
       await this.#context.opening.over;
       // A WebSocket must not keep a connection that is reserved for probes.
-      if (this.#closing !== undefined || this.#sockets.size >= this.#limits.socketsMax || this.#connections.isFull)
+      if (this.#closing !== undefined || this.#connections.isFull)
         throw this.#logRefusal(
           problem("OVERLOADED", "this replica accepts no more WebSockets; use another one"),
           request,
@@ -422,6 +415,7 @@ class HttpServer implements ClientServer {
       exchange.response.detachSocket(socket);
       socket.setTimeout(0);
       this.#upgrades.handleUpgrade(request, socket, head, (webSocket) => {
+        countUnfinishedMessages(webSocket, socket);
         const client = serve(webSocket);
         this.#sockets.add(client);
         webSocket.once("close", () => this.#sockets.delete(client));
@@ -451,8 +445,8 @@ class HttpServer implements ClientServer {
     return (webSocket) => {
       const endSignIn = keepSignedIn(webSocket, server, signIn.user, () => authenticate(exchange));
       return served === undefined
-        ? new ClientSocket(webSocket, request.socket.remoteAddress, server, signIn, endSignIn)
-        : new RouteClient(served, webSocket, server, signIn);
+        ? new ClientSocket(webSocket, exchange.client, server, signIn, endSignIn)
+        : new RouteClient(served, webSocket, exchange.client, server, signIn);
     };
   }
 

@@ -1,9 +1,8 @@
-// Limits of the HTTP server, and the classes that enforce those for requests and buffers.
+// Limits of the HTTP server, and the classes that enforce those for connections and requests.
 //
-// The limits for single clients multiply to more memory than a replica has. Only the limits for all clients together
-// (`…TotalMax`, `heldBytesMax`) bound it.
+// The limits for single clients multiply to more memory than a replica has. The gate bounds the memory of all clients together.
 import type { Socket } from "node:net";
-import { HELD_BYTES_MAX, OPENING_MS } from "@quorate/server";
+import { OPENING_MS } from "@quorate/server";
 import { type HttpProblem, problem } from "./problem.ts";
 
 export interface HttpLimits {
@@ -22,19 +21,11 @@ export interface HttpLimits {
   readonly idleTimeoutMs: number;
   /** The maximum size of one request body. A larger request gets status 413. */
   readonly bodyBytesMax: number;
-  /** The maximum memory of all request bodies, including their parsed values. Beyond it, requests get status 503. */
-  readonly bodyBytesTotalMax: number;
   /**
    * The maximum size of the unread answers to one request or on one WebSocket. Beyond it, the request gets status 413, or the
    * WebSocket is closed.
    */
   readonly responseBytesMax: number;
-  /** The maximum total size of the unread answers of all clients. Beyond it, new requests get status 503. */
-  readonly responseBytesTotalMax: number;
-  /**
-   * The memory limit for all unread answers and queued commands. Beyond it, the client with the largest buffers is disconnected.
-   */
-  readonly heldBytesMax: number;
   /**
    * The maximum number of unanswered requests on one connection. Beyond it, the client gets status 429, and the connection is
    * closed.
@@ -49,8 +40,6 @@ export interface HttpLimits {
   readonly commandsMax: number;
   /** The timeout for a write. If its outcome is still unknown after this time, the client gets the answer `indeterminate`. */
   readonly deadlineMs: number;
-  /** The maximum number of open WebSockets. Beyond it, an upgrade request gets status 503. */
-  readonly socketsMax: number;
   readonly socketMessageBytesMax: number;
   /** The interval between WebSocket pings. A WebSocket that has not answered the last ping is closed. */
   readonly socketPingMs: number;
@@ -76,21 +65,17 @@ export interface HttpLimits {
 }
 
 export const DEFAULT_HTTP_LIMITS: HttpLimits = {
-  connectionsMax: 1024,
+  connectionsMax: 10_000,
   headBytesMax: 16 * 1024,
   headTimeoutMs: 10_000,
   requestTimeoutMs: 30_000,
   idleTimeoutMs: 60_000,
   bodyBytesMax: 2 * 1024 * 1024,
-  bodyBytesTotalMax: 64 * 1024 * 1024,
   responseBytesMax: 128 * 1024 * 1024,
-  responseBytesTotalMax: 256 * 1024 * 1024,
-  heldBytesMax: HELD_BYTES_MAX,
   pipelinedMax: 32,
   requestsMax: 2048,
   commandsMax: 1000,
   deadlineMs: 10_000,
-  socketsMax: 512,
   socketMessageBytesMax: 1024 * 1024,
   socketPingMs: 30_000,
   watchesMax: 2048,
@@ -102,8 +87,12 @@ export const DEFAULT_HTTP_LIMITS: HttpLimits = {
   closeGraceMs: 5000,
 };
 
-/** The heap memory of a WebSocket message that waits to be processed. One read can contain thousands of messages. */
-export const RECEIVED_MESSAGE_BYTES = 128;
+/** The heap memory of a WebSocket message that waits to be processed. One slice of input can contain thousands of messages. */
+const MESSAGE_BYTES = 128;
+
+/** Estimates the memory of the messages that wait on a paused WebSocket. Only the first one can be longer than a slice. */
+export const memoryOfMessages = (messages: readonly Buffer[]): number =>
+  MESSAGE_BYTES * messages.length + (messages[0]?.length ?? 0);
 
 /** The number of connections that are accepted beyond `connectionsMax`. They serve only health checks and requests for metrics. */
 const RESERVED_CONNECTIONS = 32;
@@ -196,23 +185,17 @@ interface ConnectionRequests {
 
 /** Accepts or refuses requests, and runs those of one connection one after the other. */
 export class Admission {
-  readonly #limits: Pick<HttpLimits, "pipelinedMax" | "requestsMax" | "responseBytesTotalMax">;
+  readonly #limits: Pick<HttpLimits, "pipelinedMax" | "requestsMax">;
   readonly #connections = new WeakMap<Socket, ConnectionRequests>();
-  readonly #memory: { readonly bytes: number };
   #openTotal = 0;
 
-  constructor(
-    limits: Pick<HttpLimits, "pipelinedMax" | "requestsMax" | "responseBytesTotalMax">,
-    memory: { readonly bytes: number },
-  ) {
+  constructor(limits: Pick<HttpLimits, "pipelinedMax" | "requestsMax">) {
     this.#limits = limits;
-    this.#memory = memory;
   }
 
-  /** Accepts or refuses a request. A health check is accepted even if memory is short, because its answer is tiny. */
-  admit(socket: Socket, isHealthCheck: boolean): AdmittedRequest | HttpProblem {
+  admit(socket: Socket): AdmittedRequest | HttpProblem {
     const requests = this.#connections.get(socket) ?? { open: 0, last: Promise.resolve() };
-    const { pipelinedMax, requestsMax, responseBytesTotalMax } = this.#limits;
+    const { pipelinedMax, requestsMax } = this.#limits;
     if (requests.open >= pipelinedMax)
       return problem(
         "TOOMANYREQUESTS",
@@ -222,8 +205,6 @@ export class Admission {
     // One client's flood must not block others: a connection without open requests is always served.
     if (this.#openTotal >= requestsMax && requests.open > 0)
       return problem("OVERLOADED", `this replica has ${requestsMax} unanswered requests; try again in a moment`);
-    if (this.#memory.bytes > responseBytesTotalMax && !isHealthCheck)
-      return problem("OVERLOADED", "clients have too many unread answers; try again in a moment");
     this.#connections.set(socket, requests);
     requests.open++;
     this.#openTotal++;

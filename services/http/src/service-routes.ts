@@ -1,8 +1,8 @@
 // Serves the routes of other services, within the limits of this server.
-import type { MemoryUser, Route, RouteSession, SignIn } from "@quorate/server";
+import type { GatedClient, Route, RouteSession, SignIn } from "@quorate/server";
 import type { RawData, WebSocket } from "ws";
 import type { Exchange, ServerContext } from "./exchange.ts";
-import { RECEIVED_MESSAGE_BYTES } from "./limits.ts";
+import { memoryOfMessages } from "./limits.ts";
 import { problem } from "./problem.ts";
 
 /**
@@ -21,15 +21,16 @@ export async function postToRoute(route: Route, exchange: Exchange): Promise<voi
   if (exchange.contentType !== "application/json")
     throw problem("MEDIATYPE", "send the body as JSON, with Content-Type: application/json");
   const body = await exchange.body();
-  const session = route.open(exchange.signIn, undefined);
+  const session = route.open(exchange.signIn, undefined, exchange.client);
   exchange.response.once("close", () => session.close());
   const answer = await session.answer(body.toString("utf8"));
   exchange.send(answer === undefined ? 204 : 200, "application/json", answer ?? "");
 }
 
-export class RouteClient implements MemoryUser {
+export class RouteClient {
   readonly #socket: WebSocket;
   readonly #server: ServerContext;
+  readonly #reserve: (bytes: number) => void;
   readonly #session: RouteSession;
   /**
    * The messages that were received but not yet processed. They wait here while the WebSocket is at its limits for unanswered
@@ -43,13 +44,19 @@ export class RouteClient implements MemoryUser {
   #isAlive = true;
   #isEnding = false;
 
-  constructor(route: Route, socket: WebSocket, server: ServerContext, signIn: SignIn) {
+  constructor(route: Route, socket: WebSocket, client: GatedClient, server: ServerContext, signIn: SignIn) {
     this.#socket = socket;
     this.#server = server;
-    this.#session = route.open(signIn, {
-      send: (message) => this.#send(message),
-      close: (reason) => this.#fail(reason),
-    });
+    this.#reserve = client.reservation();
+    client.onOverload = () => this.terminate();
+    this.#session = route.open(
+      signIn,
+      {
+        send: (message) => this.#send(message),
+        close: (reason) => this.#fail(reason),
+      },
+      client,
+    );
     socket.on("message", (data) => this.#receive(data));
     socket.on("pong", () => {
       this.#isAlive = true;
@@ -58,7 +65,6 @@ export class RouteClient implements MemoryUser {
     socket.once("close", () => {
       this.#isEnding = true;
       this.#session.close();
-      server.memory.reserve(this, 0);
     });
   }
 
@@ -79,13 +85,8 @@ export class RouteClient implements MemoryUser {
   }
 
   terminate(): void {
-    this.#socket.terminate();
-  }
-
-  disconnect(): void {
-    this.#server.refusals.add("memory", {});
     this.#received.length = 0;
-    this.terminate();
+    this.#socket.terminate();
   }
 
   #receive(data: RawData): void {
@@ -154,13 +155,14 @@ export class RouteClient implements MemoryUser {
       this.#isAlive ||= socket.isPaused;
       this.#process();
     });
-    if (socket.bufferedAmount > this.#server.limits.responseBytesMax) this.disconnect();
-    else this.#accountMemory();
+    if (socket.bufferedAmount > this.#server.limits.responseBytesMax) {
+      this.#server.refusals.add("unread-answers", {});
+      this.terminate();
+    } else this.#accountMemory();
   }
 
   #accountMemory(): void {
-    const receivedBytes = RECEIVED_MESSAGE_BYTES * this.#received.length;
-    this.#server.memory.reserve(this, this.#socket.bufferedAmount + this.#pendingBytes + receivedBytes);
+    this.#reserve(this.#socket.bufferedAmount + this.#pendingBytes + memoryOfMessages(this.#received));
   }
 
   #fail(reason: string): void {

@@ -5,13 +5,13 @@
 // it has already read may still grow, up to a limit at which the client is disconnected.
 import type { ChangeStreamEnd, ChangeStreamEvent, SocketRequest, SocketResponse } from "@quorate/client/api";
 import { CommandError, parseUntrustedJson, type Reply, utf8 } from "@quorate/machine";
-import type { MemoryUser, SignIn } from "@quorate/server";
+import type { GatedClient, SignIn } from "@quorate/server";
 import { auditTo, Connection, type LocalOptions } from "@quorate/server";
 import type { RawData, WebSocket } from "ws";
 import { parseJson, type ServerContext } from "./exchange.ts";
 import { keepSignedIn } from "./guard.ts";
 import { jsonBytes } from "./json-bytes.ts";
-import { RECEIVED_MESSAGE_BYTES } from "./limits.ts";
+import { memoryOfMessages } from "./limits.ts";
 import { badRequest, HttpProblem, WRONG_SECRET } from "./problem.ts";
 import { type FinishedCommand, prepareCommand, toAnswer } from "./run-commands.ts";
 import { socketRequest } from "./schemas.ts";
@@ -42,9 +42,10 @@ type WatchRequest = Extract<SocketRequest, { kind: "watch" }>;
 
 const OK: Reply = { kind: "simple", text: "OK" };
 
-export class ClientSocket implements MemoryUser {
+export class ClientSocket {
   readonly #socket: WebSocket;
   readonly #server: ServerContext;
+  readonly #reserve: (bytes: number) => void;
   readonly #connection: Connection;
   readonly #watches = new Map<number, OpenWatch>();
   /**
@@ -61,20 +62,17 @@ export class ClientSocket implements MemoryUser {
   /** Stops the checks that close this WebSocket when its current sign-in is no longer valid. */
   #endSignIn: () => void;
 
-  constructor(
-    socket: WebSocket,
-    remote: string | undefined,
-    server: ServerContext,
-    signIn: SignIn,
-    endSignIn: () => void,
-  ) {
+  constructor(socket: WebSocket, client: GatedClient, server: ServerContext, signIn: SignIn, endSignIn: () => void) {
     this.#endSignIn = endSignIn;
     this.#socket = socket;
     this.#server = server;
+    this.#reserve = client.reservation();
+    client.onOverload = () => this.#drop();
     this.#connection = new Connection({
       replica: server.replica,
       access: server.access,
-      audit: auditTo(server.logger, { server: "http", remote }),
+      audit: auditTo(server.logger, { server: "http", remote: client.host }),
+      client,
       limits: PENDING,
       deadlineMs: server.limits.deadlineMs,
       onBroken: () => this.#closeBroken(),
@@ -119,10 +117,6 @@ export class ClientSocket implements MemoryUser {
 
   terminate(): void {
     this.#socket.terminate();
-  }
-
-  disconnect(): void {
-    this.#disconnect("memory");
   }
 
   #receive(data: RawData, isBinary: boolean): void {
@@ -333,7 +327,8 @@ export class ClientSocket implements MemoryUser {
     if (this.#socket.readyState !== this.#socket.OPEN) return;
     const bytes = jsonBytes(response, this.#server.limits.responseBytesMax - this.#socket.bufferedAmount);
     if (bytes === undefined) {
-      this.#disconnect("unread-answers");
+      this.#server.refusals.add("unread-answers", { route: "/v1/ws" });
+      this.#drop();
       return;
     }
     this.#socket.send(bytes, { binary: false }, () => this.#updatePressure());
@@ -370,23 +365,21 @@ export class ClientSocket implements MemoryUser {
    * Drops the connection of a client that holds too much memory or does not read its answers. It skips the closing handshake of
    * WebSocket, because a client that does not read would not read the close frame either.
    */
-  #disconnect(reason: "memory" | "unread-answers"): void {
-    if (this.#socket.readyState === this.#socket.CLOSED) return;
-    this.#server.refusals.add(reason, { route: "/v1/ws" });
+  #drop(): void {
     this.#socket.terminate();
     this.#release();
   }
 
   #accountMemory(): void {
     if (this.#socket.readyState !== this.#socket.OPEN) return;
-    const receivedBytes = RECEIVED_MESSAGE_BYTES * this.#received.length;
-    this.#server.memory.reserve(this, this.#socket.bufferedAmount + this.#connection.heldBytes + receivedBytes);
+    const receivedBytes = memoryOfMessages(this.#received);
+    this.#reserve(this.#socket.bufferedAmount + this.#connection.heldBytes + receivedBytes);
   }
 
   /** Releases the connection, the memory and the watches of this socket. May be called twice. */
   #release(): void {
     this.#connection.close();
-    this.#server.memory.reserve(this, 0);
+    this.#reserve(0);
     this.#received = [];
     for (const { watch } of this.#watches.values()) watch?.stop();
     this.#watches.clear();

@@ -2,7 +2,6 @@
 import type { ChangeStreamEnd, ChangeStreamEvent } from "@quorate/client/api";
 import { byteString } from "@quorate/machine";
 import type { Exchange } from "./exchange.ts";
-import { jsonBytes } from "./json-bytes.ts";
 import { badRequest, type HttpProblem, problem } from "./problem.ts";
 import type { WatchSink } from "./watches.ts";
 
@@ -48,11 +47,8 @@ class EventStream implements WatchSink {
   }
 
   send(event: ChangeStreamEvent): boolean {
-    const data = jsonBytes(event, this.#exchange.server.limits.heldBytesMax);
-    if (data === undefined) {
-      this.#exchange.disconnect();
-      return false;
-    }
+    const data = this.#exchange.encode(event);
+    if (data === undefined) return false;
     return this.#write(Buffer.concat([Buffer.from(`id: ${event.next}\ndata: `), data, Buffer.from("\n\n")]));
   }
 

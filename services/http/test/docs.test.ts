@@ -49,14 +49,12 @@ describe("docs/http.md", () => {
 
   it("mentions every route, and the real limits", () => {
     for (const { path } of ROUTES) expect(page).toContain(path.replace(/\/\{.*$/, ""));
-    const { bodyBytesMax, connectionsMax, headBytesMax, pipelinedMax, requestsMax, socketsMax, watchesMax } =
-      DEFAULT_HTTP_LIMITS;
+    const { bodyBytesMax, connectionsMax, headBytesMax, pipelinedMax, requestsMax, watchesMax } = DEFAULT_HTTP_LIMITS;
     for (const text of [
       `| connections | ${connectionsMax} |`,
       `${headBytesMax / 1024} KiB, 10 s`,
       `${bodyBytesMax / 1024 / 1024} MiB, 30 s`,
       `${pipelinedMax} of one connection; ${requestsMax} together`,
-      `| WebSockets | ${socketsMax},`,
       `| watches | ${watchesMax},`,
     ])
       expect(page).toContain(text);

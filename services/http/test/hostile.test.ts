@@ -339,17 +339,18 @@ describe("limits", () => {
     expect(await ask(5000)).toMatch(/^HTTP\/1.1 413 /);
   });
 
-  it("refuse requests while the bodies in memory exceed bodyBytesTotalMax", async () => {
-    const { connect, fetch } = await openServer({ limits: { bodyBytesTotalMax: 100_000 } });
+  it("disconnect the client with the largest unfinished body at the memory limit", async () => {
+    const { connect, fetch, replica } = await openServer({ clientMemoryBytes: 100_000 });
     const held = connect();
     held.write(
       "PUT /v1/kv/a HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/octet-stream\r\nContent-Length: 100000\r\n\r\n",
     );
     held.write("x".repeat(80_000));
     const put = () => fetch("/v1/kv/b", { method: "PUT", headers: raw, body: "x".repeat(50_000) });
-    await waitUntil(async () => (await put()).status === 503);
-    held.destroy();
-    await waitUntil(async () => (await put()).status === 200);
+    const ended = readToEnd(held);
+    await waitUntil(() => replica.connections.gate.memory.bytes > 80_000);
+    expect((await put()).status).toBe(200);
+    await ended;
   });
 
   it("refuse more than pipelinedMax requests and close the connection", async () => {
@@ -421,16 +422,14 @@ describe("limits", () => {
     expect(text.match(/HTTP\/1.1 503 /g)).toHaveLength(20);
   });
 
-  it("refuse requests, except health checks, while the unread answers exceed responseBytesTotalMax", async () => {
-    const { connect, fetch, command, port } = await openServer({ limits: { responseBytesTotalMax: 1_000_000 } });
+  it("serve other clients when the unread answers of one client exceed the memory limit", async () => {
+    const { connect, fetch, command, lines } = await openServer({ clientMemoryBytes: 1_000_000 });
     await command("SET", "big", "x".repeat(200_000));
     const socket = connect();
     socket.on("data", () => socket.pause());
     socket.write(postCommand(["MGET", ...Array(60).fill("big")]));
-    await waitUntil(async () => (await send(port, "/v1/status")).status === 503);
-    expect((await send(port, "/livez")).status).toBe(200);
-    socket.destroy();
-    await waitUntil(async () => (await fetch("/v1/status")).status === 200);
+    await waitUntil(() => lines.some((line) => line.includes('"memory"')));
+    expect((await fetch("/v1/status")).status).toBe(200);
   });
 
   it("refuse replies beyond responseBytesMax: as rejected if all commands only read, otherwise as indeterminate", async () => {
@@ -446,8 +445,8 @@ describe("limits", () => {
     expect(replica.machine.index).toBeGreaterThan(0);
   });
 
-  it.runIf(atScale("all"))("disconnect the client with the largest answer beyond heldBytesMax", async () => {
-    const { connect, command, lines } = await openServer({ limits: { heldBytesMax: 15_000_000 } });
+  it.runIf(atScale("all"))("disconnect the client with the largest answer at the memory limit", async () => {
+    const { connect, command, lines } = await openServer({ clientMemoryBytes: 15_000_000 });
     await command("SET", "big", "x".repeat(200_000));
     const greedy = connect();
     let [bytes, isClosed] = [0, false];

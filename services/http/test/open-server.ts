@@ -50,6 +50,7 @@ export interface Response {
 export interface OpenOptions
   extends SoloOptions,
     Partial<Pick<HttpServerOptions, "faults" | "hosts" | "origins" | "others" | "servers" | "tls">> {
+  readonly clientMemoryBytes?: number;
   readonly limits?: Partial<HttpLimits>;
   readonly listen?: Listen;
 }
@@ -63,9 +64,11 @@ export async function openServer({
   servers = [],
   tls,
   listen = { host: "127.0.0.1", port: 0 },
+  clientMemoryBytes,
   ...solo
 }: OpenOptions = {}): Promise<OpenServer> {
   const replica = createSoloReplica(solo);
+  replica.connections.gate.limitMemory(clientMemoryBytes);
   const access = createTestAccess(replica);
   const metrics = createMetrics();
   metrics.watch({ status: () => replica.status(), stats: () => undefined, transport: () => undefined });

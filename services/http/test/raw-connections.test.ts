@@ -34,8 +34,7 @@ const write = (socket: Socket, bytes: string | Buffer): Promise<unknown> =>
   new Promise((resolve) => socket.write(bytes, resolve));
 
 it("no sequence of pipelined requests causes an error in the server, or keeps a share of its limits", async () => {
-  // The limit leaves room for exactly one largest body, with its two values.
-  const { connect, fetch, lines } = await openServer({ limits: { bodyBytesTotalMax: 2 * BODY.length + 2 * 128 } });
+  const { connect, fetch, lines, replica } = await openServer();
   const sequences = [
     ...NAMES.flatMap((first) => NAMES.map((second) => [first, second])),
     ...fc.sample(fc.array(fc.constantFrom(...NAMES), { maxLength: 6 }), scaled({ small: 20, all: 200, long: 5000 })),
@@ -52,6 +51,7 @@ it("no sequence of pipelined requests causes an error in the server, or keeps a 
   const headers = { "content-type": "application/json" };
   const largest = () => fetch("/v1/commands", { method: "POST", headers, body: BODY.padEnd(2 * BODY.length) });
   await expect.poll(async () => (await largest()).status).toBe(200);
+  await expect.poll(() => replica.connections.gate.memory.bytes).toBe(0);
   expect(lines.filter((line) => line.includes('"level":"error"'))).toEqual([]);
 });
 
@@ -95,8 +95,8 @@ const manyWords = (count: number) => ({ words: Array(count).fill(1) });
  */
 const wideText = (length: number): string => "\u0100".padEnd(length, "a");
 
-it("requests that wait behind a blocking command take no more memory than the limit for bodies", async () => {
-  const { connect, fetch } = await openServer({ limits: { bodyBytesTotalMax: HELD_BYTES } });
+it("requests that wait behind a blocking command take no more memory than the limit for clients", async () => {
+  const { connect, fetch } = await openServer({ clientMemoryBytes: HELD_BYTES });
   const body = JSON.stringify({ commands: [BLOCKING, manyWords(20_000)] });
   const before = usedBytes();
   for (let sent = 0; sent < 30; sent++) {
@@ -126,7 +126,7 @@ const sampledMessages = atScale("all") ? WAITING_MESSAGES : WAITING_MESSAGES.sli
 it.each(sampledMessages)(
   "%s messages that wait on WebSockets take little more memory than the limit",
   async (_, message) => {
-    const { fetch, port } = await openServer({ limits: { heldBytesMax: HELD_BYTES } });
+    const { fetch, port } = await openServer({ clientMemoryBytes: HELD_BYTES });
     const before = usedBytes();
     for (let opened = 0; opened < 16; opened++) {
       const socket = new WebSocket(`ws://127.0.0.1:${port}/v1/ws`).on("error", () => {});
@@ -178,19 +178,20 @@ it.each([
   ["refused requests", REQUESTS.probe.repeat(1500)],
   ["requests that Node.js refuses", REQUESTS.withoutHost.repeat(1500)],
 ])("thousands of %s take little memory while they wait behind a watch", async (_, bytes) => {
-  const { connect, fetch } = await openServer();
+  const { connect, fetch } = await openServer({ clientMemoryBytes: HELD_BYTES / 2 });
   await fetch("/livez");
   const before = usedBytes();
   for (let opened = 0; opened < 10; opened++) {
     const socket = connect();
     socket.write(REQUESTS.watch + bytes);
-    await once(socket, "data");
+    await new Promise((resolve) => socket.once("data", resolve).once("close", resolve));
   }
   expect(usedBytes() - before).toBeLessThan(8e6);
 });
 
 it("tiny WebSocket messages count against the memory limit before they are processed", async () => {
-  const { connect, lines } = await openServer({ limits: { heldBytesMax: 500_000 } });
+  // The server gets one slice of them, and the others wait in the gate as bytes.
+  const { connect, lines } = await openServer({ clientMemoryBytes: 200_000 });
   const socket = connect();
   socket.write(REQUESTS.socket);
   await once(socket, "data");

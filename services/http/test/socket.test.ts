@@ -273,7 +273,7 @@ describe("/v1/ws", () => {
     ["without an upgrade", "GET /v1/ws HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n", 426],
     [
       "to another protocol",
-      "GET /livez HTTP/1.1\r\nHost: localhost\r\nConnection: Upgrade\r\nUpgrade: h2c\r\n\r\n",
+      "GET /livez HTTP/1.1\r\nHost: localhost\r\nConnection: Upgrade, close\r\nUpgrade: h2c\r\n\r\n",
       200,
     ],
   ])("answers a request %s with HTTP", async (_, bytes, status) => {
@@ -344,24 +344,24 @@ describe("/v1/ws", () => {
     expect(other.closed?.code).toBe(1006);
   });
 
-  it("disconnects the client with the largest buffers, including queued commands, beyond heldBytesMax", async () => {
-    const server = await openServer({ limits: { heldBytesMax: 400_000 } });
+  it("disconnects the client with the largest buffers, including queued commands, at the memory limit", async () => {
+    const server = await openServer({ clientMemoryBytes: 1_600_000 });
     const [small, large] = [await open(server), await open(server)];
     for (const [client, bytes] of [
-      [small, 150_000],
-      [large, 240_000],
+      [small, 600_000],
+      [large, 960_000],
     ] as const) {
       await client.run("MULTI");
       expect(await client.run("SET", "a", "x".repeat(bytes))).toMatchObject({ reply: "QUEUED" });
     }
-    small.send({ id: 1, kind: "command", words: ["SET", "b", "x".repeat(60_000)] });
+    small.send({ id: 1, kind: "command", words: ["SET", "b", "x".repeat(240_000)] });
     await waitUntil(() => large.closed !== undefined && small.of(1).length === 1);
     expect(await small.run("EXEC")).toMatchObject({ reply: ["OK", "OK"] });
     expect(server.lines.filter((line) => line.includes('"memory"'))).toHaveLength(1);
   });
 
-  it("refuses more than socketsMax WebSockets", async () => {
-    const server = await openServer({ limits: { socketsMax: 1 } });
+  it("refuses more than connectionsMax WebSockets", async () => {
+    const server = await openServer({ limits: { connectionsMax: 1 } });
     await open(server);
     await expect(open(server)).rejects.toThrow("503");
   });

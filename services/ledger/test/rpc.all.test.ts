@@ -149,21 +149,19 @@ it("subscriptions and filters get each block and each matching log once", async 
   await waitUntil(() => messages.length === 1011, "the answers to more requests than the server reads at once");
 });
 
-it("beyond the memory for waiting requests, batches are refused and other clients get answers", async () => {
-  const { url } = await start();
-  const { socket, messages } = await openSocket(url);
+it("beyond the memory for waiting requests, their client is closed and other clients get answers", async () => {
+  const { cluster, url } = await start();
+  cluster.replica(0).connections.gate.limitMemory(40 * 2 ** 20);
+  const { socket } = await openSocket(url);
   // It waits for a nonce, and keeps its fields meanwhile.
   const { raw } = new Wallet(1).sign({ nonce: 1, to: COUNTER });
   const heavy = JSON.stringify([
     { ...request("eth_sendRawTransactionSync", [raw, 20_000]), padding: new Array(250_000).fill({}) },
   ]);
   for (let at = 0; at < 2; at++) socket.send(heavy);
-  await waitUntil(() => messages.length === 1, "the refusal");
-  expect(messages).toMatchObject([{ id: null, error: { code: -32005 } }]);
+  await once(socket, "close");
   const batch = new Array(1000).fill({ id: 1, method: "eth_accounts", params: new Array(16).fill(null) });
-  expect(await (await post(url, batch)).json()).toMatchObject({ error: { code: -32005 } });
-  await rpc(url, "eth_sendRawTransaction", new Wallet(1).sign({ to: COUNTER }).raw);
-  await waitUntil(() => messages.length === 2, "the receipt");
+  expect(await (await post(url, new Array(300_000).fill({}))).json()).toMatchObject({ error: { code: -32005 } });
   expect(await (await post(url, batch)).json()).toHaveLength(1000);
 });
 
@@ -227,7 +225,8 @@ it("a batch of slow calls ends at its limit of time", async () => {
 });
 
 it("a WebSocket with large filters is closed when the subscriptions of all clients reach their memory limit", async () => {
-  const { url } = await start();
+  const { cluster, url } = await start();
+  cluster.replica(0).connections.gate.limitMemory(32 * 2 ** 20);
   const subscribe = async (count: number, filter: object): Promise<WebSocket> => {
     const { socket, messages } = await openSocket(url);
     socket.send(JSON.stringify(Array(count).fill(request("eth_subscribe", ["logs", filter]))));

@@ -697,6 +697,7 @@ export type DiagnosticKind =
   | "applying-behind"
   | "log-time-ahead"
   | "event-loop-lag"
+  | "clients-closed"
   | "low-durability"
   | "spare"
   | "retired"

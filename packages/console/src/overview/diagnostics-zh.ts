@@ -84,6 +84,10 @@ export function inChinese({ amount = 0, kind, members = [], wait }: Diagnostic, 
       `${self} 的事件循环延迟了 ${amount} 毫秒（第 99 百分位）`,
       "检查其 CPU 上的其他负载、非常大的命令和缓慢的模块",
     ],
+    "clients-closed": [
+      `${self} 因过载关闭了客户端连接（自启动以来共 ${amount} 个）`,
+      "在日志行“closed a client because of an overload”中查找其地址和用户；如果该负载是预期的，请增大堆和 clients.memory",
+    ],
     "low-durability": [
       `${self} 的持久性设置为 ${replica.durability}：${replica.durability === "os" ? "如果法定多数同时断电，已确认的命令可能丢失" : "如果法定多数同时停止，全部数据都会丢失"}`,
       "如果这是有意的，则无需处理；否则请将 durability 设为 fsync",

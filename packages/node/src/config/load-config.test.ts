@@ -74,6 +74,7 @@ describe("loadConfig", () => {
       "backup.s3.url": ["s3://one", "s3://two/a", "s3://three/a/"],
       "backup.s3.endpoint": ["https://one", "https://two", "http://three:1"],
       durability: ["fsync", "os", "memory"],
+      "clients.memory": ["128", "256", "512"],
       "snapshot.rate": ["4", "8", "16"],
       access: ["open", "users", "open"],
       "watchdog.limit": ["10", "20", "30"],

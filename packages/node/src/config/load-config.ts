@@ -208,6 +208,7 @@ interface Parsed {
   readonly peers: { readonly listen: Address; readonly addresses?: ReadonlyMap<string, Address> };
   readonly join?: ParsedJoin;
   readonly watchdog?: { readonly limit?: number };
+  readonly clients?: { readonly memory?: number };
   readonly snapshot?: { readonly rate?: number };
   readonly minimum?: { readonly byzantine?: number };
   readonly unsafe?: { readonly heap?: boolean };
@@ -273,6 +274,7 @@ function assemble(
     join,
     servers,
     watchdogMs: (parsed.watchdog?.limit ?? 45) * 1000,
+    clientMemoryBytes: parsed.clients?.memory && parsed.clients.memory * 2 ** 20,
     snapshotBytesPerSecond: (parsed.snapshot?.rate ?? 128) * 2 ** 20,
     byzantineMin: parsed.minimum?.byzantine ?? 0,
     allowsSmallHeap: parsed.unsafe?.heap ?? false,

@@ -33,6 +33,7 @@ export interface ReplicaConfig {
   readonly servers: ReadonlyMap<string, ServerConfig>;
   readonly watchdogMs: number;
   readonly snapshotBytesPerSecond: number;
+  readonly clientMemoryBytes: number | undefined;
   readonly byzantineMin: number;
   readonly allowsSmallHeap: boolean;
   /** The access mode for clients. With `users`, they must sign in. */

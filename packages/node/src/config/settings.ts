@@ -82,6 +82,14 @@ export const SETTINGS: readonly Setting[] = [
     default: "45",
   },
   {
+    key: "clients.memory",
+    help: "MiB for the clients of all servers; by default a quarter of the heap, and at most 512",
+    value: "MIB",
+    fromText: Number,
+    // With less, one command of the largest default size could fill it.
+    schema: z.int({ error: "give a whole number of MiB" }).min(128, { error: "give 128 or more" }),
+  },
+  {
     key: "snapshot.rate",
     help: "total MiB per second at which this replica sends snapshots to other replicas",
     value: "MIB",

@@ -30,11 +30,13 @@ export interface ServersOptions {
   readonly services?: readonly Service[];
   /** Whether clients must sign in, even if there are no users. */
   readonly signInRequired?: boolean;
+  /** The memory for the clients of all servers. Default: a quarter of the heap, and at most 512 MiB. */
+  readonly clientMemoryBytes?: number | undefined;
 }
 
 /** Starts the requested servers of a replica. If one fails to start, the others are closed again. */
 export async function startServers(
-  { services = [], signInRequired = false, ...wanted }: ServersOptions,
+  { services = [], signInRequired = false, clientMemoryBytes, ...wanted }: ServersOptions,
   { replica, logger, instruments }: Pick<ServerHost, "replica" | "logger" | "instruments">,
 ): Promise<readonly ClientServer[]> {
   const all = [...SERVICES, ...services];
@@ -43,6 +45,7 @@ export async function startServers(
     Object.keys(wanted),
     known.map(({ name }) => name),
   );
+  replica.connections.gate.limitMemory(clientMemoryBytes);
   const servers: ClientServer[] = [];
   const access = createAccess(replica, { required: signInRequired });
   const host = { replica, access, logger, instruments };

@@ -1,6 +1,7 @@
 // The facts from which `explain` derives its diagnostics.
 import type { Diagnostic, ExplainReport, StatusReport } from "@quorate/client/api";
 import type { FatalWork, SnapshotProblem, Wait } from "@quorate/engine";
+import type { Overload } from "@quorate/server";
 
 /**
  * The time without a commit from which `quorate explain` reports a stall. It is shorter than the time after which a stalled
@@ -49,6 +50,7 @@ export interface ExplainInput {
   readonly dump?: string;
   /** How far log time is ahead of the members' wall clocks, because it has jumped ahead earlier. Normally 0. */
   readonly logTimeAheadMs?: number;
+  readonly lastOverload?: Overload | undefined;
   readonly eventLoopLagMs?: { readonly p99: number; readonly max: number };
   /** The reason why there is no link to a member, by member name. */
   readonly linkProblems?: Readonly<Record<string, string>>;

@@ -10,6 +10,13 @@ import { printDuration } from "./print-duration.ts";
 
 const BEHIND_COMMITS = 256;
 const LAG_P99_MS = 100;
+/** How long `explain` reports that a client was closed. */
+const OVERLOAD_MS = 600_000;
+const OVERLOAD_CAUSES = {
+  memory: "the memory for clients was full",
+  strangers: "clients that had not signed in were too many or sent too much",
+  heap: "the memory of the process was short",
+};
 const DUMP_CHARS_MAX = 400;
 const NEW_CLUSTER_TODO = "in a new cluster, start every member with the data directory that quorate init created";
 const RECOVERY_RULE = "a member that lost its log must not make a block before it knows its earlier blocks";
@@ -22,6 +29,7 @@ export function findInReplica(input: ExplainInput): readonly Diagnostic[] {
     ...explainApplying(input),
     ...explainLogTime(input),
     ...explainLag(input),
+    ...explainOverload(input),
     ...explainDurability(input),
   ];
 }
@@ -167,6 +175,22 @@ function explainLag({ status, eventLoopLagMs }: ExplainInput): readonly Diagnost
       amount: Math.round(p99),
       what: `the event loop of ${status.replica.name} is late by ${Math.round(p99)} ms (99th percentile; maximum ${Math.round(max)} ms)`,
       todo: "look for other load on its CPU, very large commands, and slow modules",
+    },
+  ];
+}
+
+/** The diagnostic names no address and no user, because every user may read it. */
+function explainOverload({ status, lastOverload }: ExplainInput): readonly Diagnostic[] {
+  if (lastOverload === undefined || lastOverload.agoMs > OVERLOAD_MS) return [];
+  const { agoMs, reason, server, total } = lastOverload;
+  return [
+    {
+      kind: "clients-closed",
+      severity: "warning",
+      members: [status.replica.name],
+      amount: total,
+      what: `${status.replica.name} closed a client of its ${server} server ${printDuration(agoMs)} ago, because ${OVERLOAD_CAUSES[reason]} (${total} closed since the start)`,
+      todo: 'find its address and user in the log line "closed a client because of an overload"; if its load is intended, raise the heap and clients.memory',
     },
   ];
 }

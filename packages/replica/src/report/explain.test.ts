@@ -62,6 +62,17 @@ const anyInput: fc.Arbitrary<ExplainInput> = fc
   });
 
 describe("explainReport for any status", () => {
+  it("reports for ten minutes that a client was closed because of an overload", () => {
+    const [input] = fc.sample(anyInput, 1);
+    const after = (agoMs: number) =>
+      explainReport({
+        ...input!,
+        lastOverload: { server: "redis", reason: "memory", total: 3, agoMs },
+      }).diagnostics.find(({ kind }) => kind === "clients-closed");
+    expect(after(5000)?.what).toMatch(/redis server .* because the memory for clients was full \(3 closed/);
+    expect(after(601_000)).toBeUndefined();
+  });
+
   it("has a critical diagnostic if the replica is not ready", () => {
     fc.assert(
       fc.property(anyInput, (input) => {

@@ -52,6 +52,20 @@ export interface AccessHost extends ReplicaApi {
   readonly connections: { readonly ofTenants: TenantConnections };
 }
 
+/** The connection on which a client signs in. Hosts take turns at checks of passwords, and closed connections get none. */
+export interface SignInSource {
+  readonly host: string;
+  readonly isClosed: boolean;
+}
+
+const IN_PROCESS: SignInSource = { host: "", isClosed: false };
+
+/** A check of a password, and the connections that wait for it. */
+interface Check {
+  readonly match: Promise<string | undefined>;
+  readonly sources: Set<SignInSource>;
+}
+
 export interface Access {
   /** Whether access is open: there are no users, and every client may do everything. This may change with any commit. */
   readonly open: boolean;
@@ -78,7 +92,7 @@ export interface Access {
    * Without `user`, or with `default`, the secret may be any user's token or the password of the user `default`. Rejects with a
    * `CommandError` if the secret cannot be checked now.
    */
-  signIn(user: string | undefined, secret: string): Promise<string | undefined>;
+  signIn(user: string | undefined, secret: string, source?: SignInSource): Promise<string | undefined>;
   /**
    * Waits until this replica has applied all changes of users that the cluster has acknowledged. Resolves with false if that does
    * not succeed within a second.
@@ -129,8 +143,8 @@ export interface AccessOptions {
 }
 
 /**
- * The number of queues for password checks. A hash of the user name selects the queue. Existing and unknown names share the same
- * queues, because otherwise a full queue would show whether a name exists.
+ * The number of queues for the password checks of one host. A hash of the user name selects the queue. Existing and unknown names
+ * share the same queues, because otherwise a full queue would show whether a name exists.
  */
 const SIGN_IN_QUEUES = 64;
 const HASHING_QUEUE = "hashing";
@@ -157,6 +171,7 @@ const WITH_SECRETS: ReadonlySet<string> = new Set(["acl", "auth", "config", "hel
 const LOADING = "LOADING this replica does not know its users yet; try again in a moment";
 const DEFAULT_BARRED = "NOPERM in Byzantine mode, the user default never administers; sign in as an administrator";
 const NEEDS_KEY = "NOPERM in signed-command mode, only key users administer the cluster; sign in with a key";
+const TOO_MANY_SIGN_INS = "OVERLOADED too many clients are signing in; try again in a moment";
 const NOAUTH = "NOAUTH Authentication required.";
 
 export function createAccess(replica: AccessHost, options: AccessOptions = {}): Access {
@@ -182,7 +197,7 @@ class ReplicatedAccess implements Access {
   readonly #remembered = new Set<string>();
   #rememberedRevision: number | undefined;
   #anonymousStamp: SignInStamp = { usersRevision: 0, isConfirmed: false };
-  readonly #checks = new Map<string, Promise<string | undefined>>();
+  readonly #checks = new Map<string, Check>();
   #binding: { readonly epoch: Epoch; readonly revision: number | undefined; readonly isBound: boolean } | undefined;
 
   constructor(
@@ -241,8 +256,8 @@ class ReplicatedAccess implements Access {
     return this.#replica.connections.ofTenants.add(found.tenant, this.#users.connectionsMax(found.tenantName));
   }
 
-  async signIn(user: string | undefined, secret: string): Promise<string | undefined> {
-    const name = await this.#ownerOf(user, secret);
+  async signIn(user: string | undefined, secret: string, source = IN_PROCESS): Promise<string | undefined> {
+    const name = await this.#ownerOf(user, secret, source);
     const refused = name && signInRefusal(this.#replica, name);
     if (refused) throw new CommandError(refused);
     return name;
@@ -262,7 +277,7 @@ class ReplicatedAccess implements Access {
     return new UserSignIn(this.#users, user, isConfirmed);
   }
 
-  async #ownerOf(user: string | undefined, secret: string): Promise<string | undefined> {
+  async #ownerOf(user: string | undefined, secret: string, source: SignInSource): Promise<string | undefined> {
     if (!this.#isLoaded) throw new CommandError(LOADING);
     if (Buffer.byteLength(secret) > SECRET_BYTES_MAX) return undefined;
     const tokenOwner = this.#users.ownerOf(tokenHash(secret));
@@ -276,7 +291,7 @@ class ReplicatedAccess implements Access {
       this.#remember(mark);
       return name;
     }
-    const match = await this.#check(name, secret, `${this.#users.revision} ${mark}`);
+    const match = await this.#check(name, secret, `${this.#users.revision} ${mark}`, source);
     if (match === undefined) return undefined;
     // The user may have changed during the check.
     const current = this.#users.find(name);
@@ -290,15 +305,21 @@ class ReplicatedAccess implements Access {
    * check, and concurrent calls with the same `id` share one computation. Such calls are common, because all WebSockets of a user
    * sign in again at the same moment.
    */
-  #check(name: string, secret: string, id: string): Promise<string | undefined> {
+  #check(name: string, secret: string, id: string, source: SignInSource): Promise<string | undefined> {
     let check = this.#checks.get(id);
     if (check === undefined) {
       const hashes = hashesToCheck(this.#users.find(name), this.#users.hashCounts);
       const queue = String(this.#keyedHash([name]).readUInt32BE() % SIGN_IN_QUEUES);
-      check = this.#runJob(queue, () => findMatch(hashes, secret)).finally(() => this.#checks.delete(id));
+      const sources = new Set<SignInSource>();
+      const job = async (): Promise<string | undefined> => {
+        if ([...sources].every(({ isClosed }) => isClosed)) throw new CommandError(TOO_MANY_SIGN_INS);
+        return await findMatch(hashes, secret);
+      };
+      check = { sources, match: this.#runJob(queue, job, source.host).finally(() => this.#checks.delete(id)) };
       this.#checks.set(id, check);
     }
-    return check;
+    check.sources.add(source);
+    return check.match;
   }
 
   refusal(user: string, command: TableEntry, words?: Words): string | undefined {
@@ -394,10 +415,9 @@ class ReplicatedAccess implements Access {
     return createHmac("sha256", this.#key).update(JSON.stringify(texts)).digest();
   }
 
-  async #runJob<T>(queue: string, job: () => Promise<T>): Promise<T> {
-    const result = this.#queues.run(queue, job);
-    if (result === undefined)
-      throw new CommandError("OVERLOADED too many clients are signing in; try again in a moment");
+  async #runJob<T>(queue: string, job: () => Promise<T>, host?: string): Promise<T> {
+    const result = this.#queues.run(queue, job, host);
+    if (result === undefined) throw new CommandError(TOO_MANY_SIGN_INS);
     return result;
   }
 

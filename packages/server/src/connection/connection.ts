@@ -13,6 +13,7 @@ import type { Access } from "../access/access.ts";
 import { hasPlainSecret } from "../access/secrets.ts";
 import { NO_SIGN_IN, type SignIn } from "../access/sign-in.ts";
 import type { Audit } from "../audit.ts";
+import type { GatedClient } from "../gate/gated-client.ts";
 import type { Words } from "../replica-api.ts";
 import type { RunningReplica } from "../running-replica.ts";
 import { type Answer, Entry, type LocalOptions, type Make, type RunOptions } from "./entry.ts";
@@ -34,6 +35,8 @@ export const DEFAULT_DEADLINE_MS = 10_000;
 export interface ConnectionOptions {
   readonly replica: RunningReplica;
   readonly access: Access;
+  /** The network connection of the client. `signIn` admits it at the gate. */
+  readonly client?: GatedClient;
   readonly limits?: ConnectionLimits | undefined;
   /** The time-out of a command. After it, an unanswered command is answered with an error. */
   readonly deadlineMs?: number | undefined;
@@ -65,6 +68,7 @@ export class Connection {
   signedIn: SignIn = NO_SIGN_IN;
   readonly #replica: RunningReplica;
   readonly #access: Access;
+  readonly #client: GatedClient | undefined;
   readonly #limits: ConnectionLimits;
   readonly #audit: Audit | undefined;
   readonly #pipeline: Pipeline;
@@ -76,6 +80,7 @@ export class Connection {
     const { onBroken, onDefect = ignore, onRested = ignore } = options;
     this.#replica = replica;
     this.#access = access;
+    this.#client = options.client;
     this.#limits = limits;
     this.#audit = audit;
     const start = (entry: Entry): void => this.#start(entry);
@@ -94,6 +99,7 @@ export class Connection {
   /** Signs in a user that needs no secret, such as the user of a client certificate. Undefined signs out. */
   set user(name: string | undefined) {
     this.signedIn = name === undefined ? NO_SIGN_IN : this.#access.signedIn(name, true);
+    if (name !== undefined) this.#client?.admit(name);
   }
 
   /**
@@ -240,13 +246,19 @@ export class Connection {
    * Signs the client in with a password or token. Resolves with false if the secret is wrong. Rejects with a `CommandError` if
    * the secret cannot be checked now, or if the tenant has reached its connection quota.
    */
-  async signIn(user: string | undefined, secret: string): Promise<boolean> {
+  signIn(user: string | undefined, secret: string): Promise<boolean> {
+    const check = this.#signIn(user, secret);
+    return this.#client?.signingIn(check) ?? check;
+  }
+
+  async #signIn(user: string | undefined, secret: string): Promise<boolean> {
     const isConfirmed = await this.#access.catchUp();
-    const name = await this.#access.signIn(user, secret);
+    const name = await this.#access.signIn(user, secret, this.#client);
     if (name === undefined) this.#audit?.("a sign-in failed", { user });
     else {
       this.#countFor(name);
       this.signedIn = this.#access.signedIn(name, isConfirmed);
+      this.#client?.admit(name);
     }
     return name !== undefined;
   }

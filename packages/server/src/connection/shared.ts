@@ -3,6 +3,7 @@ import type { CommandTable, TableEntry } from "@quorate/machine";
 import { type Access, type AccessHost, createAccess } from "../access/access.ts";
 import { SignedCommands } from "../access/signed-commands.ts";
 import { TenantConnections } from "../access/tenant-connections.ts";
+import { Gate } from "../gate/gate.ts";
 import type { HandlerFactory } from "./extension.ts";
 import { Freezes } from "./freezes.ts";
 import { NameTable } from "./names.ts";
@@ -12,6 +13,7 @@ import { WorkQueue } from "./work-queue.ts";
 export class SharedByConnections {
   /** The queue for commands that the engine does not run: commands that servers answer themselves, and stale reads. */
   readonly work: WorkQueue = new WorkQueue();
+  readonly gate: Gate = new Gate();
   readonly ofTenants: TenantConnections = new TenantConnections();
   readonly handlerFactories: readonly HandlerFactory[];
   readonly freezes: Freezes;
@@ -58,7 +60,7 @@ function trusting(users: Access): Access {
     anonymousStamp: undefined,
     permissionsOf: (user) => users.permissionsOf(user),
     connect: () => () => {},
-    signIn: (user, secret) => users.signIn(user, secret),
+    signIn: (user, secret, source) => users.signIn(user, secret, source),
     catchUp: () => users.catchUp(),
     signedIn: (user, isConfirmed) => users.signedIn(user, isConfirmed),
     refusal: () => undefined,

@@ -1,14 +1,15 @@
 // Runs work of a server for a limited time in each turn of the event loop, so that clients cannot starve the replica's consensus.
 // Normally a task runs immediately, and ends before `add` returns.
 import { performance } from "node:perf_hooks";
+import type { ClientMemory, MemoryUser } from "../client-memory.ts";
 
 /**
  * The options of a queue whose tasks must run in order. The code that adds such tasks does not wait for them, so only these
  * limits keep the queue from growing without bound.
  */
 export interface OrderedOptions {
-  /** The maximum memory of the waiting tasks. */
-  readonly bytesMax: number;
+  /** The account in which the waiting tasks count as one consumer. */
+  readonly memory: ClientMemory;
   /** Returns how long the tasks may run in one turn of the event loop, given that other work took `othersMs` in the last turn. */
   turnMs(othersMs: number): number;
   /**
@@ -16,7 +17,7 @@ export interface OrderedOptions {
    * tasks and calls `overflowed`.
    */
   readonly behindMsMax: number;
-  /** Called after the queue has dropped all waiting tasks, because it has exceeded `bytesMax` or `behindMsMax`. */
+  /** Called after the queue has dropped all waiting tasks, as the largest consumer of a full account or after `behindMsMax`. */
   overflowed(): void;
   /** Called when the queue has become empty. */
   drained(): void;
@@ -35,6 +36,7 @@ export class WorkQueue {
   readonly #ordered: OrderedOptions | undefined;
   /** The waiting tasks, oldest first. */
   readonly #tasks = new Set<Task>();
+  readonly #consumer: MemoryUser = { disconnect: () => this.#overflow() };
   #bytes = 0;
   #usedMs = 0;
   #behindSince = 0;
@@ -66,13 +68,17 @@ export class WorkQueue {
       this.#behindSince = performance.now();
     }
     this.#tasks.add({ steps, bytes });
-    this.#bytes += TASK_BYTES + bytes;
-    if (this.#bytes > (this.#ordered?.bytesMax ?? Infinity)) this.#overflow();
+    this.#hold(TASK_BYTES + bytes);
   }
 
   clear(): void {
     this.#tasks.clear();
-    this.#bytes = 0;
+    this.#hold(-this.#bytes);
+  }
+
+  #hold(bytes: number): void {
+    this.#bytes += bytes;
+    this.#ordered?.memory.reserve(this.#consumer, this.#bytes);
   }
 
   readonly #continue = (): void => {
@@ -90,8 +96,8 @@ export class WorkQueue {
         if (this.#ordered === undefined && this.#tasks.delete(task)) this.#tasks.add(task);
         break;
       }
-      this.#tasks.delete(task);
-      this.#bytes -= TASK_BYTES + task.bytes;
+      // The queue may have overflowed while the task ran.
+      if (this.#tasks.delete(task)) this.#hold(-TASK_BYTES - task.bytes);
     }
     if (!this.isBehind) this.#ordered?.drained();
     else if (performance.now() - this.#behindSince > (this.#ordered?.behindMsMax ?? Infinity)) this.#overflow();

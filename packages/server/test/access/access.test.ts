@@ -323,3 +323,13 @@ describe("seal", () => {
     expect(access.seal([])).toEqual([]);
   });
 });
+
+describe("checks of passwords", () => {
+  it("run only while an open connection waits for them", async () => {
+    const fixture = await start();
+    await ok(fixture, "USER.SET ann PASSWORD secret +@all");
+    const signIn = (isClosed: boolean) => fixture.access.signIn("ann", "secret", { host: "a", isClosed });
+    await expect(signIn(true)).rejects.toThrow(CommandError);
+    expect(await Promise.all([signIn(true), signIn(false)])).toEqual(["ann", "ann"]);
+  });
+});

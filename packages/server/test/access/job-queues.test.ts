@@ -39,6 +39,14 @@ describe("JobQueues", () => {
     expect(started.indexOf("short")).toBeLessThanOrEqual(2);
   });
 
+  it("runs at most one job of each other source before a new job, however many queues that source has", async () => {
+    const queues = new JobQueues({ runningMax: 1, waitingMax: 1 });
+    const started: string[] = [];
+    const run = (queue: number, source: string) => queues.run(`${queue}`, async () => started.push(source), source);
+    await Promise.all([...Array.from({ length: 50 }, (_, queue) => run(queue, "flood")), run(7, "other")]);
+    expect(started.indexOf("other")).toBe(2);
+  });
+
   it("refuses a job when its queue is full, and accepts jobs of other queues", async () => {
     const queues = new JobQueues({ runningMax: 1, waitingMax: 2 });
     let finish = (): void => {};

@@ -214,7 +214,7 @@ export class Call {
   hold(bytes: number): void {
     if (this.#holders === 0) return;
     this.#heldBytes += bytes;
-    this.client.hold(bytes);
+    this.client.gated.hold(bytes);
   }
 
   send(message: object, { field, parts }: EncodedList = NO_LIST): void {
@@ -270,7 +270,7 @@ export class Call {
    */
   release(): void {
     if (--this.#holders > 0) return;
-    this.client.hold(-this.#heldBytes);
+    this.client.gated.hold(-this.#heldBytes);
     this.client.end();
   }
 

@@ -115,7 +115,7 @@ export class Callers {
     // Another replica may have acknowledged the user or its password a moment ago.
     await this.read(call, ["USER.REVISION"]);
     if (this.#access.open) throw etcdError("authDisabled");
-    const name = await this.#access.signIn(user, password).catch((error: unknown) => {
+    const name = await this.#access.signIn(user, password, call.client.gated).catch((error: unknown) => {
       throw error instanceof CommandError ? statusOf(error.reply) : error;
     });
     const checked = name === undefined ? undefined : this.#access.permissionsOf(name)?.user;

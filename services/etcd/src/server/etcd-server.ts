@@ -9,7 +9,6 @@ import {
   type Counter,
   clientCertificate,
   countRefusals,
-  HELD_BYTES_MAX,
   type Instruments,
   type Listen,
   type Logger,
@@ -70,11 +69,7 @@ const BY_GATEWAY_PATH = new Map(
   [...METHODS.values()].flatMap((method) => method.gatewayPaths.map((path) => [path, method] as const)),
 );
 
-/**
- * The default limits on the number of connections, and on the memory that all clients together may hold. Most of that memory is
- * in buffers outside of the JavaScript heap.
- */
-const DEFAULT_LIMITS: ClientLimits = { connectionsMax: 16_384, heldBytesMax: Math.max(HELD_BYTES_MAX, 256 * 2 ** 20) };
+const DEFAULT_LIMITS: ClientLimits = { connectionsMax: 16_384 };
 const WATCH_MS_PER_TURN = 4;
 const CHECK_MS = 1000;
 /**
@@ -181,9 +176,10 @@ class EtcdServer implements ClientServer {
     },
   };
 
-  async open({ listen, progress = 5 }: EtcdServerOptions): Promise<void> {
+  async open(options: EtcdServerOptions): Promise<void> {
+    const { listen, progress = 5 } = options;
     const { replica, urls, watches } = this.#parts;
-    const { address: host, port } = await this.#listener.open({ listen, logger: this.#logger, replica });
+    const { address: host, port } = await this.#listener.open(options);
     this.address = printAddress({ host, port });
     urls.open({ host: listen.host, port });
     this.#opening.begin(replica, Infinity);
@@ -286,7 +282,7 @@ class EtcdServer implements ClientServer {
   }
 
   async #serve({ client, headers }: Request, method: Method, protocol: Protocol): Promise<void> {
-    const [server, { name }] = [this.#parts, method];
+    const [server, { name }, { gated }] = [this.#parts, method, client];
     const call = new Call(method, client, protocol, headers);
     const isLasting = method.isStream || name === "Lock" || name === "Campaign";
     if (isLasting) this.#lasting.add(call);
@@ -296,7 +292,9 @@ class EtcdServer implements ClientServer {
       // The replica runs until its servers have closed, so it can still serve a short call.
       if (isLasting && this.#closing !== undefined) throw etcdError("stopped");
       if (call.needsLeader && this.#lacksQuorum) throw etcdError("noQuorum");
-      if (server.access.open || server.access.anonymous !== undefined) this.#clients.admit(client);
+      // The headers admit a client at the gate, because its first requests may exceed the allowance of strangers.
+      if (gated.isStranger && !(name in PUBLIC_HANDLERS))
+        gated.admit((await gated.signingIn(Promise.resolve(server.callers.identify(call, headers)))).user);
       // Wait for the request before identifying the user, because a client can delay its request until its token has expired or
       // its user has another password.
       await call.arrived();
@@ -305,7 +303,7 @@ class EtcdServer implements ClientServer {
         const context = { server, call, caller: await server.callers.identify(call, headers) };
         // The connection may have closed during the sign-in, and the client may have repeated the request elsewhere.
         if (client.socket.destroyed) throw etcdError("canceled");
-        this.#clients.admit(client);
+        gated.admit(context.caller.user);
         checkNeed(context);
         if (isLasting) keepSignedIn(context);
         call.finish(undefined, await HANDLERS[name]!(context));
@@ -362,11 +360,6 @@ class EtcdServer implements ClientServer {
         "waiting_calls",
         "Calls of etcd clients that wait because the replica has refused them.",
         () => callers.waitingCount,
-      ],
-      [
-        "held_bytes",
-        "Memory for the calls, watches and unread responses of etcd clients.",
-        () => this.#clients.heldBytes,
       ],
       ["watchers", "Open watches of etcd clients.", () => lags().length],
       [

@@ -6,12 +6,14 @@ import { createServer as createHttp2Server, type Http2Session, type ServerHttp2S
 import { type AddressInfo, createServer, type Server, type Socket } from "node:net";
 import { createServer as createTlsServer, type TLSSocket } from "node:tls";
 import {
-  BoundedResponse,
+  CountedResponse,
   joinUnreadChunks,
-  listenAt,
+  type ListenerHost,
+  listenForClients,
   type Opening,
+  plainStreamOf,
   readClientCertificates,
-  type ServerHost,
+  readThroughStream,
   type ServerTls,
   showCertificate,
   tlsOptions,
@@ -68,7 +70,7 @@ export class Listener {
   readonly #http1 = createHttp1Server({
     maxHeaderSize: HEADERS_BYTES_MAX,
     keepAliveTimeout: 0,
-    ServerResponse: BoundedResponse,
+    ServerResponse: CountedResponse,
   });
   readonly #http2 = createHttp2Server(HTTP2_OPTIONS);
   readonly #sessions = new Set<Http2Session>();
@@ -100,6 +102,7 @@ export class Listener {
       }
     });
     this.#http2.on("session", (session) => this.#serveHttp2(session, this.#entering!));
+    this.#http1.on("connection", readThroughStream);
     this.#http1.on("request", (input, output) => {
       const client = clients.of(input.socket);
       // Node.js reads further requests of the connection without a limit, and holds their responses.
@@ -112,11 +115,10 @@ export class Listener {
   }
 
   /** Starts to listen, and resolves with the bound address and port. */
-  async open({ listen, logger, replica }: Pick<ServerHost, "listen" | "logger" | "replica">): Promise<AddressInfo> {
-    await listenAt(listen, this.#server, "etcd");
-    replica.connections.freezes.guard(this.#server, "etcd", logger);
+  async open(host: ListenerHost): Promise<AddressInfo> {
+    await listenForClients(host, this.#server, "etcd");
     const onError = ({ message }: Error): void =>
-      logger.error({ server: "etcd", error: message }, "the etcd server failed");
+      host.logger.error({ server: "etcd", error: message }, "the etcd server failed");
     return this.#server.on("error", onError).address() as AddressInfo;
   }
 
@@ -171,7 +173,7 @@ export class Listener {
       return;
     }
     this.#entering = client;
-    this.#http2.emit("connection", client.socket);
+    this.#http2.emit("connection", plainStreamOf(client.socket));
     this.#entering = undefined;
   }
 
@@ -192,8 +194,8 @@ export class Listener {
       (stream: ServerHttp2Stream, headers: IncomingHttpHeaders, _: number, raw: readonly string[]) => {
         // A client can keep any stream open, and repeat large headers with a few bytes.
         const bytes = raw.reduce((sum, text) => sum + 2 * text.length, STREAM_BYTES);
-        stream.on("error", ignore).on("close", () => client.hold(-bytes));
-        client.hold(bytes);
+        stream.on("error", ignore).on("close", () => client.gated.hold(-bytes));
+        client.gated.hold(bytes);
         joinUnreadChunks(stream);
         const request = { client, method: String(headers[":method"]), ...partsOf(String(headers[":path"])), headers };
         if (headers["content-type"]?.startsWith("application/grpc") === true) return onGrpc(request, stream);

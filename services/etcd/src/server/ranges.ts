@@ -21,6 +21,8 @@ const READ_ATTEMPTS = 3;
  */
 const SORTED_BYTES = 1024;
 const PART_BYTES = 512 * 1024;
+/** While clients use less than this part of their memory, a range keeps its encoded keys instead of reading them twice. */
+const SPARE_SHARE = 1 / 4;
 const field = "kvs";
 
 /**
@@ -109,7 +111,8 @@ async function readByKey(request: RangeMessage, context: Context, hold: Hold): P
     }
     const part = call.encodeList(field, keyValuesIn(keys));
     bytes += part.length;
-    if (restKey === undefined && call.client.hasSpareMemory) hold(parts[parts.push(part) - 1]!.length);
+    if (restKey === undefined && server.replica.connections.gate.memory.fill < SPARE_SHARE)
+      hold(parts[parts.push(part) - 1]!.length);
     else {
       restKey ??= bytesOfText(keyValueIn(itemsIn(keys)[0])!.key);
       restCount += itemsIn(keys).length;

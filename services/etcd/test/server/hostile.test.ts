@@ -5,7 +5,6 @@ import { connect as connectTcp, type Socket } from "node:net";
 import { atEnd, scaled, usedBytes } from "@quorate/test-kit";
 import fc from "fast-check";
 import { expect, it } from "vitest";
-import type { ClientLimits } from "../../src/server/clients.ts";
 import { FrameSplitter, frameHead } from "../../src/wire/frames.ts";
 import { METHODS } from "../../src/wire/schema.ts";
 import { EVERYTHING, TestClient } from "../client.ts";
@@ -54,7 +53,7 @@ const closed = (emitter: Socket | ClientHttp2Session): Promise<unknown> =>
 
 async function expectUnharmed({ client, metric }: Opened): Promise<void> {
   await client.put("after", "1");
-  await expect.poll(() => Promise.all(["calls", "watchers", "held_bytes"].map(metric))).toEqual([0, 0, 0]);
+  await expect.poll(() => Promise.all(["calls", "watchers", "client_memory_bytes"].map(metric))).toEqual([0, 0, 0]);
 }
 
 it.each([
@@ -122,7 +121,7 @@ it.each([
     (session: ClientHttp2Session) => streamOf(session, "Range").end(encoded("Range", ALL)),
   ],
 ])("a client with many %s is disconnected at the memory limit, and no other is", async (_, open) => {
-  const opened = await openServer({ limits: { heldBytesMax: 4_000_000 } });
+  const opened = await openServer({ clientMemoryBytes: 4_000_000 });
   await Promise.all(putsOf("k", 200, "x".repeat(1000)).map(opened.run));
   const [watch, session] = [await opened.client.watch({ key: "after" }), sessionOf(opened)];
   for (let count = 0; count < 800; count++) open(session);
@@ -153,7 +152,7 @@ it("a client that sends renewals and reads no response is no longer read", async
   await once(stream, "response");
   for (let count = 0; count < 100; count++) await opened.client.put("a");
   const renewed = opened.replica.submissions.reduce((sum, { words }) => sum + words.length, 0);
-  expect([renewed < 20_000, (await opened.metric("held_bytes")) < 3_000_000]).toEqual([true, true]);
+  expect([renewed < 20_000, (await opened.metric("client_memory_bytes")) < 3_000_000]).toEqual([true, true]);
   stream.destroy();
   await expectUnharmed(opened);
 });
@@ -190,8 +189,8 @@ it("a short message, and the start of the next one, do not keep the buffer of a 
 });
 
 /** Starts a server that requires clients to sign in, with a client that is signed in as root. */
-async function closedServer(limits: Partial<ClientLimits> = {}) {
-  const opened = await openServer({ limits });
+async function closedServer(options: Parameters<typeof openServer>[0] = {}) {
+  const opened = await openServer(options);
   const user = { name: "root", password: "secret" };
   await opened.client.call("UserAdd", user);
   await opened.client.call("UserGrantRole", { user: "root", role: "root" });
@@ -204,7 +203,7 @@ it.each([
   ["streams that need no sign-in", 200, { ":path": "/livez" }],
   ["streams with large headers", 20, { ":path": "/livez", pad: Array(4).fill("x".repeat(3900)) }],
 ])("%s count, and only the client without a sign-in is disconnected for them", async (_, count, headers) => {
-  const opened = await closedServer({ heldBytesMax: 4_000_000 });
+  const opened = await closedServer({ clientMemoryBytes: 4_000_000 });
   const stream = await opened.root.watch({ key: "a" });
   // They hold more than the other client ever does.
   for (let at = 0; at < 1000; at++) stream.send({ create_request: { key: `w${at}` } });
@@ -216,8 +215,15 @@ it.each([
   expect((await stream.next()).events).toHaveLength(1);
 });
 
+it("the first request of a connection may exceed the allowance of strangers if it has a token", async () => {
+  const opened = await closedServer({ clientMemoryBytes: 4_000_000 });
+  const stream = streamOf(sessionOf(opened), "Put", opened.root.raw.headers);
+  stream.resume().end(encoded("Put", { key: Buffer.from("a"), value: Buffer.alloc(1_000_000) }));
+  expect(await once(stream, "trailers")).toContainEqual(expect.objectContaining({ "grpc-status": "0" }));
+});
+
 it("clients without a sign-in give way at the connection limit, also with open calls", async () => {
-  const opened = await closedServer({ connectionsMax: 4 });
+  const opened = await closedServer({ limits: { connectionsMax: 4 } });
   await opened.root.put("a");
   for (let count = 1; count <= 2; count++) {
     streamOf(sessionOf(opened), "Authenticate");

@@ -7,14 +7,17 @@ import { etcdModule } from "../../src/module/index.ts";
 import { type EtcdSettings, startEtcdServer } from "../../src/server/etcd-server.ts";
 import { TestClient } from "../client.ts";
 
-type Options = EtcdSettings & Partial<Pick<ServerHost, "tls">> & Pick<SoloOptions, "config">;
+type Options = EtcdSettings &
+  Partial<Pick<ServerHost, "tls">> &
+  Pick<SoloOptions, "config"> & { readonly clientMemoryBytes?: number };
 
 /**
  * Starts an etcd server on one in-memory replica, and connects one client. Both close when the test ends, and the test fails if
  * the server has logged an error.
  */
-export async function openServer({ config = {}, tls, ...settings }: Options = {}) {
+export async function openServer({ config = {}, tls, clientMemoryBytes, ...settings }: Options = {}) {
   const replica = createSoloReplica({ modules: [etcdModule], config });
+  replica.connections.gate.limitMemory(clientMemoryBytes);
   const { instruments } = createMetrics();
   const host = testHost(replica, { instruments, tls });
   const errors: unknown[] = [];
@@ -37,6 +40,6 @@ export async function openServer({ config = {}, tls, ...settings }: Options = {}
     run: (words: readonly string[] | string) =>
       call(replica, ...((typeof words === "string" ? words.split(" ") : words) as [string, ...string[]])),
     metric: async (name: string) =>
-      Number(new RegExp(`^quorate_etcd_${name} (.*)`, "m").exec((await instruments.scrape()).text)?.[1]),
+      Number(new RegExp(`^quorate_(?:etcd_)?${name} (.*)`, "m").exec((await instruments.scrape()).text)?.[1]),
   };
 }

@@ -19,7 +19,7 @@ const nameOf = (at: number): string => `k${String(at).padStart(5, "0")}`;
 
 /** Starts a server with 60 keys whose values total 6 MB. */
 async function withLongList() {
-  const opened = await openServer({ limits: { heldBytesMax: LIMIT_BYTES } });
+  const opened = await openServer({ clientMemoryBytes: LIMIT_BYTES });
   for (let at = 0; at < 60; at++) await opened.run(["ETCD.PUT", nameOf(at), String(at % 10).repeat(100_000)]);
   return opened;
 }
@@ -41,7 +41,7 @@ it("a list that is larger than the memory for all clients arrives whole, through
   const json: Json = await response.json();
   const kvs = json.kvs.map(({ key, value }: Json) => ({ key: atob(key), value: atob(value) }));
   expect(summaryOf({ ...json, kvs })).toEqual(["60", true, expected(50)]);
-  await expect.poll(() => metric("held_bytes")).toBe(0);
+  await expect.poll(() => metric("client_memory_bytes")).toBe(0);
 });
 
 it.each([
@@ -57,7 +57,7 @@ it.each([
   await once(stream.end(Buffer.concat([frameHead(bytes.length), bytes])), "response");
   const { header } = await client.call("DeleteRange", EVERYTHING);
   if (compacts) await client.call("Compact", { revision: header.revision });
-  expect(await metric("held_bytes")).toBeLessThan(LIMIT_BYTES / 2);
+  expect(await metric("client_memory_bytes")).toBeLessThan(LIMIT_BYTES / 2);
   const message = Buffer.concat(await stream.toArray());
   const isWhole = message.readUInt32BE(1) === message.length - 5;
   expect([(await trailers)[0]["grpc-status"], isWhole]).toEqual(compacts ? ["11", false] : ["0", true]);

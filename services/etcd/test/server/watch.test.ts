@@ -48,7 +48,7 @@ it("a watcher that does not read holds little memory, delays no other, and later
   const [slow, quick] = [await (await TestClient.connect(url)).watch(EVERYTHING), await client.watch(EVERYTHING)];
   for (let count = 0; count < 100; count++) await Promise.all([client.put("a", "x".repeat(100_000)), quick.next()]);
   expect(await metric("watch_lag_revisions")).toBeGreaterThan(80);
-  expect(await metric("held_bytes")).toBeLessThan(1_000_000);
+  expect(await metric("client_memory_bytes")).toBeLessThan(1_000_000);
   const revisions = (await eventsOf(slow, 100)).map(({ kv }) => Number(kv.mod_revision));
   expect(revisions).toEqual(Array.from({ length: 100 }, (_, at) => at + 2));
 });
@@ -58,7 +58,7 @@ it("closed streams leave no watch, call or memory", async () => {
   const streams = await Promise.all(["a", "b"].map((key) => client.watch({ key })));
   expect(server.clients!.report().watches).toMatchObject([{ key: "YQ==", end: "YQA=" }, { key: "Yg==" }]);
   for (const stream of streams) stream.cancel();
-  await expect.poll(() => Promise.all(["watchers", "calls", "held_bytes"].map(metric))).toEqual([0, 0, 0]);
+  await expect.poll(() => Promise.all(["watchers", "calls", "client_memory_bytes"].map(metric))).toEqual([0, 0, 0]);
 });
 
 it("without a quorum, only the streams that ask for a leader end", async () => {

@@ -2,9 +2,9 @@
 import { setMaxListeners } from "node:events";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import type { Reply } from "@quorate/machine";
-import { Connection, type RouteHost, type SignIn } from "@quorate/server";
+import { Connection, type RouteHost, type RouteMemory, type SignIn } from "@quorate/server";
 import type { ReadShares } from "./read-shares.ts";
-import { LIMIT_EXCEEDED, RESPONSE_TOO_LARGE, RpcError, rpcErrorOf, SERVER_ERROR } from "./rpc-error.ts";
+import { RESPONSE_TOO_LARGE, RpcError, rpcErrorOf, SERVER_ERROR } from "./rpc-error.ts";
 
 const [SEND, PARK, QUERY] = ["ETH.SEND", "PARK", "ETH.QUERY"].map((word) => Buffer.from(word)) as [
   Buffer,
@@ -37,24 +37,13 @@ function nullIfRefused(error: unknown): string {
   throw error;
 }
 
-/**
- * The limit on the total size of the long results, of all clients, that are being assembled from several queries. A larger result
- * would be useless, because the HTTP server does not send so large an answer.
- */
-const PARTS_BYTES_MAX = 120 * 1024 * 1024;
-
-/**
- * The state that all JSON-RPC clients of a replica share: how much time each user may still spend on reads, and the total size of
- * the long results that are being assembled from several queries.
- */
-export interface Readers {
-  readonly shares: ReadShares;
-  partsBytes: number;
-}
+/** The size limit for one result that is assembled from several queries. The HTTP server would not send a larger answer. */
+const RESULT_BYTES_MAX = 120 * 1024 * 1024;
 
 export class Caller {
   readonly #host: RouteHost;
-  readonly #readers: Readers;
+  readonly #shares: ReadShares;
+  readonly #memory: RouteMemory;
   readonly #signIn: SignIn;
   /**
    * Aborts this client's waiting reads when the client disconnects. The controller is created only when a read must wait.
@@ -67,8 +56,9 @@ export class Caller {
   /** The total running time of this caller's reads. */
   readMs = 0;
 
-  constructor(host: RouteHost, readers: Readers, signIn: SignIn) {
-    this.#readers = readers;
+  constructor(host: RouteHost, shares: ReadShares, signIn: SignIn, memory: RouteMemory) {
+    this.#shares = shares;
+    this.#memory = memory;
     this.#host = host;
     this.#signIn = signIn;
     this.user = signIn.user;
@@ -118,31 +108,28 @@ export class Caller {
    * apply commits.
    */
   async #readParts(words: readonly Uint8Array[], first: Reply): Promise<string> {
-    const readers = this.#readers;
     let text = "";
     try {
       for (let reply = first; ; ) {
         const [part = "", cursor] = (reply.kind === "array" ? reply.items : [reply]).map(textIn);
         text += part;
-        readers.partsBytes += part.length;
-        if (text.length > PARTS_BYTES_MAX)
+        this.#memory.hold(part.length);
+        if (text.length > RESULT_BYTES_MAX)
           throw new RpcError(RESPONSE_TOO_LARGE, "response too large; ask for each transaction of the block");
-        if (readers.partsBytes > PARTS_BYTES_MAX)
-          throw new RpcError(LIMIT_EXCEEDED, "too many large results at once; try again in a moment");
         if (cursor === undefined) return text;
         await nextTurn();
         reply = await this.#readOnce([...words, Buffer.from(cursor)], true);
       }
     } finally {
-      readers.partsBytes -= text.length;
+      this.#memory.hold(-text.length);
     }
   }
 
   async #readOnce(words: readonly Uint8Array[], stale: boolean): Promise<Reply> {
-    const { shares } = this.#readers;
+    const shares = this.#shares;
     let usedMs = 0;
     if (this.#isClosed) throw CLOSED;
-    if (!shares.beginNow(this.user)) await this.#awaitShare();
+    if (!shares.beginNow(this.user)) await shares.begin(this.user, this.closing);
     try {
       return await this.#run(words, stale, (ms) => (usedMs = ms));
     } finally {
@@ -151,11 +138,13 @@ export class Caller {
     }
   }
 
-  #awaitShare(): Promise<void> {
+  /** A signal that is aborted when the client disconnects. */
+  get closing(): AbortSignal {
+    if (this.#isClosed) return AbortSignal.abort(CLOSED);
     this.#left ??= new AbortController();
     // Each send of a batch can wait for a read.
     setMaxListeners(0, this.#left.signal);
-    return this.#readers.shares.begin(this.user, this.#left.signal);
+    return this.#left.signal;
   }
 
   /**

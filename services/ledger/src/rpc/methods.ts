@@ -144,7 +144,8 @@ async function sendAndWait(context: MethodContext, inTurn: InTurn, raw: unknown,
       );
     // A block may have arrived during the query.
     const { number } = blocks;
-    if (number === seen) await blocks.next(leftMs);
+    // The wait ends with the connection, because nothing counts the memory of a closed client's request.
+    if (number === seen) await blocks.next(leftMs, caller.closing);
     seen = number;
   }
 }

@@ -35,16 +35,19 @@ export class NewBlocks {
     return () => this.#listeners.delete(listener);
   }
 
-  /** Resolves at the next block, or after `timeoutMs`. */
-  next(timeoutMs: number): Promise<void> {
+  /** Resolves at the next block, after `timeoutMs`, or when the signal is aborted. */
+  next(timeoutMs: number, signal: AbortSignal): Promise<void> {
     return new Promise((resolve) => {
       const end = (): void => {
         clearTimeout(timer);
         remove();
+        signal.removeEventListener("abort", end);
         resolve();
       };
       const timer = setTimeout(end, timeoutMs).unref();
       const remove = this.listen(end);
+      if (signal.aborted) end();
+      else signal.addEventListener("abort", end);
     });
   }
 

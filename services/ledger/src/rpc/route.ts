@@ -1,7 +1,7 @@
 // JSON-RPC 2.0 at `/eth`: single requests and batches, over HTTP and WebSocket.
 
 import { parseUntrustedJson } from "@quorate/machine";
-import { ClientMemory, HELD_BYTES_MAX, type Route, type RouteHost, type RouteSession } from "@quorate/server";
+import type { Route, RouteHost, RouteMemory, RouteSession } from "@quorate/server";
 import { CertificateCollector } from "../stake/certify.ts";
 import { Caller } from "./caller.ts";
 import { Filters } from "./filters.ts";
@@ -28,29 +28,9 @@ const BATCH_BYTES_MAX = 25 * 1024 * 1024;
  * the batch fail.
  */
 const BATCH_MS_MAX = 5000;
-/**
- * The limit on the total size of the results in unfinished JSON-RPC batches, over all clients. It is needed because the memory
- * limit of the HTTP server covers only finished answers.
- */
-const TOTAL_BYTES_MAX = HELD_BYTES_MAX / 4;
-/**
- * The size of the results that each JSON-RPC batch may have even if the limit for all batches together (`TOTAL_BYTES_MAX`) is
- * exceeded.
- */
-const OWN_RESULT_BYTES = 16 * 1024;
-/**
- * The memory limit for the parsed, unanswered JSON-RPC messages of all clients. It is needed because the HTTP server counts only
- * the size of their text, and a parsed message can take 60 times as much memory.
- */
-const WAITING_BYTES_MAX = 32 * 1024 * 1024;
-/**
- * The memory that each client's unanswered messages may use even if the limit for all clients together (`WAITING_BYTES_MAX`) is
- * exceeded.
- */
-const OWN_BYTES = 16 * 1024;
+/** The memory limit for one parsed message, which can take 60 times as much as its text. It also bounds the time for parsing. */
+const PARSED_BYTES_MAX = 32 * 1024 * 1024;
 const REQUEST_BYTES = 1024;
-/** The memory limit for the subscriptions of all clients. Beyond it, the WebSocket whose subscriptions take the most is closed. */
-const SUBSCRIBED_BYTES_MAX = 32 * 1024 * 1024;
 /** The maximum nesting depth of objects and arrays in the parameters. It is limited because `JSON.stringify` is recursive. */
 const DEPTH_MAX = 8;
 
@@ -58,10 +38,8 @@ export function createRpcRoute(host: RouteHost): Route {
   const { instruments, replica } = host;
   const blocks = new NewBlocks(replica);
   const filters = new Filters();
-  const subscribed = new ClientMemory(SUBSCRIBED_BYTES_MAX);
-  const readers = { shares: new ReadShares(), partsBytes: 0 };
+  const shares = new ReadShares();
   const certificates = new CertificateCollector(replica);
-  const total = { bytes: 0, waitingBytes: 0 };
   const sent = instruments.counter(
     "ledger_transactions_total",
     "Transactions that this replica got by JSON-RPC, by status.",
@@ -77,70 +55,53 @@ export function createRpcRoute(host: RouteHost): Route {
   return {
     path: "/eth",
     need: "rules",
-    open(signIn, socket) {
-      const caller = new Caller(host, readers, signIn);
-      const subscriptions = socket && new Subscriptions(socket, caller, blocks, subscribed);
-      return new RpcSession({ host, caller, blocks, filters, certificates, subscriptions, count }, total);
+    open(signIn, socket, memory) {
+      const caller = new Caller(host, shares, signIn, memory);
+      const subscriptions = socket && new Subscriptions(socket, caller, blocks, memory);
+      return new RpcSession({ host, caller, blocks, filters, certificates, subscriptions, count }, memory);
     },
   };
 }
 
 /** What one JSON-RPC message (a request or a batch) has used so far: the size of its results, and the running time of its reads. */
 interface Results {
-  /** Whether the message is a batch, whose results stay in the heap until its last request is answered. */
-  readonly isBatch: boolean;
   bytes: number;
   ms: number;
 }
 
-/** The memory of the unfinished messages of all clients: `bytes` for their results, and `waitingBytes` for the parsed requests. */
-interface Totals {
-  bytes: number;
-  waitingBytes: number;
-}
-
 class RpcSession implements RouteSession {
   readonly #context: MethodContext;
-  readonly #total: Totals;
+  readonly #memory: RouteMemory;
   /**
    * The end of this client's queue of reads. Reads run one after the other, so that one client cannot keep the replica busy with
    * many slow calls at the same time.
    */
   #reads: Promise<unknown> = Promise.resolve();
-  #waitingBytes = 0;
   #isClosed = false;
 
-  constructor(context: MethodContext, total: Totals) {
-    this.#total = total;
+  constructor(context: MethodContext, memory: RouteMemory) {
+    this.#memory = memory;
     this.#context = context;
   }
 
   async answer(text: string): Promise<string | undefined> {
+    const parsedBytes = VALUE_BYTES * countValues(text);
+    if (parsedBytes > PARSED_BYTES_MAX)
+      return failure(null, new RpcError(LIMIT_EXCEEDED, "the message has too many values; send smaller ones"));
     let message: unknown;
     try {
       message = parseUntrustedJson(text);
     } catch {
       return failure(null, new RpcError(PARSE_ERROR, "parse error"));
     }
-    const bytes = memoryOf(text, Array.isArray(message) ? Math.min(message.length, BATCH_MAX) : 1);
-    if (this.#total.waitingBytes + bytes > WAITING_BYTES_MAX && this.#waitingBytes + bytes > OWN_BYTES) {
-      const { id = null } = (message ?? {}) as Readonly<Record<string, unknown>>;
-      const error = new RpcError(LIMIT_EXCEEDED, "too many requests at once; send fewer or smaller ones");
-      return failure(typeof id === "object" ? null : id, error);
-    }
-    const results = { isBatch: Array.isArray(message), bytes: 0, ms: 0 };
-    this.#addWaiting(bytes);
+    const bytes = parsedBytes + REQUEST_BYTES * (Array.isArray(message) ? Math.min(message.length, BATCH_MAX) : 1);
+    const results = { bytes: 0, ms: 0 };
+    this.#memory.hold(bytes);
     try {
       return await this.#answerAll(message, results);
     } finally {
-      this.#total.bytes -= results.bytes;
-      this.#addWaiting(-bytes);
+      this.#memory.hold(-bytes - results.bytes);
     }
-  }
-
-  #addWaiting(bytes: number): void {
-    this.#waitingBytes += bytes;
-    this.#total.waitingBytes += bytes;
   }
 
   async #answerAll(message: unknown, results: Results): Promise<string | undefined> {
@@ -216,21 +177,11 @@ class RpcSession implements RouteSession {
     return done;
   }
 
-  /**
-   * Adds the size of one answer to two totals: that of the JSON-RPC message to which the answer belongs (`results`), and that of
-   * all clients. Throws if the message is a large batch, and the batches of all clients already use too much memory.
-   */
+  /** Adds the size of one answer to the results of its message, and to the client's memory. */
   #count(results: Results, bytes: number): void {
-    if (results.isBatch && results.bytes + bytes > OWN_RESULT_BYTES && this.#total.bytes > TOTAL_BYTES_MAX)
-      throw new RpcError(LIMIT_EXCEEDED, "too many large batches at once; try again in a moment");
     results.bytes += bytes;
-    this.#total.bytes += bytes;
+    this.#memory.hold(bytes);
   }
-}
-
-/** Estimates the memory of a parsed message, without its strings. */
-function memoryOf(text: string, requests: number): number {
-  return REQUEST_BYTES * requests + VALUE_BYTES * countValues(text);
 }
 
 function atMost(count: number, parameters: readonly unknown[]): readonly unknown[] {

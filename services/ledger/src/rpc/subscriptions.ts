@@ -1,5 +1,5 @@
 // The subscriptions of one WebSocket. Each one gets every block once and in order, or the WebSocket is closed.
-import type { ClientMemory, MemoryUser, RouteSocket } from "@quorate/server";
+import type { RouteMemory, RouteSocket } from "@quorate/server";
 import type { Caller } from "./caller.ts";
 import type { Cursor } from "./cursor.ts";
 import { newId } from "./filters.ts";
@@ -14,18 +14,18 @@ function memoryOf({ interest }: Cursor): number {
   return text.length + VALUE_BYTES * countValues(text);
 }
 
-export class Subscriptions implements MemoryUser {
+export class Subscriptions {
   readonly #socket: RouteSocket;
   readonly #caller: Caller;
   readonly #blocks: NewBlocks;
   readonly #cursors = new Map<unknown, Cursor>();
-  readonly #memory: ClientMemory;
+  readonly #memory: RouteMemory;
   #bytes = 0;
   #stopListening: (() => void) | undefined;
   #isSending = false;
   #isClosed = false;
 
-  constructor(socket: RouteSocket, caller: Caller, blocks: NewBlocks, memory: ClientMemory) {
+  constructor(socket: RouteSocket, caller: Caller, blocks: NewBlocks, memory: RouteMemory) {
     this.#socket = socket;
     this.#caller = caller;
     this.#blocks = blocks;
@@ -62,16 +62,9 @@ export class Subscriptions implements MemoryUser {
     this.#stopListening?.();
   }
 
-  disconnect(): void {
-    this.close();
-    this.#socket.close(
-      "the subscriptions of all clients take too much memory; use smaller filters, or another replica",
-    );
-  }
-
   #hold(bytes: number): void {
     this.#bytes += bytes;
-    this.#memory.reserve(this, this.#bytes);
+    this.#memory.hold(bytes);
   }
 
   async #send(): Promise<void> {

@@ -1,21 +1,16 @@
-// Limits of the Redis server, for each client and for all clients together.
-import { type ConnectionLimits, DEFAULT_CONNECTION_LIMITS, HELD_BYTES_MAX, OPENING_MS } from "@quorate/server";
+// Limits of the Redis server. The gate limits the memory of all clients together.
+import { type ConnectionLimits, DEFAULT_CONNECTION_LIMITS, OPENING_MS } from "@quorate/server";
 import { DEFAULT_REQUEST_LIMITS, type RequestLimits } from "./request-parser.ts";
 
 export interface RedisLimits extends RequestLimits, ConnectionLimits {
   readonly clientsMax: number;
-  /** The soft limit on a client's unread replies. Above it, the server runs no more of the client's commands. */
+  /** The soft limit on a client's unread replies. Above it, the server runs no more of its commands, but still reads them. */
   readonly unsentBytesSoft: number;
   /**
    * The hard limit on a client's unread replies. Above it, the client is disconnected. It must exceed the size of the largest
    * reply.
    */
   readonly unsentBytesMax: number;
-  /**
-   * The memory limit for the requests and replies of all clients together. Above it, the client with the largest buffers is
-   * disconnected.
-   */
-  readonly heldBytesMax: number;
   /** The idle timeout: a client that sends no request for this long is disconnected. 0 means never, as in Redis. */
   readonly idleMs: number;
   /**
@@ -44,7 +39,6 @@ export const DEFAULT_REDIS_LIMITS: RedisLimits = {
   clientsMax: 10_000,
   unsentBytesSoft: 1024 * 1024,
   unsentBytesMax: 128 * 1024 * 1024,
-  heldBytesMax: HELD_BYTES_MAX,
   idleMs: 0,
   stallMs: 60_000,
   deliveryMs: 10_000,

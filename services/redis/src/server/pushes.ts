@@ -1,9 +1,9 @@
 // Delivers messages and invalidations in order. Each tenant has its own queue, so a tenant that falls behind delays and
-// disconnects only its own clients. The queues that are behind share the time of each event loop iteration, and the memory.
-import { TURN_MS_MAX, WorkQueue } from "@quorate/server";
+// disconnects only its own clients. The queues that are behind share the time of each event loop iteration.
+import { type ClientMemory, TURN_MS_MAX, WorkQueue } from "@quorate/server";
 
 export interface PushesOptions {
-  readonly bytesMax: number;
+  readonly memory: ClientMemory;
   readonly behindMsMax: number;
   /** Called after a tenant's queue of push messages has overflowed, and the undelivered messages were dropped. */
   overflowed(tenant: number): void;
@@ -62,13 +62,11 @@ export class Pushes {
   }
 
   #newQueue(tenant: number): WorkQueue {
-    const [{ behindMsMax, bytesMax, drained, overflowed }, behind] = [this.#options, this.#behind];
+    const [{ behindMsMax, drained, memory, overflowed }, behind] = [this.#options, this.#behind];
     const share = (): number => 1 / (behind.size + (behind.has(tenant) ? 0 : 1));
     return new WorkQueue({
       behindMsMax,
-      get bytesMax() {
-        return bytesMax * share();
-      },
+      memory,
       turnMs: (othersMs) =>
         Math.min(
           TURN_MS_MAX * share(),

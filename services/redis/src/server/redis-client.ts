@@ -1,8 +1,8 @@
 // One Redis client: parses its requests, runs its commands in order, and writes the replies. All replies of one iteration of the
 // event loop are written together.
 //
-// The server stops reading from a client that has too many unanswered commands or unread replies. In one iteration of the event
-// loop a client may run a limited number of commands, so that it cannot block the other clients.
+// The server stops reading from a client that has too many unanswered commands. While a client has too many unread replies, its
+// further requests wait in the gate.
 
 import type { Socket } from "node:net";
 import { performance } from "node:perf_hooks";
@@ -27,6 +27,8 @@ import {
   auditTo,
   Connection,
   clientCertificate,
+  type GatedClient,
+  gatedClient,
   joinUnreadChunks,
   type Opening,
   onInput,
@@ -67,8 +69,6 @@ export interface ClientHost extends ServerView {
   removeClient(client: RedisClient): void;
   closed(client: RedisClient): void;
   recordCall(client: RedisClient, route: Route, call: AnsweredCall): void;
-  /** Disconnects the client that uses the most memory. It is called when all clients together exceed the memory limit. */
-  disconnectLargest(): void;
   /** Counts and logs a client that the server disconnects. */
   logRefusal(reason: string, client: RedisClient): void;
 }
@@ -82,7 +82,10 @@ export interface AnsweredCall {
   readonly hasRun: boolean;
 }
 
-/** The maximum number of commands that one client may run in one iteration of the event loop. */
+/**
+ * The maximum number of commands that one client may run in one iteration of the event loop. The slices of the gate do not
+ * suffice, because a tunnel passes on a whole WebSocket message at once.
+ */
 const TURN_COMMANDS_MAX = 2048;
 /**
  * The server counts a client's commands in order to enforce `TURN_COMMANDS_MAX`. When that count reaches this number, the server
@@ -161,6 +164,7 @@ export class RedisClient implements ClientView {
   lastCommand = "NULL";
   link: ProxyLink | undefined;
   readonly #socket: Duplex;
+  readonly #gated: GatedClient;
   readonly #host: ClientHost;
   readonly #audit: Audit;
   readonly #parser: RequestParser;
@@ -220,6 +224,8 @@ export class RedisClient implements ClientView {
     this.id = id;
     this.#socket = socket;
     this.#host = host;
+    this.#gated = gatedClient(carrier);
+    this.#gated.onOverload = () => this.kill();
     this.address = endpoint(carrier.remoteAddress, carrier.remotePort);
     this.localAddress = endpoint(carrier.localAddress, carrier.localPort);
     this.connectedAt = performance.now();
@@ -234,6 +240,7 @@ export class RedisClient implements ClientView {
     this.connection = new Connection({
       replica,
       access,
+      client: this.#gated,
       limits,
       deadlineMs,
       audit: this.#audit,
@@ -245,7 +252,7 @@ export class RedisClient implements ClientView {
     this.transaction = transactions.current;
     this.blocking = blocking;
     onInput(socket, (bytes) => this.#receive(bytes));
-    joinUnreadChunks(socket);
+    if (socket !== carrier) joinUnreadChunks(socket);
     socket.on("end", () => {
       this.#isHalfClosed = true;
       this.link?.leave();
@@ -267,11 +274,6 @@ export class RedisClient implements ClientView {
 
   get unsentBytes(): number {
     return this.#out.length + this.#socket.writableLength;
-  }
-
-  /** All memory that the client uses. */
-  get bytes(): number {
-    return this.#accountedBytes;
   }
 
   maySee(key: ByteString): boolean {
@@ -318,7 +320,7 @@ export class RedisClient implements ClientView {
     this.#isMute = true;
     this.#isEnding = true;
     this.#socket.destroy();
-    this.#releaseMemory();
+    this.#reserve(0);
   }
 
   /** Continues a paused client. Called when the replica can take commands again. */
@@ -329,8 +331,8 @@ export class RedisClient implements ClientView {
   /** Disconnects the client if it has stalled or has been idle for too long. Called every second. */
   checkTimeouts(now: number): void {
     const { idleMs, stallMs } = this.#host.limits;
-    if (!this.#isEnding)
-      this.link?.check(now, this.connection.pendingCount > 0 || this.#isPaused || this.heldBytes > 0);
+    const hasInput = this.heldBytes > 0 || this.#gated.hasWaitingInput;
+    if (!this.#isEnding) this.link?.check(now, this.connection.pendingCount > 0 || this.#isPaused || hasInput);
     if (this.#openWrites > 0 && now - this.#writtenAt > stallMs) this.#disconnect("reads-nothing");
     else if (this.heldBytes > 0 && !this.#isPaused && now - this.activeAt > stallMs)
       this.#disconnect("unfinished-request");
@@ -798,16 +800,18 @@ export class RedisClient implements ClientView {
 
   #accountMemory(): void {
     if (this.#socket.destroyed) return;
-    const bytes = this.heldBytes + this.connection.heldBytes + this.unsentBytes;
-    const { statistics, limits } = this.#host;
-    statistics.heldBytes += bytes - this.#accountedBytes;
-    this.#accountedBytes = bytes;
-    if (statistics.heldBytes > limits.heldBytesMax) this.#host.disconnectLargest();
+    const { limits, subscriptions, tracking } = this.#host;
+    const { unsentBytes } = this;
+    this.#gated.readAhead(unsentBytes > limits.unsentBytesSoft);
+    const keptBytes = subscriptions.bytesOf(this) + tracking.bytesOf(this);
+    this.#reserve(this.heldBytes + this.connection.heldBytes + unsentBytes + keptBytes);
   }
 
-  #releaseMemory(): void {
-    this.#host.statistics.heldBytes -= this.#accountedBytes;
-    this.#accountedBytes = 0;
+  #reserve(bytes: number): void {
+    const more = bytes - this.#accountedBytes;
+    this.#accountedBytes = bytes;
+    this.#host.statistics.heldBytes += more;
+    this.#gated.hold(more);
   }
 
   #close(): void {
@@ -815,7 +819,7 @@ export class RedisClient implements ClientView {
     this.#isEnding = true;
     this.connection.close();
     this.#forgetUsers();
-    this.#releaseMemory();
+    this.#reserve(0);
     this.#host.closed(this);
     this.#onWrite?.();
   }

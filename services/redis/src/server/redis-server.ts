@@ -1,4 +1,4 @@
-// The Redis server: accepts clients, bounds their number and memory, and closes. redis-client.ts handles each client.
+// The Redis server: accepts clients, bounds their number, and closes. redis-client.ts handles each client.
 
 import { createServer, type Server, type Socket } from "node:net";
 import { performance } from "node:perf_hooks";
@@ -14,7 +14,7 @@ import {
   type Counter,
   countRefusals,
   type Logger,
-  listenAt,
+  listenForClients,
   Opening,
   printAddress,
   type RunningReplica,
@@ -94,8 +94,7 @@ export async function startRedisServer(options: RedisServerOptions): Promise<Cli
     // Node.js only reports a handshake that has timed out, and keeps its connection.
     socket.destroy();
   });
-  await listenAt(options.listen, server, SERVICE);
-  options.replica.connections.freezes.guard(server, SERVICE, options.logger);
+  await listenForClients(options, server, SERVICE);
   const address = server.address();
   if (address === null || typeof address === "string") throw new TypeError("the Redis server needs a host and a port");
   clients.begin({ host: address.address, port: address.port });
@@ -264,14 +263,15 @@ class Clients implements ClientHost {
     limits: RedisLimits,
   ) {
     this.replica = replica;
+    const { memory } = replica.connections.gate;
     this.pushes = new Pushes({
-      bytesMax: limits.heldBytesMax / 2,
+      memory,
       behindMsMax: limits.deliveryMs,
       overflowed: (tenant) => this.#disconnectSubscribers(tenant),
       drained: () => this.#resumeAll(),
     });
-    this.subscriptions = new Subscriptions(replica, this.pushes, limits.heldBytesMax / 2);
-    this.tracking = new Tracking(this, limits.heldBytesMax / 2);
+    this.subscriptions = new Subscriptions(replica, this.pushes, memory.bytesMax / 2);
+    this.tracking = new Tracking(this, memory.bytesMax / 4);
     this.monitors = new Monitors(replica, this.pushes);
     this.proxies = new Proxies(replica);
     this.sentinels = new Sentinels(replica, advertise);
@@ -435,14 +435,6 @@ class Clients implements ClientHost {
       client.kill();
       this.removeClient(client);
     }
-  }
-
-  disconnectLargest(): void {
-    let largest: RedisClient | undefined;
-    for (const client of this.clients.values()) if (client.bytes > (largest?.bytes ?? 0)) largest = client;
-    if (largest === undefined) return;
-    this.logRefusal("memory", largest);
-    largest.kill();
   }
 
   get routes(): readonly Route[] {

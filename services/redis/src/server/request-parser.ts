@@ -29,7 +29,7 @@ const UNTRUSTED_WORDS_MAX = 10;
 const UNTRUSTED_BULK_BYTES_MAX = 16_384;
 
 /** The estimated memory overhead, in bytes, of each parsed word of an incomplete request. */
-const WORD_BYTES = 64;
+const WORD_BYTES = 128;
 /**
  * The length above which a bulk string that arrives in several pieces is collected in a buffer of its own. Otherwise the parser
  * would copy all earlier bytes of the string again for every piece.

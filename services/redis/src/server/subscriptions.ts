@@ -65,7 +65,7 @@ export class Subscriptions {
   readonly #replica: RunningReplica;
   readonly #queue: Pushes;
   readonly #topics = byKind(() => new ByteMap<Set<Subscriber>>());
-  readonly #ofClient = new Map<Subscriber, Record<SubscriptionKind, ByteSet>>();
+  readonly #ofClient = new Map<Subscriber, Record<SubscriptionKind, ByteSet> & { bytes: number }>();
   /**
    * The subscription state of each tenant that has subscriptions, keyed by the tenant's database. 0 is for clients without a
    * tenant.
@@ -77,7 +77,7 @@ export class Subscriptions {
   #bytes = 0;
   #keyEvents: string | undefined;
 
-  /** Creates the registry of this server's subscriptions. `bytesMax` limits the memory of all subscriptions together. */
+  /** Creates the registry of this server's subscriptions. `bytesMax` is the part of the clients' memory that tenants share for them. */
   constructor(replica: RunningReplica, queue: Pushes, bytesMax: number) {
     this.#bytesMax = bytesMax;
     this.#replica = replica;
@@ -112,10 +112,11 @@ export class Subscriptions {
     this.#tenants.set(tenant, ofTenant);
     let own = this.#ofClient.get(client);
     if (own === undefined) {
-      own = byKind(() => new ByteSet());
+      own = { ...byKind(() => new ByteSet()), bytes: 0 };
       this.#ofClient.set(client, own);
     }
     own[kind].add(name);
+    own.bytes += bytes;
     client.link?.state.noteSubscription(kind, name, true);
     this.#bytes += bytes;
     const clients = this.#topics[kind].get(name);
@@ -134,6 +135,7 @@ export class Subscriptions {
     const [bytes, tenant] = [bytesOfSubscription(kind, name), tenantOfName(name)];
     const ofTenant = this.#tenants.get(tenant)!;
     this.#bytes -= bytes;
+    this.#ofClient.get(client)!.bytes -= bytes;
     ofTenant.bytes -= bytes;
     if (ofTenant.bytes === 0) this.#tenants.delete(tenant);
     if (clients.size === 0) {
@@ -151,6 +153,11 @@ export class Subscriptions {
 
   has(client: Subscriber): boolean {
     return this.countOf(client, "channel") + this.countOf(client, "shard") > 0;
+  }
+
+  /** Returns the memory of a client's subscriptions. */
+  bytesOf(client: Subscriber): number {
+    return this.#ofClient.get(client)?.bytes ?? 0;
   }
 
   hasChannel(client: Subscriber, channel: ByteString): boolean {

@@ -54,6 +54,8 @@ interface ClientState extends Tracker {
   readonly tenant: number;
   /** The keys that the client may have in its cache: it has read them, and they have not changed since. */
   readonly cached: ByteSet;
+  /** The memory of the keys in `cached`. */
+  bytes: number;
   /** The keys of the client's unanswered reads, each with the number of those reads. */
   readonly open: ByteMap<number>;
   /**
@@ -147,6 +149,7 @@ export class Tracking {
       client,
       tenant: client.connection.tenant,
       cached: new ByteSet(),
+      bytes: 0,
       open: new ByteMap<number>(),
       late: new ByteSet(),
       queued: [],
@@ -288,7 +291,7 @@ export class Tracking {
     const readers = this.#readers.get(key);
     if (readers?.has(client) === true) return;
     state.cached.add(key);
-    this.#bytes += READ_BYTES + key.length;
+    this.#count(state, READ_BYTES + key.length);
     if (readers === undefined) this.#readers.set(key, new Set([client]));
     else readers.add(client);
     this.#trim();
@@ -341,8 +344,9 @@ export class Tracking {
   }
 
   #forget(client: ClientView, key: ByteString, readers: Set<ClientView>): void {
-    this.#states.get(client)!.cached.delete(key);
-    if (readers.delete(client)) this.#bytes -= READ_BYTES + key.length;
+    const state = this.#states.get(client)!;
+    state.cached.delete(key);
+    if (readers.delete(client)) this.#count(state, -READ_BYTES - key.length);
     if (readers.size === 0) this.#readers.delete(key);
   }
 
@@ -354,6 +358,16 @@ export class Tracking {
       for (const key of state.open.keys()) state.late.add(key);
       this.#send(client, state, undefined);
     }
+  }
+
+  /** Returns the memory for remembering the keys that a client has read. */
+  bytesOf(client: ClientView): number {
+    return this.#states.get(client)?.bytes ?? 0;
+  }
+
+  #count(state: ClientState, bytes: number): void {
+    state.bytes += bytes;
+    this.#bytes += bytes;
   }
 
   #trim(): void {

@@ -274,6 +274,13 @@ describe("the proxy", () => {
 });
 
 describe("a replica", () => {
+  it("makes the proxy close a client that exceeds the replica's memory for clients, and repeat nothing", async () => {
+    const { connect, direct, refusals } = await openTestProxy({ server: { clientMemoryBytes: 100_000 } });
+    const client = await connect();
+    send(client, `SET large ${"x".repeat(300_000)}`);
+    expect([await client.end(), refusals, await ask(direct, "GET large")]).toEqual(["", ["memory"], "nil"]);
+  });
+
   it.each([
     ["only once", "on", "PROXY NUMBER 1 0; UNKNOWN", 1],
     ["to no client that has signed out", "on", "RESET", 0],

@@ -17,6 +17,7 @@ export interface TestServer {
 }
 
 export interface TestServerOptions extends Partial<Omit<RedisServerOptions, "replica">> {
+  readonly clientMemoryBytes?: number;
   readonly solo?: SoloOptions;
   readonly makeAccess?: (replica: SoloReplica) => Access;
 }
@@ -38,8 +39,14 @@ export const OPEN: Access = {
   seal: (words) => words,
 };
 
-export async function openTestServer({ solo, makeAccess, ...options }: TestServerOptions = {}): Promise<TestServer> {
+export async function openTestServer({
+  solo,
+  makeAccess,
+  clientMemoryBytes,
+  ...options
+}: TestServerOptions = {}): Promise<TestServer> {
   const replica = createSoloReplica(solo);
+  replica.connections.gate.limitMemory(clientMemoryBytes);
   atEnd(() => replica.close());
   const refusals: string[] = [];
   const host = testHost(replica, { access: makeAccess?.(replica) ?? OPEN });

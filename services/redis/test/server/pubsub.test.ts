@@ -137,8 +137,8 @@ describe("a replica with expensive patterns", () => {
 });
 
 describe("a tenant with slow patterns", () => {
-  async function openTenants(limits: NonNullable<TestServerOptions["limits"]>) {
-    const { connect, refusals } = await openTestServer({ makeAccess: createAccess, limits });
+  async function openTenants(options: TestServerOptions) {
+    const { connect, refusals } = await openTestServer({ makeAccess: createAccess, ...options });
     const tokenOf = (name: string): string => name.padEnd(32, "0");
     async function signIn(name: string): Promise<RespClient> {
       const client = await connect();
@@ -158,7 +158,7 @@ describe("a tenant with slow patterns", () => {
     { deliveryMs: 600_000, disconnected: [] },
     { deliveryMs: 200, disconnected: ["undelivered-messages"] },
   ])("neither delays nor disconnects another tenant: %o", async ({ deliveryMs, disconnected }) => {
-    const { refusals, signIn } = await openTenants({ deliveryMs });
+    const { refusals, signIn } = await openTenants({ limits: { deliveryMs } });
     const [slow, noisy] = [await signIn("noisy"), await signIn("noisy")];
     const [listener, publisher] = [await signIn("quiet"), await signIn("quiet")];
     slow.send(["PSUBSCRIBE", ...Array.from({ length: 200 }, (_, nth) => `*${"a".repeat(500)}b${nth}`)]);
@@ -173,7 +173,7 @@ describe("a tenant with slow patterns", () => {
   });
 
   it("leaves memory for the subscriptions of another tenant", async () => {
-    const { signIn } = await openTenants({ heldBytesMax: 2_000_000 });
+    const { signIn } = await openTenants({ clientMemoryBytes: 2_000_000 });
     const [noisy, quiet] = [await signIn("noisy"), await signIn("quiet")];
     let reply = "";
     for (let nth = 0; !reply.includes("ERR"); nth++) reply = await noisy.run("PSUBSCRIBE", `${"a".repeat(50)}${nth}`);
@@ -184,7 +184,7 @@ describe("a tenant with slow patterns", () => {
 
 describe("a client with subscriptions", () => {
   it("gets an error at the memory limit, until it ends a subscription", async () => {
-    const client = await (await openTestServer({ limits: { heldBytesMax: 800_000 } })).connect();
+    const client = await (await openTestServer({ clientMemoryBytes: 800_000 })).connect();
     const [first, second] = ["a".repeat(1000), "b".repeat(1000)];
     expect(await client.run("PSUBSCRIBE", first)).toContain(":1]");
     expect(await client.run("PSUBSCRIBE", second)).toContain("subscriptions exceed the limit");
@@ -204,7 +204,7 @@ describe("a client with subscriptions", () => {
 });
 
 it("CLIENT TRACKING refuses too many prefixes, and invalidates the oldest key at the memory limit", async () => {
-  const client = await (await openTestServer({ limits: { heldBytesMax: 100_000 } })).connect();
+  const client = await (await openTestServer({ clientMemoryBytes: 100_000 })).connect();
   const prefixes = Array.from({ length: 257 }, (_, nth) => ["PREFIX", `${nth}:`]).flat();
   await client.run("HELLO", "3");
   expect(await client.run("CLIENT", "TRACKING", "ON", "BCAST", ...prefixes)).toContain("256 prefixes");

@@ -230,6 +230,15 @@ describe("Redis server", () => {
     expect(replies.every((reply) => reply.length === 100_002)).toBe(true);
   });
 
+  it("disconnects a client that writes a pipeline beyond the memory limit before it reads", async () => {
+    const { connect, refusals } = await openTestServer({ clientMemoryBytes: 8_000_000 });
+    const { socket } = await connect();
+    const echo = encode(["ECHO", "x".repeat(100_000)]);
+    socket.pause();
+    while (!socket.destroyed) await new Promise((resolve) => socket.write(echo, resolve));
+    expect(refusals).toEqual(["memory"]);
+  });
+
   it("disconnects a client with more than unsentBytesMax of unread replies", async () => {
     const { connect, refusals, server } = await openTestServer({
       limits: { unsentBytesSoft: 1e9, unsentBytesMax: 3_000_000 },
@@ -265,8 +274,8 @@ describe("Redis server", () => {
     expect(refusals).toEqual(["too-many-clients", "idle"]);
   });
 
-  it("disconnects the client with the largest buffers beyond heldBytesMax", async () => {
-    const { connect, refusals, server } = await openTestServer({ limits: { heldBytesMax: 1_000_000 } });
+  it("disconnects the client with the largest buffers at the memory limit", async () => {
+    const { connect, refusals, server } = await openTestServer({ clientMemoryBytes: 1_000_000 });
     const [small, large, observer] = [await connect(), await connect(), await connect()];
     small.write(`*2\r\n$400000\r\n${"x".repeat(200_000)}`);
     await waitUntil(async () => (await heldBy(observer)) >= 200_000);

@@ -224,7 +224,7 @@ export function openReplica({
     listen: peers.listen,
     peers: peers.addresses,
     secretServer,
-    servers: { ...servers, http, signInRequired: access === "users" },
+    servers: { ...servers, http, signInRequired: access === "users", clientMemoryBytes: config.clientMemoryBytes },
     logger,
     onStep,
     wrapTransport: faults && ((create) => faults.transport(create)),

@@ -1,0 +1,102 @@
+// One member of a cluster from `quorate init --secure`, with the heap of the Helm chart, all servers, and a ledger.
+import { once } from "node:events";
+import { readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { fileURLToPath } from "node:url";
+import { endProcess, freePorts, LOADER, startProcess, temporaryDirectory, waitUntil } from "@quorate/test-kit";
+import { quorateCommand } from "@quorate/test-kit/process-cluster";
+import { ask, Dialer, HOST, MIB, PASSWORD, type Ports, times } from "./wire.ts";
+
+const HEAP_MIB = 1024;
+const START_MS = 180_000;
+
+export interface LoadedReplica {
+  readonly ports: Ports;
+  cpuMs(): number;
+  /** Returns the resident memory without mapped files, which the kernel can drop. Throws if any member has ended. */
+  memoryMib(): number;
+}
+
+export interface RunningLoad {
+  phase: "connecting" | "sending" | "served" | "refused" | "ended";
+  stop(): Promise<void>;
+}
+
+export async function startLoadedReplica(members: number, keys: number): Promise<LoadedReplica> {
+  const [cwd, free] = [temporaryDirectory("overload"), await freePorts(4 * members)];
+  const ports = times(members, (at): Ports => {
+    const first = free[4 * at]!;
+    return { peers: first, redis: first + 1, http: first + 2, etcd: first + 3 };
+  });
+  const quorate = (await quorateCommand()).toSpliced(1, 0, `--max-old-space-size=${HEAP_MIB}`);
+  writeFileSync(join(cwd, "ledger.json"), JSON.stringify({ chainId: 4711 }));
+  const list = ports.map(({ peers }, at) => `r${at}=${HOST}:${peers}`).join();
+  const init = `init --members ${list} --dir cluster --secure --etcd --ledger ledger.json --heap-mib ${HEAP_MIB}`;
+  await once(startProcess([...quorate, ...init.split(" ")], { cwd, stdio: ["ignore", "ignore", "inherit"] }), "exit");
+  let log = "";
+  const children = ports.map((own, at) => {
+    const flags = Object.entries(own).flatMap(([name, port]) => [`--${name}-listen`, `${HOST}:${port}`]);
+    const words = [...quorate, "start", "--config", `cluster/r${at}/quorate.yaml`, ...flags];
+    const child = startProcess(words, { cwd, stdio: ["ignore", "ignore", "pipe"] });
+    child.stderr!.on("data", (text) => (log = (log + text).slice(-8000)));
+    return child;
+  });
+  await fill(ports[0]!, readFileSync(join(cwd, "cluster/admin.token"), "utf8").trim(), keys);
+  const read = (file: string): string => {
+    if (children.some(({ exitCode, signalCode }) => (exitCode ?? signalCode) !== null))
+      throw new Error(`a member has ended:\n${log}`);
+    return readFileSync(`/proc/${children[0]!.pid}/${file}`, "latin1");
+  };
+  return {
+    ports: ports[0]!,
+    cpuMs() {
+      const [user, system] = read("stat").split(") ")[1]!.split(" ").slice(11);
+      return 10 * (Number(user) + Number(system));
+    },
+    memoryMib: () => Math.round(Number(/RssAnon:\s+(\d+)/.exec(read("status"))?.[1] ?? 0) / 1024),
+  };
+}
+
+/** Creates the data and the users: `web` makes the loads, `app` is well-behaved, and `late` first signs in during a load. */
+async function fill(ports: Ports, token: string, keys: number): Promise<void> {
+  const dial = new Dialer(ports);
+  const administer = (...words: readonly string[]): Promise<void> =>
+    repeatFailed(async () => {
+      dial.close();
+      const admin = await dial.resp();
+      await ask(admin, "AUTH", token);
+      await ask(admin, ...words);
+    });
+  for (const user of ["app", "web", "late"])
+    await administer("USER.SET", user, "PASSWORD", PASSWORD, "+@all", "-@dangerous", "+keys");
+  await administer("MSET", "large", "x".repeat(MIB), "small", "x".repeat(100));
+  for (let first = 0; first < keys; first += 5000)
+    await administer("MSET", ...times(5000, (at) => [`key:${first + at}`, "1"]).flat());
+  await repeatFailed(async () => await (await dial.grpc("web")).call("KV/Put", "large", "x".repeat(MIB)));
+  await repeatFailed(() => dial.resp("app"));
+  dial.close();
+}
+
+export async function repeatFailed(action: () => Promise<unknown>): Promise<void> {
+  let failure: unknown;
+  const succeeds = async (): Promise<boolean> => {
+    try {
+      await action();
+      return true;
+    } catch (error) {
+      failure = error;
+      return false;
+    }
+  };
+  await waitUntil(succeeds, () => `the replica (${failure})`, START_MS);
+}
+
+export function startLoad(name: string, { ports }: LoadedReplica): RunningLoad {
+  const program = fileURLToPath(new URL("load-process.ts", import.meta.url));
+  const child = startProcess([process.execPath, "--import", LOADER, program, name, JSON.stringify(ports)], {
+    stdio: ["ignore", "ignore", "inherit", "ipc"],
+  });
+  const load: RunningLoad = { phase: "connecting", stop: () => endProcess(child, "SIGKILL") };
+  child.on("message", (phase: RunningLoad["phase"]) => (load.phase = phase)).on("exit", () => (load.phase = "ended"));
+  return load;
+}

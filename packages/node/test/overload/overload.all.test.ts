@@ -1,0 +1,86 @@
+// The loads of loads.ts on real replicas. The size `long` runs all of them, and prints its figures:
+//
+//   TEST_SCALE=long npm test -- test/overload/ -t NAME
+import { atEnd, atScale, pause, scaled } from "@quorate/test-kit";
+import { describe, expect, it } from "vitest";
+import { type LoadedReplica, repeatFailed, startLoad, startLoadedReplica } from "./loaded-replica.ts";
+import { LOADS } from "./loads.ts";
+import { connectLike, observe, visit } from "./well-behaved.ts";
+import { Dialer } from "./wire.ts";
+
+/** The memory limit of the Helm chart. */
+const MEMORY_MIB = 2048;
+const [WAIT_MS, CONNECT_MS] = [1000, 3000];
+/** The gate does not schedule TLS handshakes, so a new client waits for those of this load. */
+const DELAYS_HANDSHAKES = "resp/accident/reconnects";
+const IS_LONG = atScale("long");
+const MEMBERS = scaled({ small: 1, all: 1, long: 3 });
+const NAMES = Object.keys(LOADS);
+
+/** Runs a load until the replica has become idle, or has used the load's CPU time. Returns the replica's highest memory. */
+async function runLoad(name: string, replica: LoadedReplica, { isAlone = true } = {}) {
+  const { cpuSeconds = 3, mustFinish = false } = LOADS[name]!();
+  const load = startLoad(name, replica);
+  const cpuMs: number[] = [];
+  // Three loads at once share the replica's time.
+  const cpuMsMax = 1000 * cpuSeconds * (isAlone || !IS_LONG ? 1 : 3);
+  let mib = 0;
+  while (load.phase !== "ended") {
+    await pause(100);
+    mib = Math.max(mib, replica.memoryMib());
+    expect(mib, name).toBeLessThan(MEMORY_MIB);
+    if (load.phase === "connecting" || (isAlone && mustFinish && load.phase === "sending")) continue;
+    const now = replica.cpuMs();
+    cpuMs.push(now);
+    const isIdle = load.phase !== "sending" && now - (cpuMs.at(-20) ?? -Infinity) < 200;
+    if (isIdle || now - cpuMs[0]! > cpuMsMax) break;
+  }
+  if (isAlone) expect(mustFinish ? ["served"] : ["sending", "served", "refused"]).toContain(load.phase);
+  await load.stop();
+  return mib;
+}
+
+async function observeConnected(name: string, replica: LoadedReplica) {
+  const dial = new Dialer(replica.ports);
+  atEnd(() => dial.close());
+  const run = await connectLike(name, dial);
+  await run("write");
+  return observe(replica, 100, (round) => run(round % 2 === 0 ? "write" : "read"));
+}
+
+// The figures come from /proc, and only Linux has several loopback addresses by default.
+describe.runIf(process.platform === "linux")("a replica", () => {
+  it.each(IS_LONG ? NAMES : ["resp/accident/write-then-read"])("serves another user during %s", async (name) => {
+    const replica = await startLoadedReplica(MEMBERS, IS_LONG ? 20_000 : 0);
+    const stopConnected = await observeConnected(name, replica);
+    const lateAt = name.endsWith("sign-ins") ? replica.cpuMs() + 2500 : Infinity;
+    const stopNew = observe(replica, 400, () => visit(name, replica, replica.cpuMs() > lateAt ? "late" : "app"));
+    const mib = await runLoad(name, replica);
+    const [connected, fresh] = await Promise.all([stopConnected(), stopNew()]);
+    expect([...connected.errors, ...fresh.errors]).toEqual([]);
+    // Beside other tests, this process may get no CPU while the replica runs.
+    if (!IS_LONG) return;
+    process.stdout.write(`${name}: ${mib} MiB, wait ${connected.waitMs} ms, connect ${fresh.waitMs} ms\n`);
+    expect(connected.waitMs).toBeLessThan(WAIT_MS);
+    if (name !== DELAYS_HANDSHAKES) expect(fresh.waitMs).toBeLessThan(CONNECT_MS);
+  });
+
+  it("survives loads on all ports at once", { timeout: 3_600_000 }, async () => {
+    const replica = await startLoadedReplica(MEMBERS, IS_LONG ? 1_000_000 : 0);
+    const names = IS_LONG ? NAMES : ["resp/user/large-replies", "http/user/large-replies", "grpc/stranger/streams"];
+    const endsAt = IS_LONG ? performance.now() + 600_000 : 0;
+    const stop = await observeConnected("resp", replica);
+    let [mib, loads] = [0, 0];
+    const loadPort = async (pattern: RegExp): Promise<void> => {
+      const own = names.filter((name) => pattern.test(name));
+      for (let at = 0; at < own.length || performance.now() < endsAt; at++, loads++)
+        mib = Math.max(await runLoad(own[at % own.length]!, replica, { isAlone: false }), mib);
+    };
+    await Promise.all([/^resp/, /^(http|ws|rpc)/, /^grpc/, /^peer/].map(loadPort));
+    const { errors, rounds, waitMs } = await stop();
+    const failed = `${errors.length} of ${rounds} commands failed ${[...new Set(errors)].join()}`;
+    if (IS_LONG) process.stdout.write(`all ports: ${loads} loads, ${mib} MiB, wait ${waitMs} ms, ${failed}\n`);
+    expect(errors.join()).not.toContain("the connection has closed");
+    for (const protocol of ["resp", "http", "ws", "grpc"]) await repeatFailed(() => visit(protocol, replica));
+  });
+});

@@ -1,0 +1,165 @@
+// Keeps clients from taking the memory or the event loop of a replica. The gate lies between the sockets and the parsers of all
+// servers, and knows no protocol (docs/decisions/0048).
+//
+// 1. All clients share one account of memory. When it is full, the largest consumer is closed.
+// 2. Strangers, which are clients that must still sign in, share a small part of the account.
+// 3. Input is parsed in slices, for a limited time in each turn of the event loop. Users take turns.
+// 4. If the measured memory is short, the account shrinks, and includes an estimate of the memory that no server counts.
+import { Server as HttpServer } from "node:http";
+import { Server as HttpsServer } from "node:https";
+import type { Server, Socket } from "node:net";
+import { performance } from "node:perf_hooks";
+import { Server as TlsServer } from "node:tls";
+import { invariant } from "@quorate/core";
+import { ClientMemory, HELD_BYTES_MAX } from "../client-memory.ts";
+import type { Instruments } from "../instruments.ts";
+import type { Logger } from "../log.ts";
+import { readThroughStream } from "../socket-input.ts";
+import { GatedClient, type GateParts, type OverloadReason } from "./gated-client.ts";
+import { type MeasuredMemory, PROCESS_MEMORY } from "./measured-memory.ts";
+import { Turns } from "./turns.ts";
+
+/** The number of strangers. It is below the default connection limit of each server, so that strangers cannot lock users out. */
+const STRANGERS_MAX = 8192;
+const STRANGERS_SHARE = 1 / 8;
+/** The part of the account that clients keep while the measured memory is short. */
+const SHORT_SHARE = 1 / 2;
+const MEASURE_MS = 100;
+/** The part of the time that measuring may take, including its garbage collections. */
+const MEASURE_SHARE = 1 / 5;
+const LOG_MS = 1000;
+
+export interface GateHost {
+  readonly access: { readonly anonymous: string | undefined };
+  readonly instruments: Instruments;
+  readonly logger: Logger;
+}
+
+/** The last connection that the gate has closed. */
+export interface Overload {
+  readonly server: string;
+  readonly reason: OverloadReason;
+  readonly agoMs: number;
+  /** The number of connections that the gate has closed since the start. */
+  readonly total: number;
+}
+
+const bySocket = new WeakMap<Socket, GatedClient>();
+
+/** Returns the client of a TCP or TLS socket that a server has accepted. */
+export function gatedClient(socket: Socket): GatedClient {
+  const client = bySocket.get(socket);
+  invariant(client !== undefined, "the socket has not passed the gate; start its server with listenForClients");
+  return client;
+}
+
+export class Gate {
+  /** The account. Memory that belongs to one connection is added through its `GatedClient`. */
+  readonly memory: ClientMemory = new ClientMemory(HELD_BYTES_MAX);
+  readonly #strangersMemory = new ClientMemory(STRANGERS_SHARE * HELD_BYTES_MAX);
+  readonly #clients = new Set<GatedClient>();
+  readonly #strangers = new Set<GatedClient>();
+  readonly #turns = new Turns(() => this.#measure());
+  readonly #measured: MeasuredMemory;
+  #last: (Omit<Overload, "agoMs"> & { readonly at: number }) | undefined;
+  #hasGauge = false;
+  #measureAt = 0;
+  #logAt = 0;
+
+  constructor(measured: MeasuredMemory = PROCESS_MEMORY) {
+    this.#measured = measured;
+  }
+
+  get lastOverload(): Overload | undefined {
+    return this.#last && { ...this.#last, agoMs: performance.now() - this.#last.at };
+  }
+
+  /** Sets the size of the account. Call it before the servers start. */
+  limitMemory(bytes: number = HELD_BYTES_MAX): void {
+    this.memory.bytesMax = bytes;
+    this.#strangersMemory.bytesMax = STRANGERS_SHARE * bytes;
+  }
+
+  /** Passes all future connections of a listener through the gate. */
+  guard(server: Server, name: string, host: GateHost): void {
+    const parts = this.#partsFor(name, host);
+    const ready = server instanceof TlsServer ? "secureConnection" : "connection";
+    // Only the addresses tell which TCP socket lies below a TLS socket.
+    const byAddresses = new Map<string, GatedClient>();
+    server.prependListener(ready, (socket: Socket) => {
+      // A connection that the client has already reset has no addresses.
+      const client = byAddresses.get(addressesOf(socket)) ?? new GatedClient(socket.destroy(), parts);
+      bySocket.set(socket, client);
+      client.intercept(socket);
+    });
+    server.prependListener("connection", (socket: Socket) => {
+      const [addresses, client] = [addressesOf(socket), new GatedClient(socket, parts)];
+      bySocket.set(socket, client);
+      byAddresses.set(addresses, client);
+      this.#clients.add(client);
+      socket.once("close", () => {
+        this.#clients.delete(client);
+        if (byAddresses.get(addresses) === client) byAddresses.delete(addresses);
+      });
+      for (const oldest of this.#strangers) {
+        if (this.#strangers.size <= STRANGERS_MAX) break;
+        if (oldest.isStranger) oldest.disconnect("strangers");
+      }
+    });
+    if (server instanceof HttpServer || server instanceof HttpsServer) server.on(ready, readThroughStream);
+  }
+
+  #partsFor(server: string, { access, instruments, logger }: GateHost): GateParts {
+    const help = "Client connections that the replica closed because of an overload, by reason.";
+    const counter = instruments.counter("overload_disconnects_total", help, ["server", "reason"]);
+    if (!this.#hasGauge)
+      instruments.gauge("client_memory_bytes", "Memory that all servers keep for their clients.", (set) =>
+        set(this.memory.bytes),
+      );
+    this.#hasGauge = true;
+    return {
+      turns: this.#turns,
+      memory: this.memory,
+      strangers: this.#strangers,
+      strangersMemory: this.#strangersMemory,
+      needsSignIn: () => access.anonymous === undefined,
+      report: ({ address, bytes, user }, reason) => {
+        const [at, total] = [performance.now(), (this.#last?.total ?? 0) + 1];
+        this.#last = { server, reason, at, total };
+        counter.inc({ server, reason });
+        if (at < this.#logAt) return;
+        this.#logAt = at + LOG_MS;
+        logger.warn({ server, address, user, reason, bytes, total }, "closed a client because of an overload");
+      },
+    };
+  }
+
+  /**
+   * Applies rule 4. The memory may belong to a large command or to an embedding program. So the measurement alone closes no
+   * client: the clients must also hold much memory, or have much unanswered input.
+   */
+  #measure(): void {
+    const start = performance.now();
+    if (start < this.#measureAt) return;
+    const largest = this.#measured.isShort() ? this.#beyond(SHORT_SHARE * this.memory.bytesMax) : [];
+    if (largest.length > 0) {
+      this.#measured.collectGarbage();
+      if (this.#measured.isShort()) for (const client of largest) client.disconnect("heap");
+    }
+    this.#measureAt = start + Math.max(MEASURE_MS, (performance.now() - start) / MEASURE_SHARE);
+  }
+
+  /** Returns the largest clients, without which the estimated memory of the others is at most `bytesMax`. */
+  #beyond(bytesMax: number): readonly GatedClient[] {
+    let sum = 0;
+    return [...this.#clients]
+      .filter(({ isClosed }) => !isClosed)
+      .map((client) => ({ client, bytes: client.bytes + client.uncountedBytes() }))
+      .sort((a, b) => a.bytes - b.bytes)
+      .filter(({ bytes }) => (sum += bytes) > bytesMax)
+      .map(({ client }) => client);
+  }
+}
+
+/** A client can use the same port for connections to several addresses of this host. */
+const addressesOf = (socket: Socket): string => `${socket.remoteAddress} ${socket.remotePort} ${socket.localAddress}`;

@@ -1,0 +1,257 @@
+// One TCP connection behind the gate: its waiting input, its user, and its memory.
+//
+// Guarantees:
+// - The parser gets all bytes in order, and then the end of the input, unless the connection closes first.
+// - The parser gets nothing while it has paused the socket, or after the connection has closed, for example after a freeze.
+import type { Socket } from "node:net";
+import { printAddress } from "../address.ts";
+import type { ClientMemory, MemoryUser } from "../client-memory.ts";
+import { type InterceptedInput, interceptInput } from "../socket-input.ts";
+import { ChunkQueue } from "./chunk-queue.ts";
+import type { Turns, WaitingInput } from "./turns.ts";
+
+/** The most that a parser gets at once. The gate stops reading from a socket when this much waits. */
+const SLICE_BYTES = 16 * 1024;
+/** The slice of a stranger. An ordinary sign-in fits into it. */
+const SMALL_BYTES = 2048;
+/** The assumed memory for each byte of input that a parser has got, and that the server has neither answered nor counted. */
+const PARSED_BYTES = 32;
+
+/**
+ * Why the gate closes a connection:
+ * - `memory`: the account of all clients is full.
+ * - `strangers`: the clients that have not signed in are too many, or exceed their part of the account.
+ * - `heap`: the measured memory of the process is short.
+ */
+export type OverloadReason = "memory" | "strangers" | "heap";
+
+/** The parts of the gate that the clients of one listener share. */
+export interface GateParts {
+  readonly turns: Turns;
+  readonly memory: ClientMemory;
+  readonly strangersMemory: ClientMemory;
+  /** The clients that must still sign in, oldest first. */
+  readonly strangers: Set<GatedClient>;
+  needsSignIn(): boolean;
+  report(client: GatedClient, reason: OverloadReason): void;
+}
+
+export class GatedClient implements MemoryUser, WaitingInput {
+  /** The client's IP address. `address` also has the port. */
+  readonly host: string;
+  readonly address: string;
+  /** The user as which the client has last signed in. */
+  user: string | undefined;
+  /** Called before the gate closes the connection because of an overload. */
+  onOverload: (() => void) | undefined;
+  readonly #parts: GateParts;
+  readonly #tcp: Socket;
+  readonly #waiting = new ChunkQueue();
+  /** The socket that the parser reads. With TLS, it replaces the TCP socket after the handshake. */
+  #socket: Socket;
+  #input: InterceptedInput | undefined;
+  /** The entry in the strangers' part of the account. Undefined once the client is admitted. */
+  #stranger: MemoryUser | undefined = { disconnect: () => this.disconnect("strangers") };
+  #signIns = 0;
+  #heldBytes = 0;
+  #reservedBytes = 0;
+  /** The bytes that the parser has got since the server last had output. */
+  #unansweredBytes = 0;
+  #writtenBytes = 0;
+  #isInLane = false;
+  #isEndWaiting = false;
+  #readsAhead = false;
+  #isReleased = false;
+
+  constructor(tcp: Socket, parts: GateParts) {
+    this.#tcp = this.#socket = tcp;
+    this.#parts = parts;
+    this.host = tcp.remoteAddress ?? "";
+    this.address = printAddress({ host: this.host, port: tcp.remotePort ?? 0 });
+    if (this.isStranger) parts.strangers.add(this);
+    tcp.once("close", () => this.#release());
+  }
+
+  get isClosed(): boolean {
+    return this.#tcp.destroyed || this.#socket.destroyed;
+  }
+
+  /** Whether the client must sign in, and has never done so on this connection. */
+  get isStranger(): boolean {
+    // A replica that starts does not know yet whether it has users.
+    if (this.#stranger !== undefined && !this.#parts.needsSignIn()) this.#leaveStrangers();
+    return this.#stranger !== undefined;
+  }
+
+  get hasWaitingInput(): boolean {
+    return this.#waiting.bytes > 0;
+  }
+
+  /** The memory in the account. Unsent output counts even if the server reports nothing. */
+  get bytes(): number {
+    // Only `drain` tells the gate that output was sent.
+    const unsentBytes = this.#socket.writableNeedDrain ? this.#socket.writableLength : 0;
+    return this.#waiting.bytes + Math.max(this.#heldBytes, unsentBytes);
+  }
+
+  /** Estimates the memory that a parser keeps outside of the account. The first `freeBytes` of the input do not count. */
+  uncountedBytes(freeBytes = 0): number {
+    this.#noteAnswers();
+    return PARSED_BYTES * Math.max(0, this.#unansweredBytes - this.#heldBytes - freeBytes);
+  }
+
+  /** Records that the client has signed in. */
+  admit(user: string | undefined): void {
+    this.user = user;
+    if (this.#stranger === undefined) return;
+    this.#leaveStrangers();
+    this.#proceed();
+  }
+
+  /** Holds back a stranger's input until a check of its credentials ends, so that a large first request does not count against it. */
+  signingIn<Result>(check: Promise<Result>): Promise<Result> {
+    if (!this.isStranger) return check;
+    this.#signIns++;
+    return check.finally(() => {
+      this.#signIns--;
+      this.#proceed();
+    });
+  }
+
+  /** Adds to the memory that the server keeps for this client, or subtracts from it. This may close any client, also this one. */
+  hold(bytes: number): void {
+    this.#heldBytes += bytes;
+    this.#account();
+  }
+
+  /** Returns a function that sets the current size of one part of the client's memory, such as the buffers of a request. */
+  reservation(): (bytes: number) => void {
+    let reserved = 0;
+    return (bytes) => {
+      const more = bytes - reserved;
+      reserved = bytes;
+      this.hold(more);
+    };
+  }
+
+  /**
+   * Sets whether the gate keeps reading into the account while the server has paused the socket. Set it while the server waits
+   * for the client to read, because a client that writes a whole pipeline first would wait for the server in turn.
+   */
+  readAhead(isOn: boolean): void {
+    if (this.#readsAhead === isOn) return;
+    this.#readsAhead = isOn;
+    this.#proceed();
+  }
+
+  /** Closes the connection because of an overload, and reports that. */
+  disconnect(reason: OverloadReason = "memory"): void {
+    if (this.#isReleased) return;
+    const { isClosed } = this;
+    if (!isClosed) this.#parts.report(this, reason);
+    this.#release();
+    if (!isClosed) this.onOverload?.();
+    this.#socket.destroy();
+  }
+
+  /** Puts the gate between this socket and its parser. */
+  intercept(socket: Socket): void {
+    this.#socket = socket.on("drain", () => this.#account());
+    this.#input = interceptInput(socket, {
+      receive: (chunk) => this.#receive(chunk),
+      onDemand: () => this.#proceed(),
+    });
+  }
+
+  takeTurn(): void {
+    if (this.#mayParse) this.#parseSlice();
+    this.#isInLane = false;
+    this.#account();
+    this.#proceed();
+  }
+
+  /** Takes a chunk or the end from the socket, and returns whether the socket may read on. */
+  #receive(chunk: Buffer | null): boolean {
+    if (this.isClosed) return false;
+    if (chunk === null) this.#isEndWaiting = true;
+    else this.#waiting.add(chunk);
+    while (this.#mayParse && this.#parts.turns.hasTime(this.#isShort && !this.isStranger)) {
+      this.#parseSlice();
+      // The server begins a sign-in only after this call.
+      if (this.#stranger !== undefined) break;
+    }
+    this.#account();
+    this.#proceed();
+    return this.#mayRead;
+  }
+
+  get #mayParse(): boolean {
+    if (!this.hasWaitingInput || this.isClosed || !this.#input!.isWanted()) return false;
+    return this.#signIns === 0 || this.#unansweredBytes < SMALL_BYTES || !this.isStranger;
+  }
+
+  get #isShort(): boolean {
+    return this.#waiting.bytes < SMALL_BYTES;
+  }
+
+  get #mayRead(): boolean {
+    return this.#waiting.bytes < SLICE_BYTES || (this.#readsAhead && !this.isStranger);
+  }
+
+  #parseSlice(): void {
+    const slice = this.#waiting.take(this.isStranger ? SMALL_BYTES : SLICE_BYTES);
+    this.#noteAnswers();
+    this.#unansweredBytes += slice.length;
+    this.#input!.deliver(slice);
+  }
+
+  /** Continues the input after any change: queues it for a turn, passes its end on, or reads more. */
+  #proceed(): void {
+    if (this.#input === undefined || this.isClosed) return;
+    if (!this.#isInLane && this.#mayParse) {
+      this.#isInLane = true;
+      this.#parts.turns.add(this, this.#lane);
+    }
+    if (this.#isEndWaiting && !this.hasWaitingInput) {
+      this.#isEndWaiting = false;
+      this.#input.deliver(null);
+    } else if (this.#mayRead) this.#input.read();
+  }
+
+  /** Short requests have their own lanes, so that a sign-in does not wait behind the floods of other strangers. */
+  get #lane(): string {
+    const owner = this.isStranger ? "" : this.user ? `user ${this.user}` : this.host;
+    return `${this.#isShort ? "short" : "long"} ${owner}`;
+  }
+
+  #noteAnswers(): void {
+    // With unsent output, `bytesWritten` would iterate over all of its chunks.
+    const written = this.#socket.writableLength > 0 ? undefined : this.#socket.bytesWritten;
+    if (written !== this.#writtenBytes) this.#unansweredBytes = 0;
+    this.#writtenBytes = written ?? this.#writtenBytes;
+  }
+
+  #account(): void {
+    if (this.#isReleased) return;
+    const { bytes } = this;
+    const { memory, strangersMemory } = this.#parts;
+    // A client is not at fault for input that waits for its sign-in. The parser gets less than two slices until then.
+    if (this.isStranger)
+      strangersMemory.reserve(this.#stranger!, bytes - this.#waiting.bytes + this.uncountedBytes(2 * SMALL_BYTES));
+    if (bytes !== this.#reservedBytes && !this.#isReleased) memory.reserve(this, (this.#reservedBytes = bytes));
+  }
+
+  #leaveStrangers(): void {
+    const stranger = this.#stranger;
+    this.#stranger = undefined;
+    this.#parts.strangers.delete(this);
+    if (stranger !== undefined) this.#parts.strangersMemory.reserve(stranger, 0);
+  }
+
+  #release(): void {
+    this.#isReleased = true;
+    this.#waiting.clear();
+    this.#leaveStrangers();
+    this.#parts.memory.reserve(this, 0);
+  }
+}

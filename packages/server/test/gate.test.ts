@@ -1,0 +1,189 @@
+import { once } from "node:events";
+import { createServer as createHttpServer } from "node:http";
+import { connect as connectHttp2, createServer as createHttp2Server } from "node:http2";
+import { type AddressInfo, connect, createServer, type Server, type Socket } from "node:net";
+import { performance } from "node:perf_hooks";
+import { setImmediate as nextTurn } from "node:timers/promises";
+import { connect as connectTls, createServer as createTlsServer } from "node:tls";
+import { atEnd, atScale, waitUntil } from "@quorate/test-kit";
+import { describe, expect, it, vi } from "vitest";
+import { Gate, gatedClient } from "../src/gate/gate.ts";
+import { Turns } from "../src/gate/turns.ts";
+import type { Instruments, Labels } from "../src/instruments.ts";
+import { SILENT } from "../src/log.ts";
+import { onInput, plainStreamOf } from "../src/socket-input.ts";
+
+const ignore = (): void => {};
+const BYTES = Buffer.alloc(300_000, "seventeen letters");
+
+async function openGate({ hasUsers = false, server = createServer() as Server, bytesMax = 1_000_000 } = {}) {
+  const measured = { isShort: (): boolean => false, collectGarbage: vi.fn() };
+  const gate = new Gate(measured);
+  const [reasons, lines]: [unknown[], object[]] = [[], []];
+  const counter = () => ({ inc: ({ reason }: Labels) => reasons.push(reason) });
+  gate.limitMemory(bytesMax);
+  gate.guard(server, "test", {
+    access: { anonymous: hasUsers ? undefined : "" },
+    instruments: { counter, gauge: ignore } as unknown as Instruments,
+    logger: { ...SILENT, warn: (facts) => lines.push(facts) },
+  });
+  server.on("connection", (socket) => atEnd(() => socket.destroy()));
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  atEnd(() => server.close());
+  const address = { host: "127.0.0.1", port: (server.address() as AddressInfo).port };
+  async function pair(far: Socket = connect(address), event = "connection") {
+    atEnd(() => far.destroy());
+    far.on("error", ignore);
+    const [near] = (await once(server, event)) as [Socket];
+    return { client: gatedClient(near), far, near: near.on("error", ignore) };
+  }
+  return { address, gate, lines, measured, pair, reasons };
+}
+
+describe("a parser behind the gate", () => {
+  it.each([
+    [false, false],
+    [false, true],
+    [true, false],
+    [true, true],
+  ])(
+    "gets all input in slices, and then the end, although it pauses (TLS: %s, onInput: %s)",
+    async (isTls, isShared) => {
+      const psk = Buffer.alloc(32, 1);
+      const { address, gate, pair } = await openGate(
+        isTls ? { server: createTlsServer({ pskCallback: () => psk }) } : {},
+      );
+      const tls = { ...address, pskCallback: () => ({ psk, identity: "test" }), checkServerIdentity: () => undefined };
+      const { far, near } = await (isTls ? pair(connectTls(tls), "secureConnection") : pair());
+      const slices: Buffer[] = [];
+      const parse = (slice: Buffer): void => {
+        if (slices.push(slice) % 3 > 0) return;
+        near.pause();
+        setTimeout(() => near.resume());
+      };
+      if (isShared) onInput(near, parse);
+      else near.on("data", parse);
+      far.end(BYTES);
+      await once(near, "end");
+      expect(Buffer.concat(slices).equals(BYTES)).toBe(true);
+      expect([Math.max(...slices.map(({ length }) => length)), gate.memory.bytes]).toEqual([16 * 1024, 0]);
+    },
+  );
+
+  it("can begin to iterate over its socket late", async () => {
+    const { client, far, near } = await (await openGate()).pair();
+    far.end(BYTES);
+    await waitUntil(() => client.hasWaitingInput);
+    expect(Buffer.concat(await near.toArray()).equals(BYTES)).toBe(true);
+  });
+
+  it("gets no waiting input after its socket was destroyed, as after a freeze", async () => {
+    const { client, far, near } = await (await openGate()).pair();
+    const parse = vi.fn(() => near.destroy());
+    far.write(BYTES);
+    await waitUntil(() => client.bytes > 16 * 1024);
+    await once(near.on("data", parse), "close");
+    expect([parse.mock.calls.length, client.hasWaitingInput]).toEqual([1, false]);
+  });
+
+  it("cannot bypass it with HTTP/1.1 of Node.js", async () => {
+    const { pair, reasons } = await openGate({
+      hasUsers: true,
+      server: createHttpServer((request) => request.resume()),
+    });
+    (await pair()).far.write(`PUT / HTTP/1.1\r\nHost: a\r\nContent-Length: ${BYTES.length}\r\n\r\n${BYTES}`);
+    await expect.poll(() => reasons).toEqual(["strangers"]);
+  });
+
+  // A test for the size `all` makes the CI run this file on the newest Node.js. The tests of the servers cover the oldest.
+  it.runIf(atScale("all"))("cannot bypass it with HTTP/2 of Node.js", async () => {
+    const http2 = createHttp2Server().on("stream", (stream) => stream.on("error", ignore));
+    const server = createServer((socket) => http2.emit("connection", plainStreamOf(socket)));
+    const { address, reasons } = await openGate({ hasUsers: true, server });
+    const session = connectHttp2(`http://127.0.0.1:${address.port}`).on("error", ignore);
+    atEnd(() => session.destroy());
+    session.request({ ":method": "PUT" }).on("error", ignore).write(BYTES);
+    await expect.poll(() => reasons).toEqual(["strangers"]);
+  });
+});
+
+describe("the account", () => {
+  it("closes the largest clients, counts each of them, and logs one in a second", async () => {
+    const { gate, lines, pair, reasons } = await openGate();
+    const [small, large, later] = [await pair(), await pair(), await pair()];
+    const clock = vi.spyOn(performance, "now").mockReturnValue(1);
+    large.client.admit("ann");
+    large.client.hold(700_000);
+    small.client.hold(400_000);
+    later.client.hold(700_000);
+    clock.mockRestore();
+    expect([small, large, later].map(({ near }) => near.destroyed)).toEqual([false, true, true]);
+    expect([reasons, gate.memory.bytes, gate.lastOverload?.total]).toEqual([["memory", "memory"], 400_000, 2]);
+    expect(lines).toMatchObject([{ address: `127.0.0.1:${large.far.localPort}`, user: "ann", bytes: 700_000 }]);
+  });
+
+  it("counts the unsent output of a server that reports nothing", async () => {
+    const { pair, reasons } = await openGate();
+    const { far, near } = await pair();
+    near.on("data", () => near.write(Buffer.alloc(2_000_000)));
+    far.write(BYTES);
+    await expect.poll(() => reasons).toEqual(["memory"]);
+  });
+});
+
+describe("a stranger", () => {
+  it("may send a large request while its credentials are checked", async () => {
+    const { client, far, near } = await (await openGate({ hasUsers: true })).pair();
+    const check = waitUntil(() => client.bytes > 10_000);
+    void client.signingIn(check).then(() => client.admit("ann"));
+    far.end(BYTES);
+    expect(Buffer.concat(await near.toArray()).equals(BYTES)).toBe(true);
+  });
+
+  it("may repeat answered requests without a limit, as a health check does", async () => {
+    const { pair, reasons } = await openGate({ hasUsers: true });
+    const { far, near } = await pair();
+    near.on("data", () => near.write("ok"));
+    for (let at = 0; at < 200; at++) await Promise.all([once(far, "data"), far.write(BYTES.subarray(0, 1000))]);
+    expect(reasons).toEqual([]);
+  });
+});
+
+it.each([
+  ["closes only the client with much unanswered input", false, ["heap"]],
+  ["closes no client if a garbage collection ends the shortage", true, []],
+])("short memory %s", async (_, isGarbage, expected) => {
+  const { measured, pair, reasons } = await openGate();
+  const [busy, unanswered] = [await pair(), await pair()];
+  measured.isShort = () => !isGarbage || measured.collectGarbage.mock.calls.length === 0;
+  busy.near.on("data", () => busy.near.write("ok"));
+  busy.client.hold(300_000);
+  unanswered.near.resume();
+  unanswered.far.write(BYTES);
+  while (measured.collectGarbage.mock.calls.length === 0)
+    await Promise.all([once(busy.far, "data"), busy.far.write("?")]);
+  expect([reasons, busy.client.isClosed]).toEqual([expected, false]);
+});
+
+it("lanes get equal time, however many connections they have, and leave the event loop after 10 ms", async () => {
+  let now = 0;
+  const clock = vi.spyOn(performance, "now").mockImplementation(() => now);
+  atEnd(() => clock.mockRestore());
+  const [turns, usedMs] = [new Turns(ignore), { many: 0, one: 0 }];
+  const add = (lane: keyof typeof usedMs, ms: number): void => {
+    const takeTurn = async (): Promise<void> => {
+      if (now < 400) add(lane, ms);
+      await Promise.resolve();
+      now += ms;
+      if (now < 400) usedMs[lane] += ms;
+    };
+    turns.add({ takeTurn }, lane);
+  };
+  for (let at = 0; at < 20; at++) add("many", 4);
+  add("one", 0.25);
+  for (let before = now; !turns.hasTime(false); before = now) {
+    await nextTurn();
+    expect(now - before).toBeLessThan(10 + 4);
+  }
+  expect(Math.abs(usedMs.many - usedMs.one)).toBeLessThanOrEqual(5);
+});
