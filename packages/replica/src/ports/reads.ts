@@ -24,6 +24,8 @@ const SLOW_READ_MS = 2;
 const TURN_MS = 10;
 /** The turn of a user is longer than that of a connection, so that the user's connections take turns too. */
 const USER_TURN_MS = 2 * TURN_MS;
+/** A user waits for one read barrier for each turn that it has used, up to this number. A write of another user takes as long. */
+const WAITED_BARRIERS = 4;
 
 interface UserTurn {
   readonly start: Millis;
@@ -144,7 +146,9 @@ export class Reads {
       this.#userTurns.delete(user);
       for (const read of postponed.splice(0)) read[method]();
     };
-    runtime.read({ ready: release("ready"), fail: release("fail") });
+    const wait = (barriers: number): void =>
+      runtime.read({ ready: barriers > 1 ? () => wait(barriers - 1) : release("ready"), fail: release("fail") });
+    wait(Math.min(WAITED_BARRIERS, Math.floor(turn.usedMs / USER_TURN_MS)));
   }
 
   #endTurn(origin: ReadOrigin | undefined): void {
