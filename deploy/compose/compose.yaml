@@ -13,7 +13,7 @@ x-replica: &replica
   stop_grace_period: 30s
   depends_on:
     secrets: { condition: service_completed_successfully }
-  healthcheck:
+  healthcheck: &health
     test: [CMD, node, -e, "fetch('http://127.0.0.1:8001/readyz').then(({ ok }) => process.exit(ok ? 0 : 1))"]
     interval: 5s
     timeout: 10s
@@ -69,6 +69,17 @@ services:
     environment: { <<: *settings, QUORATE_MEMBER: c }
     ports: [127.0.0.1:7003:7001, 127.0.0.1:8003:8001]
     volumes: [data-c:/data, secrets:/secrets:ro]
+
+  # One Redis address that hides failed replicas.
+  proxy:
+    <<: *hardened
+    image: ${IMAGE:-localhost/quorate}
+    restart: unless-stopped
+    command: proxy --listen 0.0.0.0:6380 --metrics 127.0.0.1:6381 redis://a:7001 redis://b:7001 redis://c:7001
+    ports: [127.0.0.1:6380:6380]
+    healthcheck:
+      <<: *health
+      test: [CMD, node, -e, "fetch('http://127.0.0.1:6381/readyz').then(({ ok }) => process.exit(ok ? 0 : 1))"]
 
   balancer:
     <<: *hardened

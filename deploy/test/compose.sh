@@ -21,7 +21,7 @@ END
 # The containers stay inside the cgroups and the limits of the caller.
 {
   echo "services:"
-  for service in secrets a b c balancer prometheus; do
+  for service in secrets a b c proxy balancer prometheus; do
     echo "  $service: { cgroup_parent: ., ulimits: { nofile: { soft: 4096, hard: 4096 }, nproc: { soft: 4096, hard: 4096 } } }"
   done
 } >"$STATE/limits.yaml"

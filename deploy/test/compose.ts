@@ -54,7 +54,10 @@ await runSteps(
       assert.equal(await compose(`exec -T -e QUORATE_TOKEN=${token} c quorate call GET greeting`), '"hello"');
       const { services } = JSON.parse(await compose("config --format json"));
       await run("docker-compose", [...FILES, "exec", "-T", "a", ...services.a.healthcheck.test.slice(1)]);
-      writes = new Writes(at(7002));
+      await eventually(() =>
+        run("docker-compose", [...FILES, "exec", "-T", "proxy", ...services.proxy.healthcheck.test.slice(1)]),
+      );
+      writes = new Writes(at(6380));
     },
 
     async "the commands to list the members, to raise the level and to back up succeed"() {
@@ -66,7 +69,7 @@ await runSteps(
       );
     },
 
-    async "one replica can be killed"() {
+    async "a client of the proxy gets no error when a replica is killed"() {
       const { errors, figures } = await writes.during(async () => {
         await documented("docker compose kill a");
         assert.equal(await redis(at(7003), "INCR counter"), ":1");
@@ -82,10 +85,13 @@ await runSteps(
       for (const image of ["localhost/patch", "localhost/quorate"])
         for (const [place, name] of ["a", "b", "c"].entries()) {
           const others = new Writes(at(7001 + ((place + 1) % 3)), `${image}/${name}`);
-          const { errors } = await others.during(async () => {
+          const restart = async (): Promise<void> => {
             await run("env", [`IMAGE=${image}`, "docker-compose", ...FILES, "up", "-d", "--no-deps", name]);
             await members();
-          });
+          };
+          const { errors } = await others.during(async () =>
+            assert.deepEqual((await writes.during(restart)).errors, []),
+          );
           assert.deepEqual(errors, []);
           await others.check(at(7001 + place));
           upgrading += /^quorate_upgrade_open (\d)$/m.exec(await getText(8001 + place, "/metrics"))?.[1];

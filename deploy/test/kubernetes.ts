@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout } from "node:timers/promises";
+import { parse } from "yaml";
 import { eventually, type RedisTarget, redis, run, runSteps, WITHIN_S, Writes } from "./steps.ts";
 
 const STATE = process.env["STATE"]!;
@@ -126,6 +127,21 @@ const evict = (name: string) =>
     JSON.stringify({ apiVersion: "policy/v1", kind: "Eviction", metadata: { name } }),
   );
 
+/** The application of the pod with the sidecar. It passes the test's connections on to the loopback address of the proxy. */
+const RELAY = `net.createServer((socket) => stream.pipeline(socket, net.connect(6380, "127.0.0.1"), socket, () => {})).listen(6379)`;
+
+/** Starts a pod with the sidecar of docs/kubernetes.md. */
+async function startApplication(): Promise<RedisTarget> {
+  const [, shown = ""] = /```yaml\n(initContainers:[^`]*)/.exec(readFileSync("docs/kubernetes.md", "utf8")) ?? [];
+  const sidecar = parse(shown.replace(/registry\.example\S+/, "localhost/quorate:test"));
+  const [{ image, securityContext }] = sidecar.initContainers;
+  const readinessProbe = { tcpSocket: { port: 6379 }, periodSeconds: 2 };
+  const containers = [{ name: "relay", image, securityContext, readinessProbe, command: ["node", "-e", RELAY] }];
+  await create({ apiVersion: "v1", kind: "Pod", metadata: { name: "application" }, spec: { ...sidecar, containers } });
+  await kubectl(`wait --for=condition=Ready pod/application ${TIMEOUT}`);
+  return { host: (await get("pod/application")).status.podIP, port: 6379, token: service.token! };
+}
+
 await runSteps(
   {
     async "helm install --wait needs only the name of the image, under the restricted pod policy"() {
@@ -239,19 +255,24 @@ await runSteps(
       assert.deepEqual(await members(3), before);
     },
 
-    async "helm upgrade scales from 3 to 5 and back, and restarts no other pod"() {
+    async "helm upgrade scales from 3 to 5 and back without an error behind the sidecar, and restarts no other pod"() {
       const uids = () => kubectl("get pod quorate-0 quorate-1 quorate-2 -o jsonpath={.items[*].metadata.uid}");
       const before = await uids();
-      const { figures } = await writes.during(async () => {
+      const proxied = new Writes(await startApplication(), "proxied");
+      const scaling = (async () => {
         await documented("helm upgrade quorate deploy/helm/quorate --reuse-values --set replicas=5 --wait");
         await rolledOut();
         await members(5);
         await upgrade("replicas=3");
         await gone(3, 4);
         await members(3);
-      });
+      })();
+      const [direct, behind] = await Promise.all([writes.during(() => scaling), proxied.during(() => scaling)]);
+      assert.deepEqual(behind.errors, []);
+      await proxied.check();
+      await kubectl("delete pod/application --wait=false");
       assert.equal(await uids(), before);
-      return `${figures}; ${await writes.check()}`;
+      return `sidecar: ${behind.figures}; Service: ${direct.figures}; ${await writes.check()}`;
     },
 
     async "the volume of a removed member joins again, and helm rollback removes it"() {

@@ -110,6 +110,23 @@ describe("a session", () => {
     expect(driver.send({ sequence: 5, acknowledgedUpTo: 2, words: ["INCR", "n"] })).toEqual(["(integer) 3"]);
   });
 
+  it("shows a command its own acknowledgement", () => {
+    const driver = new SessionDriver({ config: { sessionWindow: 4 } });
+    const resolve = (sequence: number, number: string): string =>
+      driver.send({ sequence, acknowledgedUpTo: sequence - 1, words: ["SESSION.RESOLVE", driver.id, number] })[0]!;
+    driver.send({ sequence: 1, words: ["INCR", "n"] });
+    expect(resolve(2, "1")).toContain("forgotten");
+    expect(resolve(3, "6")).toContain("rejected");
+  });
+
+  it("ends at SESSION.ATTACH with the time-out 0, unless it has a later generation", () => {
+    const driver = new SessionDriver();
+    driver.cli(`SESSION.ATTACH ${driver.id} 2 1000`);
+    expect(driver.cli(`SESSION.ATTACH ${driver.id} 1 0`)).toContain("STALE");
+    for (const _ of [1, 2]) expect(driver.cli(`SESSION.ATTACH ${driver.id} 2 0`)).toBe("(nil)");
+    expect(driver.cli("SESSION.LIST")).toBe("(empty array)");
+  });
+
   it("keeps only the outcomes of unacknowledged numbers in its window", () => {
     const driver = new SessionDriver({ config: { sessionWindow: 4 } });
     const resolve = (number: number): string => driver.cli(`SESSION.RESOLVE ${driver.id} ${number}`);

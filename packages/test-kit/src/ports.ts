@@ -10,6 +10,7 @@ const HOST = "127.0.0.1";
 const PORTS_FROM = 14_000;
 const PORTS_TO = 32_000;
 const PEER_PORT = 9_000;
+const PROXY_PORT = 6_380;
 /** A process releases its oldest reservations above this number, so that a long run uses up neither ports nor file descriptors. */
 const RESERVATIONS_MAX = 512;
 
@@ -28,8 +29,12 @@ export async function freeOffset(replicas: number): Promise<number> {
     ...SERVICES.flatMap(({ server }) => (server === undefined || server.isOptional ? [] : server.localPort)),
     PEER_PORT,
   ];
-  const lowest = Math.min(...bases) + 1;
-  const steps = bases.flatMap((base) => Array.from({ length: replicas }, (_, index) => base + 1 + index - lowest));
+  const ports = [
+    PROXY_PORT,
+    ...bases.flatMap((base) => Array.from({ length: replicas }, (_, index) => base + 1 + index)),
+  ];
+  const lowest = Math.min(...ports);
+  const steps = ports.map((port) => port - lowest);
   const [first = 0] = await findFree(Math.max(...steps) + 1, (from) => steps.map((step) => from + step));
   return first - lowest;
 }

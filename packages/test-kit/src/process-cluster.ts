@@ -59,6 +59,8 @@ export interface ProcessClusterOptions {
   readonly operators?: readonly string[];
   /** Whether the replicas also run the etcd server. */
   readonly etcd?: boolean;
+  /** Whether the cluster has TLS and an administrator, as with `quorate init --secure`. */
+  readonly secure?: boolean;
   /** The file with the keys that encrypt the data of every replica, and the backup. */
   readonly encryptionFile?: string;
   /** The path of another build's bundled `quorate` command, to run instead of this build. */
@@ -108,6 +110,7 @@ export async function startProcessCluster({
   operators,
   readyMs = 60_000,
   syncDelayMs = 0,
+  secure = false,
 }: ProcessClusterOptions = {}): Promise<ProcessCluster> {
   const command = [process.execPath, ...nodeFlags, entry ?? (await quorateCommand())[1]!];
   const encryption = encryptionFile === undefined ? [] : ["--encryption-file", encryptionFile];
@@ -132,6 +135,7 @@ export async function startProcessCluster({
       ...["--byzantine", String(byzantine), "--durability", durability],
       ...(heapMib === undefined ? [] : ["--heap-mib", String(Math.max(HEAP_MIB_MIN, heapMib))]),
       ...(ledger === undefined ? [] : ["--ledger", ledgerFile]),
+      ...(secure ? ["--secure"] : []),
       ...(operators === undefined ? [] : ["--operators", operators.join()]),
     ],
     { stdio: ["ignore", "ignore", "inherit"] },
@@ -148,6 +152,7 @@ export async function startProcessCluster({
     ports: [...ports],
     readyMs,
     syncDelayMs,
+    secure,
   });
   await Promise.all(members.map((_, index) => cluster.start(index)));
   return cluster;
@@ -163,6 +168,7 @@ interface Parts {
   readonly ports: number[];
   readonly readyMs: number;
   readonly syncDelayMs: number;
+  readonly secure: boolean;
 }
 
 export class ProcessCluster {
@@ -190,6 +196,13 @@ export class ProcessCluster {
   /** The indexes of the replicas that have become ready, and have not exited since. */
   get serving(): readonly number[] {
     return [...this.#serving];
+  }
+
+  /** For a secure cluster: the path of its authority's certificate, and the token of its administrator. */
+  get secrets(): { readonly ca: string; readonly token: string } | undefined {
+    const { directory, secure } = this.#parts;
+    if (!secure) return undefined;
+    return { ca: join(directory, "ca.crt"), token: readFileSync(join(directory, "admin.token"), "utf8").trim() };
   }
 
   port(index: number, service: string): number {
@@ -313,7 +326,7 @@ export class ProcessCluster {
       });
     });
     await whileStarting(ready);
-    await redisServes(this.redisPort(index));
+    if (!this.#parts.secure) await redisServes(this.redisPort(index));
     this.#serving.add(index);
   }
 

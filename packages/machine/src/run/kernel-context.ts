@@ -1,7 +1,7 @@
 // The context of the kernel and its built-in features, which extends the host of `host.ts`. The package does not export
 // `KernelContext`.
 
-import type { MemberNumber } from "@quorate/core";
+import type { MemberNumber, Numbering } from "@quorate/core";
 import type { Records, RecordsName } from "../accounts/records.ts";
 import type { ByteString } from "../base/byte-string.ts";
 import type { Arguments, Authority, KnownCommand, KnownCommands } from "../base/command.ts";
@@ -18,6 +18,8 @@ export interface KernelContext extends Omit<CommandContext, keyof KernelParts>, 
   /** Whether the current epoch is in Byzantine mode. */
   readonly isByzantine: boolean;
   readonly via: Via;
+  /** The place of the running command in its session, if it has one. */
+  readonly numbering: Numbering | undefined;
   /**
    * Whether the running command has only its user's permissions, or also those of a panel that has approved it in a vote. If the
    * approved command runs a script, the commands that the script calls do not get the panel's permissions, because the voters

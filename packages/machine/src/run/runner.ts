@@ -12,6 +12,7 @@ import {
   printRejection,
   type Skips,
   skippedWork,
+  type Numbering,
 } from "@quorate/core";
 import { type Counter, spend, uncounted } from "@quorate/counters";
 import type { Guard } from "../access/guard.ts";
@@ -306,6 +307,10 @@ export class Runner implements Executor {
 
   get user(): string {
     return this.#work.user;
+  }
+
+  get numbering(): Numbering | undefined {
+    return this.#work.logged?.command.session;
   }
 
   get author(): MemberNumber {

@@ -26,6 +26,7 @@ import {
   openLocalCluster,
   PEER_PORT,
 } from "./local/cluster-files.ts";
+import { type LocalProxy, PROXY_PORT, startLocalProxy } from "./local/proxy.ts";
 import { type RunningCluster, type StopRequests, Supervisor } from "./local/supervisor.ts";
 
 const PORT_OFFSET_MAX = 50_000;
@@ -85,6 +86,8 @@ Ports of replica i, all on 127.0.0.1:
 ${SERVERS.map(({ clients, isOptional, localPort, name }) => `  ${localPort} + i  ${clients}${isOptional ? `, with --${name}` : ""}`).join("\n")}
   ${PEER_PORT} + i  other replicas
 
+A proxy on port ${PROXY_PORT} hides failed replicas from Redis clients. If that port is taken, it uses a free one.
+
 Processes:
   Each replica is a process. DIR/r1/ holds the configuration, key, data and log.jsonl of replica r1.
   If a replica's process ends, it restarts after three seconds. With --no-restart, start it yourself:
@@ -94,7 +97,7 @@ Processes:
   Ctrl-C stops all replicas in order; a second Ctrl-C kills them. No replica outlives this process.
 
 --json prints one object when the cluster is ready:
-  { directory, clusterId, members: [{ name, pid, ${serversWith({})
+  { directory, clusterId, proxy, members: [{ name, pid, ${serversWith({})
     .map(({ name }) => name)
     .join(", ")}, peers }] }
   With --etcd, each member also has etcd.
@@ -107,6 +110,7 @@ Examples:
       const isTemporary = dir === undefined;
       const directory = isTemporary ? await mkdtemp(join(tmpdir(), "quorate-")) : resolve(dir);
       const stop = listenForStop(context, seconds);
+      let proxy: LocalProxy | undefined;
       try {
         const services =
           options.candidates === undefined
@@ -116,11 +120,14 @@ Examples:
         await checkPorts(cluster.members);
         const command = commandName(context.env);
         for (const member of cluster.lost) context.stderr(`quorate: ${describeLost(member, command)}\n`);
+        proxy = await startLocalProxy(cluster);
+        const facts = { isTemporary, command, proxyUrl: proxy.url };
         const show = (running: RunningCluster) =>
-          context.stdout(json ? toJson(cluster, running) : printCluster(cluster, { ...running, isTemporary, command }));
+          context.stdout((json ? toJson : printCluster)(cluster, { ...running, ...facts }));
         if (inProcess) await runInProcess(cluster, { io: context, stop, show });
         else await new Supervisor(cluster, { context, stop, restart }).run(show);
       } finally {
+        await proxy?.close();
         stop.end();
         if (isTemporary) await rm(directory, { recursive: true, force: true });
       }
@@ -130,6 +137,7 @@ Examples:
 interface ClusterText extends RunningCluster {
   readonly isTemporary: boolean;
   readonly command: string;
+  readonly proxyUrl: string;
 }
 
 /**
@@ -140,7 +148,7 @@ const FASTER_NODE = 24;
 
 function printCluster(files: LocalClusterFiles, text: ClusterText): string {
   const { directory, genesis, isExisting } = files;
-  const { command, fault, isTemporary, members, pids } = text;
+  const { command, fault, isTemporary, members, pids, proxyUrl } = text;
   const { crash, byzantine } = fault;
   const first = members[0]!;
   const last = members.at(-1)!;
@@ -168,6 +176,8 @@ function printCluster(files: LocalClusterFiles, text: ClusterText): string {
       ]),
     ]),
     "",
+    `  One URL for Redis clients, which hides failed replicas: ${proxyUrl}`,
+    "",
     ...describeLedger(
       genesis,
       members.map(({ servers }) => `http://${printAddress(servers["http"]!)}`),
@@ -178,6 +188,7 @@ function printCluster(files: LocalClusterFiles, text: ClusterText): string {
           "  The cluster is closed. Sign as admin, and create a user for Redis programs:",
           `    export QUORATE_USER_KEY=${join(directory, ADMIN_KEY_FILE)}`,
           `    ${command} call${target} USER.SET app MEMBER ${first.name} PASSWORD SECRET +@read +@write`,
+          ...(byzantine === 0 ? [] : ["  To use the URL above, that user needs MEMBER for each replica."]),
           "",
         ]),
     "  Try:",
@@ -205,14 +216,14 @@ function printCluster(files: LocalClusterFiles, text: ClusterText): string {
   ].join("\n");
 }
 
-function toJson({ directory, genesis }: LocalClusterFiles, { members, pids }: RunningCluster): string {
+function toJson({ directory, genesis }: LocalClusterFiles, { members, pids, proxyUrl }: ClusterText): string {
   const shown = members.map(({ name, peer, servers }) => ({
     name,
     pid: pids.get(name),
     ...printServers({ servers }),
     peers: printAddress(peer),
   }));
-  return `${JSON.stringify({ directory, clusterId: genesis.clusterId, members: shown })}\n`;
+  return `${JSON.stringify({ directory, clusterId: genesis.clusterId, proxy: proxyUrl, members: shown })}\n`;
 }
 
 /** Turns signals, the end of the parent process and a time limit into requests to stop. */

@@ -8,6 +8,7 @@ import { UsageError } from "./base/exit-code.ts";
 import type { Context } from "./base/io.ts";
 import { hostAndPort } from "./base/options.ts";
 import { untilStopped } from "./base/until-stopped.ts";
+import { PROXY_PORT } from "./local/proxy.ts";
 
 const HELP = `
 Run the proxy on the machine of the application. If a replica fails, the proxy continues at another one, and each write is applied
@@ -23,7 +24,7 @@ export function addProxy(program: Command, context: Context): void {
     .command("proxy")
     .description("give Redis clients one address that hides the failures of replicas (preview)")
     .argument("<urls...>", "redis://HOST:PORT or rediss://HOST:PORT of replicas")
-    .option("--listen <host:port>", "address for the clients, without TLS", hostAndPort, "127.0.0.1:6380")
+    .option("--listen <host:port>", "address for the clients, without TLS", hostAndPort, `127.0.0.1:${PROXY_PORT}`)
     .option("--metrics <host:port>", "serve /metrics for Prometheus and /readyz here", hostAndPort)
     .addHelpText("after", HELP)
     .action(async (urls, { listen, metrics }) => {
@@ -36,6 +37,7 @@ export function addProxy(program: Command, context: Context): void {
       await untilStopped(context, {
         async run(signal) {
           await proxy.listen(where);
+          proxy.watch();
           if (!isLoopback(where.host))
             logger.warn({ listen }, "other machines can reach the proxy, and send it their passwords without TLS");
           context.stdout(`Redis clients: redis://${listen}\n`);

@@ -4,6 +4,7 @@ import { existsSync, readFileSync, renameSync, rmSync } from "node:fs";
 import { createServer } from "node:net";
 import { join } from "node:path";
 import {
+  atEnd,
   atScale,
   endProcess,
   freeOffset,
@@ -20,6 +21,7 @@ import { run, start } from "./run.ts";
 interface Shown {
   readonly directory: string;
   readonly clusterId: string;
+  readonly proxy: string;
   readonly members: readonly { readonly name: string; readonly pid: number; readonly redis: string }[];
 }
 
@@ -57,7 +59,7 @@ async function startLocal(...flags: readonly string[]): Promise<Local> {
 const ports = async (replicas: number) => ["--port-offset", String(await freeOffset(replicas))];
 
 /** Runs a Redis command on a replica, and returns the reply. It retries until the replica accepts commands. */
-async function redis({ redis: address }: Shown["members"][number], ...words: readonly string[]): Promise<string> {
+async function redis({ redis: address }: { readonly redis: string }, ...words: readonly string[]): Promise<string> {
   let reply = "";
   const serves = async () => {
     const client = await RespClient.connect(Number(address.split(":").at(-1))).catch(() => undefined);
@@ -83,21 +85,27 @@ function isAlive(pid: number): boolean {
 it("a local cluster keeps its data when a replica is killed, restarts it, and continues after a stop", async () => {
   const flags = ["--dir", join(temporaryDirectory("local"), "cluster"), ...(await ports(3))];
   const first = await startLocal("--replicas", "3", ...flags);
-  const { clusterId, members } = await first.shown();
+  const { clusterId, members, proxy } = await first.shown();
   const [r1, r2, r3] = members as [Shown["members"][number], Shown["members"][number], Shown["members"][number]];
   expect(await redis(r1, "SET", "a", "1")).toBe("OK");
   process.kill(r2.pid, "SIGKILL");
   expect(await redis(r3, "INCR", "a")).toBe(":2");
+  const proxyPort = 6_380 + Number(flags.at(-1));
+  expect([proxy, await redis({ redis: proxy }, "INCR", "b")]).toEqual([`redis://127.0.0.1:${proxyPort}`, ":1"]);
   await waitUntil(() => /r2 .*exited[\s\S]*r2 restarted/.test(first.errors()), first.errors);
   expect(await redis(r2, "GET", "a")).toBe('"2"');
   await endProcess(first.process);
   expect(first.process.exitCode).toBe(0);
   expect(members.filter(({ pid }) => isAlive(pid))).toEqual([]);
 
+  const other = createServer();
+  await new Promise<void>((resolve) => other.listen(proxyPort, "127.0.0.1", resolve));
+  atEnd(() => void other.close());
   const second = await startLocal(...flags);
   const again = await second.shown();
   expect(again.clusterId).toBe(clusterId);
   expect(await redis(again.members[1]!, "GET", "a")).toBe('"2"');
+  expect(await redis({ redis: again.proxy }, "INCR", "b")).toBe(":2");
   // After a kill of the parent, its replicas would still write while the directory is removed.
   await endProcess(second.process);
 });

@@ -1,7 +1,8 @@
 // The command of docs/proxy.md, in front of real replicas that fail.
 import { readFileSync } from "node:fs";
-import { atEnd, endProcess, freePorts, pause, RespClient, startProcess, waitUntil } from "@quorate/test-kit";
+import { atEnd, endProcess, freePorts, pause, RespClient, scaled, startProcess, waitUntil } from "@quorate/test-kit";
 import { quorateCommand, startProcessCluster } from "@quorate/test-kit/process-cluster";
+import { startProxy } from "@quorate/test-kit/proxy";
 import { expect, it } from "vitest";
 import { EXIT } from "../../src/cli/base/exit-code.ts";
 import { run } from "./run.ts";
@@ -70,6 +71,37 @@ it("clients of the proxy notice no freeze, stop or kill of their replica", async
   expect(new Set(metrics.match(/quorate_proxy_\w+/g))).toEqual(new Set(page.match(/quorate_proxy_\w+/g)));
   await endProcess(proxy);
   expect(proxy.exitCode).toBe(EXIT.ok);
+});
+
+it("many connections exhaust no sessions, and survive a switch and restarts of the proxy", {
+  timeout: 10 * WAIT_MS,
+}, async () => {
+  const cluster = await startProcessCluster({ durability: "os" });
+  let proxy = await startProxy(cluster);
+  const { port } = proxy;
+  const [inRow, atOnce] = [scaled({ small: 20, all: 20, long: 20_000 }), scaled({ small: 20, all: 20, long: 5000 })];
+  for (let count = 1; count <= inRow; count++) {
+    const client = await RespClient.connect(port, undefined, () => {});
+    expect(await client.run("INCR", "short").finally(() => client.close())).toBe(`:${count}`);
+  }
+  const direct = await RespClient.connect(cluster.redisPort(2));
+  await waitUntil(async () => (await direct.run("SESSION.LIST")) === "[]", "the end of all sessions", 2 * WAIT_MS);
+
+  const clients: RespClient[] = [];
+  const writeAll = async (key: string): Promise<void> => {
+    while (clients.length < atOnce) clients.push(await RespClient.connect(port));
+    const replies = new Set(await Promise.all(clients.map((client) => client.run("INCR", key))));
+    expect([...replies].filter((reply) => !reply.startsWith(":"))).toEqual([]);
+    expect([replies.size, await direct.run("GET", key)]).toEqual([atOnce, `"${atOnce}"`]);
+  };
+  await writeAll("burst");
+  await Promise.all([writeAll("switch"), cluster.kill(0)]);
+  for (const signal of ["SIGTERM", "SIGKILL"] as const) {
+    await endProcess(proxy.process, signal);
+    for (const client of clients.splice(0)) client.close();
+    proxy = await startProxy(cluster, { port });
+    await writeAll(signal);
+  }
 });
 
 it.each([

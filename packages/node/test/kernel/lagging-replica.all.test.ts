@@ -114,7 +114,7 @@ describe("a replica that is behind", () => {
   it.each([
     ["ACL", "DELUSER", "web", "other"],
     ["CONFIG", "SET", "maxmemory", "1"],
-  ])("refuses %s %s, which the server submits itself, for a revoked token", async (...words) => {
+  ])("refuses %s %s, which the server translates, for a revoked token", async (...words) => {
     const { connect, log, replica } = await open([ROOT, ANN, "USER.SET web"]);
     replica.hold();
     for (const line of CASES["a revoked token"]!.change) void log(line);

@@ -1,6 +1,6 @@
 // A command in the queue of a connection.
 import type { CommitIndex, Millis, Numbering, SignInStamp } from "@quorate/core";
-import { heldBytes, type Reply, type TableEntry } from "@quorate/machine";
+import { type ErrorReply, heldBytes, type Reply, type TableEntry } from "@quorate/machine";
 import type { Submission, Words } from "../replica-api.ts";
 
 /**
@@ -26,6 +26,8 @@ export interface Ordering {
   readonly isRepeated: boolean;
   /** Called at each submission of the command, because only then is its predecessor in the log known. */
   numbering(): Numbering;
+  /** Returns the reply to a repeated command that has got an error. This replica may refuse what another one has applied. */
+  correct(error: ErrorReply): Reply;
 }
 
 export interface RunOptions {
@@ -48,6 +50,8 @@ export interface RunOptions {
   readonly stale?: boolean;
   /** Converts the state machine's reply before the client gets it, even if the command is part of a transaction. */
   readonly finish?: Finish;
+  /** Whether later commands wait until this one has its reply. */
+  readonly holdsLater?: boolean;
   /** Called when all earlier commands have started, and before this one does. */
   readonly onStart?: () => void;
 }

@@ -362,7 +362,7 @@ export class Pipeline implements HandlerPipeline {
     else this.#openLoggedReads++;
     // A large command goes into the log in parts. The next command must not overtake it.
     const blocks = payloadBytes(entry.words) / this.#replica.genesis.limits.payloadBytesMax;
-    if (blocks > 0.5) this.holdLater(entry);
+    if (blocks > 0.5 || entry.options.holdsLater === true) this.holdLater(entry);
     const partsMs = Math.min(PAUSE_MS_MAX, BLOCK_MS * Math.floor(blocks));
     entry.dueAt += partsMs;
     entry.partsMs = partsMs;
@@ -476,8 +476,17 @@ export class Pipeline implements HandlerPipeline {
     }
   }
 
-  /** Sets the answer of a command. `#deliver` sends it after all earlier answers. */
   #settle(entry: Entry, reply: Reply, ending: Ending = reply.kind === "error" ? "refused" : "done"): void {
+    const { ordering } = entry.options;
+    if (reply.kind !== "error" || ordering?.isRepeated !== true || this.isClosed) this.#setAnswer(entry, reply, ending);
+    else {
+      entry.dueAt = Infinity;
+      this.#schedule(entry, [() => this.#setAnswer(entry, ordering.correct(reply), ending)]);
+    }
+  }
+
+  /** Sets the answer of a command. `#deliver` sends it after all earlier answers. */
+  #setAnswer(entry: Entry, reply: Reply, ending: Ending): void {
     entry.reply = reply;
     entry.ending = ending;
     this.#countAnswered(entry);

@@ -163,6 +163,8 @@ export class TransactionCommands {
     pending.words = words;
     const { placed } = step;
     if (placed.length > 0) pending.onReply = (reply) => this.#complete(pending, reply, placed);
+    // The commands of the server run after the reply, and later commands must see their effects.
+    if (placed.some(({ work }) => work.kind === "make")) pipeline.holdLater(pending);
     pipeline.send(pending, command);
   }
 

@@ -50,6 +50,11 @@ export class Cluster implements ReplicaHost {
     return this.#withState("ready").length > 0;
   }
 
+  /** Whether the proxy knows that no replica is ready. */
+  get hasOutage(): boolean {
+    return !this.isReady && this.#withState("unknown").length === 0;
+  }
+
   /** Returns the traits of a command. An unknown command may come from an upgrade, so it gets the safest ones. */
   traitsOf(name: Uint8Array): number {
     return this.#traits?.find(name) ?? TRAIT.writes | TRAIT.isAlone;
@@ -111,7 +116,8 @@ export class Cluster implements ReplicaHost {
 
   check(): void {
     this.#membersAgeMs += this.limits.checkMs;
-    for (const replica of this.replicas.values()) replica.check();
+    const isAnyHeard = this.#withState("ready").some(({ wasHeard }) => wasHeard);
+    for (const replica of this.replicas.values()) replica.check(isAnyHeard);
     this.assign();
   }
 

@@ -12,7 +12,7 @@ export interface ProxyLimits {
   readonly waitMs: number;
   /** The longest pause between two links of one client. */
   readonly backoffMs: number;
-  /** The time without a write after which a client gives its session back. */
+  /** The time without a write after which a client ends its session. */
   readonly sessionIdleMs: number;
   /** The time that received requests have to finish when the proxy stops. */
   readonly drainMs: number;

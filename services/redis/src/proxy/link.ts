@@ -82,6 +82,7 @@ export class Link {
   #receive(text: ByteString): void {
     if (this.#isClosed) return;
     this.silentMs = 0;
+    this.replica.hear();
     this.#input += text;
     try {
       if (this.#input.length >= this.#neededBytes) this.#parse(this.#input);

@@ -10,13 +10,14 @@ import type { Cluster } from "./cluster.ts";
 import { instruction, Link, type LinkListener, setPaused } from "./link.ts";
 import type { Replica } from "./replica.ts";
 import { Requests } from "./requests.ts";
-import type { SessionPool } from "./session-pool.ts";
+import type { Shortages } from "./shortages.ts";
 
 const BACKOFF_MS_MIN = 10;
 /** The size of unread replies above which the proxy stops reading from the link. */
 const UNSENT_BYTES_MAX = 1024 * 1024;
 /** How long a client has to close its side of the connection after it has got all replies. */
 const LINGER_MS = 1000;
+const LOST_SESSION = "the proxy has lost its session";
 
 export interface ProxyCounts {
   replies: number;
@@ -27,7 +28,7 @@ export interface ProxyCounts {
 
 export interface ProxyHost {
   readonly cluster: Cluster;
-  readonly sessions: SessionPool;
+  readonly shortages: Shortages;
   readonly memory: ClientMemory;
   readonly counts: ProxyCounts;
   readonly logger: Logger;
@@ -62,7 +63,7 @@ export class ProxyClient implements LinkListener, MemoryUser {
     this.#socket = socket;
     this.#host = host;
     this.#parser = new RequestParser(host.cluster.requestLimits);
-    this.#requests = new Requests(host.cluster, host.sessions);
+    this.#requests = new Requests(host.cluster, host.shortages);
     onInput(socket, (bytes) => {
       if (this.#endedMs !== undefined) return;
       this.#parser.push(bytes);
@@ -115,7 +116,10 @@ export class ProxyClient implements LinkListener, MemoryUser {
         if (this.#endedMs !== undefined) this.#link!.write(instruction("END"));
         break;
       case FRAME.attached:
-        if (!this.#requests.attached(content)) this.#giveUp("the proxy has lost its session");
+        if (!this.#requests.attached(content)) this.#giveUp(LOST_SESSION);
+        break;
+      case FRAME.shortage:
+        if (!this.#requests.awaitSession()) this.#giveUp(LOST_SESSION);
         break;
       case FRAME.members:
         this.#host.cluster.learn(content.split(" "));
@@ -156,18 +160,19 @@ export class ProxyClient implements LinkListener, MemoryUser {
   check(): void {
     const { checkMs, waitMs } = this.#host.cluster.limits;
     const link = this.#link;
-    if (this.#hasClosed && link === undefined && !this.#host.cluster.isReady) this.#finish();
+    if (this.#hasClosed && link === undefined && this.#host.cluster.hasOutage) this.#finish();
     const isServed = link !== undefined && this.#checkLink(link);
     if (!isServed && this.#phase !== "finished" && this.#requests.count > 0) this.#waitedMs += checkMs;
-    if (this.#waitedMs >= waitMs) this.#giveUp(`the proxy has found no replica with a quorum for ${waitMs} ms`);
-    if (this.#requests.releaseIfIdle() || !isServed) this.#advance();
+    const missing = this.#requests.lacksSession ? "free session" : "replica with a quorum";
+    if (this.#waitedMs >= waitMs) this.#giveUp(`the proxy has found no ${missing} for ${waitMs} ms`);
+    if (this.#requests.check() || !isServed) this.#advance();
     if (this.#endedMs !== undefined && (this.#endedMs += checkMs) > 2 * waitMs) this.disconnect();
   }
 
   #inputEnded(): void {
     this.#hasClosed = true;
     const isAfterFailure = this.#phase === "served" && this.#hasLinkFailed;
-    const isInFailure = this.#link?.isRestored !== true && (isAfterFailure || !this.#host.cluster.isReady);
+    const isInFailure = this.#link?.isRestored !== true && (isAfterFailure || this.#host.cluster.hasOutage);
     if (isInFailure) this.#finish();
     else this.drain();
   }
@@ -178,8 +183,7 @@ export class ProxyClient implements LinkListener, MemoryUser {
     const { checkMs, patienceMs } = cluster.limits;
     const expectsInput = (requests.count > 0 || !link.isRestored) && !this.#socket.writableNeedDrain;
     if (expectsInput && !replica.hasFailed) link.silentMs += checkMs;
-    // A large command makes all replicas silent, so a link stays unless another replica is ready.
-    const leaves = replica.state !== "ready" && replica.unreadyMs >= this.#graceMs(link) && cluster.isReady;
+    const leaves = replica.isFailing && replica.unreadyMs >= this.#graceMs(link) && cluster.isReady;
     if (leaves && link.isRestored && requests.count > 0) this.#departures++;
     if (leaves || link.silentMs >= patienceMs) this.#switch(replica.hasFailed);
     if (link !== this.#link || !link.isRestored || replica.state !== "ready" || requests.isAttaching) return false;
@@ -280,8 +284,8 @@ export class ProxyClient implements LinkListener, MemoryUser {
     if (this.#phase === "finished") return;
     this.#phase = "finished";
     this.#endedMs = 0;
+    this.#link?.write(this.#requests.release());
     this.#unlink();
-    this.#requests.release();
     const socket = this.#socket;
     if (socket.destroyed) this.disconnect();
     else

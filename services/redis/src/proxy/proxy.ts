@@ -5,7 +5,7 @@ import { Cluster, type ClusterOptions } from "./cluster.ts";
 import { DEFAULT_PROXY_LIMITS, type ProxyLimits } from "./limits.ts";
 import { ProxyClient, type ProxyCounts, type ProxyHost } from "./proxy-client.ts";
 import type { Replica } from "./replica.ts";
-import { SessionPool } from "./session-pool.ts";
+import { Shortages } from "./shortages.ts";
 
 const KEEP_ALIVE_MS = 300_000;
 
@@ -15,7 +15,7 @@ export interface ProxyOptions extends ClusterOptions {
 
 export class RedisProxy implements ProxyHost {
   readonly cluster: Cluster;
-  readonly sessions: SessionPool = new SessionPool();
+  readonly shortages: Shortages;
   readonly memory: ClientMemory;
   readonly counts: ProxyCounts = { replies: 0, switches: 0, givenUp: 0 };
   readonly logger: Logger;
@@ -27,6 +27,7 @@ export class RedisProxy implements ProxyHost {
   constructor(options: ProxyOptions) {
     const limits = { ...DEFAULT_PROXY_LIMITS, ...options.limits };
     this.cluster = new Cluster(options, limits);
+    this.shortages = new Shortages(limits);
     this.memory = new ClientMemory(limits.heldBytesMax);
     this.logger = options.logger;
     const sockets = { allowHalfOpen: true, noDelay: true, keepAlive: true, keepAliveInitialDelay: KEEP_ALIVE_MS };
@@ -41,9 +42,14 @@ export class RedisProxy implements ProxyHost {
   async listen(where: Listen): Promise<number> {
     await listenAt(where, this.#server, "proxy");
     this.#server.on("error", (cause) => this.logger.error({ cause }, "cannot accept a client"));
+    return (this.#server.address() as AddressInfo).port;
+  }
+
+  /** Begins to ask the replicas for their states. Without this call, the proxy causes no work before its first client. */
+  watch(): void {
+    if (this.#checking !== undefined) return;
     this.#checking = setInterval(() => this.#check(), this.cluster.limits.checkMs);
     this.#check();
-    return (this.#server.address() as AddressInfo).port;
   }
 
   /** Accepts no more clients, gives the received requests time to finish, and closes all connections. */
@@ -92,13 +98,14 @@ export class RedisProxy implements ProxyHost {
   }
 
   #accept(socket: Socket): void {
+    this.watch();
     if (this.#clients.size < this.cluster.limits.clientsMax) this.#clients.add(new ProxyClient(socket, this));
     else socket.on("error", () => {}).end("-ERR max number of clients reached\r\n", () => socket.destroy());
   }
 
   #check(): void {
     this.cluster.check();
-    this.sessions.check();
+    this.shortages.check();
     for (const client of this.#clients) client.check();
   }
 }

@@ -5,7 +5,7 @@ import { RespClient, type RespReply } from "../client/resp-client.ts";
 import type { Readiness } from "../server/proxy-protocol.ts";
 import type { ProxyLimits } from "./limits.ts";
 
-const statusSchema = z.tuple([z.string(), z.int(), z.enum(["ready", "slow", "unready"])]);
+const statusSchema = z.tuple([z.string(), z.string(), z.enum(["ready", "slow", "unready"])]);
 
 export interface ReplicaHost {
   readonly limits: ProxyLimits;
@@ -19,8 +19,10 @@ export class Replica {
   readonly address: Address;
   readonly name: string;
   state: Readiness | "unknown" | "silent" | "down" = "unknown";
-  /** The member number. Two addresses may lead to the same member. */
-  member = -1;
+  /** The name of the member or observer. Two addresses may lead to the same one. */
+  member = "";
+  /** Whether any input has come from the replica since the last check. */
+  wasHeard = false;
   /** The time since the replica was last ready. */
   unreadyMs = 0;
   links = 0;
@@ -30,6 +32,9 @@ export class Replica {
   #connection: { readonly client: Promise<RespClient>; readonly end: AbortController } | undefined;
   /** How long the open question about the status has waited. */
   #askedMs: number | undefined;
+  /** The time since the last input, and the part of it in which a ready replica was heard. */
+  #silentMs = 0;
+  #lagMs = 0;
   #isClosed = false;
 
   constructor(address: Address, host: ReplicaHost) {
@@ -42,15 +47,30 @@ export class Replica {
     return this.state === "silent" || this.state === "down";
   }
 
-  check(): void {
+  /** Whether clients should leave. A burst or a large command makes all replicas silent, so only silence beside another counts. */
+  get isFailing(): boolean {
+    return this.state === "silent" ? this.#lagMs >= this.#host.limits.silenceMs : this.state !== "ready";
+  }
+
+  /** Notes input on any connection. In a burst, the question about the status waits behind the work of the clients. */
+  hear(): void {
+    this.wasHeard = true;
+    this.#silentMs = 0;
+    this.#lagMs = 0;
+  }
+
+  check(isAnyHeard: boolean): void {
     const { checkMs, patienceMs, silenceMs } = this.#host.limits;
     this.unreadyMs = this.state === "ready" ? 0 : this.unreadyMs + checkMs;
+    if (isAnyHeard && !this.wasHeard) this.#lagMs += checkMs;
+    this.wasHeard = false;
     if (this.#askedMs === undefined) {
       void this.#askStatus();
       return;
     }
     this.#askedMs += checkMs;
-    if (this.#askedMs >= silenceMs && !this.hasFailed) this.#enter("silent");
+    this.#silentMs += checkMs;
+    if (this.#silentMs >= silenceMs && !this.hasFailed) this.#enter("silent");
     // After a long partition, TCP would take minutes to send the question again.
     if (this.#askedMs % patienceMs < checkMs) this.#connection?.end.abort();
   }
@@ -94,6 +114,7 @@ export class Replica {
       const [clusterId, member, readiness] = statusSchema.parse(await this.ask("STATUS"));
       if (readiness !== "unready") await this.#host.admit(this, clusterId);
       this.member = member;
+      this.hear();
       this.#enter(readiness);
     } catch (error) {
       this.#enter("down", (error as Error).message);

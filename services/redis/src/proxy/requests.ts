@@ -13,7 +13,7 @@ import { PART, TRAIT } from "../server/proxy-protocol.ts";
 import type { Cluster } from "./cluster.ts";
 import { KeptState } from "./kept-state.ts";
 import { instruction } from "./link.ts";
-import type { Session, SessionPool } from "./session-pool.ts";
+import type { Shortages } from "./shortages.ts";
 
 /** The limits above which the proxy reads no more requests. The count stays below the window of a session. */
 const REQUESTS_MAX = 1000;
@@ -23,6 +23,15 @@ const REQUEST_BYTES = 256;
 /** The number of failed replicas after which a read is not repeated, because it may have caused the failures. */
 const FAILURES_MAX = 2;
 const NAME_BYTES_MAX = 64;
+
+interface Session {
+  /** The name in the cluster; empty until the session is opened. */
+  id: ByteString;
+  generation: number;
+  /** The last number that a request has got. */
+  sequence: number;
+  acknowledged: number;
+}
 
 interface Request {
   readonly name: Uint8Array;
@@ -42,17 +51,19 @@ export class Requests {
   readonly state: KeptState = new KeptState();
   /** The time since the session was last needed. */
   #idleMs = 0;
+  /** The time until the next attempt to open a session; undefined unless the cluster has refused one at a limit. */
+  #retryMs: number | undefined;
   readonly #cluster: Cluster;
-  readonly #pool: SessionPool;
+  readonly #shortages: Shortages;
   readonly #queue: Request[] = [];
   #bytes = 0;
   #session: Session | undefined;
   #hasOpenNumbers = false;
   #link = newLink();
 
-  constructor(cluster: Cluster, pool: SessionPool) {
+  constructor(cluster: Cluster, shortages: Shortages) {
     this.#cluster = cluster;
-    this.#pool = pool;
+    this.#shortages = shortages;
   }
 
   get count(): number {
@@ -69,6 +80,10 @@ export class Requests {
 
   get isAttaching(): boolean {
     return this.#link.session === "attaching";
+  }
+
+  get lacksSession(): boolean {
+    return this.#retryMs !== undefined;
   }
 
   /** Whether the failure of one more replica would make a read fail. */
@@ -89,11 +104,7 @@ export class Requests {
   /** Returns all that the link may get now. */
   takeOutput(): ByteString {
     const link = this.#link;
-    let output = "";
-    if (link.session === "attached" && this.#session === undefined) {
-      link.session = "none";
-      output += instruction("DETACH");
-    }
+    let output = this.#session === undefined ? this.release() : "";
     for (let next = link.isNumbering ? -1 : 0; link.sent < this.count && link.session !== "attaching"; ) {
       const request = this.#queue[link.sent]!;
       request.traits = this.#cluster.traitsOf(request.name);
@@ -114,14 +125,22 @@ export class Requests {
   /** Takes the name of the attached session. Returns false if the open numbers cannot be resolved. */
   attached(id: ByteString): boolean {
     const session = this.#session!;
-    if (id !== session.id && this.#queue.some(({ sequence }) => sequence > 0)) return false;
+    if (id !== session.id && this.#hasNumbers) return false;
     if (id === "" && this.#hasOpenNumbers) return false;
     this.#hasOpenNumbers = false;
     this.#idleMs = 0;
+    this.#retryMs = undefined;
     // Without a session, the replica refuses each write with the reason.
     this.#link.session = id === "" ? "refused" : "attached";
-    if (id === "") this.release();
+    if (id === "") this.#session = undefined;
     else session.id = copyOf(id);
+    return true;
+  }
+
+  /** Waits for a free session. Returns false if there are open numbers, because their session has ended. */
+  awaitSession(): boolean {
+    if (this.#hasNumbers) return false;
+    this.#retryMs = this.#shortages.note(this.state.get(PART.signIn));
     return true;
   }
 
@@ -135,7 +154,8 @@ export class Requests {
       this.#session!.acknowledged = request.sequence;
       this.#idleMs = 0;
     }
-    if (this.state.get(PART.signIn) !== signIn) this.release();
+    if (this.state.get(PART.signIn) !== signIn || (this.count === 0 && this.#shortages.has(signIn)))
+      this.#session = undefined;
     if (this.#link.session === "refused" && this.#link.sent === 0) this.#link.session = "none";
   }
 
@@ -144,6 +164,7 @@ export class Requests {
     for (const request of hasReplicaFailed ? this.#queue.slice(0, this.#link.sent) : [])
       if (isPlainRead(request) && ++request.failures === FAILURES_MAX) request.bytes = instruction("FAIL");
     this.#link = newLink();
+    this.#retryMs = undefined;
   }
 
   /** Forgets the failures of earlier replicas, because the current one has survived the requests. */
@@ -165,22 +186,36 @@ export class Requests {
     this.#bytes = 0;
     this.#hasOpenNumbers ||= open > 0;
     if (this.#session !== undefined) this.#session.acknowledged = this.#session.sequence;
+    // This client expects no reply to some of the requests.
+    if (this.state.get(PART.replyMode) !== "") return { errors: "", mayContinue: false };
     const mayAllFail = requests.every(({ name }) => (this.#cluster.traitsOf(name) & TRAIT.mayFail) !== 0);
     return { errors, mayContinue: mayAllFail && this.state.get(PART.transaction) === "" };
   }
 
-  /** Gives the session back if the client has not written for a while, and returns whether it has done so. */
-  releaseIfIdle(): boolean {
+  /** Ends an idle session, or the pause after a refused one. Returns whether the link may now get more. */
+  check(): boolean {
     const { checkMs, sessionIdleMs } = this.#cluster.limits;
+    if (this.#retryMs !== undefined && (this.#retryMs -= checkMs) <= 0) {
+      this.#retryMs = Infinity;
+      this.#link.session = "none";
+      return true;
+    }
     if (this.#session === undefined || this.#hasOpenNumbers || this.isAttaching) return false;
     this.#idleMs += checkMs;
-    if (this.#idleMs >= sessionIdleMs && this.#queue.every(({ sequence }) => sequence === 0)) this.release();
+    const isDue = this.#idleMs >= sessionIdleMs || this.#shortages.has(this.state.get(PART.signIn));
+    if (isDue && !this.#hasNumbers) this.#session = undefined;
     return this.#session === undefined;
   }
 
-  release(): void {
-    if (this.#session !== undefined) this.#pool.giveBack(this.#session);
-    this.#session = undefined;
+  /** Returns the instruction that ends the session of the link, if the link has one. */
+  release(): ByteString {
+    if (this.#link.session !== "attached") return "";
+    this.#link.session = "none";
+    return instruction("DETACH");
+  }
+
+  get #hasNumbers(): boolean {
+    return this.#queue.some(({ sequence }) => sequence > 0);
   }
 
   #mustWait(request: Request): boolean {
@@ -192,7 +227,7 @@ export class Requests {
   }
 
   #attach(): ByteString {
-    this.#session ??= this.#pool.take(this.state.get(PART.signIn));
+    this.#session ??= { id: "", generation: 0, sequence: 0, acknowledged: 0 };
     this.#link.session = "attaching";
     // An unknown name opens a session. It is random, because the cluster refuses a command that equals a skipped one.
     return instruction("ATTACH", this.#session.id || randomUUID(), ++this.#session.generation);

@@ -1,7 +1,7 @@
 // The session in which a link of a proxy writes. Once it is attached, no attempt of an earlier link can be applied. So the state
 // shows for each repeated command whether it has run, and a refusal by this replica is final.
 import { performance } from "node:perf_hooks";
-import { type ByteString, bytesOf, kernelErrors, type Reply } from "@quorate/machine";
+import { type ByteString, bytesOf, type ErrorReply, kernelErrors, type Reply } from "@quorate/machine";
 import { type Connection, indeterminateText, type Ordering } from "@quorate/server";
 import { SESSION_MS } from "./proxy-protocol.ts";
 import { error } from "./replies.ts";
@@ -22,13 +22,21 @@ const PASSING_IDS: ReadonlySet<string | undefined> = new Set(
   ].map(({ id }) => id),
 );
 
+/** The errors that are a command's own stored result. A command such as SESSION.RESOLVE would get them again at each repeat. */
+const storedErrors = new WeakSet<Reply>();
+
 /** Whether a reply only says that this attempt has no result. A script cannot imitate that, because its errors have another id. */
 export const needsRepeat = (reply: Reply): boolean =>
   reply.kind === "error" &&
+  !storedErrors.has(reply) &&
   (reply.id === undefined ? /^(NOQUORUM|LOADING|INDETERMINATE) /.test(reply.text) : PASSING_IDS.has(reply.id));
 
 /** Whether a reply that needs a repeat only reports a limit of the session, and no failure. */
 export const isAtLimit = (reply: Reply): boolean => reply.kind === "error" && reply.text.startsWith("WINDOW ");
+
+const SHORTAGE_IDS = [kernelErrors.tooManySessions.reply(0).id, kernelErrors.tooManyUserSessions.reply(0).id];
+
+export const isShortage = (reply: Reply): boolean => reply.kind === "error" && SHORTAGE_IDS.includes(reply.id);
 
 export class LinkSession {
   id: ByteString;
@@ -38,8 +46,9 @@ export class LinkSession {
   readonly #generation: number;
   /** The number of the last command that has run through an earlier link. */
   #repeatedUpTo = 0;
-  #correctedUpTo = 0;
-  #attachedBy: Pick<Connection, "actor" | "signedIn"> | undefined;
+  /** The numbers whose stored replies this link has read. Copies of a reply could wait in memory, where no limit counts them. */
+  readonly #corrected = new Set<number>();
+  #attachedBy: Pick<Connection, "actor" | "signedIn" | "stamp"> | undefined;
   #submitted = 0;
   #keptAt = 0;
 
@@ -52,8 +61,8 @@ export class LinkSession {
 
   /** Attaches the session, or a new one if it has ended. Resolves with the reply of SESSION.ATTACH. */
   async attach(): Promise<Reply> {
-    const { actor, signedIn } = this.#connection;
-    this.#attachedBy = { actor, signedIn };
+    const { actor, signedIn, stamp } = this.#connection;
+    this.#attachedBy = { actor, signedIn, stamp };
     const reply = await this.#submit();
     const [id, last] = reply.kind === "array" ? reply.items : [];
     if (id?.kind === "bulk" && last?.kind === "integer") {
@@ -68,29 +77,44 @@ export class LinkSession {
     if (now - this.#keptAt > KEEP_MS) void this.#submit();
   }
 
-  orderingOf(sequence: number): Ordering {
+  /** Ends the session, unless another link has attached it. If that fails, the session times out. */
+  end(): void {
+    void submitFor(this.#server.replica, this.#attachedBy!, this.#words(0));
+  }
+
+  /** `isLast` returns whether no other link can follow this one. The session then keeps only the newest reply. */
+  orderingOf(sequence: number, isLast: () => boolean): Ordering {
     return {
       isRepeated: sequence <= this.#repeatedUpTo,
       numbering: () => {
         const order = { generation: this.#generation, after: Math.min(this.#submitted, sequence - 1) };
         this.#submitted = sequence;
-        return { id: this.id, sequence, acknowledgedUpTo: this.acknowledged, order };
+        return { id: this.id, sequence, acknowledgedUpTo: isLast() ? sequence - 1 : this.acknowledged, order };
       },
+      correct: (refusal) => this.#correct(sequence, refusal),
     };
   }
 
-  /** Returns the reply for a repeated command that got an error. This replica may refuse a command that another one has applied. */
-  corrected(sequence: number, refusal: Reply): Reply {
+  #correct(sequence: number, refusal: ErrorReply): Reply {
+    const stored = this.#storedReply(sequence);
+    if (stored === undefined) return refusal;
+    if (needsRepeat(refusal) && (stored.kind !== "error" || stored.text !== refusal.text)) return refusal;
+    if (stored.kind === "error") storedErrors.add(stored);
+    return stored;
+  }
+
+  /** Returns undefined if the command was not applied. The read runs as the system, so only the client that has attached gets it. */
+  #storedReply(sequence: number): Reply | undefined {
     const { actor, signedIn } = this.#connection;
-    // The read runs as the system, and outside the work queue. So only the client that has attached gets it, once for each number.
     const isSameClient = actor === this.#attachedBy?.actor && signedIn === this.#attachedBy.signedIn;
-    if (!isSameClient || sequence <= this.#correctedUpTo || this.#accessRefusal() !== undefined)
+    if (!isSameClient || this.#corrected.has(sequence) || this.#accessRefusal() !== undefined)
       return error(indeterminateText("this connection may not read the stored reply", {}));
-    this.#correctedUpTo = sequence;
     const outcome = this.#server.replica.readStale(["SESSION.OUTCOME", this.id, String(sequence)].map(bytesOf));
     const [state, stored] = outcome.kind === "reply" && outcome.reply.kind === "array" ? outcome.reply.items : [];
     if (state?.kind !== "bulk") return error(indeterminateText("this replica cannot read the stored reply", {}));
-    return state.value === "applied" ? stored! : refusal;
+    if (state.value !== "applied") return undefined;
+    this.#corrected.add(sequence);
+    return stored;
   }
 
   #accessRefusal(): string | undefined {
@@ -103,11 +127,10 @@ export class LinkSession {
     this.#keptAt = performance.now();
     const refusal = this.#accessRefusal();
     if (refusal !== undefined) return error(refusal);
-    return await submitFor(this.#server.replica, this.#connection, [
-      "SESSION.ATTACH",
-      this.id,
-      String(this.#generation),
-      String(SESSION_MS),
-    ]);
+    return await submitFor(this.#server.replica, this.#connection, this.#words(SESSION_MS));
+  }
+
+  #words(timeoutMs: number): readonly ByteString[] {
+    return ["SESSION.ATTACH", this.id, String(this.#generation), String(timeoutMs)];
   }
 }

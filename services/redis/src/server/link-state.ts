@@ -41,7 +41,7 @@ export class LinkState {
     const [client, { monitors, subscriptions, syncReaders, tracking }] = [this.#client, this.#server];
     const invalidations = tenantPrefix(client.connection.tenant) + INVALIDATIONS;
     const isRedirected = (tracking.of(client)?.redirect ?? 0) !== 0 || subscriptions.hasChannel(client, invalidations);
-    return isRedirected || client.isEnding || client.omitsReplies || monitors.has(client) || syncReaders.has(client);
+    return isRedirected || client.isEnding || monitors.has(client) || syncReaders.has(client);
   }
 
   /** The message for a client that may have missed invalidations; empty if the client has no cache. */
@@ -82,6 +82,11 @@ export class LinkState {
     // The client may have chosen to cache its next read. If it has not, it only gets a needless invalidation.
     this.#replace(PART.caching, tracker?.mode === "optin" ? encodeCommand(["CLIENT", "CACHING", "YES"]) : "");
     this.#replace(PART.farewell, tracker !== undefined && protocol === 3 ? DISCARD_CACHE : "");
+  }
+
+  noteReplyMode(): void {
+    const { replyMode } = this.#client;
+    this.#replace(PART.replyMode, replyMode === "on" ? "" : encodeCommand(["CLIENT", "REPLY", replyMode]));
   }
 
   /** Notes a successful WATCH. Revisions are the same on all replicas. */

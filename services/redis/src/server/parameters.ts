@@ -212,6 +212,8 @@ interface ParameterOptions {
   readonly onSet: () => void;
 }
 
+type Pairs = readonly (readonly [name: ByteString, value: ByteString])[];
+
 export class Parameters {
   readonly #parameters: Readonly<Record<string, Parameter>>;
   readonly #values = new Map<string, string>();
@@ -240,11 +242,14 @@ export class Parameters {
     return [...Object.keys(this.#parameters), ...Object.keys(ALIASES)].toSorted();
   }
 
-  /**
-   * Sets all given parameters, or throws and sets none. The exceptions are those, such as `maxmemory`, that belong to
-   * the replicated state. They are only validated and returned, and the caller must submit their new values to the cluster.
-   */
-  set(pairs: readonly (readonly [name: ByteString, value: ByteString])[]): ReadonlyMap<ReplicatedParameter, string> {
+  /** Sets all given parameters, or throws and sets none. It only validates those of the replicated state, such as `maxmemory`. */
+  set(pairs: Pairs): void {
+    for (const [name, value] of this.parse(pairs)) if (!isReplicated(name)) this.#values.set(name, value);
+    this.#options.onSet();
+  }
+
+  /** Returns the names and values in their normal form, or throws a `CommandError`. */
+  parse(pairs: Pairs): ReadonlyMap<string, string> {
     const values = new Map<string, string>();
     for (const [word, value] of pairs) {
       const name = word.toLowerCase();
@@ -261,10 +266,7 @@ export class Parameters {
         throw failure instanceof CommandError ? failed(name, failure.reply) : failure;
       }
     }
-    const replicated = new Map<ReplicatedParameter, string>();
-    for (const [name, value] of values) (isReplicated(name) ? replicated : this.#values).set(name as never, value);
-    this.#options.onSet();
-    return replicated;
+    return values;
   }
 }
 

@@ -13,15 +13,19 @@ export class Proxies {
   readonly #replica: RunningReplica;
   /** The names of the last links that the server has closed on purpose. A last frame could stay behind unread replies. */
   readonly #closed = new Set<ByteString>();
+  /** Since when the open read has waited without a commit. */
   #readSince: number | undefined;
+  #index = 0;
 
   constructor(replica: RunningReplica) {
     this.#replica = replica;
   }
 
-  /** A replica that is cut off reports a quorum until its links time out. A read that waits shows that earlier. */
+  /** A replica that is cut off reports a quorum until its links time out. A read that waits without commits shows that earlier. */
   readiness(): Readiness {
     if (!this.#replica.ready().ready) return "unready";
+    if (this.#replica.appliedIndex !== this.#index) this.#readSince &&= performance.now();
+    this.#index = this.#replica.appliedIndex;
     if (this.#readSince !== undefined) return performance.now() - this.#readSince > SLOW_MS ? "slow" : "ready";
     this.#readSince = performance.now();
     this.#replica.read(QUERY, () => (this.#readSince = undefined));

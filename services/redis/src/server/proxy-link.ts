@@ -6,7 +6,7 @@ import { type ByteString, byteString, type Reply } from "@quorate/machine";
 import { isPassingRefusal, type Make, printAddress, type RunOptions, type Words } from "@quorate/server";
 import { RedisHandler } from "../connection/handler.ts";
 import type { TransactionCommands } from "../connection/transactions.ts";
-import { isAtLimit, LinkSession, needsRepeat } from "./link-session.ts";
+import { isAtLimit, isShortage, LinkSession, needsRepeat } from "./link-session.ts";
 import { LinkState, type TransactionFacts } from "./link-state.ts";
 import { traitsOf } from "./proxies.ts";
 import { encodeFrame, FRAME, type FrameType, TRAIT } from "./proxy-protocol.ts";
@@ -28,8 +28,8 @@ interface After {
 interface OpenRequest {
   readonly words: Words;
   readonly route: Route | undefined;
-  /** The number of the request if an earlier link may have applied it, and otherwise 0. */
-  readonly repeated: number;
+  /** Whether an earlier link may have applied the request. */
+  readonly isRepeated: boolean;
   readonly after: After;
 }
 
@@ -78,7 +78,7 @@ export class ProxyLink {
         this.#attach(first.slice(0, SESSION_NAME_BYTES_MAX), wholeNumber(second) ?? 0, words);
         break;
       case "DETACH":
-        this.#session = undefined;
+        this.#endSession();
         break;
       // WATCH database revision key
       case "WATCH":
@@ -113,11 +113,11 @@ export class ProxyLink {
   /** Registers a request, and returns the options with which the state machine must run it. */
   begin(words: Words, route: Route | undefined): RunOptions {
     const sequence = this.#sequence === 0 ? 0 : this.#sequence++;
-    const ordering = sequence === 0 ? undefined : this.#session?.orderingOf(sequence);
+    const ordering = sequence === 0 ? undefined : this.#session?.orderingOf(sequence, this.#isLast);
     const before = this.#after;
     // The commands of the server report no start. Those that can change a transaction run alone.
     const after = (this.#after = route?.serverCommand === undefined ? {} : before);
-    this.#open.push({ words, route, repeated: ordering?.isRepeated === true ? sequence : 0, after });
+    this.#open.push({ words, route, isRepeated: ordering?.isRepeated === true, after });
     const onStart = (): void => {
       if (after !== before) before.transaction = this.state.transactionNow();
     };
@@ -133,11 +133,10 @@ export class ProxyLink {
       this.#checkRestored(reply);
       return;
     }
-    const final = this.#finalReply(reply, request?.repeated ?? 0);
-    if (final === undefined) this.leave(isAtLimit(reply));
+    if (needsRepeat(reply)) this.leave(isAtLimit(reply));
     // A protocol error belongs to no request.
-    else if (request === undefined) this.push(this.#output.encode(final));
-    else this.#finish(request, reply, confirmations + (isShown ? this.#output.encode(final) : ""));
+    else if (request === undefined) this.push(this.#output.encode(reply));
+    else this.#finish(request, reply, confirmations + (isShown ? this.#output.encode(reply) : ""));
   }
 
   confirm(bytes: ByteString): void {
@@ -166,22 +165,23 @@ export class ProxyLink {
 
   /** Notes that the server closes the connection. Unless the link has left, the proxy must close its client too. */
   noteClosing(): void {
-    if (this.#phase !== "left") this.#server.proxies.noteClosed(this.#name);
+    if (this.#phase === "left") return;
+    this.#server.proxies.noteClosed(this.#name);
+    this.#endSession();
   }
 
-  /** Returns the reply for the client, or undefined if the proxy must repeat the request. */
-  #finalReply(reply: Reply, repeated: number): Reply | undefined {
-    if (reply.kind !== "error") return reply;
-    const corrected = (repeated > 0 && this.#session?.corrected(repeated, reply)) || reply;
-    // A command such as SESSION.RESOLVE can have an error of sessions as its own result. Each repeat would get it again.
-    const isStored = corrected !== reply && corrected.kind === "error" && corrected.text === reply.text;
-    return needsRepeat(reply) && !isStored ? undefined : corrected;
+  readonly #isLast = (): boolean => this.#isPinned && this.state.isPinned;
+
+  #endSession(): void {
+    this.#session?.end();
+    this.#session = undefined;
   }
 
-  #finish({ after, repeated, route, words }: OpenRequest, reply: Reply, bytes: ByteString): void {
+  #finish({ after, isRepeated, route, words }: OpenRequest, reply: Reply, bytes: ByteString): void {
     const { state } = this;
     const changesSettings = route !== undefined && (traitsOf(route) & TRAIT.mayFail) === 0;
     if (changesSettings) state.noteSettings();
+    state.noteReplyMode();
     if (route?.name === "watch" && reply.kind !== "error") state.noteWatched(words.slice(1));
     state.noteTransaction(after.transaction ?? state.transactionNow(), reply);
     const isPinned = changesSettings || this.#isPinned ? state.isPinned : false;
@@ -189,7 +189,7 @@ export class ProxyLink {
     this.#output.write(state.takeFrames() + encodeFrame(FRAME.reply, bytes));
     this.#pin(isPinned);
     // A stored reply may be older than the tracking on this link.
-    if (repeated > 0 && state.farewell !== "") this.push(state.farewell);
+    if (isRepeated && state.farewell !== "") this.push(state.farewell);
   }
 
   #pin(isPinned: boolean): void {
@@ -213,6 +213,7 @@ export class ProxyLink {
     if (this.#phase !== "restoring") return;
     this.#phase = "serving";
     this.state.noteSettings();
+    this.state.noteReplyMode();
     this.state.noteTransaction(this.state.transactionNow(), OK);
     this.state.takeFrames();
     this.#send(FRAME.restored);
@@ -225,6 +226,7 @@ export class ProxyLink {
       () => session.attach(),
       (reply) => {
         if (needsRepeat(reply) || isPassingRefusal(reply)) return this.leave();
+        if (isShortage(reply)) return this.#send(FRAME.shortage);
         this.#session = reply.kind === "error" ? undefined : session;
         this.#writeRefusal = reply.kind === "error" ? reply.text : NO_NUMBER;
         this.#send(FRAME.attached, this.#session?.id);

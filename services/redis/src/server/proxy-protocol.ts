@@ -23,6 +23,8 @@ export const FRAME = {
   restored: "O",
   /** The name of the attached session; empty if the client can get none. */
   attached: "A",
+  /** In the place of `attached`: the client can get a session only after another one has ended. */
+  shortage: "S",
   /** The addresses of the other members, separated by spaces. */
   members: "M",
   /** A sign of life, once a second while a request waits. */
@@ -61,6 +63,7 @@ export const PART = {
   watched: "4",
   caching: "5",
   transaction: "6",
+  replyMode: "7",
   /** The only part that is not for a new link: the client gets it when a link ends. */
   farewell: "!",
 } as const;

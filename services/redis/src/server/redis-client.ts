@@ -15,7 +15,6 @@ import {
   bytesOf,
   CommandError,
   copyOf,
-  DEFAULT_USER,
   joined,
   type Reply,
   type TableEntry,
@@ -127,8 +126,8 @@ class ReplyMode {
     return false;
   }
 
-  get isOn(): boolean {
-    return this.#suppressed === "none";
+  get name(): ClientView["replyMode"] {
+    return ({ none: "on", next: "skip", all: "off" } as const)[this.#suppressed];
   }
 
   reset(): void {
@@ -280,8 +279,8 @@ export class RedisClient implements ClientView {
     return this.#host.access.permissionsOf(this.connection.actor)?.mayAccess(key, "read") !== false;
   }
 
-  get omitsReplies(): boolean {
-    return !this.#replyMode.isOn;
+  get replyMode(): ClientView["replyMode"] {
+    return this.#replyMode.name;
   }
 
   beginLink(name: ByteString): void {
@@ -660,14 +659,10 @@ export class RedisClient implements ClientView {
     try {
       const translated = command.translate?.(args, this.#host);
       if (translated === undefined) return false;
-      const { connection } = this;
-      // As in Redis, the client that gives the user `default` a password stays signed in.
-      const finish = (reply: Reply): Reply => {
-        const isDefault = translated[0] === "USER.RULES" && translated[1] === DEFAULT_USER;
-        if (isDefault && reply.kind !== "error") connection.user ??= DEFAULT_USER;
-        return reply;
-      };
-      connection.run(translated.map(bytesOf), this.#answerTo(route, words), { ...options, finish });
+      const call = { args, client: this, server: this.#host };
+      const finish = (reply: Reply): Reply => (reply.kind !== "error" && command.finish?.(call, translated)) || reply;
+      const all = { ...options, finish, holdsLater: command.finish !== undefined };
+      this.connection.run(translated.map(bytesOf), this.#answerTo(route, words), all);
     } catch (failure) {
       if (!(failure instanceof CommandError)) throw failure;
       this.connection.local(() => error(failure.reply), this.#answerTo(route, words), { inTransaction: "run" });

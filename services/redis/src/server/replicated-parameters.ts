@@ -1,10 +1,8 @@
 // The parameters `maxmemory`, `maxmemory-policy` and `import-mode`. They are part of the replicated state, because all replicas must
 // remove the same keys.
 
-import { bytesOf, type Reply } from "@quorate/machine";
+import { bytesOf } from "@quorate/machine";
 import type { RunningReplica } from "@quorate/server";
-import { OK } from "./replies.ts";
-import { type Sender, submitFor } from "./submit-for.ts";
 
 const NAMES = ["maxmemory", "maxmemory-policy", "import-mode"] as const;
 export type ReplicatedParameter = (typeof NAMES)[number];
@@ -41,16 +39,14 @@ export function readParameter(replica: RunningReplica, name: ReplicatedParameter
 }
 
 /**
- * Sets parameters on all replicas. A parameter that is missing from `values` keeps its current value. The state machine supplies
- * that value, because one that was read here could undo a concurrent change.
+ * Returns the command that sets the replicated parameters among `values`, if there are any. The state machine supplies a missing
+ * value, because one that was read here could undo a concurrent change.
  */
-export async function setParameters(
-  replica: RunningReplica,
-  values: ReadonlyMap<ReplicatedParameter, string>,
-  connection: Sender,
-): Promise<Reply> {
+export function settingWords(values: ReadonlyMap<string, string>): readonly string[] | undefined {
   const [bytes, policy, mode] = NAMES.map((name) => values.get(name));
-  const set = (...words: readonly string[]) => submitFor(replica, connection, ["SETTING.SET", ...words]);
-  const reply = (bytes ?? policy) === undefined ? OK : await set("memory-limit", bytes ?? "KEEP", policy ?? "KEEP");
-  return mode === undefined || reply.kind === "error" ? reply : await set("import-mode", mode);
+  const settings = [
+    ...((bytes ?? policy) === undefined ? [] : ["memory-limit", bytes ?? "KEEP", policy ?? "KEEP"]),
+    ...(mode === undefined ? [] : ["import-mode", mode]),
+  ];
+  return settings.length === 0 ? undefined : ["SETTING.SET", ...settings];
 }

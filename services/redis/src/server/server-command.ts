@@ -55,6 +55,8 @@ export interface ServerCommand extends LocalOptions {
    * `CommandError`.
    */
   translate?(args: readonly ByteString[], server: ServerView): readonly ByteString[] | undefined;
+  /** Does the server's part after the translated command has succeeded. Later requests wait for it. May return an error. */
+  finish?(call: Pick<CommandCall, "args" | "client" | "server">, translated: readonly ByteString[]): Reply | undefined;
   run(call: CommandCall): Reply | Promise<Reply>;
 }
 
@@ -98,8 +100,8 @@ export interface ClientView {
   readonly unsentBytes: number;
   /** Whether the connection is closing. The client then gets no more messages. */
   readonly isEnding: boolean;
-  /** Whether CLIENT REPLY suppresses the next reply. */
-  readonly omitsReplies: boolean;
+  /** The mode of CLIENT REPLY for the next command. */
+  readonly replyMode: "on" | "off" | "skip";
   /** The link, if the client has connected through `quorate proxy`. */
   readonly link: ProxyLink | undefined;
   beginLink(name: ByteString): void;

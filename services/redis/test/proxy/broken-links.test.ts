@@ -21,12 +21,14 @@ const OF_DATA = [
   ...["EVAL return(redis.call('incr','n')) 0", "EVAL return{err='NOQUORUM\\32'..redis.call('incr','n')} 0"],
   ...["XADD x #-0 f v", "XREADGROUP GROUP g c COUNT 1 BLOCK 1 STREAMS x >", "XPENDING x g", "HSET h ? #", "HGETALL h"],
   ...["INCR log", "PUBLISH other #", "CLIENT SETNAME name#", "CLIENT GETNAME", "ACL WHOAMI", "CLIENT TRACKINGINFO"],
+  ...["CONFIG SET maxmemory #gb import-mode no", "CONFIG GET maxmemory", "ACL SETUSER u?", "ACL DELUSER ua ub"],
 ];
 const OF_CONNECTION = [
   ...["HELLO 2", "HELLO 3", "SELECT 0", "SELECT 1", "AUTH ann a", "HELLO 3 AUTH bob b", "AUTH bob wrong", "RESET"],
   ...["WATCH n", "WATCH s? h", "UNWATCH", "MULTI", "EXEC", "DISCARD", "NOSUCH", "SET n"],
   ...["SUBSCRIBE a b; PSUBSCRIBE p?; GET n; UNSUBSCRIBE b a; PUNSUBSCRIBE", "SSUBSCRIBE ?; PING; SUNSUBSCRIBE"],
   ...["CLIENT TRACKING ON NOLOOP", "CLIENT TRACKING ON BCAST PREFIX s?", "CLIENT TRACKING OFF"],
+  ...["CLIENT REPLY SKIP; INCR n", "CLIENT REPLY OFF; RPUSH log #; GET n; INCR n; CLIENT REPLY ON"],
 ];
 const GROUP = "XGROUP CREATE x g 0 MKSTREAM";
 const SET_UP = `ACL SETUSER ann on >a ~* &* +@all; ACL SETUSER bob on >b ~* &* +@all -append; ${GROUP}; SELECT 1; ${GROUP}`;
@@ -89,9 +91,7 @@ async function differenceAt(seed: number, alter = (submission: Submission) => su
         for (const link of links) link.deliverLate();
         for (const apply of delayed.splice(0)) apply();
       }
-      const [expected, actual]: [string[], readonly string[]] = [[], await repliesTo(client, line)];
-      // On a direct connection, a CLIENT command can overtake one in a transaction that has no reply yet.
-      for (const part of line.split(/(?<=EXEC); /)) expected.push(...(await repliesTo(unbroken, part)));
+      const [actual, expected] = [await repliesTo(client, line), await repliesTo(unbroken, line)];
       if (expected.join() !== actual.join()) return { seed, line, expected, actual };
     }
     expect(links.length).toBeGreaterThan(5);

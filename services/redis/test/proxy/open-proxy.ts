@@ -129,6 +129,7 @@ export async function openTestProxy(options: TestProxyOptions = {}): Promise<Tes
     limits: { checkMs: 20, backoffMs: 1, drainMs: 0, ...times, ...options.limits },
   });
   const port = await proxy.listen({ host: HOST, port: 0 });
+  proxy.watch();
   atEnd(() => proxy.close());
   await waitUntil(() => [...proxy.cluster.replicas.values()].every(({ state }) => state === "ready"));
   const limit = (limits: Partial<ProxyLimits>): void => void Object.assign(proxy.cluster.limits, limits);

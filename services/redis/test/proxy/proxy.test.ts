@@ -1,6 +1,6 @@
 import { createConnection } from "node:net";
 import { kernelErrors } from "@quorate/machine";
-import { atEnd, type RespClient, scaled, waitUntil } from "@quorate/test-kit";
+import { atEnd, encode, type RespClient, waitUntil } from "@quorate/test-kit";
 import { createTestAccess } from "@quorate/test-kit/access";
 import { describe, expect, it, vi } from "vitest";
 import { SESSION_MS } from "../../src/server/proxy-protocol.ts";
@@ -103,6 +103,32 @@ describe("after a switch", () => {
     expect([await client.end(), await ask(direct, "GET n")]).toEqual(["", "nil"]);
   });
 
+  it("the client that has given the user default a password stays signed in", async () => {
+    const { connect, links } = await openTestProxy();
+    const client = await connect();
+    expect(await ask(client, "CONFIG SET requirepass secret; INCR n")).toBe("OK; :1");
+    links[0]!.break();
+    expect(await ask(client, "INCR n")).toBe(":2");
+  });
+
+  it.each([
+    ["CONFIG SET hz 20 maxmemory 1gb", "CONFIG SET maxmemory 0", "CONFIG GET maxmemory", '["maxmemory" "0"]'],
+    ["ACL DELUSER a b", "ACL SETUSER a", "ACL USERS", '["a" "default"]'],
+  ])("a late attempt of %s does not undo a later command", async (first, later, read, expected) => {
+    const { connect, links, replica } = await openTestProxy();
+    const client = await connect();
+    await ask(client, "ACL SETUSER b");
+    links[0]!.holds = "requests";
+    send(client, first);
+    await waitUntil(() => links[0]!.sent.includes(encode(first.split(" "))));
+    links[0]!.break();
+    expect([await client.reply(), await ask(client, later)]).toEqual([expect.stringMatching(/^(OK|:1)$/), "OK"]);
+    const count = replica.submissions.length;
+    links[0]!.deliverLate();
+    await waitUntil(() => replica.submissions.length > count);
+    expect(await ask(client, `INCR n; ${read}`)).toBe(`:1; ${expected}`);
+  });
+
   it.each(["MONITOR", "PSYNC ? -1", "SUBSCRIBE __redis__:invalidate"])(
     "a client that has sent %s is closed",
     async (line) => {
@@ -123,6 +149,15 @@ describe("the proxy", () => {
     for (const wire of test.relays[0]!.wires) wire.holds = "replies";
     test.limit({ silenceMs: 200 });
     expect(await client.reply()).toBe(":2");
+  });
+
+  it("stays at a silent replica for a while if the others were silent too", async () => {
+    const { proxy, relays, limit } = await openTestProxy({ relays: 2 });
+    const replicas = [...proxy.cluster.replicas.values()];
+    for (const { wires } of relays) wires[0]!.holds = "replies";
+    limit({ silenceMs: 200 });
+    await waitUntil(() => replicas.every(({ state }) => state === "silent"));
+    expect(replicas.map(({ isFailing }) => isFailing)).toEqual([false, false]);
   });
 
   it("leaves a silent link to a replica that answers", async () => {
@@ -208,6 +243,16 @@ describe("the proxy", () => {
     expect(links.length).toBeGreaterThan(1);
   });
 
+  it.each(["CLIENT REPLY OFF", "HELLO 3; SUBSCRIBE __redis__:invalidate"])(
+    "applies all writes beyond the reply limit of a session after %s",
+    async (line) => {
+      const { connect, direct } = await openTestProxy({ server: { solo: { config: { sessionReplyBytesMax: 4000 } } } });
+      send(await connect(), `${line}; SETRANGE large 3000 x${"; GET large; INCR n".repeat(4)}; SET done yes`);
+      await until(direct, "GET done", "yes");
+      expect(await ask(direct, "GET n")).toBe('"4"');
+    },
+  );
+
   it("passes on an error of sessions that is the command's own result", async () => {
     const { connect, direct } = await openTestProxy();
     await ask(direct, "SESSION.OPEN");
@@ -215,22 +260,31 @@ describe("the proxy", () => {
     expect(await ask(await connect(), `SESSION.RESOLVE ${id} 999999; INCR n`)).toMatch(/^-WINDOW .*; :1$/);
   });
 
-  it("reuses the sessions of closed and idle clients, separately for each user", async () => {
-    const { connect, direct, limit, links } = await openTestProxy();
-    for (const user of ["a", "b"]) await ask(direct, `ACL SETUSER ${user} on >secret ~* +@all`);
-    for (let count = 1; count <= scaled({ small: 10, all: 50, long: 20_000 }); count++) {
-      const client = await connect();
-      send(client, `AUTH ${"ab"[count % 2]} secret; INCR n; QUIT; INCR n`);
-      expect(await client.end()).toBe(`+OK\r\n:${count}\r\n+OK\r\n`);
-    }
+  it.each<[string, (client: RespClient, test: TestProxy) => unknown]>([
+    ["its client closes", (client) => client.close()],
+    ["its client quits", (client) => ask(client, "QUIT")],
+    ["its client signs out", (client) => ask(client, "RESET")],
+    ["its client is idle", (_, { limit }) => limit({ sessionIdleMs: 1 })],
+    ["the proxy stops", (_, { proxy }) => proxy.close()],
+  ])("ends a session when %s", async (_, end) => {
+    const test = await openTestProxy();
+    await ask(test.direct, "ACL SETUSER ann on >secret ~* +incr +session.attach");
+    const client = await test.connect();
+    await ask(client, "AUTH ann secret; INCR n");
+    expect(await sessionsOf(test.direct)).toHaveLength(1);
+    await end(client, test);
+    await until(test.direct, "SESSION.LIST", "[]");
+  });
+
+  it("lets writers take turns at the limit of sessions, and gives up if none becomes free", async () => {
+    const { connect, direct, limit } = await openTestProxy({ server: { solo: { config: { sessionsMax: 1 } } } });
+    const clients = await Promise.all(Array.from({ length: 4 }, connect));
+    const replies = await Promise.all(clients.map((client) => ask(client, "INCR n")));
+    expect(replies.sort()).toEqual([":1", ":2", ":3", ":4"]);
     limit({ sessionIdleMs: 1 });
-    const clients = [await connect(), await connect()];
-    for (const client of clients) {
-      await ask(client, "AUTH a secret; INCR m");
-      await waitUntil(() => links.at(-1)!.sent.includes("DETACH"));
-    }
-    expect(await ask(clients[0]!, "INCR m")).toBe(":3");
-    expect(await sessionsOf(direct)).toHaveLength(2);
+    await until(direct, "SESSION.OPEN", '"');
+    limit({ waitMs: 200 });
+    expect(await ask(clients[0]!, "INCR n")).toMatch(/^-TRYAGAIN /);
   });
 
   it("serves reads if the user may not open a session, and says why writes then fail", async () => {

@@ -24,7 +24,9 @@ describe("ACL", () => {
     expect(await root.run("ACL", "GETUSER", "ann")).toMatch(
       /^\["flags" \["on"\] "passwords" \[".+"\] "commands" "-@all \+@read -@dangerous \+acl\|whoami" "keys" "~\*"/,
     );
-    expect(await root.run("ACL", "DELUSER", "ann")).toBe(":1");
+    expect(await root.run("USER.DROP", "ann", "AND", "default", "AND", "root")).toMatch(/^-ERR no user could/);
+    expect(await ann.run("GET", "a")).toBe("nil");
+    expect(await root.run("ACL", "DELUSER", "ann", "cascade", "ann")).toBe(":1");
     expect(await root.run("ACL", "GETUSER", "ann")).toBe("nil");
     expect(await ann.run("GET", "a")).toMatch(/^-NOAUTH/);
   });

@@ -16,7 +16,7 @@ import { SESSIONS, type Session, type SessionOutcome, Sessions } from "./session
 /** Returns the session with this id. Throws if it does not exist, or belongs to another user. */
 function ownSession(context: KernelContext, id: ByteString): Session {
   const sessions = new Sessions(context);
-  const session = sessions.read(id);
+  const session = sessions.current(id);
   if (session === undefined) throw errors.noSession();
   if (sessions.isForeign(session, context.user)) throw errors.foreignSession();
   return session;
@@ -83,7 +83,7 @@ export const sessionCommands: BuiltInFamily = {
       flags: ["write", "fast", "no-multi", "changes-no-keys"],
       keys: NO_KEYS,
       summary:
-        "Raises the generation of a session, so that no ordered command of an earlier generation is applied any more. If the user has no such session, it opens a new one with this time-out. Returns the name of the session, and the number of its last ordered command that has run.",
+        "Raises the generation of a session, so that no ordered command of an earlier generation is applied any more. If the user has no such session, it opens a new one with this time-out. Returns the name of the session, and the number of its last ordered command that has run. The time-out 0 ends the session instead, and returns null.",
       isInternal: true,
       syntax: "SESSION.ATTACH session generation milliseconds",
       examples: [
@@ -96,13 +96,17 @@ export const sessionCommands: BuiltInFamily = {
       ],
       run(context, [name, number, timeout]) {
         const generation = rangedInteger(number!, 1, 2 ** 48 - 1, errors.generationRange);
-        const timeoutMs = timeoutArgument(timeout!);
+        const timeoutMs = timeout === "0" ? 0 : timeoutArgument(timeout!);
         const sessions = new Sessions(context);
         const named = sessions.read(name!);
         const isOwn = named !== undefined && !sessions.isForeign(named, context.user);
+        if (isOwn && generation < named.generation) throw errors.otherGeneration(named.generation);
+        if (timeoutMs === 0) {
+          if (isOwn) sessions.close(name!, named);
+          return NULL;
+        }
         const id = isOwn ? name! : openSession(context, timeoutMs, "");
         const session = isOwn ? named : sessions.read(id)!;
-        if (generation < session.generation) throw errors.otherGeneration(session.generation);
         session.generation = generation;
         sessions.keep(id, session, context.start);
         return array([bulk(id), integer(session.lastOrdered)]);
@@ -250,7 +254,7 @@ export const sessionCommands: BuiltInFamily = {
       ],
       run(context, [id, number]) {
         const sequence = sequenceArgument(number!);
-        const session = new Sessions(context).read(id!);
+        const session = new Sessions(context).current(id!);
         if (session === undefined) throw errors.noSession();
         // The replies can contain keys that only the user of the session may read.
         if (context.user !== SYSTEM && new Sessions(context).isForeign(session, context.user))

@@ -17,7 +17,7 @@ import { SYSTEM } from "../../access/principals.ts";
 import type { Deadline } from "../../accounts/deadlines.ts";
 import { POSTPONED } from "../../accounts/postponed.ts";
 import type { Records } from "../../accounts/records.ts";
-import type { ByteString } from "../../base/byte-string.ts";
+import { type ByteString, utf8 } from "../../base/byte-string.ts";
 import { errors } from "../../base/errors.ts";
 import { packReply, unpackReply, type VisitValue } from "../../base/pack-reply.ts";
 import { sized, U48_MAX, Unpacker, u48, varint } from "../../base/packing.ts";
@@ -108,6 +108,14 @@ export class Sessions {
     return record === undefined ? undefined : unpackSession(record);
   }
 
+  /** Like `read`, for a running command. `run` writes the acknowledgement of that command only together with its reply. */
+  current(id: ByteString): Session | undefined {
+    const [session, { numbering }] = [this.read(id), this.#context];
+    if (session !== undefined && numbering !== undefined && utf8(numbering.id) === id)
+      this.#acknowledge(id, session, acknowledgedBy(numbering));
+    return session;
+  }
+
   open(id: ByteString, terms: Pick<Session, "timeoutMs" | "owner" | "tenant" | "clientKey">, start: Millis): void {
     const session = { ...UNUSED, ...terms, lastActive: start, checkAt: start + terms.timeoutMs };
     this.#write(id, session);
@@ -189,7 +197,7 @@ export class Sessions {
    * `session` must be the result of the last call of `read`.
    */
   run(id: ByteString, session: Session, attempt: Attempt): Reply {
-    const { acknowledgedUpTo, sequence } = attempt.numbering;
+    const { sequence } = attempt.numbering;
     if (sequence <= session.acknowledged) return errors.staleSequence.reply(sequence);
     const { budget } = this.#context;
     if (budget.hasReadAll) return POSTPONED;
@@ -198,7 +206,7 @@ export class Sessions {
       budget.chargeDiskReadOutside(known.length);
       return known.length > attempt.replyBytesMax ? errors.replyDeferred.reply() : unpackReply(known.slice(1));
     }
-    const deletedBytes = this.#acknowledge(id, session, Math.min(acknowledgedUpTo, sequence - 1));
+    const deletedBytes = this.#acknowledge(id, session, acknowledgedBy(attempt.numbering));
     const refused = orderError(session, attempt) ?? this.windowError(session, sequence) ?? this.#roomError(session);
     if (refused !== undefined) this.#write(id, session);
     const reply = refused ?? this.#runNew(id, session, attempt);
@@ -281,6 +289,8 @@ export class Sessions {
     this.#sessions.put(id, this.#record, session.owner.id);
   }
 }
+
+const acknowledgedBy = ({ acknowledgedUpTo, sequence }: Numbering): number => Math.min(acknowledgedUpTo, sequence - 1);
 
 const hasRecords = ({ inline, replyBytes }: Session): boolean => replyBytes > inline.length;
 

@@ -138,7 +138,7 @@ export const settingCommands: BuiltInFamily = {
       rules: { alias: "config|set" },
       keys: NO_KEYS,
       summary:
-        "Changes a setting on all replicas. `memory-limit` limits the size of the keys and values; 0 means no limit. Above the limit, the policy `noeviction` refuses commands that add data. The other policies remove keys from random samples: the least recently used (`lru`), the least frequently used (`lfu`), those that expire first (`ttl`), or any. `volatile` policies remove only keys with an expiry, and no policy removes a lock. `KEEP` leaves the limit or the policy as it is. `step-limit` limits the work of one command, script or transaction; 0 selects the default, and `USER.SET` sets a lower limit for one user. A step takes about half a microsecond. In Byzantine mode, `rate-limit` limits the bytes that all members together may write in a second, from the next commit on. The share of each member is proportional to its stake. `import-mode yes` suspends eviction, and the expiry of keys that belong to no tenant, while another server is the source of the data. The permission rule `+config|set` covers this command too.",
+        "Changes a setting on all replicas. Further settings may follow, each with its values. `memory-limit` limits the size of the keys and values; 0 means no limit. Above the limit, the policy `noeviction` refuses commands that add data. The other policies remove keys from random samples: the least recently used (`lru`), the least frequently used (`lfu`), those that expire first (`ttl`), or any. `volatile` policies remove only keys with an expiry, and no policy removes a lock. `KEEP` leaves the limit or the policy as it is. `step-limit` limits the work of one command, script or transaction; 0 selects the default, and `USER.SET` sets a lower limit for one user. A step takes about half a microsecond. In Byzantine mode, `rate-limit` limits the bytes that all members together may write in a second, from the next commit on. The share of each member is proportional to its stake. `import-mode yes` suspends eviction, and the expiry of keys that belong to no tenant, while another server is the source of the data. The permission rule `+config|set` covers this command too.",
       syntax: `SETTING.SET {memory-limit {bytes | KEEP} <${EVICTION_POLICIES.join(" | ")} | KEEP> | step-limit steps | rate-limit bytes | import-mode <yes | no>}`,
       examples: [
         { run: "SETTING.SET memory-limit 1000000 allkeys-lru", reply: "OK" },
@@ -150,10 +150,15 @@ export const settingCommands: BuiltInFamily = {
         { run: "SETTING.SET step-limit 0", reply: "OK" },
         { run: "SETTING.SET import-mode no", reply: "OK" },
       ],
-      run(context, [name, ...values]) {
-        const setting = settingOf(name!);
-        if (values.length !== setting.valueCount) throw wrongArity("SETTING.SET");
-        setting.set(context, values);
+      run(context, args) {
+        for (let at = 0; at < args.length; ) {
+          const setting = settingOf(args[at++]!);
+          const values = args.slice(at, at + setting.valueCount);
+          at += setting.valueCount;
+          const isComplete = at === args.length || (at < args.length && NAMES.includes(word(args[at])));
+          if (!isComplete) throw wrongArity("SETTING.SET");
+          setting.set(context, values);
+        }
         return OK;
       },
     },

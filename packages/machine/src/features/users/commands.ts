@@ -252,8 +252,8 @@ export const userCommands: BuiltInFamily = {
       flags: ["write", "no-multi", "admin"],
       keys: NO_KEYS,
       summary:
-        "Removes a user. Later commits remove all that it owns: timers, votes, sessions and ids of `ONCE`. If it owns panels, feeds or follows of the ledger, the command needs `CASCADE`. Returns 0 if there is none. The last user that can administer users cannot be removed.",
-      syntax: "USER.DROP name [CASCADE]",
+        "Removes a user. Later commits remove all that it owns: timers, votes, sessions and ids of `ONCE`. If it owns panels, feeds or follows of the ledger, the command needs `CASCADE`. `AND` names further users; after an error, none is removed. Returns the number of removed users. The last user that can administer users cannot be removed.",
+      syntax: "USER.DROP name [AND name [AND name ...]] [CASCADE]",
       examples: [
         { run: `USER.SET root HASH ${EXAMPLE_HASH} +@all`, reply: "OK" },
         { run: `USER.SET ann HASH ${EXAMPLE_HASH} +@read`, reply: "OK" },
@@ -266,16 +266,22 @@ export const userCommands: BuiltInFamily = {
         },
       ],
       rules: { alias: "acl|deluser" },
-      run(context, [name, ...options]) {
-        if (options.length > 1 || options.some((option) => word(option) !== "cascade")) throw syntaxError();
-        const before = context.users.read(name!);
-        if (before === undefined) return integer(0);
-        if (options.length === 0) checkNoBelongings(context, before);
-        removeTrust(context, name!);
-        context.users.remove(name!);
-        release(context, before.tenant, before.id);
-        checkAdministered(context, before);
-        return integer(1);
+      run(context, args) {
+        const cascades = args.length % 2 === 0;
+        for (let at = 1; at < args.length; at += 2)
+          if (word(args[at]) !== (at === args.length - 1 ? "cascade" : "and")) throw syntaxError();
+        const removed: StoredUser[] = [];
+        for (let at = 0; at < args.length; at += 2) {
+          const before = context.users.read(args[at]!);
+          if (before === undefined) continue;
+          if (!cascades) checkNoBelongings(context, before);
+          removeTrust(context, before.name);
+          context.users.remove(before.name);
+          release(context, before.tenant, before.id);
+          removed.push(before);
+        }
+        if (removed.length > 0) checkAdministered(context, ...removed);
+        return integer(removed.length);
       },
     },
     {

@@ -23,7 +23,6 @@ import {
   bulk,
   error,
   help,
-  integer,
   map,
   NOT_AN_INTEGER,
   NULL,
@@ -32,8 +31,7 @@ import {
   wholeNumber,
   wrongArity,
 } from "../replies.ts";
-import type { CommandCall, ServerCommand, ServerView } from "../server-command.ts";
-import { submitFor } from "../submit-for.ts";
+import type { ClientView, CommandCall, ServerCommand, ServerView } from "../server-command.ts";
 
 const OPEN = new Permissions({ ...OPEN_USER, name: DEFAULT_USER, stepsMax: 0, tenant: 0 });
 
@@ -91,18 +89,15 @@ function listUsers(server: ServerView): Reply {
 
 const NOT_DEFAULT = "ERR The 'default' user cannot be removed";
 
-/** Implements ACL DELUSER for several users. Each user is removed by a separate USER.DROP command. */
-async function removeUsers({ client, server }: CommandCall, names: readonly ByteString[]): Promise<Reply> {
-  if (names.includes(DEFAULT_USER)) return error(NOT_DEFAULT);
-  // The first removal may change the user of the connection.
-  const { actor, stamp } = client.connection;
-  let count = 0;
-  for (const name of names) {
-    const reply = await submitFor(server.replica, { actor, stamp }, ["USER.DROP", name]);
-    if (reply.kind === "error") return error(`${reply.text}; ${count} removed`);
-    if (reply.kind === "integer") count += Number(reply.value);
-  }
-  return integer(count);
+/** As in Redis, the client that gives the user `default` a password stays signed in. */
+export function keepSignedIn(
+  { connection, link }: ClientView,
+  [command, user, ...rules]: readonly ByteString[],
+): undefined {
+  if (command !== "USER.RULES" || user !== DEFAULT_USER) return;
+  connection.user ??= DEFAULT_USER;
+  const password = rules.findLast((rule) => rule.startsWith(">"))?.slice(1);
+  if (connection.user === DEFAULT_USER && password !== undefined) link?.state.noteSignIn([DEFAULT_USER, password]);
 }
 
 function listCategories({ replica, routes }: ServerView, category: ByteString | undefined): Reply {
@@ -176,7 +171,8 @@ const SUBCOMMANDS: ReadonlyMap<string, readonly [min: number, max: number, run: 
     whoami: [0, 0, ({ client }) => bulk(client.connection.user ?? DEFAULT_USER)],
     users: [0, 0, ({ server }) => array(userNames(server).map(bulk))],
     list: [0, 0, ({ server }) => listUsers(server)],
-    deluser: [1, Infinity, removeUsers],
+    // With other names, `translate` takes the command.
+    deluser: [1, Infinity, () => error(NOT_DEFAULT)],
     dryrun: [2, Infinity, dryRun],
     getuser: [1, 1, ({ server }, [name]) => getUser(server, name!)],
     cat: [0, 1, ({ server }, [category]) => listCategories(server, category)],
@@ -226,11 +222,13 @@ export const acl: ServerCommand = {
   translate([word, name, ...rules]) {
     const subcommand = word?.toLowerCase();
     if (name === undefined) return undefined;
-    if (subcommand === "deluser" && rules.length === 0 && name !== DEFAULT_USER) return ["USER.DROP", name];
+    if (subcommand === "deluser" && ![name, ...rules].includes(DEFAULT_USER))
+      return ["USER.DROP", name, ...rules.flatMap((other) => ["AND", other])];
     if (subcommand !== "setuser") return undefined;
     if (/[\0 ]/.test(name)) throw new CommandError("ERR Usernames can't contain spaces or null characters");
     return ["USER.RULES", name, ...rules];
   },
+  finish: ({ client }, translated) => keepSignedIn(client, translated),
   run(call) {
     const [word, ...args] = call.args;
     const subcommand = word!.toLowerCase();

@@ -22,7 +22,7 @@ export const proxy: ServerCommand = {
     const { proxies, replica } = server;
     switch (subcommand?.toLowerCase()) {
       case "status":
-        return array([bulk(replica.genesis.clusterId), integer(replica.number ?? -1), bulk(proxies.readiness())]);
+        return array([bulk(replica.genesis.clusterId), bulk(replica.name), bulk(proxies.readiness())]);
       case "commands": {
         const commands = server.routes.map((route) => array([bulk(route.name), integer(traitsOf(route))]));
         return array([integer(server.limits.requestBytesMax), array(commands)]);

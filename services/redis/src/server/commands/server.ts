@@ -1,6 +1,6 @@
 // Commands about the server: CONFIG, SAVE, ROLE, SLOWLOG, LATENCY, MEMORY, CLUSTER, and those that are not supported.
-import { type ByteString, DEFAULT_USER, type Reply } from "@quorate/machine";
-import { readLimit, setParameters } from "../replicated-parameters.ts";
+import { type ByteString, bytesOf, CommandError, DEFAULT_USER, type Reply } from "@quorate/machine";
+import { isReplicated, readLimit, settingWords } from "../replicated-parameters.ts";
 import {
   array,
   attempt,
@@ -18,6 +18,7 @@ import {
   wrongArity,
 } from "../replies.ts";
 import { type CommandCall, resetStatistics, type ServerCommand, type ServerView } from "../server-command.ts";
+import { keepSignedIn } from "./acl.ts";
 import { nameGlob } from "./command.ts";
 import { moduleCommand } from "./modules.ts";
 import { SYNC_COMMANDS } from "./sync.ts";
@@ -235,12 +236,12 @@ function getConfig({ client, server }: CommandCall, patterns: readonly string[])
   return { kind: "map", entries: found.map((name) => [bulk(name), bulk(parameters.get(name))] as const) };
 }
 
-function setConfig({ client, server }: CommandCall, args: readonly ByteString[]): Reply | Promise<Reply> {
-  const pairs = Array.from({ length: args.length / 2 }, (_, at) => [args[2 * at]!, args[2 * at + 1]!] as const);
-  return attempt(() => {
-    const replicated = server.parametersOf(client.connection.tenant).set(pairs);
-    return replicated.size === 0 ? OK : setParameters(server.replica, replicated, client.connection);
-  });
+const pairsOf = (args: readonly ByteString[]): readonly (readonly [ByteString, ByteString])[] =>
+  Array.from({ length: args.length / 2 }, (_, at) => [args[2 * at]!, args[2 * at + 1]!]);
+
+function setConfig({ client, server }: Pick<CommandCall, "client" | "server">, args: readonly ByteString[]): Reply {
+  server.parametersOf(client.connection.tenant).set(pairsOf(args));
+  return OK;
 }
 
 const config: ServerCommand = {
@@ -253,11 +254,27 @@ const config: ServerCommand = {
   subcommands: ["get", "set", "resetstat", "rewrite", "help"],
   need: ([subcommand]) => (subcommand?.toLowerCase() === "get" ? "rules" : "replica-admin"),
   isForTenants: ([subcommand]) => subcommand?.toLowerCase() === "set",
-  translate(args) {
-    const [subcommand, name, password] = args.map((arg, at) => (at < 2 ? arg.toLowerCase() : arg));
-    const isPassword = args.length === 3 && subcommand === "set" && name === "requirepass";
-    if (!isPassword) return undefined;
-    return ["USER.RULES", DEFAULT_USER, "on", "resetpass", password === "" ? "nopass" : `>${password}`];
+  translate([subcommand, ...args], server) {
+    if (subcommand?.toLowerCase() !== "set" || args.length % 2 === 1) return undefined;
+    if (args.length === 2 && args[0]!.toLowerCase() === "requirepass")
+      return ["USER.RULES", DEFAULT_USER, "on", "resetpass", args[1] === "" ? "nopass" : `>${args[1]}`];
+    try {
+      return settingWords(server.parametersOf(0).parse(pairsOf(args)));
+    } catch (failure) {
+      // `run` reports a wrong value, after the check of the permission.
+      if (failure instanceof CommandError) return undefined;
+      throw failure;
+    }
+  },
+  finish(call, translated) {
+    const [{ client, server }, args] = [call, call.args.slice(1)];
+    if (translated[0] !== "SETTING.SET") return keepSignedIn(client, translated);
+    if (pairsOf(args).every(([name]) => isReplicated(name.toLowerCase()))) return undefined;
+    // A user can have SETTING.SET without CONFIG SET.
+    const permission = server.routes.find(({ name }) => name === "config")!.permissionFor(call.args);
+    const words = ["CONFIG", "SET"].map(bytesOf);
+    const refusal = server.access.refusalFor("replica-admin", client.connection.actor, permission, words);
+    return refusal === undefined ? setConfig(call, args) : error(`${refusal}; only the replicated parameters were set`);
   },
   run(call) {
     const { server } = call;
@@ -267,7 +284,7 @@ const config: ServerCommand = {
         return args.length === 0 ? wrongArity("config|get") : getConfig(call, args);
       case "set":
         if (args.length < 2 || args.length % 2 === 1) return wrongArity("config|set");
-        return setConfig(call, args);
+        return attempt(() => setConfig(call, args));
       case "resetstat":
         if (args.length > 0) return wrongArity("config|resetstat");
         resetStatistics(server);
