@@ -12,6 +12,7 @@ import { expiringKeys, timers } from "../src/machine/exercises/deadlines.ts";
 import { feeds } from "../src/machine/exercises/feeds.ts";
 import { elections, locks } from "../src/machine/exercises/leases.ts";
 import { limits } from "../src/machine/exercises/limits.ts";
+import { ordered } from "../src/machine/exercises/ordered.ts";
 import { polls } from "../src/machine/exercises/polls.ts";
 import { retries } from "../src/machine/exercises/retries.ts";
 import { tenants } from "../src/machine/exercises/tenants.ts";
@@ -67,6 +68,12 @@ function redefine(name: string, change: (definition: TableEntry) => TableEntry["
     });
   };
 }
+
+const reorder = (change: { readonly after?: number; readonly generation?: number }): Prepare =>
+  rewrite(({ session, ...command }) => ({
+    ...command,
+    session: session?.order === undefined ? session : { ...session, order: { ...session.order, ...change } },
+  }));
 
 /**
  * Returns a function that introduces a deliberate defect into a state machine: every command of the log passes through `change`
@@ -163,6 +170,28 @@ export const MACHINE_CANARIES: readonly Canary[] = [
       }
     }),
     report: /the audit log has \d+ entries for \d+ changes/,
+  }),
+  canary({
+    name: "predecessor-ignored",
+    about: "an ordered command does not wait for its predecessor",
+    exercises: [ordered],
+    report: /the ordered commands of/,
+    prepare: reorder({ after: 0 }),
+  }),
+  canary({
+    name: "generation-ignored",
+    about: "a session stays in its first generation",
+    exercises: [ordered],
+    report: /the ordered commands of/,
+    prepare(machine) {
+      reorder({ generation: 1 })(machine);
+      redefine(
+        "SESSION.ATTACH",
+        ({ run }) =>
+          (context, args) =>
+            run(context, args.with(1, "1")),
+      )(machine);
+    },
   }),
   canary({
     name: "once-forgets",

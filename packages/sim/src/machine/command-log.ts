@@ -14,7 +14,7 @@ import { POSTPONED, packReply, RESUME, type Reply } from "@quorate/machine";
 import type { CommandName } from "../checkers/types.ts";
 import { type CommandEffect, commandName } from "../workload/workload.ts";
 import type { AppliedCommit } from "../world/state.ts";
-import { isRefusedForGood, isRejection, replyValue } from "./words.ts";
+import { errorCode, isRefusedForGood, isRejection, replyValue } from "./words.ts";
 
 /** A command that took effect. */
 export interface LoggedCommand {
@@ -99,6 +99,9 @@ export class CommandLog {
     if (reply === POSTPONED || name === RESUME) return { command: name, fresh: false };
     // Replicas and the operator repeat these commands until they see the result.
     if (/^(MEMBER\.|LEVEL\.|ETH\.(READY|ATTEST) )/.test(name) || name.startsWith(`VOTE.OPEN ${OPERATORS_PANEL}`))
+      return { command: name, fresh: false };
+    // The refusal of an ordered command concerns only this attempt.
+    if (command.session?.order !== undefined && (isRejection(reply, true) || errorCode(reply) === "WINDOW"))
       return { command: name, fresh: false };
     const isLate = command.notAfter < time;
     const packed = packReply(reply);

@@ -224,7 +224,7 @@ export class MachineClient {
       });
     const waits = this.#context.waits(encodedWords);
     const echoes = inSession && !waits && this.rng.chance(echo) ? 1 + this.rng.integer(ECHOES_MAX) : 0;
-    for (let sent = 0; sent < echoes; sent++) this.#echo(encode);
+    for (let sent = 0; sent < echoes; sent++) this.echo(encode);
     const start = this.now;
     this.#host.started(name);
     const request = { kind: "command", waits, words: encodedWords, session: numbering, encode } as const;
@@ -279,7 +279,7 @@ export class MachineClient {
    * Sends a duplicate of a command to a random replica after a random delay. Its reply is ignored here: `CommandLog` checks that
    * all copies of a command get the same reply.
    */
-  #echo(encode: () => Uint8Array): void {
+  echo(encode: () => Uint8Array): void {
     const bytes = encode();
     const replica = this.rng.pick(this.#host.replicas);
     this.#host.after(this.rng.next() * 2 * this.#host.spec.timeoutMs, () => {
