@@ -28,6 +28,7 @@
 //   npm run bench -- medium            only the writes of 100 KiB
 //   npm run bench -- version PATH      small and large commands compared with another version; PATH is its bundled command
 //   npm run bench -- permissions       writes of a user with key patterns, and of a tenant, compared with a cluster without users
+//   npm run bench -- proxy             writes through quorate proxy compared with HAProxy and with direct ones, three runs
 //   npm run bench -- byzantine         writes with and without Byzantine tolerance, three runs
 //   npm run bench -- validators        writes of 4 to 30 Byzantine-tolerant replicas (`validators 10`: up to 10)
 //   npm run bench -- round-cost        signature checks and bytes of a round, for 4 to 100 simulated members
@@ -73,6 +74,7 @@ import { benchJobs } from "./compare/jobs.ts";
 import { benchLargeValues } from "./compare/large-values.ts";
 import { benchMediumValues } from "./compare/medium-values.ts";
 import { benchPermissions } from "./compare/permissions.ts";
+import { benchProxy } from "./compare/proxy.ts";
 import { benchVersions } from "./compare/versions.ts";
 import { benchCounts } from "./counts/counts.ts";
 import { benchLatency, SEED } from "./latency.ts";
@@ -140,6 +142,7 @@ const sections: Readonly<
   medium: () => benchMediumValues(),
   version: (otherEntry) => benchVersions(otherEntry),
   permissions: () => benchPermissions(),
+  proxy: (runs) => benchProxy(Number(runs ?? COMPARE_RUNS)),
   byzantine: (runs) => benchByzantine(Number(runs ?? COMPARE_RUNS)),
   validators: (most = "30") => benchValidators(committeesUpTo(Number(most)), COMPARE_RUNS),
   "round-cost": (most = "100") => benchRoundCost(committeesUpTo(Number(most))),

@@ -187,6 +187,7 @@ jobs:
       matrix:
         include:
           - { name: redis, command: "npm run test:redis" }
+          - { name: redis-proxy, command: "npm run test:redis -- --proxy" }
           # On three replicas, one test depends on the speed of the machine.
           - { name: bullmq, command: "npm run test:bullmq -- .campaign/bullmq --replicas 1" }
           - { name: etcd, command: "npm run test:etcd" }

@@ -183,7 +183,7 @@ export async function measure(
   return { ...result, commands, cpu: (cpuMicros(members, targets.length) - before) / commands };
 }
 
-async function runLoad(options: LoadOptions): Promise<LoadResult> {
+export async function runLoad(options: LoadOptions): Promise<LoadResult> {
   const loader = pathToFileURL(`${ROOT}/scripts/loader.mjs`).href;
   const program = fileURLToPath(new URL("load.ts", import.meta.url));
   const flags = ["--conditions=@quorate/source", "--import", loader];

@@ -4,6 +4,7 @@
 //   npm run test:redis                  all units
 //   npm run test:redis -- type/list     some units; prints the failed tests too
 //   npm run test:redis -- --tenant      the tests of the types as a tenant, beside a disturbing one, and without a tenant
+//   npm run test:redis -- --proxy       through quorate proxy, and directly
 //   npm run test:redis -- --write       also writes the table into the documentation
 
 import { execFileSync, spawn } from "node:child_process";
@@ -14,6 +15,7 @@ import { stripVTControlCharacters } from "node:util";
 import { endScope } from "@quorate/test-kit";
 import { startProcessCluster } from "@quorate/test-kit/process-cluster";
 import { hasReference, RedisServer } from "../../services/redis/test/module/compare/redis-server.ts";
+import { compareThroughProxy } from "./proxy.ts";
 import { LOCKING_OUT, NO_REASON, reasonFor } from "./reasons.ts";
 import { compareAsTenant } from "./tenant.ts";
 
@@ -39,6 +41,7 @@ const UNITS = [
  * tests fail on Redis 7.4 only because it has reworded its errors. So in an ACL file, all tests count.
  */
 const isAclUnit = (unit: string): boolean => unit.startsWith("acl");
+const needsOwnCluster = (unit: string): boolean => isAclUnit(unit) || unit === "scripting";
 
 /**
  * The flags for Redis's test runner. They exclude slow tests, random tests, and tests that examine the process, its files or its
@@ -140,6 +143,13 @@ if (!hasReference()) throw new Error("Redis 7.4 is not installed; docs/contribut
 const args = process.argv.slice(2);
 const chosen = args.filter((arg) => !arg.startsWith("--"));
 const tests = findTests();
+if (args.includes("--proxy")) {
+  const units = chosen.length > 0 ? chosen : UNITS;
+  const isEqual = await compareThroughProxy(units, needsOwnCluster, (unit, port) =>
+    runUnit(tests, unit, port, LOCKING_OUT),
+  );
+  process.exit(isEqual ? 0 : 1);
+}
 // The tests examine replies. Without waiting for the disk, they take half the time.
 const cluster = await startProcessCluster({ durability: "os" });
 if (args.includes("--tenant")) {
@@ -163,7 +173,7 @@ for (const unit of chosen.length > 0 ? chosen : UNITS) {
   const onRedis = await runUnit(tests, unit, server.port);
   await server.stop();
   const real = isAclUnit(unit) ? allTestsOf(onRedis) : onRedis;
-  const target = isAclUnit(unit) || unit === "scripting" ? await startProcessCluster({ durability: "os" }) : cluster;
+  const target = needsOwnCluster(unit) ? await startProcessCluster({ durability: "os" }) : cluster;
   const decisions = await target.counterDecisions();
   const own = await runUnit(tests, unit, target.redisPort(0), LOCKING_OUT);
   // After an ACL unit, the metrics cannot be read, because the users that the unit leaves behind make them require

@@ -3,7 +3,7 @@ import { setTimeout } from "node:timers/promises";
 import { RespClient } from "@quorate/test-kit";
 import { startProcessCluster } from "@quorate/test-kit/process-cluster";
 
-type RunUnit = (
+export type RunUnit = (
   unit: string,
   port: number,
 ) => Promise<{

@@ -1,6 +1,6 @@
 // Runs BullMQ's own tests against a cluster. Its npm package does not contain them, so they come from a clone of its repository.
 //
-//   npm run test:bullmq -- CLONE [--replicas N] [--kills] [FILE ...]
+//   npm run test:bullmq -- CLONE [--replicas N] [--kills] [--proxy] [FILE ...]
 import { once } from "node:events";
 import { existsSync } from "node:fs";
 import { join, resolve } from "node:path";
@@ -8,9 +8,10 @@ import { parseArgs } from "node:util";
 import { endScope, isFree, startProcess } from "@quorate/test-kit";
 import { hasHaproxy, startHaproxy } from "@quorate/test-kit/haproxy";
 import { startProcessCluster } from "@quorate/test-kit/process-cluster";
+import { startProxy } from "@quorate/test-kit/proxy";
 import { RollingKills } from "@quorate/test-kit/rolling-kills";
 
-const USAGE = "use: npm run test:bullmq -- CLONE [--replicas N] [--kills] [FILE ...]";
+const USAGE = "use: npm run test:bullmq -- CLONE [--replicas N] [--kills] [--proxy] [FILE ...]";
 /** The port for BullMQ's tests. It is the default port of Redis, because most of the tests cannot use another port. */
 const PORT = 6379;
 /**
@@ -35,7 +36,11 @@ function refuse(problem: string): never {
 
 function readArguments() {
   try {
-    const options = { replicas: { type: "string", default: "3" }, kills: { type: "boolean", default: false } } as const;
+    const options = {
+      replicas: { type: "string", default: "3" },
+      kills: { type: "boolean", default: false },
+      proxy: { type: "boolean", default: false },
+    } as const;
     return parseArgs({ options, allowPositionals: true });
   } catch (error) {
     return refuse(`${(error as Error).message}; ${USAGE}`);
@@ -52,16 +57,16 @@ if (!Number.isInteger(replicas) || replicas < replicasMin)
   refuse(`--replicas is ${values.replicas}; use a whole number from ${replicasMin}`);
 if (!existsSync(vitest) || !existsSync(join(clone, "src/scripts/index.ts")))
   refuse(`${clone} is not a prepared clone of BullMQ; install its dependencies and run its script "pretest"`);
-if (values.kills && !hasHaproxy) refuse("--kills needs HAProxy; install it");
+if (values.kills && !values.proxy && !hasHaproxy) refuse("--kills needs HAProxy; install it, or add --proxy");
 if (!(await isFree(PORT))) refuse(`port ${PORT} is in use; stop that server, because the tests would change its data`);
 
 try {
-  const cluster = await startProcessCluster({ replicas, ...(!values.kills && { firstRedisPort: PORT }) });
+  const isDirect = !values.kills && !values.proxy;
+  const cluster = await startProcessCluster({ replicas, ...(isDirect && { firstRedisPort: PORT }) });
   const kills = new RollingKills(cluster, [...Array(replicas).keys()]);
-  if (values.kills) {
-    await startHaproxy(cluster, PORT);
-    kills.start();
-  }
+  if (values.proxy) await startProxy(cluster, { port: PORT });
+  else if (values.kills) await startHaproxy(cluster, PORT);
+  if (values.kills) kills.start();
   const flags = values.kills ? [...FLAGS, ...FLAGS_WITH_KILLS] : FLAGS;
   const env = { ...process.env, REDIS_HOST: "127.0.0.1", REDIS_PORT: String(PORT) };
   const tests = startProcess([process.execPath, vitest, "run", ...flags, ...files], {

@@ -9,10 +9,10 @@ import {
   type MemberNumber,
   type Millis,
   NO_SKIPS,
+  type Numbering,
   printRejection,
   type Skips,
   skippedWork,
-  type Numbering,
 } from "@quorate/core";
 import { type Counter, spend, uncounted } from "@quorate/counters";
 import type { Guard } from "../access/guard.ts";

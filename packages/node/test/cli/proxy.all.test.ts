@@ -80,10 +80,14 @@ it("many connections exhaust no sessions, and survive a switch and restarts of t
   let proxy = await startProxy(cluster);
   const { port } = proxy;
   const [inRow, atOnce] = [scaled({ small: 20, all: 20, long: 20_000 }), scaled({ small: 20, all: 20, long: 5000 })];
-  for (let count = 1; count <= inRow; count++) {
-    const client = await RespClient.connect(port, undefined, () => {});
-    expect(await client.run("INCR", "short").finally(() => client.close())).toBe(`:${count}`);
-  }
+  const lanes = Math.ceil(inRow / 400);
+  const connectInRow = async (lane: number): Promise<void> => {
+    for (let count = 1; count <= inRow / lanes; count++) {
+      const client = await RespClient.connect(port, undefined, () => {});
+      expect(await client.run("INCR", `lane ${lane}`).finally(() => client.close())).toBe(`:${count}`);
+    }
+  };
+  await Promise.all(Array.from({ length: lanes }, (_, lane) => connectInRow(lane)));
   const direct = await RespClient.connect(cluster.redisPort(2));
   await waitUntil(async () => (await direct.run("SESSION.LIST")) === "[]", "the end of all sessions", 2 * WAIT_MS);
 

@@ -1,0 +1,27 @@
+// go-redis in proxy.all.test.ts. The arguments are the name of the client, and a URL.
+package main
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+)
+
+func main() {
+	options, err := redis.ParseURL(os.Args[2])
+	if err != nil {
+		panic(err)
+	}
+	client := redis.NewClient(options)
+	for {
+		count, err := client.Incr(context.Background(), os.Args[1]).Result()
+		if err != nil {
+			panic(err)
+		}
+		fmt.Println(count)
+		time.Sleep(2 * time.Millisecond)
+	}
+}

@@ -1,0 +1,152 @@
+// Unmodified programs with their default options behind `quorate proxy`, while each replica fails in turn.
+import { join } from "node:path";
+import { createInterface } from "node:readline";
+import { pause, RespClient, startProcess, temporaryDirectory, WITH_LARGE_PROGRAMS, waitUntil } from "@quorate/test-kit";
+import { type ProcessCluster, startProcessCluster } from "@quorate/test-kit/process-cluster";
+import { startProxy } from "@quorate/test-kit/proxy";
+import { beforeAll, describe, expect, it } from "vitest";
+import { CLIENTS } from "./failover.ts";
+import { begin } from "./tools.ts";
+
+const TEST_MS = 1_200_000;
+const WAIT_MS = 120_000;
+
+/** Causes a fault, and returns the function that ends it. */
+type Fault = (cluster: ProcessCluster, index: number) => Promise<() => unknown> | (() => unknown);
+
+const FAULTS: Readonly<Record<string, Fault>> = {
+  kill: (cluster, index) => cluster.kill(index).then(() => () => cluster.start(index)),
+  freeze(cluster, index) {
+    cluster.process(index).kill("SIGSTOP");
+    return () => cluster.process(index).kill("SIGCONT");
+  },
+  restart: (cluster, index) => cluster.stop(index).then(() => () => cluster.start(index)),
+  partition(cluster, index) {
+    cluster.setLinks(index, { isCut: true });
+    return () => cluster.setLinks(index);
+  },
+};
+
+const CLUSTERS: Readonly<Record<string, () => Promise<{ cluster: ProcessCluster; replicas?: readonly number[] }>>> = {
+  "three members": async () => ({ cluster: await startProcessCluster() }),
+  "a secure cluster": async () => ({ cluster: await startProcessCluster({ secure: true }) }),
+  "a Byzantine cluster": async () => ({ cluster: await startProcessCluster({ replicas: 4, byzantine: 1 }) }),
+  async "two observers"() {
+    // The proxy cannot reach the member.
+    const cluster = await startProcessCluster({ replicas: 1, flags: ["--redis-advertise", "127.0.0.1:1"] });
+    return { cluster, replicas: [await cluster.add("OBSERVER"), await cluster.add("OBSERVER")] };
+  },
+};
+
+/** Starts a program that prints the reply to each INCR. Any other line than the next number is an error, a duplicate or a loss. */
+function startCounter(name: string, command: readonly string[], problems: string[]) {
+  const counter = { count: 0, pauseMs: 0, at: 0 };
+  const child = startProcess(command, { cwd: CLIENTS, stdio: "pipe" });
+  let errors = "";
+  child.stderr!.on("data", (text) => (errors = `${errors}${text}`.slice(-2000)));
+  child.on("close", () => problems.push(`${name} has ended: ${errors}`));
+  createInterface(child.stdout!).on("line", (line) => {
+    if (line !== String(counter.count + 1)) problems.push(`${name}: ${line} after ${counter.count}`);
+    const at = performance.now();
+    Object.assign(counter, { count: Number(line), pauseMs: Math.max(counter.pauseMs, at - counter.at), at });
+  });
+  return counter;
+}
+
+describe.runIf(WITH_LARGE_PROGRAMS)("behind the proxy", { timeout: TEST_MS }, () => {
+  let commands: Readonly<Record<string, readonly string[]>>;
+  beforeAll(async () => {
+    const directory = temporaryDirectory("clients");
+    for (const [program, ...args] of [
+      ["python3", "-m", "pip", "install", "--target", directory, "-c", "requirements.txt", "redis"],
+      ["go", "build", "-o", directory, "./counter"],
+      ["mvn", "--batch-mode", "dependency:copy-dependencies", `-DoutputDirectory=${directory}`],
+    ])
+      await begin(program!, args, "", { cwd: CLIENTS }).ended;
+    const node = [process.execPath, "counter.mjs"];
+    const java = ["java", "-cp", join(directory, "*"), "Counter.java"];
+    commands = {
+      ioredis: node,
+      "node-redis": node,
+      "redis-py": ["env", `PYTHONPATH=${directory}`, "python3", "counter.py"],
+      "go-redis": [join(directory, "counter")],
+      Jedis: java,
+      Lettuce: java,
+    };
+  }, TEST_MS);
+
+  it.each(Object.entries(CLUSTERS))("six clients see no error, duplicate or loss with %s", async (title, start) => {
+    const { cluster, replicas = cluster.serving } = await start();
+    const proxy = await startProxy(cluster, { replicas });
+    const url = `redis://${cluster.secrets === undefined ? "" : `:${cluster.secrets.token}@`}127.0.0.1:${proxy.port}`;
+    const problems: string[] = [];
+    const counters = Object.entries(commands).map(([name, words]) =>
+      startCounter(name, [...words, name, url], problems),
+    );
+    const progress = async (): Promise<void> => {
+      const before = counters.map(({ count }) => count);
+      const isDone = () => problems.length > 0 || counters.every(({ count }, at) => count > before[at]! + 50);
+      await waitUntil(isDone, "progress", WAIT_MS);
+      expect(problems).toEqual([]);
+    };
+    await progress();
+    for (const [name, cause] of Object.entries(FAULTS)) {
+      const [switches = 0] = await proxy.metric("switches_total");
+      for (const counter of counters) counter.pauseMs = 0;
+      for (const index of replicas) {
+        const end = await cause(cluster, index);
+        await progress();
+        await end();
+        await proxy.ready();
+        await progress();
+      }
+      const pauseMs = Math.round(Math.max(...counters.map((counter) => counter.pauseMs)));
+      console.log(`${title}, ${name}: the longest pause was ${pauseMs} ms`);
+      expect((await proxy.metric("switches_total"))[0]).toBeGreaterThanOrEqual(switches + counters.length);
+    }
+  });
+
+  it("Sidekiq runs each of 10,000 jobs once in 20 faults", async () => {
+    const [faults, jobs] = [20, 500];
+    const cluster = await startProcessCluster();
+    const proxy = await startProxy(cluster);
+    const env = { ...process.env, REDIS_URL: `redis://127.0.0.1:${proxy.port}` };
+    const options = { cwd: join(CLIENTS, "../processes"), env };
+    startProcess(["sidekiq", "--require", "./sidekiq_counted.rb"], options);
+    const sender = startProcess(["ruby", "-W0", "sidekiq_counted.rb"], {
+      ...options,
+      stdio: ["pipe", "ignore", "inherit"],
+    });
+    const client = await RespClient.connect(proxy.port);
+    const reach = async (count: number): Promise<void> => {
+      const isReached = async () => Number((await client.run("HLEN", "runs")).slice(1)) >= count;
+      await waitUntil(() => pause(50).then(isReached), `${count} jobs`, WAIT_MS);
+    };
+    const causes = Object.values(FAULTS);
+    for (let turn = 0; turn < faults; turn++) {
+      sender.stdin!.write(`${jobs}\n`);
+      await reach(turn * jobs + 20);
+      const end = await causes[turn % causes.length]!(cluster, turn % cluster.size);
+      await reach((turn + 1) * jobs);
+      await end();
+      // The next fault leaves a quorum only if this replica has caught up.
+      const isBack = async (): Promise<boolean> => {
+        const direct = await RespClient.connect(cluster.redisPort(turn % cluster.size));
+        return (
+          (await direct
+            .run("SET", "back", "yes")
+            .catch(String)
+            .finally(() => direct.close())) === "OK"
+        );
+      };
+      await waitUntil(isBack, "a write at the replica", WAIT_MS);
+      await proxy.ready();
+    }
+    expect(await client.run("HVALS", "runs")).toBe(
+      `[${Array(faults * jobs)
+        .fill('"1"')
+        .join(" ")}]`,
+    );
+    expect((await proxy.metric("switches_total"))[0]).toBeGreaterThan(faults);
+  });
+});
