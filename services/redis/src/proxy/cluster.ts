@@ -37,6 +37,7 @@ export class Cluster implements ReplicaHost {
   readonly #waiting = new Set<Opener>();
   #traits: NameTable<number> | undefined;
   #membersAgeMs = Infinity;
+  #isPacing = false;
 
   constructor({ addresses, logger, tls }: ClusterOptions, limits: ProxyLimits) {
     this.limits = limits;
@@ -81,6 +82,11 @@ export class Cluster implements ReplicaHost {
     this.assign();
   }
 
+  /** Whether a client waits only because other clients connect first. */
+  isPacing(open: Opener): boolean {
+    return this.#isPacing && this.#waiting.has(open);
+  }
+
   cancel(open: Opener): void {
     this.#waiting.delete(open);
   }
@@ -118,6 +124,7 @@ export class Cluster implements ReplicaHost {
     this.#membersAgeMs += this.limits.checkMs;
     const isAnyHeard = this.#withState("ready").some(({ wasHeard }) => wasHeard);
     for (const replica of this.replicas.values()) replica.check(isAnyHeard);
+    this.#isPacing = this.isReady;
     this.assign();
   }
 

@@ -161,7 +161,7 @@ export class ProxyClient implements LinkListener, MemoryUser {
     const { checkMs, waitMs } = this.#host.cluster.limits;
     const link = this.#link;
     if (this.#hasClosed && link === undefined && this.#host.cluster.hasOutage) this.#finish();
-    const isServed = link !== undefined && this.#checkLink(link);
+    const isServed = link === undefined ? this.#host.cluster.isPacing(this.#open) : this.#checkLink(link);
     if (!isServed && this.#phase !== "finished" && this.#requests.count > 0) this.#waitedMs += checkMs;
     const missing = this.#requests.lacksSession ? "free session" : "replica with a quorum";
     if (this.#waitedMs >= waitMs) this.#giveUp(`the proxy has found no ${missing} for ${waitMs} ms`);

@@ -409,6 +409,18 @@ describe("the proxy spreads no harm:", () => {
     expect(await client.end()).toBe("-ERR max number of clients reached\r\n");
   });
 
+  it("a client that waits for its turn to connect gets no error", async () => {
+    const { connect, limit, proxy } = await openTestProxy({ limits: { waitMs: 200 } });
+    const [replica] = proxy.cluster.replicas.values();
+    replica!.opening += 32;
+    const isPacing = vi.spyOn(proxy.cluster, "isPacing");
+    const reply = ask(await connect(), "PING");
+    await waitUntil(() => isPacing.mock.results.filter(({ value }) => value).length > 10);
+    limit({ waitMs: Infinity });
+    replica!.opening -= 32;
+    expect(await reply).toBe("PONG");
+  });
+
   it("only a few clients connect to a replica at a time", async () => {
     let holds: "replies" | undefined = "replies";
     const { connect, links, proxy } = await openTestProxy({ onLink: (wire) => (wire.holds = holds) });
