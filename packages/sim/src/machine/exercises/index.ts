@@ -7,7 +7,6 @@ import { expiringKeys, timers } from "./deadlines.ts";
 import { feeds } from "./feeds.ts";
 import { elections, locks, semaphores } from "./leases.ts";
 import { limits } from "./limits.ts";
-import { ordered } from "./ordered.ts";
 import { polls } from "./polls.ts";
 import { retries } from "./retries.ts";
 
@@ -29,5 +28,4 @@ export const EXERCISES: readonly ExerciseFactory[] = [
   audit,
   retries,
   feeds,
-  ordered,
 ];
