@@ -14,10 +14,10 @@ const EARLIER_SEEDS = scaled({ small: 0, all: 0, long: SEEDS_MAX });
  * whose earlier seeds take long and detect nothing.
  */
 const FIRST_SEEDS: Readonly<Record<string, number>> = {
-  "chunk-not-checked": 58,
+  "chunk-not-checked": 85,
   "copy-without-limit": 52,
   "false-previous-digest": 64,
-  "flush-without-sync": 26,
+  "flush-without-sync": 34,
   "group-forgets": 13,
   "link-threshold": 87,
   "move-copies": 13,
@@ -28,9 +28,11 @@ const FIRST_SEEDS: Readonly<Record<string, number>> = {
   "promotion-without-check": 54,
   "single-offer": 84,
   "skip-and-patch-wait": 23,
-  "skip-by-quorum": 96,
+  "skip-by-quorum": 4,
+  "skip-threshold": 17,
   "unconfirmed-state": 4,
   "vote-runs-twice": 13,
+  "watch-ignored": 13,
 };
 
 /**
