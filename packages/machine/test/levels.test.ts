@@ -66,6 +66,14 @@ describe("a raise", () => {
     ]);
   });
 
+  it("keeps the counts of late reports out of force, if their build lacks the new level", () => {
+    const driver = report(build(NEW), NEW, 0, 1, 2);
+    expect(driver.cli(RAISE)).toBe("OK");
+    const { machine } = report(driver, OLD, 0, 1, 2);
+    expect([machine.countsInForce, machine.levelToReport(0)?.level]).toEqual([undefined, NEW]);
+    expect(report(driver, NEW, 0, 1, 2).machine.countsInForce).toBe(counts);
+  });
+
   it("ignores a report without the signature of the block's author", () => {
     const driver = build(NEW);
     for (const signature of [signatureOf(2), "00", "zz".repeat(64)])

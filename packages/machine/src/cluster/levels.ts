@@ -42,8 +42,11 @@ export const levelOfEpoch = ({ level, raise }: LevelRecord, epoch: number): Leve
 export const supportOf = ({ level, reports }: LevelRecord, member: MemberNumber): Level =>
   Math.max(level, reports.get(member)?.level ?? 0);
 
-const countsOf = ({ counts, reports }: LevelRecord, member: MemberNumber): Counts =>
-  reports.get(member)?.counts ?? counts;
+function countsOf({ counts, level, reports }: LevelRecord, member: MemberNumber): Counts {
+  const report = reports.get(member);
+  // A report can wait in the log until the level has risen. Its build then refuses the state, so no member could use its counts.
+  return report === undefined ? counts : report.level < level ? OTHER_COUNTS : report.counts;
+}
 
 /**
  * Returns the report with which a replica announces its build, or undefined if the record needs none. Each replica numbers its
