@@ -40,6 +40,14 @@ export function authorize(
 }
 
 /**
+ * Throws unless a command would also be permitted with this first argument. A command with several targets calls it for each
+ * further one, because a rule such as `+user.drop|ann` sees only the first.
+ */
+export function authorizeTarget(subject: Subject, name: string, target: ByteString): void {
+  authorize(subject, subject.find(name)!, [name, target], subject.authority, false);
+}
+
+/**
  * Returns the reason why a command is not permitted, or undefined if it is permitted. It is permitted if the running user may run
  * it, or if a panel has approved the command in a vote and that panel (`authority`) may run it. Without `words`, keys and
  * channels are not checked.

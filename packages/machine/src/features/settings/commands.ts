@@ -12,6 +12,7 @@ import { array, bulk, integer, OK, type Reply } from "../../base/reply.ts";
 import { dataBytes } from "../../keys/databases.ts";
 import { exceedsLimit } from "../../keys/eviction.ts";
 import { EVICTION_POLICIES } from "../../keys/key-uses.ts";
+import { authorizeTarget } from "../../run/authorize.ts";
 import type { BuiltInFamily, KernelContext } from "../../run/kernel-context.ts";
 
 interface Setting {
@@ -152,6 +153,7 @@ export const settingCommands: BuiltInFamily = {
       ],
       run(context, args) {
         for (let at = 0; at < args.length; ) {
+          if (at > 0) authorizeTarget(context, "SETTING.SET", args[at]!);
           const setting = settingOf(args[at++]!);
           const values = args.slice(at, at + setting.valueCount);
           at += setting.valueCount;

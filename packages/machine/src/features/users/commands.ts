@@ -12,6 +12,7 @@ import type { ByteString } from "../../base/byte-string.ts";
 import { type Arguments, NO_KEYS } from "../../base/command.ts";
 import { errors, syntaxError } from "../../base/errors.ts";
 import { array, bulk, bulkOrNull, integer, NULL, OK } from "../../base/reply.ts";
+import { authorizeTarget } from "../../run/authorize.ts";
 import type { BuiltInFamily, KernelContext } from "../../run/kernel-context.ts";
 import { release } from "../../run/release.ts";
 import { stepLimitArgument } from "../settings/commands.ts";
@@ -270,6 +271,7 @@ export const userCommands: BuiltInFamily = {
         const cascades = args.length % 2 === 0;
         for (let at = 1; at < args.length; at += 2)
           if (word(args[at]) !== (at === args.length - 1 ? "cascade" : "and")) throw syntaxError();
+        for (let at = 2; at < args.length; at += 2) authorizeTarget(context, "USER.DROP", args[at]!);
         const removed: StoredUser[] = [];
         for (let at = 0; at < args.length; at += 2) {
           const before = context.users.read(args[at]!);
