@@ -45,7 +45,9 @@ const LONG_COMMANDS = 10_000;
  * What the server must do for a queued command after the transaction was applied: either produce the reply itself (`make`), or
  * convert the state machine's reply (`finish`).
  */
-type Work = { readonly kind: "make"; readonly make: Make } | { readonly kind: "finish"; readonly finish: Finish };
+type Work =
+  | { readonly kind: "make"; readonly make: Make }
+  | { readonly kind: "finish"; readonly finish: Finish; readonly holdsLater: boolean };
 
 /** The limit on the total size of the replies that the server makes itself within one transaction. */
 const LOCAL_REPLY_BYTES_MAX = 2 * 1024 * 1024;
@@ -83,8 +85,8 @@ export class TransactionCommands {
       return true;
     }
     if (command.name === "EXEC" && this.current.queuedCount > LONG_COMMANDS) this.#replica.beginPause?.();
-    const { finish } = pending.options;
-    const step = this.current.take(pending.words.map(byteString), finish && { kind: "finish", finish });
+    const { finish, holdsLater = false } = pending.options;
+    const step = this.current.take(pending.words.map(byteString), finish && { kind: "finish", finish, holdsLater });
     if (step.kind === "reply") pipeline.answer(pending, step.reply);
     else if (step.kind === "watch") this.#watch(pending, step.keys);
     else if (step.kind === "submit") this.#exec(pending, step);
@@ -164,7 +166,7 @@ export class TransactionCommands {
     const { placed } = step;
     if (placed.length > 0) pending.onReply = (reply) => this.#complete(pending, reply, placed);
     // The commands of the server run after the reply, and later commands must see their effects.
-    if (placed.some(({ work }) => work.kind === "make")) pipeline.holdLater(pending);
+    if (placed.some(({ work }) => work.kind === "make" || work.holdsLater)) pipeline.holdLater(pending);
     pipeline.send(pending, command);
   }
 
