@@ -9,6 +9,7 @@ import type { ServerView } from "./server-command.ts";
 import { submitFor } from "./submit-for.ts";
 
 const KEEP_MS = SESSION_MS / 4;
+const NEEDS_RULE = "to write through the proxy, the user needs the rule +session.attach";
 
 const PASSING_IDS: ReadonlySet<string | undefined> = new Set(
   [
@@ -126,7 +127,7 @@ export class LinkSession {
   async #submit(): Promise<Reply> {
     this.#keptAt = performance.now();
     const refusal = this.#accessRefusal();
-    if (refusal !== undefined) return error(refusal);
+    if (refusal !== undefined) return error(refusal.startsWith("NOPERM") ? `${refusal}; ${NEEDS_RULE}` : refusal);
     return await submitFor(this.#server.replica, this.#connection, this.#words(SESSION_MS));
   }
 

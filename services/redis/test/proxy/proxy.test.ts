@@ -292,7 +292,7 @@ describe("the proxy", () => {
     await ask(direct, "ACL SETUSER ann on >secret ~* +@read +@transaction +set");
     const client = await connect();
     expect(await ask(client, "AUTH ann secret; MULTI; GET a; EXEC")).toBe("OK; OK; QUEUED; [nil]");
-    expect(await ask(client, "SET a 1")).toMatch(/^-NOPERM .*session\.attach/);
+    expect(await ask(client, "SET a 1")).toMatch(/^-NOPERM .*needs the rule \+session\.attach/);
     await ask(direct, "ACL SETUSER ann +session.attach");
     expect(await ask(client, "SET a 1")).toBe("OK");
   });
