@@ -153,6 +153,8 @@ export const settingCommands: BuiltInFamily = {
       ],
       run(context, args) {
         for (let at = 0; at < args.length; ) {
+          // Repeats could push a later setting out of the audit entry.
+          if (args.slice(0, at).map(word).includes(word(args[at]))) throw syntaxError();
           if (at > 0) authorizeTarget(context, "SETTING.SET", args[at]!);
           const setting = settingOf(args[at++]!);
           const values = args.slice(at, at + setting.valueCount);

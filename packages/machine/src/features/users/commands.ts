@@ -27,6 +27,9 @@ import {
   userSigned,
 } from "./trust.ts";
 
+/** The size of the arguments that an audit entry shows, with four more bytes for each. It must name each removed user. */
+const DROP_BYTES_MAX = 4096;
+
 /**
  * Throws if no user is left that can sign in and administer users. Call it after a change of a user; the error then undoes that
  * change. `versions` are the changed user before and after the change.
@@ -271,6 +274,8 @@ export const userCommands: BuiltInFamily = {
         const cascades = args.length % 2 === 0;
         for (let at = 1; at < args.length; at += 2)
           if (word(args[at]) !== (at === args.length - 1 ? "cascade" : "and")) throw syntaxError();
+        if (args.length > 2 && args.reduce((bytes, arg) => bytes + arg.length + 4, 0) > DROP_BYTES_MAX)
+          throw errors.commandTooLarge(DROP_BYTES_MAX);
         for (let at = 2; at < args.length; at += 2) authorizeTarget(context, "USER.DROP", args[at]!);
         const removed: StoredUser[] = [];
         for (let at = 0; at < args.length; at += 2) {
