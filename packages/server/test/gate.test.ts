@@ -3,6 +3,7 @@ import { createServer as createHttpServer } from "node:http";
 import { connect as connectHttp2, createServer as createHttp2Server } from "node:http2";
 import { type AddressInfo, connect, createServer, type Server, type Socket } from "node:net";
 import { performance } from "node:perf_hooks";
+import { Duplex } from "node:stream";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { connect as connectTls, createServer as createTlsServer } from "node:tls";
 import { atEnd, atScale, waitUntil } from "@quorate/test-kit";
@@ -15,6 +16,10 @@ import { onInput, plainStreamOf } from "../src/socket-input.ts";
 
 const ignore = (): void => {};
 const BYTES = Buffer.alloc(300_000, "seventeen letters");
+const psk = Buffer.alloc(32, 1);
+const ciphers = "TLS_AES_128_GCM_SHA256:PSK-AES128-GCM-SHA256";
+const TLS = { ciphers, pskCallback: () => ({ psk, identity: "test" }), checkServerIdentity: () => undefined };
+const tlsServer = (): Server => createTlsServer({ ciphers, pskCallback: () => psk });
 
 async function openGate({ hasUsers = false, server = createServer() as Server, bytesMax = 1_000_000 } = {}) {
   const measured = { isShort: (): boolean => false, collectGarbage: vi.fn() };
@@ -49,12 +54,8 @@ describe("a parser behind the gate", () => {
   ])(
     "gets all input in slices, and then the end, although it pauses (TLS: %s, onInput: %s)",
     async (isTls, isShared) => {
-      const psk = Buffer.alloc(32, 1);
-      const { address, gate, pair } = await openGate(
-        isTls ? { server: createTlsServer({ pskCallback: () => psk }) } : {},
-      );
-      const tls = { ...address, pskCallback: () => ({ psk, identity: "test" }), checkServerIdentity: () => undefined };
-      const { far, near } = await (isTls ? pair(connectTls(tls), "secureConnection") : pair());
+      const { address, gate, pair } = await openGate(isTls ? { server: tlsServer() } : {});
+      const { far, near } = await (isTls ? pair(connectTls({ ...address, ...TLS }), "secureConnection") : pair());
       const slices: Buffer[] = [];
       const parse = (slice: Buffer): void => {
         if (slices.push(slice) % 3 > 0) return;
@@ -105,6 +106,19 @@ describe("a parser behind the gate", () => {
     session.request({ ":method": "PUT" }).on("error", ignore).write(BYTES);
     await expect.poll(() => reasons).toEqual(["strangers"]);
   });
+});
+
+it.each(["a broken record", "a second handshake"])("a TLS connection is closed after %s", async (fault) => {
+  const { address, pair } = await openGate({ server: tlsServer() });
+  const tcp = connect(address).on("error", ignore);
+  const socket = new Duplex({ read: ignore, write: (bytes, _, done) => tcp.write(bytes, done) });
+  tcp.on("data", (bytes) => socket.push(bytes));
+  const far = connectTls({ ...TLS, socket, maxVersion: "TLSv1.2" });
+  const [{ client, near }] = await Promise.all([pair(far, "secureConnection"), once(far, "secureConnect")]);
+  near.resume();
+  if (fault === "a broken record") tcp.write(BYTES);
+  else far.renegotiate({}, ignore);
+  await waitUntil(() => client.isClosed);
 });
 
 describe("the account", () => {

@@ -9,7 +9,7 @@ import { Server as HttpServer } from "node:http";
 import { Server as HttpsServer } from "node:https";
 import type { Server, Socket } from "node:net";
 import { performance } from "node:perf_hooks";
-import { Server as TlsServer } from "node:tls";
+import { TLSSocket, Server as TlsServer } from "node:tls";
 import { invariant } from "@quorate/core";
 import { ClientMemory, HELD_BYTES_MAX } from "../client-memory.ts";
 import type { Instruments } from "../instruments.ts";
@@ -91,6 +91,8 @@ export class Gate {
       const client = byAddresses.get(addressesOf(socket)) ?? new GatedClient(socket.destroy(), parts);
       bySocket.set(socket, client);
       client.intercept(socket);
+      // After an error of TLS, Node.js keeps the socket open, and stores all further input. A second handshake would bypass the gate.
+      if (socket instanceof TLSSocket) socket.on("error", () => socket.destroy()).disableRenegotiation();
     });
     server.prependListener("connection", (socket: Socket) => {
       const [addresses, client] = [addressesOf(socket), new GatedClient(socket, parts)];
