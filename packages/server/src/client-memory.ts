@@ -9,6 +9,8 @@ export const HELD_BYTES_MAX: number = Math.min(512 * 1024 * 1024, getHeapStatist
 
 /** A client or request with buffers in memory. */
 export interface MemoryUser {
+  /** Clients with the same owner count as one consumer, so that many small ones cannot displace a larger one of another owner. */
+  readonly owner?: string;
   /** Disconnects this client or request. Called at the memory limit, for the `MemoryUser` with the largest buffers. */
   disconnect(): void;
 }
@@ -38,14 +40,29 @@ export class ClientMemory {
     if (bytes === 0) this.#users.delete(user);
     else this.#users.set(user, bytes);
     // A disconnected client releases its memory by this method. That must not nest a further disconnection.
-    while (more > 0 && this.bytes > this.bytesMax) this.#disconnectLargest();
+    if (more > 0 && this.bytes > this.bytesMax) this.#disconnectLargest();
   }
 
+  /** Disconnects the largest client of the owner with the most memory, until the others fit. Among equals, the oldest goes first. */
   #disconnectLargest(): void {
-    let [largest, most] = [undefined as MemoryUser | undefined, 0];
-    for (const [user, bytes] of this.#users) if (bytes > most) [largest, most] = [user, bytes];
-    this.#remove(largest!);
-    largest!.disconnect();
+    const sums = new Map<unknown, number>();
+    const ranked = [...this.#users]
+      .reverse()
+      .sort((a, b) => a[1] - b[1])
+      .map(([user, bytes]) => {
+        // This is the memory that the owner still has when its larger clients are gone.
+        const owner = user.owner ?? user;
+        const sum = bytes + (sums.get(owner) ?? 0);
+        sums.set(owner, sum);
+        return { user, sum };
+      })
+      .sort((a, b) => a.sum - b.sum);
+    while (this.bytes > this.bytesMax && ranked.length > 0) {
+      const { user } = ranked.pop()!;
+      if (!this.#users.has(user)) continue;
+      this.#remove(user);
+      user.disconnect();
+    }
   }
 
   #remove(user: MemoryUser): void {

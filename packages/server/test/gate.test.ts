@@ -136,6 +136,23 @@ describe("the account", () => {
     expect(lines).toMatchObject([{ address: `127.0.0.1:${large.far.localPort}`, user: "ann", bytes: 700_000 }]);
   });
 
+  it.each(["a user", "strangers"])(
+    "closes small connections of %s before a larger one of a smaller user",
+    async (kind) => {
+      const { pair, reasons } = await openGate({ hasUsers: true, bytesMax: 100_000 });
+      const { client: innocent } = await pair();
+      innocent.admit("ann");
+      innocent.hold(40_000);
+      for (let at = 0; at < 6; at++) {
+        const { client, far } = await pair();
+        if (kind === "a user") client.admit("bob");
+        far.write(BYTES.subarray(0, 10_000));
+        await waitUntil(() => client.hasWaitingInput || client.isClosed);
+      }
+      expect([reasons, innocent.isClosed]).toEqual([["memory"], false]);
+    },
+  );
+
   it("counts the unsent output of a server that reports nothing", async () => {
     const { pair, reasons } = await openGate();
     const { far, near } = await pair();

@@ -1,7 +1,7 @@
 // Keeps clients from taking the memory or the event loop of a replica. The gate lies between the sockets and the parsers of all
 // servers, and knows no protocol (docs/decisions/0048).
 //
-// 1. All clients share one account of memory. When it is full, the largest consumer is closed.
+// 1. All clients share one account of memory. When it is full, the user with the most memory loses its largest connection.
 // 2. Strangers, which are clients that must still sign in, share a small part of the account.
 // 3. Input is parsed in slices, for a limited time in each turn of the event loop. Users take turns.
 // 4. If the measured memory is short, the account shrinks, and includes an estimate of the memory that no server counts.

@@ -83,6 +83,11 @@ export class GatedClient implements MemoryUser, WaitingInput {
     return this.#stranger !== undefined;
   }
 
+  /** The name under which connections share time and memory. */
+  get owner(): string {
+    return this.isStranger ? "strangers" : this.user ? `user ${this.user}` : this.host;
+  }
+
   get hasWaitingInput(): boolean {
     return this.#waiting.bytes > 0;
   }
@@ -220,8 +225,7 @@ export class GatedClient implements MemoryUser, WaitingInput {
 
   /** Short requests have their own lanes, so that a sign-in does not wait behind the floods of other strangers. */
   get #lane(): string {
-    const owner = this.isStranger ? "" : this.user ? `user ${this.user}` : this.host;
-    return `${this.#isShort ? "short" : "long"} ${owner}`;
+    return `${this.#isShort ? "short" : "long"} ${this.owner}`;
   }
 
   #noteAnswers(): void {
