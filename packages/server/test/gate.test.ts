@@ -153,6 +153,12 @@ describe("the account", () => {
     },
   );
 
+  it("closes the oldest unfinished TLS handshakes, so that a new client can connect", async () => {
+    const { address, pair } = await openGate({ hasUsers: true, server: tlsServer(), bytesMax: 300_000 });
+    const all = [await pair(), await pair(), await pair(connectTls({ ...address, ...TLS }), "secureConnection")];
+    expect(all.map(({ client }) => client.isClosed)).toEqual([true, false, false]);
+  });
+
   it("counts the unsent output of a server that reports nothing", async () => {
     const { pair, reasons } = await openGate();
     const { far, near } = await pair();

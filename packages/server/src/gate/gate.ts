@@ -103,6 +103,7 @@ export class Gate {
         this.#clients.delete(client);
         if (byAddresses.get(addresses) === client) byAddresses.delete(addresses);
       });
+      if (server instanceof TlsServer) client.beginHandshake();
       for (const oldest of this.#strangers) {
         if (this.#strangers.size <= STRANGERS_MAX) break;
         if (oldest.isStranger) oldest.disconnect("strangers");

@@ -16,6 +16,8 @@ const SLICE_BYTES = 16 * 1024;
 const SMALL_BYTES = 2048;
 /** The assumed memory for each byte of input that a parser has got, and that the server has neither answered nor counted. */
 const PARSED_BYTES = 32;
+/** The memory of an unfinished TLS handshake. OpenSSL allocates it as soon as a client announces a long message. */
+const HANDSHAKE_BYTES = 128 * 1024;
 
 /**
  * Why the gate closes a connection:
@@ -85,6 +87,8 @@ export class GatedClient implements MemoryUser, WaitingInput {
 
   /** The name under which connections share time and memory. */
   get owner(): string {
+    // Otherwise each new connection would be the largest stranger.
+    if (this.#input === undefined) return "handshakes";
     return this.isStranger ? "strangers" : this.user ? `user ${this.user}` : this.host;
   }
 
@@ -94,6 +98,7 @@ export class GatedClient implements MemoryUser, WaitingInput {
 
   /** The memory in the account. Unsent output counts even if the server reports nothing. */
   get bytes(): number {
+    if (this.#input === undefined) return HANDSHAKE_BYTES;
     // Only `drain` tells the gate that output was sent.
     const unsentBytes = this.#socket.writableNeedDrain ? this.#socket.writableLength : 0;
     return this.#waiting.bytes + Math.max(this.#heldBytes, unsentBytes);
@@ -159,6 +164,11 @@ export class GatedClient implements MemoryUser, WaitingInput {
     this.#socket.destroy();
   }
 
+  /** Counts a TLS handshake in the account, until `intercept` is called. */
+  beginHandshake(): void {
+    this.#parts.memory.reserve(this, (this.#reservedBytes = this.bytes));
+  }
+
   /** Puts the gate between this socket and its parser. */
   intercept(socket: Socket): void {
     this.#socket = socket.on("drain", () => this.#account());
@@ -166,6 +176,7 @@ export class GatedClient implements MemoryUser, WaitingInput {
       receive: (chunk) => this.#receive(chunk),
       onDemand: () => this.#proceed(),
     });
+    this.#account();
   }
 
   takeTurn(): void {
