@@ -71,6 +71,13 @@ describe("a parser behind the gate", () => {
     },
   );
 
+  it("gets no view of a shared buffer while it keeps earlier input", async () => {
+    const { client, far, near } = await (await openGate()).pair();
+    client.hold(1);
+    far.write("x");
+    expect((await new Promise<Buffer>((resolve) => onInput(near, resolve))).buffer.byteLength).toBe(1);
+  });
+
   it("can begin to iterate over its socket late", async () => {
     const { client, far, near } = await (await openGate()).pair();
     far.end(BYTES);
