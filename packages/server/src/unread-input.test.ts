@@ -5,12 +5,13 @@ import fc from "fast-check";
 import { expect, it } from "vitest";
 import { joinUnreadChunks } from "./unread-input.ts";
 
-it("a stream with joined chunks delivers all bytes in order, and stops and restarts its source", async () => {
+it("a stream with joined chunks delivers all bytes in order, counts the unread ones, and stops and restarts its source", async () => {
   const step = fc.oneof(fc.uint8Array({ maxLength: 5 }), fc.constantFrom("pause", "resume", "wait"));
   const property = fc.asyncProperty(fc.array(step, { size: "medium" }), fc.boolean(), async (steps, endsEarly) => {
     let isReading = true;
     const stream = new Readable({ highWaterMark: 8, read: () => (isReading = true) });
-    joinUnreadChunks(stream);
+    let heldBytes = 0;
+    joinUnreadChunks(stream, { hold: (bytes) => (heldBytes += bytes) });
     const [sent, received]: [number[], number[]] = [[], []];
     stream.on("data", (chunk: Buffer) => {
       if (received.push(...chunk) % 3 === 0) stream.pause();
@@ -23,11 +24,12 @@ it("a stream with joined chunks delivers all bytes in order, and stops and resta
         isReading = stream.push(Buffer.from(each));
       }
       expect(sent.length - received.length).toBeLessThan(30);
+      expect(heldBytes).toBeGreaterThanOrEqual(sent.length - received.length);
     }
     if (endsEarly) stream.push(null);
     stream.on("data", () => stream.resume()).resume();
     await (endsEarly ? once(stream, "end") : nextTurn());
-    expect(received).toEqual(sent);
+    expect([received, heldBytes]).toEqual([sent, 0]);
     expect(isReading || endsEarly).toBe(true);
   });
   await fc.assert(property);

@@ -3,25 +3,33 @@
 import { type IncomingMessage, ServerResponse } from "node:http";
 import type { Readable } from "node:stream";
 import { gatedClient } from "./gate/gate.ts";
+import type { GatedClient } from "./gate/gated-client.ts";
 
 const NO_BYTES = Buffer.alloc(0);
 
 /**
- * Joins the chunks that arrive while a stream of bytes has unread input. The order and the backpressure stay the same.
+ * Joins the chunks that arrive while a stream of bytes has unread input. The order and the backpressure stay the same. `client` is
+ * charged for the unread input, until the stream closes.
  *
  * Invariant: joined bytes wait only while the stream's own buffer is not empty, because each read first moves them there.
  */
-export function joinUnreadChunks(stream: Readable): void {
+export function joinUnreadChunks(stream: Readable, client?: Pick<GatedClient, "hold">): void {
   const { push, read } = stream;
   let joined = NO_BYTES;
   let length = 0;
+  let heldBytes = 0;
+  const account = (): void => {
+    const more = (stream.destroyed ? 0 : stream.readableLength + joined.length) - heldBytes;
+    heldBytes += more;
+    if (more !== 0) client?.hold(more);
+  };
   const flush = (): void => {
     if (length === 0) return;
     const bytes = joined.subarray(0, length);
     [joined, length] = [NO_BYTES, 0];
     push.call(stream, bytes);
   };
-  stream.push = (chunk: Buffer | null) => {
+  const add = (chunk: Buffer | null): boolean => {
     if (chunk === null) flush();
     if (chunk === null || stream.readableLength === 0) return push.call(stream, chunk);
     if (length + chunk.length > joined.length)
@@ -29,10 +37,18 @@ export function joinUnreadChunks(stream: Readable): void {
     length += chunk.copy(joined, length);
     return stream.readableLength + length < stream.readableHighWaterMark;
   };
+  stream.push = (chunk: Buffer | null) => {
+    const hasRoom = add(chunk);
+    account();
+    return hasRoom;
+  };
   stream.read = (size) => {
     if (size !== 0) flush();
-    return read.call(stream, size);
+    const bytes: unknown = read.call(stream, size);
+    account();
+    return bytes;
   };
+  stream.on("close", account);
 }
 
 /** The memory of a request with its response, and of each name or value of a header, in addition to their text. */
@@ -49,7 +65,7 @@ export class CountedResponse<Request extends IncomingMessage = IncomingMessage> 
   constructor(...parameters: [Request]) {
     super(...parameters);
     const [client, bytes] = [gatedClient(this.req.socket), memoryOf(this.req)];
-    joinUnreadChunks(this.req);
+    joinUnreadChunks(this.req, client);
     client.hold(bytes);
     this.on("finish", () => client.hold(-bytes));
   }

@@ -196,7 +196,7 @@ export class Listener {
         const bytes = raw.reduce((sum, text) => sum + 2 * text.length, STREAM_BYTES);
         stream.on("error", ignore).on("close", () => client.gated.hold(-bytes));
         client.gated.hold(bytes);
-        joinUnreadChunks(stream);
+        joinUnreadChunks(stream, client.gated);
         const request = { client, method: String(headers[":method"]), ...partsOf(String(headers[":path"])), headers };
         if (headers["content-type"]?.startsWith("application/grpc") === true) return onGrpc(request, stream);
         const begin = (status: number, type = JSON_TYPE): boolean => {
