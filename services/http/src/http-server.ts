@@ -415,7 +415,7 @@ class HttpServer implements ClientServer {
       exchange.response.detachSocket(socket);
       socket.setTimeout(0);
       this.#upgrades.handleUpgrade(request, socket, head, (webSocket) => {
-        countUnfinishedMessages(webSocket, socket);
+        countUnfinishedMessages(socket);
         const client = serve(webSocket);
         this.#sockets.add(client);
         webSocket.once("close", () => this.#sockets.delete(client));

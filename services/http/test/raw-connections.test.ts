@@ -6,6 +6,7 @@ import { atScale, scaled, usedBytes } from "@quorate/test-kit";
 import fc from "fast-check";
 import { expect, it, onTestFinished } from "vitest";
 import { WebSocket } from "ws";
+import { UnfinishedMessage } from "../src/unfinished-messages.ts";
 import { openServer, readToEnd } from "./open-server.ts";
 
 const HOST = "Host: localhost\r\n";
@@ -201,4 +202,19 @@ it("tiny WebSocket messages count against the memory limit before they are proce
   socket.write(Buffer.concat([...unanswered, ...Array(7000).fill(" ")].map(frame)));
   await expect.poll(() => lines.join()).toContain('"memory"');
   socket.destroy();
+});
+
+it.each([1, 5, 1000, 100_000])("only unfinished WebSocket messages count, in chunks of %i bytes", (size) => {
+  const frame = (bytes: number, ...header: number[]) => Buffer.concat([Buffer.from(header)], header.length + 4 + bytes);
+  const finished = [frame(300, 1, 0xfe, 1, 44), frame(65_536, 0x80, 0xff, 0, 0, 0, 0, 0, 1, 0, 0)];
+  const pings = Array(100).fill(frame(0, 0x89, 0x80));
+  const fragments = [frame(1, 1, 0x81), ...Array(99).fill(frame(1, 0, 0x81))];
+  const countOf = (...frames: Buffer[]): number => {
+    const [message, input] = [new UnfinishedMessage(), Buffer.concat(frames)];
+    let bytes = 0;
+    for (let at = 0; at < input.length; at += size) bytes = message.add(input.subarray(at, at + size));
+    return bytes;
+  };
+  expect(countOf(...finished, ...pings)).toBe(0);
+  expect(countOf(...finished, ...fragments, ...pings)).toBeGreaterThan(100 * 200);
 });
