@@ -108,5 +108,5 @@ export type { GenesisSection, InitialMember, RouteHost, ServerDefinition, Server
 export { addressSchema, commaList, listenSchema, MEMBER_ADDRESSES, type Setting } from "./settings.ts";
 export { SiteGuard } from "./site-guard.ts";
 export { onInput, plainStreamOf, readThroughStream } from "./socket-input.ts";
-export { CountedResponse, joinUnreadChunks } from "./unread-input.ts";
+export { CountedResponse, HEADERS_KEPT, hasTooManyHeaders, joinUnreadChunks } from "./unread-input.ts";
 export { isPassingRefusal, OPENING_MS, Opening, repeatRefused } from "./waiting.ts";

@@ -51,6 +51,15 @@ export function joinUnreadChunks(stream: Readable, client?: Pick<GatedClient, "h
   stream.on("close", account);
 }
 
+/**
+ * The `maxHeadersCount` of servers of HTTP/1.1. Node.js keeps the headers of an unfinished request where nothing can count them. With
+ * its default, they take several times as much memory as the connection itself.
+ */
+export const HEADERS_KEPT = 128;
+
+/** Whether Node.js may have dropped headers of a request. Such a request must not run. */
+export const hasTooManyHeaders = ({ rawHeaders }: IncomingMessage): boolean => rawHeaders.length >= 2 * HEADERS_KEPT;
+
 /** The memory of a request with its response, and of each name or value of a header, in addition to their text. */
 const [REQUEST_BYTES, HEADER_BYTES] = [4096, 64];
 

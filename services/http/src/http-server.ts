@@ -3,7 +3,7 @@
 // It checks Host, Origin and credentials before it reads a request. Each accepted request gets one response, even while the
 // server closes. The memory for each client and for all clients is bounded.
 import { once } from "node:events";
-import { createServer, type IncomingMessage, type Server, ServerResponse } from "node:http";
+import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
 import { createServer as createTlsServer } from "node:https";
 import type { AddressInfo, Socket } from "node:net";
 import type { Duplex } from "node:stream";
@@ -11,6 +11,8 @@ import {
   type ClientServer,
   CountedResponse,
   type Counter,
+  HEADERS_KEPT,
+  hasTooManyHeaders,
   type Listen,
   type Logger,
   listenForClients,
@@ -164,6 +166,7 @@ class HttpServer implements ClientServer {
       tls === undefined
         ? createServer(serverOptions)
         : createTlsServer({ ...serverOptions, handshakeTimeout: headTimeoutMs, ...tlsOptions(tls) });
+    this.#server.maxHeadersCount = HEADERS_KEPT;
     readClientCertificates(this.#server);
     this.#upgrades = new WebSocketServer({
       noServer: true,
@@ -291,7 +294,7 @@ class HttpServer implements ClientServer {
 
   async #route(exchange: Exchange, match: RouteMatch | undefined): Promise<void> {
     const { request } = exchange;
-    const refused = this.#siteRefusal(request);
+    const refused = this.#headersRefusal(request);
     // Load balancers check the health under their own names, and the answer contains no data.
     if (refused !== undefined && !(isHealthCheck(match) && refused.problem.code === "MISDIRECTED"))
       throw this.#logRefusal(refused, request);
@@ -328,8 +331,10 @@ class HttpServer implements ClientServer {
     await route.handle(exchange);
   }
 
-  #siteRefusal({ headers, socket }: IncomingMessage): HttpProblem | undefined {
-    const refusal = this.#guard.refusal(headers, socket.localAddress);
+  #headersRefusal(request: IncomingMessage): HttpProblem | undefined {
+    if (hasTooManyHeaders(request))
+      return problem("HEADTOOLARGE", `the request has too many headers; send fewer than ${HEADERS_KEPT}`);
+    const refusal = this.#guard.refusal(request.headers, request.socket.localAddress);
     return refusal && problem(refusal.code, refusal.message);
   }
 
@@ -401,7 +406,7 @@ class HttpServer implements ClientServer {
       return;
     }
     try {
-      const refused = this.#siteRefusal(request);
+      const refused = this.#headersRefusal(request);
       if (refused !== undefined) throw this.#logRefusal(refused, request);
       await this.#context.opening.over;
       // A WebSocket must not keep a connection that is reserved for probes.
@@ -524,9 +529,9 @@ function isForSockets({ headers }: IncomingMessage): boolean {
   return headers.upgrade?.toLowerCase() === "websocket";
 }
 
-/** Creates a response object for an upgrade request, because Node.js creates none. */
+/** Creates a response object for an upgrade request, because Node.js creates none. A WebSocket keeps its request counted. */
 function responseOn(request: IncomingMessage, socket: Socket): ServerResponse {
-  const response = new ServerResponse(request);
+  const response = new CountedResponse(request);
   response.shouldKeepAlive = false;
   response.assignSocket(socket);
   response.once("finish", () => socket.destroySoon());

@@ -218,3 +218,16 @@ it.each([1, 5, 1000, 100_000])("only unfinished WebSocket messages count, in chu
   expect(countOf(...finished, ...pings)).toBe(0);
   expect(countOf(...finished, ...fragments, ...pings)).toBeGreaterThan(100 * 200);
 });
+
+it("the headers of a WebSocket count while it is open, and too many headers are refused", async () => {
+  const { connect, replica } = await openServer();
+  const open = async (headers: number): Promise<string> => {
+    const socket = connect();
+    socket.write(`${REQUESTS.socket.slice(0, -2)}${`A: ${"b".repeat(50)}\r\n`.repeat(headers)}\r\n`);
+    const answer = `${await once(socket, "data")}`;
+    if (headers < 128) expect(replica.connections.gate.memory.bytes).toBeGreaterThan(50 * headers);
+    socket.destroy();
+    return answer.split(" ")[1]!;
+  };
+  expect([await open(100), await open(200)]).toEqual(["101", "431"]);
+});

@@ -7,6 +7,8 @@ import { type AddressInfo, createServer, type Server, type Socket } from "node:n
 import { createServer as createTlsServer, type TLSSocket } from "node:tls";
 import {
   CountedResponse,
+  HEADERS_KEPT,
+  hasTooManyHeaders,
   joinUnreadChunks,
   type ListenerHost,
   listenForClients,
@@ -102,11 +104,13 @@ export class Listener {
       }
     });
     this.#http2.on("session", (session) => this.#serveHttp2(session, this.#entering!));
+    this.#http1.maxHeadersCount = HEADERS_KEPT;
     this.#http1.on("connection", readThroughStream);
     this.#http1.on("request", (input, output) => {
       const client = clients.of(input.socket);
       // Node.js reads further requests of the connection without a limit, and holds their responses.
       if (client === undefined || output.socket === null) return void input.socket.destroy();
+      if (hasTooManyHeaders(input)) return void output.writeHead(431, { Connection: "close" }).end();
       const begin = (status: number, type = JSON_TYPE): boolean =>
         !output.writeHead(status, { "Content-Type": type }).destroyed;
       const request = { client, method: input.method ?? "", ...partsOf(input.url ?? ""), headers: input.headers };
