@@ -54,11 +54,6 @@ export interface Protocol {
 /** The bytes that each open call counts against the memory limit for clients, in addition to its stream and its messages. */
 const CALL_BYTES = 4 * 1024;
 const MESSAGE_BYTES = 128;
-/**
- * The bytes that a call counts against the memory limit for clients while the server has paused reading its requests. It is as
- * much as the HTTP/2 flow-control window and the stream's buffer can hold.
- */
-const PAUSED_BYTES = 192 * 1024;
 /** The number of requests that may wait for the handler before the input is paused. */
 const WAITING_MAX = 16;
 /**
@@ -311,7 +306,6 @@ export class Call {
     this.#isPaused = isPaused;
     if (isPaused) this.#protocol.input.pause();
     else this.#protocol.input.resume();
-    this.hold(isPaused ? PAUSED_BYTES : -PAUSED_BYTES);
   }
 
   #sent(bytes: number): void {
