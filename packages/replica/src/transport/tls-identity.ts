@@ -26,13 +26,15 @@ export class TlsIdentity {
 
   /** Starts TLS as the server on an incoming socket. The returned socket emits `secure` after the handshake. */
   accept(raw: Socket): TLSSocket {
-    return new TLSSocket(raw, {
+    const socket = new TLSSocket(raw, {
       isServer: true,
       secureContext: this.#context,
       requestCert: true,
       // The certificates are self-signed; the caller checks `keyOfPeer`.
       rejectUnauthorized: false,
     });
+    // Outside of a TLS server, only this internal event reports a broken record. The socket would store all further input.
+    return socket.on("_tlsError", (error: Error) => socket.destroy(error));
   }
 
   /** Starts TLS as the client on an outgoing socket. The returned socket emits `secureConnect` after the handshake. */

@@ -1,5 +1,6 @@
 import { once } from "node:events";
 import { type AddressInfo, createServer, type Socket } from "node:net";
+import { Duplex } from "node:stream";
 import type { TLSSocket } from "node:tls";
 import { atEnd, usedBytes } from "@quorate/test-kit";
 import { useTestClock } from "@quorate/test-kit/clock";
@@ -67,4 +68,18 @@ it("a connection closes if its time to finish ends while its orderly close is pe
   vi.advanceTimersByTime(1);
   await finished;
   expect(errors).toEqual([]);
+});
+
+it("a wire ends when the peer that has dialed sends a broken TLS record", async () => {
+  const [identity, server] = [new TlsIdentity(makeKeyPair().privateKey), createServer()];
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  atEnd(() => void server.close());
+  const [[raw], far] = await Promise.all([once(server, "connection"), rawTcp((server.address() as AddressInfo).port)]);
+  const carrier = new Duplex({ read() {}, write: (bytes, _, done) => far.write(bytes, done) });
+  far.on("data", (bytes) => carrier.push(bytes));
+  identity.connect(carrier as Socket).on("error", () => {});
+  const socket = identity.accept(raw);
+  await once(socket, "secure");
+  far.removeAllListeners("data").write(Buffer.alloc(10_000, 23));
+  expect(await new Promise((ended) => new Wire(raw, socket, 16, { ...OWNER, ended }))).toBe("failed");
 });
