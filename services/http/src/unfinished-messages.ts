@@ -8,6 +8,7 @@ export const MESSAGE_PARTS_MAX = 1024;
 const PART_BYTES = 200;
 /** The bits of a frame's first byte (RFC 6455). */
 const [FINAL, CONTROL] = [0x80, 0x08];
+const CLOSE_FRAME = 0x88;
 /** The header of a short frame from a client, including its mask. */
 const HEADER_BYTES = 6;
 
@@ -46,6 +47,8 @@ export class UnfinishedMessage {
       this.#lacksFragments = (header[0]! & FINAL) === 0;
       this.#bytes += PART_BYTES;
     }
+    // After this frame, the library parses nothing more, and keeps its fragments.
+    if (header[0] === CLOSE_FRAME) this.#payloadLeft = Infinity;
     header.length = 0;
     return true;
   }

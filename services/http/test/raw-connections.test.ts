@@ -217,6 +217,7 @@ it.each([1, 5, 1000, 100_000])("only unfinished WebSocket messages count, in chu
   };
   expect(countOf(...finished, ...pings)).toBe(0);
   expect(countOf(...finished, ...fragments, ...pings)).toBeGreaterThan(100 * 200);
+  expect(countOf(...fragments, frame(0, 0x88, 0x80), frame(0, 0x80, 0x80))).toBeGreaterThan(100 * 200);
 });
 
 it("the headers of a WebSocket count while it is open, and too many headers are refused", async () => {
