@@ -7,6 +7,9 @@ import { getHeapStatistics } from "node:v8";
  */
 export const HELD_BYTES_MAX: number = Math.min(512 * 1024 * 1024, getHeapStatistics().heap_size_limit / 4);
 
+/** The part of the limit that an overflow frees at least. Otherwise thousands of small clients would be ranked for each of them. */
+const FREED_SHARE = 1 / 64;
+
 /** A client or request with buffers in memory. */
 export interface MemoryUser {
   /** Clients with the same owner count as one consumer, so that many small ones cannot displace a larger one of another owner. */
@@ -57,7 +60,8 @@ export class ClientMemory {
         return { user, sum };
       })
       .sort((a, b) => a.sum - b.sum);
-    while (this.bytes > this.bytesMax && ranked.length > 0) {
+    const bytesMax = Math.min(this.bytesMax, this.bytes - FREED_SHARE * this.bytesMax);
+    while (this.bytes > bytesMax && ranked.length > 0) {
       const { user } = ranked.pop()!;
       if (!this.#users.has(user)) continue;
       this.#remove(user);

@@ -166,6 +166,13 @@ describe("the account", () => {
     expect(all.map(({ client }) => client.isClosed)).toEqual([true, false, false]);
   });
 
+  it("closes many tiny clients at once, so that it seldom ranks them", () => {
+    const [gate, disconnect] = [new Gate(), vi.fn()];
+    gate.limitMemory(640);
+    for (let at = 0; at <= 640; at++) gate.memory.reserve({ disconnect }, 1);
+    expect(disconnect).toHaveBeenCalledTimes(10);
+  });
+
   it("counts the unsent output of a server that reports nothing", async () => {
     const { pair, reasons } = await openGate();
     const { far, near } = await pair();
