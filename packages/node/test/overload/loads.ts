@@ -72,6 +72,21 @@ const grpcStranger = (dial: Dialer) => dial.h2();
 
 const FRAGMENTS = join(wsFrame(1, " "), repeat(wsFrame(0, " "), 16_000));
 const RANGE = h2Headers("KV/Range");
+const HEADERS = times(1000, (at) => `H${at}: ${at}`);
+/** The start of a TLS handshake that announces a first message of 128 KiB. */
+const LONG_HELLO = Buffer.from("1603010006010200000303", "hex");
+/** The settings of HTTP/2 with which the server can finish no response. */
+const NO_WINDOW = h2Frame(4, 0, 0, Buffer.of(0, 4, 0, 0, 0, 0));
+const CLIENT_PORTS = ["redis", "http", "etcd"] as const;
+
+/** Runs `visit` `count` times, `width` at a time. The load ends after its last byte, however long that takes. */
+function visits(count: number, visit: (dial: Dialer, at: number) => Promise<unknown>, width = 50): Load {
+  let at = 0;
+  return crowd(count, (dial) => visit(dial, at++), ignore, width);
+}
+
+/** Sends bytes, and waits for the start of an answer. */
+const exchange = (socket: Duplex, bytes: string | Buffer) => Promise.all([next(socket), send(socket, bytes)]);
 
 export const LOADS: Readonly<Record<string, () => Load>> = {
   "resp/user/control": () => ({ ...crowd(10, respUser, (socket) => ask(socket, "GET", "small")), mustFinish: true }),
@@ -172,4 +187,107 @@ export const LOADS: Readonly<Record<string, () => Load>> = {
   },
   "rpc/user/json": () => crowd(30, http, reading(post("/eth", "web", Array(600_000).fill({})), 3)),
   "peer/stranger/connections": () => crowd(3000, (dial) => dial.tcp("peers")),
+  "tls/stranger/long-hellos": () => visits(8000, async (dial) => send(await dial.tcp("etcd"), LONG_HELLO)),
+  "tls/stranger/broken-records": () =>
+    visits(4, async (dial, at) => {
+      const { secure, tcp } = await dial.layers(CLIENT_PORTS[at] ?? "peers");
+      await exchange(secure, at === 0 ? command("PING") : head("GET /livez"));
+      await send(tcp.removeAllListeners("data"), Buffer.alloc(MIB, 23), 2400);
+    }),
+  "tls/stranger/renegotiations": () =>
+    crowd(
+      300,
+      (dial) => dial.tls("redis"),
+      async (socket) => {
+        for (let at = 0; at < 100 && socket.resume().renegotiate({}, ignore); at++) await next(socket, "secure");
+      },
+    ),
+  "tls/stranger/resets": () =>
+    visits(600, async (dial, at) => {
+      const port = CLIENT_PORTS[at % 3]!;
+      if (at % 4 === 0) return (await dial.tcp(port)).resetAndDestroy();
+      const { secure, tcp } = await dial.layers(port);
+      if (at % 4 > 1) await send(secure, post("/v1/commands", "web", { words: ["GET", "large"] }));
+      return at % 4 === 3 ? tcp.end() : tcp.resetAndDestroy();
+    }),
+  "resp/stranger/waiting-input": () => ({
+    ...crowd(6000, respStranger, notReading(repeat("GET a\r\n", 20_000))),
+    cpuSeconds: 6,
+  }),
+  "resp/user/pinned-buffers": () =>
+    visits(50, async (dial) => {
+      // Short reads of all connections share buffers of 8 KiB, and each unfinished word can keep one of them.
+      const [slow, busy] = [await respUser(dial), await respUser(dial)];
+      await send(slow, "*500000\r\n");
+      for (let at = 0; at < 2000; at++) {
+        await send(slow, "$1\r\nx\r\n");
+        await ask(busy, "ECHO", "x".repeat(4000));
+      }
+    }),
+  "resp/user/long-names": () =>
+    visits(1200, async (dial) => {
+      const [socket, name] = [await respUser(dial), "x".repeat(MIB - KIB)];
+      await exchange(socket, command("CLIENT", "SETNAME", name));
+      await exchange(socket, command("WATCH", name));
+    }),
+  "resp/accident/half-closed": () => ({
+    ...crowd(12, respUser, async (socket, at) => {
+      const text = "x".repeat(KIB << (at % 6));
+      const count = (12 * MIB) / text.length;
+      await send(socket.pause(), repeat(command("ECHO", text), count));
+      let missing = count * `$${text.length}\r\n${text}\r\n`.length;
+      for await (const { length } of socket.end()) missing -= length;
+      if (missing !== 0) throw new Error("replies are missing");
+    }),
+    mustFinish: true,
+  }),
+  "http/user/hidden-heads": () => {
+    const bytes = head("GET /v1/kv/small", "web") + head("GET /", undefined, ...HEADERS).slice(0, -2);
+    return visits(9000, async (dial) => exchange(await http(dial), bytes));
+  },
+  "ws/user/kept-headers": () => {
+    // If the server refuses many short headers, the load continues with fewer, long ones.
+    const long = HEADERS.slice(0, 120).map((header) => header.padEnd(130, "x"));
+    let headers = HEADERS;
+    return visits(9500, (dial) => dial.ws("web", "/v1/ws", ...headers).catch(() => (headers = long)));
+  },
+  "ws/user/hidden-fragments": () => {
+    const answered = wsJson({ id: 1, kind: "command", words: ["PING"] });
+    const bytes = join(answered, wsFrame(1, " "), repeat(wsFrame(0, " "), 1000));
+    return visits(9500, async (dial) => exchange(await wsUser(dial), bytes));
+  },
+  "ws/stranger/tunnels": () =>
+    crowd(
+      200,
+      (dial) => dial.ws(undefined, "/v1/tunnels/redis"),
+      notReading(repeat(wsFrame(0x82, "a\r\n"), 10_000), 10),
+    ),
+  "grpc/stranger/unread-bodies": () =>
+    visits(20, async (dial) => {
+      const socket = (await dial.h2()).resume();
+      const headers = h2Headers("", { ":method": "GET", ":path": "/version", "content-type": "text/plain" });
+      await send(socket, NO_WINDOW);
+      for (let id = 1; id < 700; id += 2) {
+        // The answers to the pings make the input look answered.
+        const part = join(h2Frame(0, 0, id, Buffer.alloc(4000)), h2Frame(6, 0, 0, "12345678"));
+        await exchange(socket, join(h2Frame(1, 4, id, headers), repeat(part, 16)));
+      }
+    }),
+  "grpc/stranger/broken-sessions": () => {
+    const calls = join(...times(50, (at) => h2Frame(1, 4 + (at % 2), 2 * at + 1, RANGE)));
+    const resets = join(...times(50, (at) => h2Frame(3, 0, 2 * at + 1, Buffer.of(0, 0, 0, 8))));
+    const pings = repeat(h2Frame(6, 0, 0, "12345678"), 2000);
+    const endings = [resets, pings, h2Frame(7, 0, 0, Buffer.alloc(8)), h2Frame(0, 0, 0, "x"), NO_WINDOW];
+    return visits(300, async (dial, at) => {
+      const socket = await dial.h2();
+      await send(socket, join(calls, endings[at % 5]!, calls));
+      if (at % 3 === 0) socket.destroy();
+      else if (at % 3 === 1) socket.end();
+    });
+  },
+  "rpc/user/abandoned-batches": () => {
+    const call = { id: 1, method: "eth_call", params: [{ data: "0x5b600056", more: Array(200).fill({}) }] };
+    const bytes = post("/eth", "web", Array(500).fill(call));
+    return visits(300, async (dial) => next((await http(dial)).resume().end(bytes), "end").catch(ignore));
+  },
 };

@@ -76,7 +76,7 @@ describe.runIf(process.platform === "linux")("a replica", () => {
       for (let at = 0; at < own.length || performance.now() < endsAt; at++, loads++)
         mib = Math.max(await runLoad(own[at % own.length]!, replica, { isAlone: false }), mib);
     };
-    await Promise.all([/^resp/, /^(http|ws|rpc)/, /^grpc/, /^peer/].map(loadPort));
+    await Promise.all([/^resp/, /^(http|ws|rpc)/, /^grpc/, /^(peer|tls)/].map(loadPort));
     const { errors, rounds, waitMs } = await stop();
     const failed = `${errors.length} of ${rounds} commands failed ${[...new Set(errors)].join()}`;
     if (IS_LONG) process.stdout.write(`all ports: ${loads} loads, ${mib} MiB, wait ${waitMs} ms, ${failed}\n`);

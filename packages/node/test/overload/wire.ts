@@ -2,7 +2,7 @@
 import { once } from "node:events";
 import { type ClientHttp2Stream, connect as connectHttp2 } from "node:http2";
 import { connect, type Socket } from "node:net";
-import type { Duplex } from "node:stream";
+import { Duplex } from "node:stream";
 import { type ConnectionOptions, connect as connectTls, createSecureContext, type TLSSocket } from "node:tls";
 
 /** The ports of the loaded replica. */
@@ -89,9 +89,9 @@ const grpcHeaders = (method: string): Record<string, string> => ({
 });
 
 /** Encodes the headers of a call as literals of HPACK. */
-export const h2Headers = (method: string): Buffer =>
+export const h2Headers = (method: string, others: Record<string, string> = {}): Buffer =>
   join(
-    ...Object.entries(grpcHeaders(method)).map(([name, value]) =>
+    ...Object.entries({ ...grpcHeaders(method), ...others }).map(([name, value]) =>
       join(Buffer.of(0, name.length), name, Buffer.of(value.length), value),
     ),
   );
@@ -135,17 +135,33 @@ export class Dialer {
     return this.#opened(connectTls({ ...usual, ...this.#sessions.get(port), ...options }), "secureConnect");
   }
 
+  /** Returns both layers of a TLS connection. The TCP socket stays open after an error of TLS, and after the server's end. */
+  async layers(port: keyof Ports): Promise<{ readonly secure: TLSSocket; readonly tcp: Socket }> {
+    const tcp = await this.#opened(connect({ ...this.#address(port), allowHalfOpen: true }), "connect");
+    const socket = new Duplex({ read: ignore, write: (bytes, _, done) => tcp.write(bytes, () => done()) });
+    tcp.on("data", (bytes) => socket.push(bytes)).on("close", () => socket.destroy());
+    return { secure: await this.tls(port, { socket }), tcp };
+  }
+
   async resp(user?: string): Promise<Socket> {
     const socket = await this.tls("redis");
     if (user !== undefined) await ask(socket, "AUTH", user, PASSWORD);
     return socket;
   }
 
-  async ws(user?: string, path = "/v1/ws"): Promise<Socket> {
+  async ws(user?: string, path = "/v1/ws", ...headers: readonly string[]): Promise<Socket> {
     const socket = await this.tls("http");
     const key = `Sec-WebSocket-Key: ${"A".repeat(22)}==`;
     socket.write(
-      head(`GET ${path}`, user, "Upgrade: websocket", "Connection: Upgrade", "Sec-WebSocket-Version: 13", key),
+      head(
+        `GET ${path}`,
+        user,
+        "Upgrade: websocket",
+        "Connection: Upgrade",
+        "Sec-WebSocket-Version: 13",
+        key,
+        ...headers,
+      ),
     );
     const response = await next(socket);
     if (!response.startsWith("HTTP/1.1 101")) throw new Error(response);
