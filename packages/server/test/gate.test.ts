@@ -3,6 +3,7 @@ import { createServer as createHttpServer } from "node:http";
 import { connect as connectHttp2, createServer as createHttp2Server } from "node:http2";
 import { type AddressInfo, connect, createServer, type Server, type Socket } from "node:net";
 import { performance } from "node:perf_hooks";
+import { Duplex } from "node:stream";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { connect as connectTls, createServer as createTlsServer } from "node:tls";
 import { atEnd, atScale, waitUntil } from "@quorate/test-kit";
@@ -15,6 +16,10 @@ import { onInput, plainStreamOf } from "../src/socket-input.ts";
 
 const ignore = (): void => {};
 const BYTES = Buffer.alloc(300_000, "seventeen letters");
+const psk = Buffer.alloc(32, 1);
+const ciphers = "TLS_AES_128_GCM_SHA256:PSK-AES128-GCM-SHA256";
+const TLS = { ciphers, pskCallback: () => ({ psk, identity: "test" }), checkServerIdentity: () => undefined };
+const tlsServer = (): Server => createTlsServer({ ciphers, pskCallback: () => psk });
 
 async function openGate({ hasUsers = false, server = createServer() as Server, bytesMax = 1_000_000 } = {}) {
   const measured = { isShort: (): boolean => false, collectGarbage: vi.fn() };
@@ -49,12 +54,8 @@ describe("a parser behind the gate", () => {
   ])(
     "gets all input in slices, and then the end, although it pauses (TLS: %s, onInput: %s)",
     async (isTls, isShared) => {
-      const psk = Buffer.alloc(32, 1);
-      const { address, gate, pair } = await openGate(
-        isTls ? { server: createTlsServer({ pskCallback: () => psk }) } : {},
-      );
-      const tls = { ...address, pskCallback: () => ({ psk, identity: "test" }), checkServerIdentity: () => undefined };
-      const { far, near } = await (isTls ? pair(connectTls(tls), "secureConnection") : pair());
+      const { address, gate, pair } = await openGate(isTls ? { server: tlsServer() } : {});
+      const { far, near } = await (isTls ? pair(connectTls({ ...address, ...TLS }), "secureConnection") : pair());
       const slices: Buffer[] = [];
       const parse = (slice: Buffer): void => {
         if (slices.push(slice) % 3 > 0) return;
@@ -69,6 +70,13 @@ describe("a parser behind the gate", () => {
       expect([Math.max(...slices.map(({ length }) => length)), gate.memory.bytes]).toEqual([16 * 1024, 0]);
     },
   );
+
+  it("gets no view of a shared buffer while it keeps earlier input", async () => {
+    const { client, far, near } = await (await openGate()).pair();
+    client.hold(1);
+    far.write("x");
+    expect((await new Promise<Buffer>((resolve) => onInput(near, resolve))).buffer.byteLength).toBe(1);
+  });
 
   it("can begin to iterate over its socket late", async () => {
     const { client, far, near } = await (await openGate()).pair();
@@ -107,6 +115,19 @@ describe("a parser behind the gate", () => {
   });
 });
 
+it.each(["a broken record", "a second handshake"])("a TLS connection is closed after %s", async (fault) => {
+  const { address, pair } = await openGate({ server: tlsServer() });
+  const tcp = connect(address).on("error", ignore);
+  const socket = new Duplex({ read: ignore, write: (bytes, _, done) => tcp.write(bytes, done) });
+  tcp.on("data", (bytes) => socket.push(bytes));
+  const far = connectTls({ ...TLS, socket, maxVersion: "TLSv1.2" });
+  const [{ client, near }] = await Promise.all([pair(far, "secureConnection"), once(far, "secureConnect")]);
+  near.resume();
+  if (fault === "a broken record") tcp.write(BYTES);
+  else far.renegotiate({}, ignore);
+  await waitUntil(() => client.isClosed);
+});
+
 describe("the account", () => {
   it("closes the largest clients, counts each of them, and logs one in a second", async () => {
     const { gate, lines, pair, reasons } = await openGate();
@@ -120,6 +141,36 @@ describe("the account", () => {
     expect([small, large, later].map(({ near }) => near.destroyed)).toEqual([false, true, true]);
     expect([reasons, gate.memory.bytes, gate.lastOverload?.total]).toEqual([["memory", "memory"], 400_000, 2]);
     expect(lines).toMatchObject([{ address: `127.0.0.1:${large.far.localPort}`, user: "ann", bytes: 700_000 }]);
+  });
+
+  it.each(["a user", "strangers"])(
+    "closes small connections of %s before a larger one of a smaller user",
+    async (kind) => {
+      const { pair, reasons } = await openGate({ hasUsers: true, bytesMax: 100_000 });
+      const { client: innocent } = await pair();
+      innocent.admit("ann");
+      innocent.hold(40_000);
+      for (let at = 0; at < 6; at++) {
+        const { client, far } = await pair();
+        if (kind === "a user") client.admit("bob");
+        far.write(BYTES.subarray(0, 10_000));
+        await waitUntil(() => client.hasWaitingInput || client.isClosed);
+      }
+      expect([reasons, innocent.isClosed]).toEqual([["memory"], false]);
+    },
+  );
+
+  it("closes the oldest unfinished TLS handshakes, so that a new client can connect", async () => {
+    const { address, pair } = await openGate({ hasUsers: true, server: tlsServer(), bytesMax: 300_000 });
+    const all = [await pair(), await pair(), await pair(connectTls({ ...address, ...TLS }), "secureConnection")];
+    expect(all.map(({ client }) => client.isClosed)).toEqual([true, false, false]);
+  });
+
+  it("closes many tiny clients at once, so that it seldom ranks them", () => {
+    const [gate, disconnect] = [new Gate(), vi.fn()];
+    gate.limitMemory(640);
+    for (let at = 0; at <= 640; at++) gate.memory.reserve({ disconnect }, 1);
+    expect(disconnect).toHaveBeenCalledTimes(10);
   });
 
   it("counts the unsent output of a server that reports nothing", async () => {

@@ -1,7 +1,7 @@
 // Keeps clients from taking the memory or the event loop of a replica. The gate lies between the sockets and the parsers of all
 // servers, and knows no protocol (docs/decisions/0048).
 //
-// 1. All clients share one account of memory. When it is full, the largest consumer is closed.
+// 1. All clients share one account of memory. When it is full, the user with the most memory loses its largest connection.
 // 2. Strangers, which are clients that must still sign in, share a small part of the account.
 // 3. Input is parsed in slices, for a limited time in each turn of the event loop. Users take turns.
 // 4. If the measured memory is short, the account shrinks, and includes an estimate of the memory that no server counts.
@@ -9,7 +9,7 @@ import { Server as HttpServer } from "node:http";
 import { Server as HttpsServer } from "node:https";
 import type { Server, Socket } from "node:net";
 import { performance } from "node:perf_hooks";
-import { Server as TlsServer } from "node:tls";
+import { TLSSocket, Server as TlsServer } from "node:tls";
 import { invariant } from "@quorate/core";
 import { ClientMemory, HELD_BYTES_MAX } from "../client-memory.ts";
 import type { Instruments } from "../instruments.ts";
@@ -91,6 +91,8 @@ export class Gate {
       const client = byAddresses.get(addressesOf(socket)) ?? new GatedClient(socket.destroy(), parts);
       bySocket.set(socket, client);
       client.intercept(socket);
+      // After an error of TLS, Node.js keeps the socket open, and stores all further input. A second handshake would bypass the gate.
+      if (socket instanceof TLSSocket) socket.on("error", () => socket.destroy()).disableRenegotiation();
     });
     server.prependListener("connection", (socket: Socket) => {
       const [addresses, client] = [addressesOf(socket), new GatedClient(socket, parts)];
@@ -101,6 +103,7 @@ export class Gate {
         this.#clients.delete(client);
         if (byAddresses.get(addresses) === client) byAddresses.delete(addresses);
       });
+      if (server instanceof TlsServer) client.beginHandshake();
       for (const oldest of this.#strangers) {
         if (this.#strangers.size <= STRANGERS_MAX) break;
         if (oldest.isStranger) oldest.disconnect("strangers");

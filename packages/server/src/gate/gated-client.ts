@@ -16,6 +16,8 @@ const SLICE_BYTES = 16 * 1024;
 const SMALL_BYTES = 2048;
 /** The assumed memory for each byte of input that a parser has got, and that the server has neither answered nor counted. */
 const PARSED_BYTES = 32;
+/** The memory of an unfinished TLS handshake. OpenSSL allocates it as soon as a client announces a long message. */
+const HANDSHAKE_BYTES = 128 * 1024;
 
 /**
  * Why the gate closes a connection:
@@ -34,6 +36,17 @@ export interface GateParts {
   readonly strangers: Set<GatedClient>;
   needsSignIn(): boolean;
   report(client: GatedClient, reason: OverloadReason): void;
+}
+
+/**
+ * Returns the bytes in a buffer of their own. Short reads of all sockets share buffers of 8 KiB, so a client whose input accumulates
+ * could keep that much with each byte.
+ */
+function unshared(chunk: Buffer): Buffer {
+  if (chunk.length === chunk.buffer.byteLength) return chunk;
+  const own = Buffer.allocUnsafeSlow(chunk.length);
+  own.set(chunk);
+  return own;
 }
 
 export class GatedClient implements MemoryUser, WaitingInput {
@@ -83,12 +96,20 @@ export class GatedClient implements MemoryUser, WaitingInput {
     return this.#stranger !== undefined;
   }
 
+  /** The name under which connections share time and memory. */
+  get owner(): string {
+    // Otherwise each new connection would be the largest stranger.
+    if (this.#input === undefined) return "handshakes";
+    return this.isStranger ? "strangers" : this.user ? `user ${this.user}` : this.host;
+  }
+
   get hasWaitingInput(): boolean {
     return this.#waiting.bytes > 0;
   }
 
   /** The memory in the account. Unsent output counts even if the server reports nothing. */
   get bytes(): number {
+    if (this.#input === undefined) return HANDSHAKE_BYTES;
     // Only `drain` tells the gate that output was sent.
     const unsentBytes = this.#socket.writableNeedDrain ? this.#socket.writableLength : 0;
     return this.#waiting.bytes + Math.max(this.#heldBytes, unsentBytes);
@@ -154,6 +175,11 @@ export class GatedClient implements MemoryUser, WaitingInput {
     this.#socket.destroy();
   }
 
+  /** Counts a TLS handshake in the account, until `intercept` is called. */
+  beginHandshake(): void {
+    this.#parts.memory.reserve(this, (this.#reservedBytes = this.bytes));
+  }
+
   /** Puts the gate between this socket and its parser. */
   intercept(socket: Socket): void {
     this.#socket = socket.on("drain", () => this.#account());
@@ -161,6 +187,7 @@ export class GatedClient implements MemoryUser, WaitingInput {
       receive: (chunk) => this.#receive(chunk),
       onDemand: () => this.#proceed(),
     });
+    this.#account();
   }
 
   takeTurn(): void {
@@ -174,7 +201,7 @@ export class GatedClient implements MemoryUser, WaitingInput {
   #receive(chunk: Buffer | null): boolean {
     if (this.isClosed) return false;
     if (chunk === null) this.#isEndWaiting = true;
-    else this.#waiting.add(chunk);
+    else this.#waiting.add(this.#reservedBytes > 0 ? unshared(chunk) : chunk);
     while (this.#mayParse && this.#parts.turns.hasTime(this.#isShort && !this.isStranger)) {
       this.#parseSlice();
       // The server begins a sign-in only after this call.
@@ -220,8 +247,7 @@ export class GatedClient implements MemoryUser, WaitingInput {
 
   /** Short requests have their own lanes, so that a sign-in does not wait behind the floods of other strangers. */
   get #lane(): string {
-    const owner = this.isStranger ? "" : this.user ? `user ${this.user}` : this.host;
-    return `${this.#isShort ? "short" : "long"} ${owner}`;
+    return `${this.#isShort ? "short" : "long"} ${this.owner}`;
   }
 
   #noteAnswers(): void {
