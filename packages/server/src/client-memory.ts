@@ -18,6 +18,24 @@ export interface MemoryUser {
   disconnect(): void;
 }
 
+/** Sorts clients with their memory, given oldest first. The last one is the largest client of the owner with the most memory. */
+export function rankByOwner<User extends MemoryUser>(
+  users: readonly (readonly [User, number])[],
+): { readonly user: User; readonly bytes: number }[] {
+  const sums = new Map<unknown, number>();
+  return users
+    .toReversed()
+    .sort((a, b) => a[1] - b[1])
+    .map(([user, bytes]) => {
+      // This is the memory that the owner still has when its larger clients are gone.
+      const owner = user.owner ?? user;
+      const sum = bytes + (sums.get(owner) ?? 0);
+      sums.set(owner, sum);
+      return { user, bytes, sum };
+    })
+    .sort((a, b) => a.sum - b.sum);
+}
+
 /** Counts the buffers of all clients. If the total exceeds the limit, it disconnects the clients with the largest buffers. */
 export class ClientMemory {
   bytes = 0;
@@ -48,18 +66,7 @@ export class ClientMemory {
 
   /** Disconnects the largest client of the owner with the most memory, until the others fit. Among equals, the oldest goes first. */
   #disconnectLargest(): void {
-    const sums = new Map<unknown, number>();
-    const ranked = [...this.#users]
-      .reverse()
-      .sort((a, b) => a[1] - b[1])
-      .map(([user, bytes]) => {
-        // This is the memory that the owner still has when its larger clients are gone.
-        const owner = user.owner ?? user;
-        const sum = bytes + (sums.get(owner) ?? 0);
-        sums.set(owner, sum);
-        return { user, sum };
-      })
-      .sort((a, b) => a.sum - b.sum);
+    const ranked = rankByOwner([...this.#users]);
     const bytesMax = Math.min(this.bytesMax, this.bytes - FREED_SHARE * this.bytesMax);
     while (this.bytes > bytesMax && ranked.length > 0) {
       const { user } = ranked.pop()!;

@@ -238,3 +238,18 @@ it("lanes get equal time, however many connections they have, and leave the even
   }
   expect(Math.abs(usedMs.many - usedMs.one)).toBeLessThanOrEqual(5);
 });
+
+it("short memory closes small connections of the largest user before a larger one of another user", async () => {
+  const { measured, pair, reasons } = await openGate();
+  const [large, ...small] = [await pair(), await pair(), await pair(), await pair()] as const;
+  large.client.admit("ann");
+  large.client.hold(200_000);
+  for (const { client } of small) client.hold(150_000);
+  measured.isShort = () => true;
+  large.near.resume();
+  await waitUntil(() => {
+    large.far.write("x");
+    return reasons.length > 0;
+  });
+  expect([reasons[0], large.client.isClosed]).toEqual(["heap", false]);
+});

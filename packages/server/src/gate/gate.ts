@@ -11,7 +11,7 @@ import type { Server, Socket } from "node:net";
 import { performance } from "node:perf_hooks";
 import { TLSSocket, Server as TlsServer } from "node:tls";
 import { invariant } from "@quorate/core";
-import { ClientMemory, HELD_BYTES_MAX } from "../client-memory.ts";
+import { ClientMemory, HELD_BYTES_MAX, rankByOwner } from "../client-memory.ts";
 import type { Instruments } from "../instruments.ts";
 import type { Logger } from "../log.ts";
 import { readThroughStream } from "../socket-input.ts";
@@ -152,15 +152,13 @@ export class Gate {
     this.#measureAt = start + Math.max(MEASURE_MS, (performance.now() - start) / MEASURE_SHARE);
   }
 
-  /** Returns the largest clients, without which the estimated memory of the others is at most `bytesMax`. */
+  /** Returns the clients of the largest owners, without which the estimated memory of the others is at most `bytesMax`. */
   #beyond(bytesMax: number): readonly GatedClient[] {
     let sum = 0;
-    return [...this.#clients]
-      .filter(({ isClosed }) => !isClosed)
-      .map((client) => ({ client, bytes: client.bytes + client.uncountedBytes() }))
-      .sort((a, b) => a.bytes - b.bytes)
+    const open = [...this.#clients].filter(({ isClosed }) => !isClosed);
+    return rankByOwner(open.map((client) => [client, client.bytes + client.uncountedBytes()]))
       .filter(({ bytes }) => (sum += bytes) > bytesMax)
-      .map(({ client }) => client);
+      .map(({ user }) => user);
   }
 }
 
