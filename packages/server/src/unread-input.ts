@@ -18,8 +18,8 @@ export function joinUnreadChunks(stream: Readable, client?: Pick<GatedClient, "h
   let joined = NO_BYTES;
   let length = 0;
   let heldBytes = 0;
-  const account = (): void => {
-    const more = (stream.destroyed ? 0 : stream.readableLength + joined.length) - heldBytes;
+  const account = (bytes = stream.destroyed ? 0 : stream.readableLength + joined.length): void => {
+    const more = bytes - heldBytes;
     heldBytes += more;
     if (more !== 0) client?.hold(more);
   };
@@ -44,11 +44,13 @@ export function joinUnreadChunks(stream: Readable, client?: Pick<GatedClient, "h
   };
   stream.read = (size) => {
     if (size !== 0) flush();
+    // The consumer gets the input during this call, and counts it by itself.
+    account(0);
     const bytes: unknown = read.call(stream, size);
     account();
     return bytes;
   };
-  stream.on("close", account);
+  stream.on("close", () => account());
 }
 
 /**

@@ -1,7 +1,7 @@
 // The loads of loads.ts on real replicas. The size `long` runs all of them, and prints its figures:
 //
 //   TEST_SCALE=long npm test -- test/overload/ -t NAME
-import { atEnd, atScale, pause, scaled } from "@quorate/test-kit";
+import { atEnd, pause, scaled } from "@quorate/test-kit";
 import { describe, expect, it } from "vitest";
 import { type LoadedReplica, repeatFailed, startLoad, startLoadedReplica } from "./loaded-replica.ts";
 import { LOADS } from "./loads.ts";
@@ -13,9 +13,24 @@ const MEMORY_MIB = 2048;
 const [WAIT_MS, CONNECT_MS] = [1000, 3000];
 /** The gate does not schedule TLS handshakes, so a new client waits for those of this load. */
 const DELAYS_HANDSHAKES = "resp/accident/reconnects";
-const IS_LONG = atScale("long");
 const MEMBERS = scaled({ small: 1, all: 1, long: 3 });
 const NAMES = Object.keys(LOADS);
+const SAMPLE = {
+  singly: { names: ["resp/accident/write-then-read"], keys: 0 },
+  together: {
+    names: ["resp/user/large-replies", "http/user/large-replies", "grpc/stranger/streams"],
+    keys: 0,
+    ms: 0,
+    cpuFactor: 1,
+  },
+  measuresWaits: false,
+};
+const FULL = {
+  singly: { names: NAMES, keys: 20_000 },
+  together: { names: NAMES, keys: 1_000_000, ms: 600_000, cpuFactor: 3 },
+  measuresWaits: true,
+};
+const { measuresWaits, singly, together } = scaled({ small: SAMPLE, all: SAMPLE, long: FULL });
 
 /** Runs a load until the replica has become idle, or has used the load's CPU time. Returns the replica's highest memory. */
 async function runLoad(name: string, replica: LoadedReplica, { isAlone = true } = {}) {
@@ -23,7 +38,7 @@ async function runLoad(name: string, replica: LoadedReplica, { isAlone = true } 
   const load = startLoad(name, replica);
   const cpuMs: number[] = [];
   // Three loads at once share the replica's time.
-  const cpuMsMax = 1000 * cpuSeconds * (isAlone || !IS_LONG ? 1 : 3);
+  const cpuMsMax = 1000 * cpuSeconds * (isAlone ? 1 : together.cpuFactor);
   let mib = 0;
   while (load.phase !== "ended") {
     await pause(100);
@@ -50,8 +65,8 @@ async function observeConnected(name: string, replica: LoadedReplica) {
 
 // The figures come from /proc, and only Linux has several loopback addresses by default.
 describe.runIf(process.platform === "linux")("a replica", () => {
-  it.each(IS_LONG ? NAMES : ["resp/accident/write-then-read"])("serves another user during %s", async (name) => {
-    const replica = await startLoadedReplica(MEMBERS, IS_LONG ? 20_000 : 0);
+  it.each(singly.names)("serves another user during %s", async (name) => {
+    const replica = await startLoadedReplica(MEMBERS, singly.keys);
     const stopConnected = await observeConnected(name, replica);
     const lateAt = name.endsWith("sign-ins") ? replica.cpuMs() + 2500 : Infinity;
     const stopNew = observe(replica, 400, () => visit(name, replica, replica.cpuMs() > lateAt ? "late" : "app"));
@@ -59,27 +74,26 @@ describe.runIf(process.platform === "linux")("a replica", () => {
     const [connected, fresh] = await Promise.all([stopConnected(), stopNew()]);
     expect([...connected.errors, ...fresh.errors]).toEqual([]);
     // Beside other tests, this process may get no CPU while the replica runs.
-    if (!IS_LONG) return;
+    if (!measuresWaits) return;
     process.stdout.write(`${name}: ${mib} MiB, wait ${connected.waitMs} ms, connect ${fresh.waitMs} ms\n`);
     expect(connected.waitMs).toBeLessThan(WAIT_MS);
     if (name !== DELAYS_HANDSHAKES) expect(fresh.waitMs).toBeLessThan(CONNECT_MS);
   });
 
   it("survives loads on all ports at once", { timeout: 3_600_000 }, async () => {
-    const replica = await startLoadedReplica(MEMBERS, IS_LONG ? 1_000_000 : 0);
-    const names = IS_LONG ? NAMES : ["resp/user/large-replies", "http/user/large-replies", "grpc/stranger/streams"];
-    const endsAt = IS_LONG ? performance.now() + 600_000 : 0;
+    const replica = await startLoadedReplica(MEMBERS, together.keys);
+    const endsAt = performance.now() + together.ms;
     const stop = await observeConnected("resp", replica);
     let [mib, loads] = [0, 0];
     const loadPort = async (pattern: RegExp): Promise<void> => {
-      const own = names.filter((name) => pattern.test(name));
+      const own = together.names.filter((name) => pattern.test(name));
       for (let at = 0; at < own.length || performance.now() < endsAt; at++, loads++)
         mib = Math.max(await runLoad(own[at % own.length]!, replica, { isAlone: false }), mib);
     };
     await Promise.all([/^resp/, /^(http|ws|rpc)/, /^grpc/, /^(peer|tls)/].map(loadPort));
     const { errors, rounds, waitMs } = await stop();
     const failed = `${errors.length} of ${rounds} commands failed ${[...new Set(errors)].join()}`;
-    if (IS_LONG) process.stdout.write(`all ports: ${loads} loads, ${mib} MiB, wait ${waitMs} ms, ${failed}\n`);
+    if (measuresWaits) process.stdout.write(`all ports: ${loads} loads, ${mib} MiB, wait ${waitMs} ms, ${failed}\n`);
     expect(errors.join()).not.toContain("the connection has closed");
     for (const protocol of ["resp", "http", "ws", "grpc"]) await repeatFailed(() => visit(protocol, replica));
   });
