@@ -117,7 +117,7 @@ describe("docs/redis.md", () => {
     const count = (value: number): string => value.toLocaleString("en-US");
     expect(page).toContain(`from ${count(STEP_LIMIT_MIN)} to ${count(STEP_LIMIT_MAX)}`);
     expect(page).toContain(
-      "| all connections together | 512 MiB, or a quarter of the process's heap if that is less |",
+      "| all connections together | the [memory for clients](replica.md#overload), which all servers share |",
     );
     expect(DEFAULT_REDIS_LIMITS.openingMs).toBe(3000);
     expect(page).toContain("three seconds at most");

@@ -16,6 +16,7 @@ const POLL = { timeout: 120_000, interval: 500 };
  * for the second, and so on.
  */
 const PORT = /\b([789]00)([1-4])\b/g;
+const PROXY_PORT = /\b6380\b/g;
 
 /** Returns the section of a documentation page that has this heading, up to the next heading. */
 const sectionOf = (path: string, heading: string): string =>
@@ -28,7 +29,9 @@ async function openTerminal() {
   const variables = join(shell.directory, "variables");
   writeFileSync(variables, "");
   const withPorts = (text: string): string =>
-    text.replace(PORT, (_, base, nth) => `${shell.port(10 * base, Number(nth))}`);
+    text
+      .replace(PORT, (_, base, nth) => `${shell.port(10 * base, Number(nth))}`)
+      .replace(PROXY_PORT, (port) => `${Number(port) + shell.offset}`);
   /**
    * Runs a shell script from a documentation page, with the page's ports replaced by those of the test. The variables for ids and
    * tokens that it sets stay set for later scripts.
