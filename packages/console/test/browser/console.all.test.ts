@@ -220,9 +220,16 @@ describe.skipIf(chromium === undefined)("the console", () => {
     await row("r6").getByText("runs").waitFor();
     await row("r6").getByRole("button", { name: "Remove" }).click();
     await row("r6").waitFor({ state: "detached" });
-    await row("r5").getByRole("button", { name: "Remove" }).click();
-    await page.getByText("may fail from 2 to 1").waitFor();
-    await page.getByRole("button", { name: "Back" }).click();
+    // Until the members have started the new epoch, they can count as failed, and the plan then names another risk.
+    const readPlan = async (): Promise<string> => {
+      const back = page.getByRole("button", { name: "Back" });
+      await row("r5").getByRole("button", { name: "Remove" }).click();
+      await back.waitFor();
+      const text = await page.locator("main").innerText();
+      await back.click();
+      return text;
+    };
+    await expect.poll(readPlan).toContain("may fail from 2 to 1");
     await page.getByText("Epoch 2. A quorum is 3 of 5.").waitFor();
   });
 
