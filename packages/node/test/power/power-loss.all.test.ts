@@ -29,7 +29,7 @@ describe.each(POWER_KINDS.map((kind, place) => ({ ...kind, place })))("$name", (
     expect(counts["indeterminate"]).toBeGreaterThan(rounds);
   });
 
-  it.runIf(byzantine === 0)("keep them too if slow syncs make them send riders", async () => {
+  it("keep them too with slow syncs, which cause riders only in crash mode", async () => {
     const { counts, problems } = await runPowerRounds({
       seed,
       rounds,
@@ -39,7 +39,7 @@ describe.each(POWER_KINDS.map((kind, place) => ({ ...kind, place })))("$name", (
       syncMs: 3,
     });
     expect(problems).toEqual([]);
-    expect(counts["riders"]).toBeGreaterThan(0);
+    expect(counts["riders"]! > 0).toBe(byzantine === 0);
   });
 
   it("fail these checks within ten rounds when their disks confirm syncs that they did not do", async () => {
