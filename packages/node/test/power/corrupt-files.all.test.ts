@@ -66,14 +66,16 @@ it("a bit flipped in a file of a stopped member is detected or harmless, and nev
   for (let nth = 0; nth < FLIPS; nth++) {
     await fill();
     const data = cluster.directoryOf(2);
+    const { incarnation } = cluster.replica(2).status().replica;
     await (nth % 2 === 0 ? cluster.stop(2) : cluster.kill(2));
     const files = readdirSync(data, { recursive: true, encoding: "utf8" })
       .map((name) => join(data, name))
       // A corrupt LMDB file can crash the process that reads it: see corrupt-state.all.test.ts.
       .filter((path) => statSync(path).isFile() && statSync(path).size > 0 && !path.endsWith("data.mdb"));
     expect(files.length).toBeGreaterThan(3);
-    // The first segment is in use.
-    flipIn(rng.chance(0.4) ? join(data, "log-1", "0000000001.log") : rng.pick(files), rng);
+    // Most files are unused, and each rebuild begins a new log. So the first flips aim at the segment that is in use.
+    const inUse = join(data, `log-${incarnation}`, "0000000001.log");
+    flipIn(counts.refused <= 2 && rng.chance(0.6) ? inUse : rng.pick(files), rng);
     try {
       await cluster.start(2);
       counts.harmless += 1;
