@@ -7,7 +7,12 @@ interface SocketInternals {
   [field: symbol]: unknown;
 }
 
-const intercepted = new WeakSet<Duplex>();
+interface Consumer {
+  /** The listener of `onInput`, if the consumer of an intercepted socket uses that function. */
+  listener?: (bytes: Buffer) => void;
+}
+
+const intercepted = new WeakMap<Duplex, Consumer>();
 const shared = Buffer.allocUnsafeSlow(64 * 1024);
 const fields = Object.getOwnPropertySymbols(new Socket());
 const [BUFFER, CALLBACK] = ["kBuffer", "kBufferCb"].map((name) => fields.find((field) => field.description === name));
@@ -33,17 +38,19 @@ export function onInput(
   // closes.
   const { pause, read, resume } = Readable.prototype;
   Object.assign(socket, { pause, read, resume });
-  const isIntercepted = intercepted.has(socket);
+  const consumer = intercepted.get(socket);
+  if (consumer !== undefined) consumer.listener = listener;
   internals[BUFFER] = shared;
   internals[CALLBACK] = (length: number): boolean => {
-    // During a pause, the stream keeps the data in order and limits their size.
-    if (isIntercepted || socket.readableFlowing !== true || socket.readableLength > 0)
-      return socket.push(copyOfInput(length));
+    if (consumer !== undefined || !mayBypassStream(socket)) return socket.push(copyOfInput(length));
     listener(borrows ? shared.subarray(0, length) : copyOfInput(length));
     return true;
   };
   internals._handle.useUserBuffer(shared);
 }
+
+/** During a pause, the stream keeps the data in order and limits their size. */
+const mayBypassStream = (socket: Duplex): boolean => socket.readableFlowing === true && socket.readableLength === 0;
 
 function copyOfInput(length: number): Buffer {
   const bytes = Buffer.allocUnsafe(length);
@@ -71,7 +78,8 @@ export interface InterceptedInput {
 export function interceptInput(socket: Socket, { onDemand, receive }: Interceptor): InterceptedInput {
   const { _read, push } = socket;
   let [hasRoom, hasEnded] = [true, false];
-  intercepted.add(socket);
+  const consumer: Consumer = {};
+  intercepted.set(socket, consumer);
   socket.push = (chunk: Buffer | null) => {
     hasEnded ||= chunk === null;
     return receive(chunk);
@@ -85,7 +93,8 @@ export function interceptInput(socket: Socket, { onDemand, receive }: Intercepto
   return {
     isWanted: () => hasRoom && (socket.readableFlowing === true || socket.listenerCount("readable") > 0),
     deliver(chunk) {
-      hasRoom = push.call(socket, chunk);
+      if (chunk !== null && consumer.listener !== undefined && mayBypassStream(socket)) consumer.listener(chunk);
+      else hasRoom = push.call(socket, chunk);
       // As in Node.js, a paused socket without unread input emits `end`.
       if (chunk === null) socket.read(0);
     },
