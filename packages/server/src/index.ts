@@ -50,6 +50,7 @@ export { TURN_MS_MAX, WorkQueue } from "./connection/work-queue.ts";
 export { currentBackup } from "./current-backup.ts";
 export { failureOf, splitError } from "./failure.ts";
 export { fetchWith } from "./fetch-with.ts";
+export { ChunkQueue } from "./gate/chunk-queue.ts";
 export { gatedClient, type Overload } from "./gate/gate.ts";
 export type { GatedClient } from "./gate/gated-client.ts";
 export {

@@ -8,14 +8,26 @@ interface Chunk {
   next: Chunk | undefined;
 }
 
+/**
+ * Returns the bytes in a buffer of their own. Short reads of all sockets share buffers of 8 KiB, so a client whose input accumulates
+ * could keep that much with each byte.
+ */
+function unshared(chunk: Buffer): Buffer {
+  if (chunk.length === chunk.buffer.byteLength) return chunk;
+  const own = Buffer.allocUnsafeSlow(chunk.length);
+  own.set(chunk);
+  return own;
+}
+
 export class ChunkQueue {
   /** The memory of the queue; 0 if it is empty. */
   bytes = 0;
   #head: Chunk | undefined;
   #tail: Chunk | undefined;
 
-  add(bytes: Buffer): void {
-    const chunk = { bytes, next: undefined };
+  /** `accumulates` says that the connection still keeps earlier input. */
+  add(bytes: Buffer, accumulates: boolean): void {
+    const chunk = { bytes: accumulates ? unshared(bytes) : bytes, next: undefined };
     if (this.#tail === undefined) this.#head = chunk;
     else this.#tail.next = chunk;
     this.#tail = chunk;

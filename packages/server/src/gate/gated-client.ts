@@ -38,17 +38,6 @@ export interface GateParts {
   report(client: GatedClient, reason: OverloadReason): void;
 }
 
-/**
- * Returns the bytes in a buffer of their own. Short reads of all sockets share buffers of 8 KiB, so a client whose input accumulates
- * could keep that much with each byte.
- */
-function unshared(chunk: Buffer): Buffer {
-  if (chunk.length === chunk.buffer.byteLength) return chunk;
-  const own = Buffer.allocUnsafeSlow(chunk.length);
-  own.set(chunk);
-  return own;
-}
-
 export class GatedClient implements MemoryUser, WaitingInput {
   /** The client's IP address. `address` also has the port. */
   readonly host: string;
@@ -201,7 +190,7 @@ export class GatedClient implements MemoryUser, WaitingInput {
   #receive(chunk: Buffer | null): boolean {
     if (this.isClosed) return false;
     if (chunk === null) this.#isEndWaiting = true;
-    else this.#waiting.add(this.#reservedBytes > 0 ? unshared(chunk) : chunk);
+    else this.#waiting.add(chunk, this.#reservedBytes > 0);
     while (this.#mayParse && this.#parts.turns.hasTime(this.#isShort && !this.isStranger)) {
       this.#parseSlice();
       // The server begins a sign-in only after this call.

@@ -39,15 +39,20 @@ const UNANSWERED = /^(TRYAGAIN|LOADING|INDETERMINATE) /;
 /** The TLS settings of all connections. A proxy opens thousands of them at once, and each would otherwise build its own. */
 let secureContext: SecureContext | undefined;
 
-export function dial({ host, port, tls }: Pick<RespAddress, "host" | "port" | "tls">): Socket {
-  if (!tls) return connect({ host, port });
+/** Connects to a server. If `ip` is given, the host's name is not looked up, and serves only to check the certificate. */
+export function dial({ host, port, tls }: Pick<RespAddress, "host" | "port" | "tls">, ip: string = host): Socket {
+  const servername = isIP(host) === 0 ? host : "";
+  const target = { host: servername === "" ? host : ip, port };
+  if (!tls) return connect(target);
   secureContext ??= createSecureContext();
-  return connectTls({ host, port, secureContext, servername: isIP(host) === 0 ? host : "" });
+  return connectTls({ ...target, secureContext, servername });
 }
 
 export class RespClient {
   /** How often a command is sent again if a cluster cannot answer it now. Set it only on a connection that changes no data. */
   retries = 0;
+  /** The IP address of the server. */
+  readonly ip: string | undefined;
   readonly #socket: Socket;
   readonly #name: string;
   readonly #waiting: { resolve(reply: RespReply): void; reject(error: Error): void }[] = [];
@@ -59,6 +64,7 @@ export class RespClient {
   private constructor(socket: Socket, name: string) {
     this.#socket = socket;
     this.#name = name;
+    this.ip = socket.remoteAddress;
     this.#reader = this.#read();
     this.#reader.next();
     socket.setEncoding("latin1").setNoDelay();

@@ -45,7 +45,7 @@ export class Link {
     replica.links++;
     replica.opening++;
     const name = randomUUID();
-    const socket = (this.#socket = dial({ ...replica.address, tls: cluster.tls }));
+    const socket = (this.#socket = dial({ ...replica.address, tls: cluster.tls }, replica.ip));
     socket.once(cluster.tls ? "secureConnect" : "connect", () => {
       socket.setNoDelay().setKeepAlive(true, KEEP_ALIVE_MS);
       onInput(socket, (bytes) => this.#receive(byteString(bytes)), { borrows: true });

@@ -1,7 +1,14 @@
 // One client of the proxy. It moves bytes between the client and its link, and replaces the link when that fails.
 import type { Socket } from "node:net";
 import type { ByteString } from "@quorate/machine";
-import { type ClientMemory, joinUnreadChunks, type Logger, type MemoryUser, onInput } from "@quorate/server";
+import {
+  ChunkQueue,
+  type ClientMemory,
+  joinUnreadChunks,
+  type Logger,
+  type MemoryUser,
+  onInput,
+} from "@quorate/server";
 import { FRAME, type FrameType, PART } from "../server/proxy-protocol.ts";
 import { error } from "../server/replies.ts";
 import { RequestParser } from "../server/request-parser.ts";
@@ -38,6 +45,7 @@ export interface ProxyHost {
 export class ProxyClient implements LinkListener, MemoryUser {
   readonly #socket: Socket;
   readonly #host: ProxyHost;
+  readonly #input = new ChunkQueue();
   readonly #parser: RequestParser;
   readonly #requests: Requests;
   #link: Link | undefined;
@@ -66,7 +74,7 @@ export class ProxyClient implements LinkListener, MemoryUser {
     this.#requests = new Requests(host.cluster, host.shortages);
     onInput(socket, (bytes) => {
       if (this.#endedMs !== undefined) return;
-      this.#parser.push(bytes);
+      this.#input.add(bytes, this.#requests.isFull);
       this.#advance();
     });
     joinUnreadChunks(socket);
@@ -215,13 +223,14 @@ export class ProxyClient implements LinkListener, MemoryUser {
   /** Moves all bytes that can move now, and applies backpressure to both sides. */
   #advance(): void {
     if (this.#phase === "finished") return;
-    const [socket, parser, requests] = [this.#socket, this.#parser, this.#requests];
+    const [socket, input, parser, requests] = [this.#socket, this.#input, this.#parser, this.#requests];
     if (this.#output !== "" && socket.writable) socket.write(this.#output, "latin1");
     this.#output = "";
     while (!requests.isFull) {
       const words = parser.next();
-      if (words === undefined) break;
-      requests.add(words);
+      if (words !== undefined) requests.add(words);
+      else if (input.bytes > 0) parser.push(input.take(Infinity));
+      else break;
     }
     if (requests.count === 0 && (this.#endedMs !== undefined || parser.error !== undefined)) {
       this.#finish(parser.error === undefined ? "" : writeReply(error(`ERR ${parser.error}`), 2));
@@ -233,11 +242,13 @@ export class ProxyClient implements LinkListener, MemoryUser {
     }
     const link = this.#link;
     if (link?.isRestored === true) link.write(requests.takeOutput());
-    link?.setPaused(socket.writableLength > UNSENT_BYTES_MAX);
-    setPaused(socket, requests.isFull);
+    const awaitsClient = socket.writableLength > UNSENT_BYTES_MAX;
+    link?.setPaused(awaitsClient);
+    // A client that writes a whole pipeline before it reads would wait for the proxy in turn.
+    setPaused(socket, requests.isFull && !awaitsClient);
     this.#host.memory.reserve(
       this,
-      parser.heldBytes + requests.heldBytes + socket.writableLength + (link?.heldBytes ?? 0),
+      input.bytes + parser.heldBytes + requests.heldBytes + socket.writableLength + (link?.heldBytes ?? 0),
     );
   }
 

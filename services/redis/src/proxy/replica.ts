@@ -18,6 +18,11 @@ export interface ReplicaHost {
 export class Replica {
   readonly address: Address;
   readonly name: string;
+  /**
+   * The IP address at which the replica has last answered. Links use it, because Node.js runs only two DNS lookups at a time, and
+   * those for failed replicas can take seconds.
+   */
+  ip: string | undefined;
   state: Readiness | "unknown" | "silent" | "down" = "unknown";
   /** The name of the member or observer. Two addresses may lead to the same one. */
   member = "";
@@ -100,7 +105,10 @@ export class Replica {
     }
     const connection = this.#connection;
     try {
-      return await (await connection.client).run("PROXY", ...args);
+      const client = await connection.client;
+      const reply = await client.run("PROXY", ...args);
+      this.ip = client.ip;
+      return reply;
     } catch (error) {
       connection.end.abort();
       if (this.#connection === connection) this.#connection = undefined;

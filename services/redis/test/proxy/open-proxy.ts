@@ -96,6 +96,8 @@ async function openRelay(target: number, onLink: (wire: Wire) => void): Promise<
 
 interface TestProxyOptions {
   readonly relays?: number;
+  /** The host name of the relays. */
+  readonly host?: string;
   readonly limits?: Partial<ProxyLimits>;
   readonly server?: TestServerOptions;
   readonly onLink?: (wire: Wire) => void;
@@ -123,7 +125,7 @@ export async function openTestProxy(options: TestProxyOptions = {}): Promise<Tes
   const relays = await Promise.all(Array.from({ length: options.relays ?? 1 }, () => openRelay(server.port, onLink)));
   const times = { silenceMs: NEVER, patienceMs: NEVER, waitMs: NEVER, sessionIdleMs: NEVER };
   const proxy = new RedisProxy({
-    addresses: relays.map(({ port }) => ({ host: HOST, port })),
+    addresses: relays.map(({ port }) => ({ host: options.host ?? HOST, port })),
     tls: false,
     logger: SILENT,
     limits: { checkMs: 20, backoffMs: 1, drainMs: 0, ...times, ...options.limits },

@@ -1,3 +1,4 @@
+import dns from "node:dns";
 import { createConnection } from "node:net";
 import { kernelErrors } from "@quorate/machine";
 import { atEnd, encode, type RespClient, waitUntil } from "@quorate/test-kit";
@@ -233,6 +234,32 @@ describe("the proxy", () => {
     });
     const replies = await ask(await connect(), Array(1100).fill("INCR n").join("; "));
     expect(replies).toBe(Array.from({ length: 1100 }, (_, at) => `:${at + 1}`).join("; "));
+  });
+
+  it("serves a client that writes a long pipeline before it reads", async () => {
+    const { socket } = await (await openTestProxy()).connect();
+    const text = "x".repeat(100_000);
+    let missingBytes = 0;
+    socket.pause().removeAllListeners("data");
+    for (; missingBytes < 50_000_000; missingBytes += `$${text.length}\r\n${text}\r\n`.length)
+      await new Promise((resolve) => socket.write(encode(["ECHO", text]), resolve));
+    socket.on("data", ({ length }) => (missingBytes -= length)).resume();
+    await waitUntil(() => missingBytes === 0);
+  });
+
+  it("disconnects a client that writes a pipeline beyond the memory limit before it reads", async () => {
+    const { connect, proxy } = await openTestProxy({ limits: { heldBytesMax: 8_000_000 } });
+    const socket = (await connect()).socket.pause();
+    const echo = encode(["ECHO", "x".repeat(100_000)]);
+    while (!socket.destroyed) await new Promise((resolve) => socket.write(echo, resolve));
+    expect(proxy.memory.bytes).toBe(0);
+  });
+
+  it("serves a new client while DNS lookups hang", async () => {
+    const { connect } = await openTestProxy({ host: "localhost" });
+    const lookup = vi.spyOn(dns, "lookup").mockImplementation(() => {});
+    atEnd(() => lookup.mockRestore());
+    expect(await ask(await connect(), "INCR n")).toBe(":1");
   });
 
   it("continues at the reply limit of a session for a client that has closed its side", async () => {
