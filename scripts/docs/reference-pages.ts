@@ -128,6 +128,11 @@ function limits(): readonly string[] {
       ["users", count(machine.usersMax), "`ERR`; remove one with `USER.DROP`"],
       ["sessions", count(machine.sessionsMax), "`ERR`; see `SESSION.LIST` and `SESSION.END`"],
       ["sessions of a user", count(machine.sessionsPerUserMax), "the same"],
+      [
+        "replies that the sessions of a user keep",
+        size(machine.recordBytesPerUserMax),
+        "each session runs one command at a time; a command with a reply above 1 KiB fails",
+      ],
       ["timers of a user", count(machine.timersPerUserMax), "`ERR`; see `TIMER.LIST` and `TIMER.CANCEL`"],
     ]),
     "## Votes",

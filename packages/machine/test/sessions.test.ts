@@ -78,6 +78,18 @@ describe("a session", () => {
     expect(driver.send(get)).toEqual([reply]);
   });
 
+  it("shares one quota for replies with the other sessions of its user", () => {
+    const driver = new SessionDriver({ config: { recordBytesPerUserMax: 25_000 } });
+    driver.run("SET", "long", "x".repeat(10_000));
+    const get = { sequence: 1, words: ["GET", "long"] };
+    const ids = [1, 2, 3].map((): string => JSON.parse(printReply(driver.run("SESSION.OPEN"))));
+    const [value, second, third] = driver.send(...ids.map((id) => ({ ...get, id })));
+    expect([second, third]).toEqual([value, expect.stringMatching(/^\(error\).* reply /)]);
+    expect(driver.send({ sequence: 1, words: ["INCR", "n"] })).toEqual(["(integer) 1"]);
+    const next = { ...get, id: ids[0]!, sequence: 2 };
+    expect(driver.send(next, { ...next, acknowledgedUpTo: 1 })).toEqual([expect.stringMatching(/WINDOW/), value]);
+  });
+
   it("defers a kept error too", () => {
     const driver = new SessionDriver({ config: { replyBytesPerCommit: 3000 } });
     const fail = { sequence: 1, words: ["EVAL", "return {err = ('e'):rep(2000)}", "0"] };

@@ -32,16 +32,16 @@ export const replay: Stage<Runner> = (work, context, next) => {
     ? errors.foreignSession.reply()
     : checkSignature(work, context, session);
   if (error !== undefined) return refusal(error);
-  const knownBytesMax = work.replyBytesMax;
-  // The session keeps the reply, so the reply must fit the quota of its tenant.
-  work.replyBytesMax = Math.min(knownBytesMax, Math.max(SHORT_REPLY_BYTES, context.tenants.spareBytes(session.tenant)));
   const reply = sessions.run(id, session, {
     numbering,
     start: work.start,
     isLate,
     blocks: work.command?.entry?.blocks !== undefined,
-    replyBytesMax: knownBytesMax,
-    run: () => next(work).reply,
+    replyBytesMax: work.replyBytesMax,
+    run(spareBytes) {
+      work.replyBytesMax = Math.min(work.replyBytesMax, Math.max(SHORT_REPLY_BYTES, spareBytes));
+      return next(work).reply;
+    },
   });
   return reply === POSTPONED ? POSTPONEMENT : { kind: "done", reply };
 };

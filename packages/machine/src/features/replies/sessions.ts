@@ -24,6 +24,7 @@ import { sized, U48_MAX, Unpacker, u48, varint } from "../../base/packing.ts";
 import type { ErrorReply, Reply } from "../../base/reply.ts";
 import type { BuiltInDeadline, KernelContext } from "../../run/kernel-context.ts";
 import type { RecordKind } from "../../run/module.ts";
+import { SHORT_REPLY_BYTES } from "../../run/stages/reply-budget.ts";
 
 /** A decoded copy of a session's record. The methods of `Sessions` change the copy, and then write it. */
 export interface Session {
@@ -81,12 +82,15 @@ interface Attempt {
   readonly blocks: boolean;
   /** The size of the largest stored reply that the commit has room for. */
   readonly replyBytesMax: number;
-  run(): Reply;
+  /** Runs the command. The quotas have `spareBytes` left for its reply. */
+  run(spareBytes: number): Reply;
 }
 
 const APPLIED = "a";
 const REJECTED = "r";
 const INLINE_BYTES_MAX = 128;
+/** The part of the free quota that the replies of one session may take, so that pipelines leave room for data and for each other. */
+const FREE_SHARE = 1 / 8;
 
 const UNUSED = { acknowledged: 0, replyBytes: 0, generation: 0, lastOrdered: 0, inline: "", inlineSequence: 0 };
 
@@ -216,15 +220,27 @@ export class Sessions {
     return reply;
   }
 
-  #roomError({ replyBytes, tenant }: Session): ErrorReply | undefined {
+  /** Returns how many more bytes of replies the quotas of the session's user and tenant allow. */
+  #spareBytes({ owner, tenant }: Session, tenantTolerance?: number): number {
     const { config, tenants } = this.#context;
-    // A tenant above its quota can still delete data, with one command at a time.
-    const hasRoom = replyBytes === 0 || (replyBytes <= config.sessionReplyBytesMax && tenants.spareBytes(tenant) >= 0);
+    const ofUser = config.recordBytesPerUserMax - this.#outcomes.usageOf(owner.id).bytes;
+    return Math.min(ofUser, tenants.spareBytes(tenant, tenantTolerance));
+  }
+
+  #roomError(session: Session): ErrorReply | undefined {
+    const { replyBytes } = session;
+    // A user above a quota can still delete data, with one command at a time.
+    if (replyBytes === 0) return undefined;
+    const hasRoom =
+      replyBytes <= this.#context.config.sessionReplyBytesMax &&
+      (replyBytes <= SHORT_REPLY_BYTES
+        ? this.#spareBytes(session) >= 0
+        : replyBytes <= FREE_SHARE * this.#spareBytes(session, 1));
     return hasRoom ? undefined : errors.unacknowledgedReplies.reply(replyBytes);
   }
 
   #runNew(id: ByteString, before: Session, { blocks, isLate, numbering, run, start }: Attempt): Reply {
-    const reply = isLate ? errors.commandExpired.reply() : run();
+    const reply = isLate ? errors.commandExpired.reply() : run(this.#spareBytes(before));
     if (reply === POSTPONED) return reply;
     // The command may have closed this session or resolved another of its numbers.
     const session = this.#sessions.get(id) === this.#record ? before : this.read(id);
