@@ -24,7 +24,7 @@ import {
   type Proof,
   type SignInStamp,
 } from "@quorate/core";
-import { commandsOf } from "@quorate/engine";
+import { commandsOf, STALL_MS } from "@quorate/engine";
 import {
   type ByteString,
   ChangeReader,
@@ -468,6 +468,11 @@ class OpenReplica implements OpenedReplica {
     return this.#instance?.consensus.pausedMs(withinMs) ?? 0;
   }
 
+  get syncingMs(): Millis {
+    const ms = this.#instance?.data.blockLog?.syncingMs ?? 0;
+    return ms - this.pausedMs(ms);
+  }
+
   frozenMs(withinMs: Millis): Millis {
     return this.#instance?.consensus.frozenMs(withinMs) ?? 0;
   }
@@ -706,6 +711,8 @@ class OpenReplica implements OpenedReplica {
     if (this.#instance === undefined) return { ready: false, why: "it is reading its data" };
     const readiness = readinessOf(this.#instance.consensus.standing);
     if (!readiness.ready) return readiness;
+    // The commits of the other members continue, so this is no stall.
+    if (this.syncingMs >= STALL_MS) return { ready: false, why: "a sync of its block log hangs; check its disk" };
     if (!this.#knowsUsers)
       return { ready: false, why: "it is asking the other members whether its state is up to date" };
     // After a rollback, the state still has this replica's higher level. Until the replica corrects it, a raise would succeed.

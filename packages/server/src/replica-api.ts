@@ -225,6 +225,8 @@ export interface ReplicaApi {
    * replica with a watchdog notices that.
    */
   frozenMs?(withinMs: Millis): Millis;
+  /** How long the running sync of the block log has taken so far, outside of large commands. Own writes wait for it. */
+  readonly syncingMs?: Millis;
   /** Whether the replica has finished reading its stored data. */
   readonly isStarted: boolean;
   readonly appliedIndex: CommitIndex;

@@ -22,6 +22,14 @@ export interface ClusterOptions {
 /** A function that opens a link to the assigned replica. */
 type Opener = (replica: Replica) => void;
 
+/** The number of links of one client that have ended at each replica since the client's last reply. */
+export type Failures = ReadonlyMap<Replica, number>;
+
+function withFewest(replicas: readonly Replica[], count: (replica: Replica) => number): readonly Replica[] {
+  const fewest = Math.min(...replicas.map(count));
+  return replicas.filter((replica) => count(replica) === fewest);
+}
+
 export class Cluster implements ReplicaHost {
   readonly limits: ProxyLimits;
   readonly tls: boolean;
@@ -34,7 +42,7 @@ export class Cluster implements ReplicaHost {
   };
   readonly #logger: Logger;
   readonly #given: readonly string[];
-  readonly #waiting = new Set<Opener>();
+  readonly #waiting = new Map<Opener, Failures>();
   #traits: NameTable<number> | undefined;
   #membersAgeMs = Infinity;
   #isPacing = false;
@@ -77,8 +85,8 @@ export class Cluster implements ReplicaHost {
   }
 
   /** Calls `open` as soon as a replica can take another link. */
-  request(open: Opener): void {
-    this.#waiting.add(open);
+  request(open: Opener, failures: Failures): void {
+    this.#waiting.set(open, failures);
     this.assign();
   }
 
@@ -91,13 +99,18 @@ export class Cluster implements ReplicaHost {
     this.#waiting.delete(open);
   }
 
-  /** Gives each waiting client the replica with the fewest links. */
+  /** Whether a ready replica other than `current` has not failed a client yet. */
+  hasUntried(failures: Failures, current: Replica): boolean {
+    return this.#withState("ready").some((replica) => replica !== current && !failures.has(replica));
+  }
+
+  /** Gives each waiting client the replica with the fewest links. Failures count first, because a refusing replica has no links. */
   assign(): void {
-    for (const open of this.#waiting) {
+    for (const [open, failures] of this.#waiting) {
       const free = this.#withState(this.isReady ? "ready" : "slow").filter(({ opening }) => opening < OPENING_MAX);
       if (free.length === 0) return;
-      const fewest = Math.min(...free.map(({ links }) => links));
-      const best = free.filter(({ links }) => links === fewest);
+      const promising = withFewest(free, (replica) => failures.get(replica) ?? 0);
+      const best = withFewest(promising, ({ links }) => links);
       this.#waiting.delete(open);
       // Many proxies with one client each must not all choose the first replica.
       open(best[Math.floor(Math.random() * best.length)]!);

@@ -62,6 +62,7 @@ export class ProxyClient implements LinkListener, MemoryUser {
   /** The number of links that have ended since the last progress, and of the open ones among them that the proxy has left. */
   #failures = 0;
   #departures = 0;
+  readonly #failuresAt = new Map<Replica, number>();
   /** How long the oldest request has waited for a replica, and how long the current link has worked without a reply. */
   #waitedMs = 0;
   #workedMs = 0;
@@ -147,7 +148,8 @@ export class ProxyClient implements LinkListener, MemoryUser {
   }
 
   refused(text: ByteString): void {
-    if (this.#phase === "served") this.#switch(false);
+    if (this.#phase === "served" || this.#host.cluster.hasUntried(this.#failuresAt, this.#link!.replica))
+      this.#switch(false);
     else this.#finish(text);
   }
 
@@ -214,6 +216,7 @@ export class ProxyClient implements LinkListener, MemoryUser {
   }
 
   #noteProgress(): void {
+    if (this.#failures > 0) this.#failuresAt.clear();
     this.#failures = 0;
     this.#departures = 0;
     this.#waitedMs = 0;
@@ -238,7 +241,7 @@ export class ProxyClient implements LinkListener, MemoryUser {
     }
     if (this.#phase === "new" && requests.count > 0) {
       this.#phase = "linking";
-      this.#host.cluster.request(this.#open);
+      this.#host.cluster.request(this.#open, this.#failuresAt);
     }
     const link = this.#link;
     if (link?.isRestored === true) link.write(requests.takeOutput());
@@ -267,10 +270,15 @@ export class ProxyClient implements LinkListener, MemoryUser {
       counts.switches++;
       this.#output += this.#requests.state.get(PART.farewell);
     }
+    const replica = this.#link?.replica;
+    if (replica !== undefined) this.#failuresAt.set(replica, 1 + (this.#failuresAt.get(replica) ?? 0));
     this.#unlink();
     this.#requests.linkEnded(hasReplicaFailed);
     const backoffMs = Math.min(cluster.limits.backoffMs, BACKOFF_MS_MIN * 2 ** this.#failures++);
-    this.#backoff = setTimeout(() => cluster.request(this.#open), (backoffMs * (1 + Math.random())) / 2);
+    this.#backoff = setTimeout(
+      () => cluster.request(this.#open, this.#failuresAt),
+      (backoffMs * (1 + Math.random())) / 2,
+    );
   }
 
   #giveUp(why: string): void {

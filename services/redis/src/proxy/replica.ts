@@ -40,6 +40,8 @@ export class Replica {
   /** The time since the last input, and the part of it in which a ready replica was heard. */
   #silentMs = 0;
   #lagMs = 0;
+  /** The logged reason for the state. */
+  #why: string | undefined;
   #isClosed = false;
 
   constructor(address: Address, host: ReplicaHost) {
@@ -131,8 +133,9 @@ export class Replica {
   }
 
   #enter(state: Replica["state"], why?: string): void {
-    if (state === this.state || this.#isClosed) return;
+    if ((state === this.state && why === this.#why) || this.#isClosed) return;
     this.state = state;
+    this.#why = why;
     this.#host.changed(this, why);
   }
 }

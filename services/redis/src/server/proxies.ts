@@ -24,6 +24,7 @@ export class Proxies {
   /** A replica that is cut off reports a quorum until its links time out. A read that waits without commits shows that earlier. */
   readiness(): Readiness {
     if (!this.#replica.ready().ready) return "unready";
+    if ((this.#replica.syncingMs ?? 0) > SLOW_MS) return "slow";
     if (this.#replica.appliedIndex !== this.#index) this.#readSince &&= performance.now();
     this.#index = this.#replica.appliedIndex;
     if (this.#readSince !== undefined) return performance.now() - this.#readSince > SLOW_MS ? "slow" : "ready";

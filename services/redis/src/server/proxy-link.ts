@@ -36,6 +36,9 @@ interface OpenRequest {
 const SESSION_NAME_BYTES_MAX = 64;
 const NO_NUMBER = "ERR the proxy has sent this write without a number; restart the proxy";
 
+/** Whether a tenant lacks steps or connections. A switch can then succeed later, or at another replica. */
+const isQuota = (reply: Reply): boolean => reply.kind === "error" && reply.text.startsWith("QUOTA ");
+
 export class ProxyLink {
   readonly state: LinkState;
   readonly #name: ByteString;
@@ -205,7 +208,7 @@ export class ProxyLink {
     // The proxy already has these changes.
     this.state.takeFrames();
     if (reply.kind !== "error" || this.#client.isEnding) return;
-    if (isPassingRefusal(reply)) this.leave();
+    if (isPassingRefusal(reply) || isQuota(reply)) this.leave();
     else this.#output.disconnect("not-restored");
   }
 
@@ -225,7 +228,7 @@ export class ProxyLink {
       words,
       () => session.attach(),
       (reply) => {
-        if (needsRepeat(reply) || isPassingRefusal(reply)) return this.leave();
+        if (needsRepeat(reply) || isPassingRefusal(reply) || (generation > 1 && isQuota(reply))) return this.leave();
         if (isShortage(reply)) return this.#send(FRAME.shortage);
         this.#session = reply.kind === "error" ? undefined : session;
         this.#writeRefusal = reply.kind === "error" ? reply.text : NO_NUMBER;

@@ -80,7 +80,7 @@ export const TRAIT = {
   mayFail: 8,
 } as const;
 
-/** The answer of a replica about itself. A `slow` replica believes that it has a quorum, but its reads wait. */
+/** The answer of a replica about itself. A `slow` replica believes that it has a quorum, but its reads or writes wait. */
 export type Readiness = "ready" | "slow" | "unready";
 
 /** The time-out of a proxy's session. It exceeds the longest wait for large commands. */

@@ -354,7 +354,40 @@ describe("the proxy", () => {
   });
 });
 
+describe("a tenant behind the proxy", () => {
+  async function signIn({ connect, direct }: TestProxy, quotas: string): Promise<RespClient> {
+    const token = "t".repeat(32);
+    await ask(
+      direct,
+      `USER.RULES default on nopass ~* +@all; TENANT.SET t ${quotas}; USER.SET u TOKEN ${token} +@all TENANT t`,
+    );
+    const client = await connect();
+    expect(await ask(client, `AUTH ${token}`)).toBe("OK");
+    return client;
+  }
+
+  it("does not lose its quota to the replies of a pipeline", async () => {
+    const client = await signIn(await openTestProxy(), "BYTES 50000");
+    expect(await ask(client, `SETRANGE large 5000 x${"; GET large; APPEND log x".repeat(15)}`)).not.toContain("OOM");
+  });
+
+  it("waits for a free connection in a switch", async () => {
+    const test = await openTestProxy();
+    const client = await signIn(test, "CONNECTIONS 1");
+    test.links[0]!.break();
+    await waitUntil(() => test.links.length > 2);
+    test.links[0]!.destroy();
+    expect(await ask(client, "INCR n")).toBe(":1");
+  });
+});
+
 describe("a replica", () => {
+  it("reports that it is slow while a sync hangs", async () => {
+    const { direct, replica } = await openTestProxy();
+    Object.assign(replica, { syncingMs: 2000 });
+    expect(await ask(direct, "PROXY STATUS")).toContain("slow");
+  });
+
   it("makes the proxy close a client that exceeds the replica's memory for clients, and repeat nothing", async () => {
     const { connect, direct, refusals } = await openTestProxy({ server: { clientMemoryBytes: 100_000 } });
     const client = await connect();
@@ -434,6 +467,17 @@ describe("the proxy spreads no harm:", () => {
     const client = await connect();
     send(client, "PING");
     expect(await client.end()).toBe("-ERR max number of clients reached\r\n");
+  });
+
+  it("a client that a full replica refuses gets another one", async () => {
+    const { connect, proxy, relays } = await openTestProxy({ relays: 2 });
+    const full = await openTestServer({ maxclients: 1 });
+    await ask(await full.connect(), "PING");
+    relays[0]!.target = full.port;
+    const [refusing] = proxy.cluster.replicas.values();
+    Object.defineProperty(refusing, "member", { get: () => "other", set: () => {} });
+    for (const count of [1, 2, 3]) expect(await ask(await connect(), "INCR n")).toBe(`:${count}`);
+    expect(relays[0]!.wires.length).toBeGreaterThan(2);
   });
 
   it("a client that waits for its turn to connect gets no error", async () => {

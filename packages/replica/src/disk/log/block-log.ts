@@ -83,6 +83,7 @@ export class SegmentLog {
   #durable: number;
   /** The batch of records that is being written. `#next` is the batch that is written after it. */
   #current: Batch | undefined;
+  #currentSince = 0;
   #next: Batch | undefined;
   /** Segments with unsynced writes, oldest first. */
   readonly #dirty = new Set<Segment>();
@@ -194,6 +195,11 @@ export class SegmentLog {
       if (this.#current === undefined) queueMicrotask(() => void this.#run());
     }
     return this.#next.promise;
+  }
+
+  /** How long the running sync has taken so far; 0 if there is none. */
+  get syncingMs(): number {
+    return this.#current === undefined ? 0 : performance.now() - this.#currentSince;
   }
 
   /**
@@ -312,6 +318,7 @@ export class SegmentLog {
       while (this.#next !== undefined) {
         const batch = this.#next;
         this.#current = batch;
+        this.#currentSince = performance.now();
         this.#next = undefined;
         this.#writing = this.#pending;
         this.#pending = [];
