@@ -21,14 +21,15 @@
 //                                      a million keys (`disk 200000`: 200,000)
 //   npm run bench -- etcd              the etcd API compared with etcd: rates, and the pause after a kill, five runs; needs Go
 //   npm run bench -- etcd-large        the longest write during a long list, a revocation, a deletion and a compaction, five runs
-//   npm run bench -- jobs              jobs of BullMQ compared with a Redis server, three runs
+//   npm run bench -- jobs              jobs of BullMQ, and SET, compared with a Redis server, three runs
 //   npm run bench -- files             small synced files in JuiceFS compared with a Redis server, three runs
 //   npm run bench -- large             writes of 100 KiB; commands on 1,600 MiB in values of 8 MiB, compared with Redis
 //                                      (`large 32`: 32 MiB)
 //   npm run bench -- medium            only the writes of 100 KiB
 //   npm run bench -- version PATH      small and large commands compared with another version; PATH is its bundled command
 //   npm run bench -- permissions       writes of a user with key patterns, and of a tenant, compared with a cluster without users
-//   npm run bench -- proxy             writes through quorate proxy compared with HAProxy and with direct ones, three runs
+//   npm run bench -- proxy             writes through quorate proxy compared with HAProxy and with direct ones, and the pauses
+//                                      of a client whose replica fails, three runs
 //   npm run bench -- byzantine         writes with and without Byzantine tolerance, three runs
 //   npm run bench -- validators        writes of 4 to 30 Byzantine-tolerant replicas (`validators 10`: up to 10)
 //   npm run bench -- round-cost        signature checks and bytes of a round, for 4 to 100 simulated members

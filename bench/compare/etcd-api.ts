@@ -17,6 +17,8 @@ type Run = (urls: readonly string[], ...words: readonly (number | string)[]) => 
  * the CPU time stops falling, so with shorter runs it could end while Node.js is still optimizing the code.
  */
 const SECONDS = 5;
+/** The short warm-up of the first row, which shows new replicas. */
+const EARLY_SECONDS = 20;
 const STARTS = [startQuorate, startEtcd];
 const [LIST_KEYS, LIST_BYTES] = [100_000, 1024];
 const REVISIONS = 500_000;
@@ -61,17 +63,20 @@ const sum = (results: readonly Figures[], name: string): number => results.reduc
 
 async function rates(run: Run, runs: number, systems: readonly Members[]): Promise<object[]> {
   const rows: object[] = [];
-  for (const kind of ["put", "txn", "range"]) {
+  for (const kind of ["put", "put", "txn", "range"]) {
+    const isEarly = rows.length === 0;
     const measure = async ({ pids, urls }: Members) => {
       const used = (): number => cpuMicros({ pidOf: (index) => pids[index]! }, pids.length);
       const before = used();
       const { requests = 0, seconds = 0 } = await run(urls, "rate", kind, SECONDS);
       return { rate: requests / seconds, cpu: (used() - before) / requests };
     };
-    for (const system of systems) await warmUntilSteady(async () => (await measure(system)).cpu);
+    for (const system of systems)
+      if (isEarly) await run(system.urls, "rate", kind, EARLY_SECONDS);
+      else await warmUntilSteady(async () => (await measure(system)).cpu);
     const [own, peer] = await alternate(systems, runs, measure);
     rows.push({
-      request: kind,
+      request: isEarly ? `${kind}, after ${EARLY_SECONDS} s` : kind,
       "requests/s": Math.round(median(own, "rate")),
       "etcd: requests/s": Math.round(median(peer, "rate")),
       ratio: medianOf(own.map(({ rate }, at) => rate! / peer[at]!["rate"]!)).toFixed(2),

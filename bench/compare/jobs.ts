@@ -1,12 +1,13 @@
-// Measures BullMQ jobs on three replicas, compared with one redis-server that syncs each write. The runs of both alternate.
+// Measures BullMQ jobs and SET on three replicas, compared with one redis-server that syncs each write. The runs of both alternate.
 import { spawnSync } from "node:child_process";
 import { Queue, Worker } from "bullmq";
+import type { Findings } from "../../packages/sim/src/cli/experiment.ts";
 import { copyBundle } from "../cluster/bundle.ts";
 import { medianOf } from "../cluster/median.ts";
 import { Members, startReplicas } from "../cluster/members.ts";
 import { type Network, onLoopback } from "../cluster/network.ts";
 import { warmUntilSteady } from "../cluster/steady.ts";
-import { cpuMicros } from "./compare.ts";
+import { cpuMicros, measureInTurns, WRITES, warmUp } from "./compare.ts";
 
 /** The number of jobs in one run. With fewer jobs, a run of Redis would mostly measure the start of the worker. */
 const JOBS = 5_000;
@@ -21,12 +22,13 @@ export interface System {
   readonly members: Members;
 }
 
-export async function benchJobs(runs: number): Promise<object[]> {
+export async function benchJobs(runs: number): Promise<Findings> {
   const bundle = await copyBundle();
   process.once("exit", bundle.remove);
   const network = await onLoopback(3);
   const systems: System[] = [{ name: "Quorate", network, members: await startReplicas(network, bundle) }];
-  if (spawnSync("redis-server", ["--version"]).status === 0) systems.push(await startRedis());
+  const version = /v=(\S+)/.exec(String(spawnSync("redis-server", ["--version"]).stdout))?.[1];
+  if (version !== undefined) systems.push(await startRedis());
   try {
     for (const system of systems)
       await warmUntilSteady(async () => {
@@ -48,10 +50,22 @@ export async function benchJobs(runs: number): Promise<object[]> {
         ratio: medianOf(rates[0]!.map((rate, run) => rate / (rates[1]?.[run] ?? Number.NaN))).toFixed(3),
       });
     }
-    return rows;
+    return {
+      tables: { "": rows, SET: [await sets(systems, runs)] },
+      notes: [`Redis ${version ?? "is not installed"}`],
+    };
   } finally {
     await Promise.all(systems.map(({ members }) => members.close()));
   }
+}
+
+async function sets(all: readonly System[], runs: number): Promise<object> {
+  const systems = all.map((system) => ({ ...system, name: "redis" }) as const);
+  for (const system of systems) await warmUp(system);
+  const load = WRITES.at(-1)!;
+  const { medians, ratio } = await measureInTurns(systems, load, runs);
+  const [own, peer] = medians.map(({ perSecond }) => Math.round(perSecond));
+  return { connections: load.connections, "writes/s": own, Redis: peer, ratio: peer && ratio };
 }
 
 export async function startRedis(): Promise<System> {

@@ -1,14 +1,17 @@
 // The cost of `quorate proxy`, compared with direct connections and with HAProxy. The three take turns on one cluster.
 import { readFileSync } from "node:fs";
-import { beginScope, endScope } from "@quorate/test-kit";
+import { beginScope, endScope, pause, RespClient } from "@quorate/test-kit";
 import { hasHaproxy, startHaproxyProcess } from "@quorate/test-kit/haproxy";
-import { startProcessCluster } from "@quorate/test-kit/process-cluster";
-import { startProxy } from "@quorate/test-kit/proxy";
+import { type ProcessCluster, startProcessCluster } from "@quorate/test-kit/process-cluster";
+import { type ProxyProcess, startProxy } from "@quorate/test-kit/proxy";
+import type { Findings } from "../../packages/sim/src/cli/experiment.ts";
 import { medianOf } from "../cluster/median.ts";
 import { cpuMicros, runLoad } from "./compare.ts";
 
 const MEASURED_MS = 6_000;
 const WARM_UP_RUNS = 2;
+/** How long a client writes before a fault, and after its start. */
+const [CALM_MS, FAULT_MS] = [1_000, 2_000];
 
 interface Way {
   readonly name: string;
@@ -60,7 +63,49 @@ async function compare(ways: readonly Way[], replicas: readonly number[], connec
   });
 }
 
-export async function benchProxy(runs: number): Promise<object[]> {
+/** Returns the longest write of the proxy's only client, while the replica of that client gets a signal. */
+async function pauseAfter(
+  signal: "SIGKILL" | "SIGSTOP",
+  cluster: ProcessCluster,
+  proxy: ProxyProcess,
+): Promise<number> {
+  const client = await RespClient.connect(proxy.port);
+  await client.run("SET", "counter", "0");
+  const own = (await proxy.metric("replica_clients")).indexOf(1);
+  const fault = pause(CALM_MS).then(async () =>
+    signal === "SIGKILL" ? cluster.kill(own) : cluster.process(own).kill(signal),
+  );
+  const end = performance.now() + CALM_MS + FAULT_MS;
+  let longestMs = 0;
+  for (let count = 1; performance.now() < end; count++) {
+    const start = performance.now();
+    const reply = await client.run("INCR", "counter");
+    if (reply !== `:${count}`) throw new Error(`INCR number ${count} has returned ${reply}`);
+    longestMs = Math.max(longestMs, performance.now() - start);
+  }
+  await fault;
+  client.socket.destroy();
+  if (signal === "SIGKILL") await cluster.start(own);
+  else cluster.process(own).kill("SIGCONT");
+  await pause(CALM_MS);
+  await proxy.ready();
+  return Math.round(longestMs);
+}
+
+async function pauses(cluster: ProcessCluster, proxy: ProxyProcess, runs: number): Promise<object[]> {
+  const rows: object[] = [];
+  for (const [fault, signal] of [
+    ["frozen", "SIGSTOP"],
+    ["killed", "SIGKILL"],
+  ] as const) {
+    const times: number[] = [];
+    while (times.length < runs) times.push(await pauseAfter(signal, cluster, proxy));
+    rows.push({ "own replica": fault, "pause, ms": medianOf(times), "in the worst run": Math.max(...times) });
+  }
+  return rows;
+}
+
+export async function benchProxy(runs: number): Promise<Findings> {
   if (!hasHaproxy) throw new Error("this benchmark needs HAProxy; install it");
   beginScope();
   try {
@@ -71,7 +116,8 @@ export async function benchProxy(runs: number): Promise<object[]> {
       ...Object.entries(proxies).map(([name, { port, process }]) => ({ name, ports: [port], pids: [process.pid!] })),
     ];
     const replicas = cluster.serving.map((at) => cluster.process(at).pid!);
-    return [...(await compare(ways, replicas, 64, runs)), ...(await compare(ways, replicas, 1, runs))];
+    const costs = [...(await compare(ways, replicas, 64, runs)), ...(await compare(ways, replicas, 1, runs))];
+    return { tables: { costs, pauses: await pauses(cluster, proxies["quorate proxy"], runs) }, notes: [] };
   } finally {
     await endScope();
   }
