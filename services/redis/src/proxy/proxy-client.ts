@@ -195,7 +195,7 @@ export class ProxyClient implements LinkListener, MemoryUser {
     if (expectsInput && !replica.hasFailed) link.silentMs += checkMs;
     const leaves = replica.isFailing && replica.unreadyMs >= this.#graceMs(link) && cluster.isReady;
     if (leaves && link.isRestored && requests.count > 0) this.#departures++;
-    if (leaves || link.silentMs >= patienceMs) this.#switch(replica.hasFailed);
+    if (leaves || link.silentMs >= this.#silentMsMax(link)) this.#switch(replica.hasFailed);
     if (link !== this.#link || !link.isRestored || replica.state !== "ready" || requests.isAttaching) return false;
     // A replica ends other waits earlier, so a request that waits this long waits for a key.
     if (link.silentMs < patienceMs / 2 && (this.#workedMs += checkMs) >= patienceMs) {
@@ -203,6 +203,14 @@ export class ProxyClient implements LinkListener, MemoryUser {
       requests.acquit();
     }
     return true;
+  }
+
+  /** A ready replica may accept no connection, for example in a flood. A new link has sent no request, so leaving it costs little. */
+  #silentMsMax({ isRestored, replica }: Link): number {
+    const { cluster } = this.#host;
+    const { patienceMs, silenceMs } = cluster.limits;
+    const mayLeave = !isRestored && !this.#hasClosed && cluster.hasUntried(this.#failuresAt, replica);
+    return mayLeave ? 2 * silenceMs : patienceMs;
   }
 
   /** Returns how long a link stays at a replica that is not ready. That replica may only be busy, perhaps with these requests. */

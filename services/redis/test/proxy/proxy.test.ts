@@ -14,6 +14,12 @@ const blocked = (direct: RespClient, count: number) => until(direct, "INFO clien
 const sessionsOf = async (direct: RespClient): Promise<readonly string[]> =>
   (await ask(direct, "SESSION.LIST")).match(/\d+\.\d+\.\w+/g) ?? [];
 
+/** Makes the proxy take its first relay for another member than the other relays. */
+function nameApart({ cluster }: TestProxy["proxy"]): void {
+  const [first] = cluster.replicas.values();
+  Object.defineProperty(first, "member", { get: () => "other", set: () => {} });
+}
+
 /** Returns a client whose second INCR is unanswered. If the link holds only the replies, that INCR is applied. */
 async function withOpenWrite(
   { connect, direct, links }: TestProxy,
@@ -166,6 +172,16 @@ describe("the proxy", () => {
     const client = await withOpenWrite(test, "replies");
     test.limit({ patienceMs: 400 });
     expect(await client.reply()).toBe(":2");
+  });
+
+  it("soon leaves a ready replica that does not answer a new link", async () => {
+    const test: TestProxy = await openTestProxy({
+      relays: 2,
+      onLink: (wire) => (wire.holds = test.links.length === 1 ? "requests" : undefined),
+    });
+    nameApart(test.proxy);
+    test.limit({ silenceMs: 200 });
+    expect(await ask(await test.connect(), "INCR n")).toBe(":1");
   });
 
   it("gives up without a quorum, and resolves the open write before the next command", async () => {
@@ -474,8 +490,7 @@ describe("the proxy spreads no harm:", () => {
     const full = await openTestServer({ maxclients: 1 });
     await ask(await full.connect(), "PING");
     relays[0]!.target = full.port;
-    const [refusing] = proxy.cluster.replicas.values();
-    Object.defineProperty(refusing, "member", { get: () => "other", set: () => {} });
+    nameApart(proxy);
     for (const count of [1, 2, 3]) expect(await ask(await connect(), "INCR n")).toBe(`:${count}`);
     expect(relays[0]!.wires.length).toBeGreaterThan(2);
   });
