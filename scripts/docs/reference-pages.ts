@@ -129,9 +129,9 @@ function limits(): readonly string[] {
       ["sessions", count(machine.sessionsMax), "`ERR`; see `SESSION.LIST` and `SESSION.END`"],
       ["sessions of a user", count(machine.sessionsPerUserMax), "the same"],
       [
-        "replies that the sessions of a user keep",
+        "replies that the sessions of a user keep, or all sessions without users",
         size(machine.recordBytesPerUserMax),
-        "each session runs one command at a time; a command with a reply above 1 KiB fails",
+        "each session runs one command at a time; a command with a reply above 1 KiB fails. End idle sessions with `SESSION.END`",
       ],
       ["timers of a user", count(machine.timersPerUserMax), "`ERR`; see `TIMER.LIST` and `TIMER.CANCEL`"],
     ]),

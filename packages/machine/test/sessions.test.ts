@@ -90,6 +90,13 @@ describe("a session", () => {
     expect(driver.send(next, { ...next, acknowledgedUpTo: 1 })).toEqual([expect.stringMatching(/WINDOW/), value]);
   });
 
+  it("runs its oldest command, even if later ones have filled it with replies", () => {
+    const driver = new SessionDriver({ config: { sessionReplyBytesMax: 500 } });
+    driver.run("SET", "long", "x".repeat(1000));
+    const [value, ...others] = driver.send(...[3, 2, 1].map((sequence) => ({ sequence, words: ["GET", "long"] })));
+    expect(others).toEqual([expect.stringMatching(/WINDOW/), value]);
+  });
+
   it("defers a kept error too", () => {
     const driver = new SessionDriver({ config: { replyBytesPerCommit: 3000 } });
     const fail = { sequence: 1, words: ["EVAL", "return {err = ('e'):rep(2000)}", "0"] };

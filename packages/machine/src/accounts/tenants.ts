@@ -139,12 +139,12 @@ export class Tenants {
   }
 
   /**
-   * Returns the bytes that may still be added to a database. For a tenant with a byte quota, that is `tolerance` times the
+   * Returns the bytes that may still be added to a database. For a tenant with a byte quota, that is `BYTES_TOLERANCE` times the
    * quota, minus the bytes in use. For any other database, it is `Infinity`.
    */
-  spareBytes(database: number, tolerance: number = BYTES_TOLERANCE): number {
+  spareBytes(database: number): number {
     const quota = this.at(database)?.bytes ?? 0;
-    return quota === 0 ? Infinity : tolerance * quota - this.usageOf(database).bytes;
+    return quota === 0 ? Infinity : BYTES_TOLERANCE * quota - this.usageOf(database).bytes;
   }
 
   /** Throws if a command has added keys or bytes beyond a quota. A tenant above its quota can still remove data. */

@@ -42,12 +42,19 @@ export interface ProxyHost {
   closed(client: ProxyClient): void;
 }
 
-export class ProxyClient implements LinkListener, MemoryUser {
+export class ProxyClient implements LinkListener {
   readonly #socket: Socket;
   readonly #host: ProxyHost;
   readonly #input = new ChunkQueue();
   readonly #parser: RequestParser;
   readonly #requests: Requests;
+  readonly #account: MemoryUser = {
+    disconnect: () => {
+      const { remoteAddress: host, remotePort: port } = this.#socket;
+      this.#host.logger.warn({ host, port }, "closed the client with the largest buffers, because the memory is full");
+      this.disconnect();
+    },
+  };
   #link: Link | undefined;
   /** `new`: no request has arrived yet. `finished`: only the last output remains. */
   #phase: "new" | "linking" | "served" | "finished" = "new";
@@ -63,7 +70,7 @@ export class ProxyClient implements LinkListener, MemoryUser {
   #failures = 0;
   #departures = 0;
   readonly #failuresAt = new Map<Replica, number>();
-  /** How long the oldest request has waited for a replica, and how long the current link has worked without a reply. */
+  /** How long the oldest request or a subscriber has waited for a replica, and how long the current link has worked without a reply. */
   #waitedMs = 0;
   #workedMs = 0;
   #backoff: NodeJS.Timeout | undefined;
@@ -96,7 +103,7 @@ export class ProxyClient implements LinkListener, MemoryUser {
   disconnect(): void {
     this.#socket.destroy();
     this.#finish();
-    this.#host.memory.reserve(this, 0);
+    this.#host.memory.reserve(this.#account, 0);
     this.#host.closed(this);
   }
 
@@ -172,7 +179,9 @@ export class ProxyClient implements LinkListener, MemoryUser {
     const link = this.#link;
     if (this.#hasClosed && link === undefined && this.#host.cluster.hasOutage) this.#finish();
     const isServed = link === undefined ? this.#host.cluster.isPacing(this.#open) : this.#checkLink(link);
-    if (!isServed && this.#phase !== "finished" && this.#requests.count > 0) this.#waitedMs += checkMs;
+    const missesMessages = link?.isRestored !== true && this.#requests.state.isListening && this.#host.cluster.isReady;
+    if (!isServed && this.#phase !== "finished" && (this.#requests.count > 0 || missesMessages))
+      this.#waitedMs += checkMs;
     const missing = this.#requests.lacksSession ? "free session" : "replica with a quorum";
     if (this.#waitedMs >= waitMs) this.#giveUp(`the proxy has found no ${missing} for ${waitMs} ms`);
     if (this.#requests.check() || !isServed) this.#advance();
@@ -258,7 +267,7 @@ export class ProxyClient implements LinkListener, MemoryUser {
     // A client that writes a whole pipeline before it reads would wait for the proxy in turn.
     setPaused(socket, requests.isFull && !awaitsClient);
     this.#host.memory.reserve(
-      this,
+      this.#account,
       input.bytes + parser.heldBytes + requests.heldBytes + socket.writableLength + (link?.heldBytes ?? 0),
     );
   }
@@ -294,7 +303,8 @@ export class ProxyClient implements LinkListener, MemoryUser {
     this.#noteProgress();
     this.#host.counts.givenUp += this.#requests.count;
     const { errors, mayContinue } = this.#requests.giveUp(why);
-    if (mayContinue) this.#output += errors;
+    // A subscriber without a request would not learn of the failure otherwise.
+    if (mayContinue && errors !== "") this.#output += errors;
     else this.#finish(errors);
   }
 

@@ -382,9 +382,13 @@ describe("a tenant behind the proxy", () => {
     return client;
   }
 
-  it("does not lose its quota to the replies of a pipeline", async () => {
-    const client = await signIn(await openTestProxy(), "BYTES 50000");
-    expect(await ask(client, `SETRANGE large 5000 x${"; GET large; APPEND log x".repeat(15)}`)).not.toContain("OOM");
+  it("loses a subscriber's connection that no replica takes", async () => {
+    const test = await openTestProxy({ limits: { backoffMs: 100 } });
+    const client = await signIn(test, "CONNECTIONS 1");
+    await ask(client, "SUBSCRIBE news");
+    test.limit({ waitMs: 200 });
+    test.links[0]!.break();
+    expect(await client.end()).toBe("");
   });
 
   it("waits for a free connection in a switch", async () => {

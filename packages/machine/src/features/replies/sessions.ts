@@ -24,7 +24,6 @@ import { sized, U48_MAX, Unpacker, u48, varint } from "../../base/packing.ts";
 import type { ErrorReply, Reply } from "../../base/reply.ts";
 import type { BuiltInDeadline, KernelContext } from "../../run/kernel-context.ts";
 import type { RecordKind } from "../../run/module.ts";
-import { SHORT_REPLY_BYTES } from "../../run/stages/reply-budget.ts";
 
 /** A decoded copy of a session's record. The methods of `Sessions` change the copy, and then write it. */
 export interface Session {
@@ -89,7 +88,7 @@ interface Attempt {
 const APPLIED = "a";
 const REJECTED = "r";
 const INLINE_BYTES_MAX = 128;
-/** The part of the free quota that the replies of one session may take, so that pipelines leave room for data and for each other. */
+/** The part of a user's free quota that the replies of one session may take, so that pipelines leave room for each other. */
 const FREE_SHARE = 1 / 8;
 
 const UNUSED = { acknowledged: 0, replyBytes: 0, generation: 0, lastOrdered: 0, inline: "", inlineSequence: 0 };
@@ -211,7 +210,8 @@ export class Sessions {
       return known.length > attempt.replyBytesMax ? errors.replyDeferred.reply() : unpackReply(known.slice(1));
     }
     const deletedBytes = this.#acknowledge(id, session, acknowledgedBy(attempt.numbering));
-    const refused = orderError(session, attempt) ?? this.windowError(session, sequence) ?? this.#roomError(session);
+    const refused =
+      orderError(session, attempt) ?? this.windowError(session, sequence) ?? this.#roomError(session, sequence);
     if (refused !== undefined) this.#write(id, session);
     const reply = refused ?? this.#runNew(id, session, attempt);
     // Charge for the acknowledged replies only afterwards: a command in parts needs its full limits, because it must not be
@@ -220,27 +220,24 @@ export class Sessions {
     return reply;
   }
 
-  /** Returns how many more bytes of replies the quotas of the session's user and tenant allow. */
-  #spareBytes({ owner, tenant }: Session, tenantTolerance?: number): number {
-    const { config, tenants } = this.#context;
-    const ofUser = config.recordBytesPerUserMax - this.#outcomes.usageOf(owner.id).bytes;
-    return Math.min(ofUser, tenants.spareBytes(tenant, tenantTolerance));
+  /** Returns how many more bytes of replies the sessions of this session's user may keep. */
+  #spareOfUser({ owner }: Session): number {
+    return this.#context.config.recordBytesPerUserMax - this.#outcomes.usageOf(owner.id).bytes;
   }
 
-  #roomError(session: Session): ErrorReply | undefined {
-    const { replyBytes } = session;
-    // A user above a quota can still delete data, with one command at a time.
-    if (replyBytes === 0) return undefined;
-    const hasRoom =
-      replyBytes <= this.#context.config.sessionReplyBytesMax &&
-      (replyBytes <= SHORT_REPLY_BYTES
-        ? this.#spareBytes(session) >= 0
-        : replyBytes <= FREE_SHARE * this.#spareBytes(session, 1));
+  #roomError(session: Session, sequence: number): ErrorReply | undefined {
+    const [{ config, tenants }, { acknowledged, replyBytes, tenant }] = [this.#context, session];
+    // A user above a quota can still delete data, with one command at a time. And a client cannot acknowledge any reply while its
+    // oldest command is refused.
+    if (replyBytes === 0 || sequence === acknowledged + 1) return undefined;
+    const bytesMax = Math.min(config.sessionReplyBytesMax, FREE_SHARE * this.#spareOfUser(session));
+    const hasRoom = replyBytes <= bytesMax && tenants.spareBytes(tenant) >= 0;
     return hasRoom ? undefined : errors.unacknowledgedReplies.reply(replyBytes);
   }
 
   #runNew(id: ByteString, before: Session, { blocks, isLate, numbering, run, start }: Attempt): Reply {
-    const reply = isLate ? errors.commandExpired.reply() : run(this.#spareBytes(before));
+    const spareBytes = Math.min(this.#spareOfUser(before), this.#context.tenants.spareBytes(before.tenant));
+    const reply = isLate ? errors.commandExpired.reply() : run(spareBytes);
     if (reply === POSTPONED) return reply;
     // The command may have closed this session or resolved another of its numbers.
     const session = this.#sessions.get(id) === this.#record ? before : this.read(id);

@@ -65,6 +65,16 @@ describe.each<{ readonly name: string; readonly open: () => Promise<Subject> }>(
     await opened.close();
   });
 
+  it("reports the age of a sync only while that sync runs", async () => {
+    const { log } = await open();
+    log.append(records(1, 3));
+    const synced = log.sync();
+    await Promise.resolve();
+    expect(log.syncingMs).toBeGreaterThan(0);
+    await synced;
+    await expect.poll(() => log.syncingMs).toBe(0);
+  });
+
   it("has a prefix of the appended records when it is opened again, and continues", async () => {
     const { again, log } = await open();
     log.append(records(1, 40));
