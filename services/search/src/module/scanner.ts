@@ -123,4 +123,8 @@ export class Scanner {
   }
 }
 
+/** Returns the offset of the first match of a pattern, or -1. A backslash and its next character count as two underscores. */
+export const searchUnescaped = (text: ByteString, pattern: RegExp): number =>
+  text.replace(/\\./gs, "__").search(pattern);
+
 export const unescaped = (text: ByteString): ByteString => (text.includes("\\") ? text.replace(/\\(.)/gs, "$1") : text);

@@ -118,6 +118,50 @@ describe("FT.SEARCH", () => {
     (query) => expect(driver.find("i", query)).toMatch(/^ERR Syntax error in the query/),
   );
 
+  describe.each(["DIALECT 1", "DIALECT 2"])("with %s", (dialect) => {
+    const people = new SearchDriver({ config: FEW_STEPS });
+    people.do("FT.CREATE i SCHEMA t TEXT g TAG hidden TEXT SORTABLE NOINDEX");
+    people.do("HSET a hidden word t", "George W. O'Brien, 2 * 3", "g", "science fiction,x  y,(50%),-5,a-b@c.d");
+
+    it.each([
+      "(@t:'george w')",
+      "( (@t:'george w') (@t:'w') )",
+      "'george w'",
+      "w'g*ge'",
+      "george?brien^2",
+      '"2 * 3"',
+      "@g:{ science \t fiction }",
+      "@g:{science  fi*}",
+      "@g:{x\\ \\ y}",
+      '@g:{\\(50\\%\\)} @g:{"(50%)"}',
+      "@g:{-5} @g:{a-b@c.d}",
+    ])("%s finds its key", (query) => expect(people.find("i", query, dialect)).toEqual(["a"]));
+
+    it.each(["@hidden:word", "o\\'brien", "ge?rge"])("%s finds nothing, as in Redis", (query) =>
+      expect(people.find("i", query, dialect)).toEqual([]),
+    );
+
+    it.each([
+      ["@g:{%novle%}", 4, "\\%"],
+      ["@g:{-poem}", 4, "\\-"],
+      ["@g:{novel -poem}", 10, "\\-"],
+      ["@g:{x | ~poem}", 8, "\\~"],
+      ["@g:{(novel|poem)}", 4, "\\("],
+      ["@g:{a\\,b,c}", 8, "\\,"],
+      ["@g:{n?vel}", 5, `\\? | "<tag>" | w'<pattern>'`],
+      ["@g:{x @g:{y}", 9, "\\{"],
+      ["x ge*ge", 2, "w'<pattern>'"],
+      ['x w"ge?rge"', 2, "w'<pattern>'"],
+      ['"x geo*"', 0, "<word>*"],
+      ['"*orge"', 0, "<word>*"],
+      ["ismissing(g)", 10, "@"],
+    ])("%s gets an error at offset %i that suggests %s", (query, offset, expected) => {
+      expect(people.find("i", query, dialect)).toContain(
+        `offset ${offset} near '${query.slice(offset)}': expected ${expected}`,
+      );
+    });
+  });
+
   it.each([
     ["(a b", "ERR Syntax error in the query at offset 4 near '': expected )"],
     ["x @year:[1 x]", "ERR Syntax error in the query at offset 11 near 'x]': expected <number>"],

@@ -4,13 +4,15 @@ import { errors, excerpt } from "../errors.ts";
 import { tagOf, trimmed } from "../indexes/entries.ts";
 import { numberIn, vectorIn } from "../indexes/numbers.ts";
 import type { Field, FieldType, Flag, Schema } from "../indexes/schema.ts";
-import { type Grammar, Scanner, unescaped } from "../scanner.ts";
+import { type Grammar, Scanner, searchUnescaped, unescaped } from "../scanner.ts";
 import type { Steps } from "../steps.ts";
 import type { Bound, Node, Pattern, VectorSearch } from "./node.ts";
 import { literally, wildcardPattern } from "./patterns.ts";
 
 const GRAMMAR: Grammar = { error: errors.querySyntax, bytesMax: 1024 * 1024, depthMax: 32 };
 const NAME = /[\w\x80-\xff]+/y;
+/** Matches a character that looks like an operator in a tag without quotes. The sign of a number is not an operator. */
+const TAG_OPERATOR = /[(){[\]%~?,;"$]|^!|^-(?!\d)/;
 export const METERS: ReadonlyMap<string, number> = new Map(Object.entries({ m: 1, km: 1000, mi: 1609.34, ft: 0.3048 }));
 
 /** A field that a query names, with the offset of the name in the query. */
@@ -117,13 +119,25 @@ export class FieldParser {
     const exact = quoted === undefined ? this.parameter() : unescaped(quoted);
     const after = exact !== undefined && from.takeHere("*") ? "*" : "";
     if (before + after !== "") return pattern(before + literally(exact!) + after);
-    const raw = exact ?? from.until("|}");
-    if (exact === undefined && trimmed(raw) === "") from.fail("<tag>");
-    const hasWildcard = exact === undefined && raw.replace(/\\./gs, "").includes("*");
-    if (hasWildcard) return pattern(trimmed(raw));
+    const raw = exact ?? this.#unquotedTag();
+    if (exact === undefined && searchUnescaped(raw, /\*/) >= 0) return pattern(trimmed(raw));
     const tag = tagOf(named.field, trimmed(exact ?? unescaped(raw)));
     if (tag === "") this.flagged(named, "INDEXEMPTY");
     return tag;
+  }
+
+  /** Reads a tag without quotes, and keeps its backslashes. As in Redis, the white space between two words counts as one space. */
+  #unquotedTag(): ByteString {
+    const { from } = this;
+    const words: ByteString[] = [];
+    do {
+      const { at } = from;
+      const word = from.until(" \t\r\n|}") || from.fail("<tag>");
+      const operator = searchUnescaped(word, TAG_OPERATOR);
+      if (operator >= 0) from.fail(`\\${word[operator]} | "<tag>" | w'<pattern>'`, at + operator);
+      words.push(word);
+    } while (!["", "|", "}"].includes(from.peek()));
+    return words.join(" ");
   }
 
   /** Reads a numeric range, a geo radius or a vector range, after its opening `[`. */

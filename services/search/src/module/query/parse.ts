@@ -1,7 +1,7 @@
 // Parses the query language of Redis. A function returns undefined for a part that has only stop words; the query ignores it.
 import type { ByteMap, ByteString } from "@quorate/machine";
 import type { Field, Schema } from "../indexes/schema.ts";
-import type { Scanner } from "../scanner.ts";
+import { type Scanner, searchUnescaped } from "../scanner.ts";
 import type { Steps } from "../steps.ts";
 import { stemOf } from "../text/stem.ts";
 import { type Language, termOf, tokensOf } from "../text/tokens.ts";
@@ -28,7 +28,10 @@ export interface QuerySettings {
 }
 
 const ADJACENT: Nearness = { slop: 0, isOrdered: true };
-const IS_MISSING = [/ismissing\s*/iy, /\(\s*/y, /@/y];
+const IS_MISSING = [/ismissing\s*/iy, /\(\s*/y];
+/** Matches the word `w` before a closing quote, as in Redis OM's `(@name:'george w')`. It does not begin a pattern. */
+const LAST_WORD_W = /w'(?![^\t\r\n )|])/y;
+const WORD_START = /[\w$\\\x80-\xff]/y;
 const WORD_ENDS = ' \t\r\n()|{}[]"*@%=~:';
 
 export function parseQuery(text: ByteString, schema: Schema, settings: QuerySettings, steps: Steps): Node {
@@ -136,8 +139,8 @@ class QueryParser {
     const words: (Node | undefined)[] = [];
     for (; ; this.#skipSingleQuote()) {
       const { at } = from;
-      const isOther = from.match(/[-$']|w'/y) !== undefined || from.takeAll(IS_MISSING);
-      const text = isOther ? "" : from.until(WORD_ENDS);
+      const isOther = () => from.match(/[-$']|w['"]/y) !== undefined || from.takeAll(IS_MISSING);
+      const text = from.match(LAST_WORD_W) ?? (isOther() ? "" : from.until(WORD_ENDS));
       if (text === "" || from.takeHere("*")) {
         from.at = at;
         return words;
@@ -167,15 +170,20 @@ class QueryParser {
     const from = this.#from;
     const { at } = from;
     if (from.takeAll(IS_MISSING)) {
+      from.expect("@");
       const field = this.#fields.flagged(this.#fields.field(), "INDEXMISSING");
       from.expect(")");
       return { kind: "missing", field };
     }
+    if (from.match(LAST_WORD_W) !== undefined) return this.#words(fields, "w", "", "");
+    if (from.sees('w"')) from.fail("w'<pattern>'");
     const wildcard = this.#fields.wildcard();
     if (wildcard !== undefined)
       return { kind: "pattern", fields, pattern: wildcardPattern(folded(wildcard), this.#steps) };
     const quoted = from.quoted();
-    if (quoted === undefined ? from.sees('*"') : from.takeHere("*")) from.fail("<word>* | *<word>", at);
+    const isPhraseWithWildcard =
+      quoted === undefined ? from.sees('*"') : from.takeHere("*") || searchUnescaped(quoted, /[^ ]\*|\*[^ ]/) >= 0;
+    if (isPhraseWithWildcard) from.fail("<word>* | *<word>", at);
     if (quoted !== undefined) return quoted === "" ? this.#emptyText(fields, at) : this.#phrase(fields, quoted);
     const fuzzy = from.match(/%{1,3}/y);
     const before = from.match(/\*(?=[\w$\\\x80-\xff])/y) ?? "";
@@ -187,6 +195,7 @@ class QueryParser {
       return { kind: "pattern", fields, pattern: fuzzyPattern(termOf(text), fuzzy.length, this.#steps) };
     }
     const after = from.match(/\*/y) ?? "";
+    if (after !== "" && from.match(WORD_START) !== undefined) from.fail("w'<pattern>'", at);
     return parameter === "" ? this.#emptyText(fields, at) : this.#words(fields, text, before, after);
   }
 

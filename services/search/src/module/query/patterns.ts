@@ -1,6 +1,6 @@
 // Patterns for words and tags.
 import { type ByteString, globOf } from "@quorate/machine";
-import { unescaped } from "../scanner.ts";
+import { searchUnescaped, unescaped } from "../scanner.ts";
 import { type Steps, stepNumbers, stepParsing } from "../steps.ts";
 import { pointsOf } from "../text/unicode.ts";
 import type { Pattern } from "./node.ts";
@@ -12,7 +12,7 @@ export function wildcardPattern(text: ByteString, steps: Steps): Pattern {
     text.replace(/\\.|\[/gs, (found) => (found === "[" ? "\\[" : found)),
     steps,
   );
-  const firstWildcard = text.replace(/\\./gs, "..").search(/[*?]/);
+  const firstWildcard = searchUnescaped(text, /[*?]/);
   return { text, prefix: unescaped(firstWildcard < 0 ? text : text.slice(0, firstWildcard)), matches };
 }
 
