@@ -132,14 +132,20 @@ it("an import copies documents with their expiry, and the index of the target fi
     password: "",
   });
   for (const name of ["imported", "missing"]) await source.run("FT.CREATE", name, "SCHEMA", "t", "TEXT");
+  // This database has no keys.
+  await source.run("SELECT", "3");
+  await source.run("FT.CREATE", "imported", "SCHEMA", "t", "TEXT");
   const notes: string[] = [];
   const note = (line: string) => void notes.push(line);
   await importRedis(
-    { ...serversOf(other), database: 0 },
+    { ...serversOf(other), database: undefined },
     { target: serversOf(cluster), match: undefined, replace: false, isDryRun: false, report: expect.fail, note },
     { total: 0, copied: 0, bytes: 0, kept: 0, gone: 0, failed: 0 },
   );
-  expect(notes).toEqual(['search index "missing" in database 0 is left out; create it with FT.CREATE']);
+  expect(notes).toEqual([
+    'search index "missing" in database 0 is left out; create it with FT.CREATE',
+    'search index "imported" in database 3 is left out; create it with FT.CREATE',
+  ]);
   expect(await target.run("FT.SEARCH", "imported", "word")).toMatch(/imported:1.*9007199254740993/);
   expect(await target.run("TTL", "imported:1")).toMatch(/^:3\d{3}$/);
 });

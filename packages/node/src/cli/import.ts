@@ -33,6 +33,7 @@ From Redis, Valkey or an RDB file, it copies functions, and keys of all types wi
 from the one in the URL. With --match or a database, functions are not copied. The source is only read, and a file is checked
 before the first write. Each key that cannot be copied, or that exists already, is printed to stderr with the reason. Users,
 scripts, settings and search indexes are not copied. A copy from a server without --follow names the indexes that the cluster lacks.
+From another cluster, the keys of a tenant are copied only by a user of that tenant; an administrator's import names the tenants.
 
 If the import is interrupted, run it again: it continues with the keys that are missing. A large key is read in parts, so if it
 changes meanwhile, its copy can mix old and new data. For an exact copy, stop all writers first, or use --follow.

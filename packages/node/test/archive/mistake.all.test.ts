@@ -101,11 +101,22 @@ it("the runbook restores each write before a mistake, and none after it", async 
   const signedIn = (line: string, exitCode = 0) => shell.run(`${variables!.line}\n${line}`, { exitCode });
   const call = (words: string) => signedIn(`quorate call --url https://10.0.0.1:8001 ${words}`);
   await call(`MSET ${orders(0, 10).join(" later ")} later`);
+  const token = "t".repeat(32);
+  const inSecond = (words: string, secret = "$(cat second/admin.token)") =>
+    signedIn(`QUORATE_TOKEN="${secret}" quorate call --url https://10.0.0.4:8001 ${words}`);
+  for (const words of ["TENANT.SET shop", `USER.SET mover TOKEN ${token} +@all TENANT shop`])
+    await Promise.all([call(words), inSecond(words)]);
+  await inSecond("SET order:1 private", token);
   expect(await signedIn(copy!.line.replace(/^.*?quorate/, "quorate"), EXIT.unavailable)).toContain("Set REDISCLI_AUTH");
   expect(await signedIn(`QUORATE_TOKEN= ${copy!.line}`, EXIT.unavailable)).toContain("set QUORATE_TOKEN");
   const output = await signedIn(copy!.line);
   for (const shown of copy!.output.split("\n").filter((each) => each !== "…")) expect(output).toContain(shown);
   expect(await call("MGET order:9 order:10 order:500 large")).toBe('1) "later"\n2) "paid"\n3) "open"\n4) (nil)');
+  const asTenant = await signedIn(
+    copy!.line.replace(/^.*?quorate/, `REDISCLI_AUTH=${token} QUORATE_TOKEN=${token} quorate`),
+  );
+  expect(asTenant).toContain("copied 1 of 1 keys");
+  expect(asTenant).not.toContain("left out");
 });
 
 describe.each(["plain", "encrypted"] as const)("a %s archive", (kind) => {

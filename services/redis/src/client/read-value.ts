@@ -161,7 +161,7 @@ export async function expiryOf(source: RespClient, key: ByteString): Promise<{ a
   return { at: Number(ttl) + (Number(ttl) < 0 ? 0 : seconds! * 1000 + Math.floor(micros! / 1000)), isExact: false };
 }
 
-/** Returns the databases that have keys, with the number of keys in each. With `only`, no other database is returned. */
+/** Returns the databases of a server, with the number of keys in each. With `only`, no other database is returned. */
 export async function databasesOf(
   source: RespClient,
   only: number | undefined,
@@ -172,8 +172,7 @@ export async function databasesOf(
     if (selected instanceof RespError && database === (only ?? 0) && database !== 0) throw selected;
     // A Redis cluster has only database 0, and may refuse to select it.
     if (selected instanceof RespError && database !== 0) break;
-    const keys = Number(await source.run("DBSIZE"));
-    if (keys > 0) found.push({ database, keys });
+    found.push({ database, keys: Number(await source.run("DBSIZE")) });
   }
   return found;
 }
@@ -188,6 +187,11 @@ export async function librariesOf(source: RespClient): Promise<readonly ByteStri
 /** Returns the names of the search indexes of the selected database, or none if the server refuses to list them. */
 export async function indexesOf(server: RespClient): Promise<readonly ByteString[]> {
   return itemsOf(await server.send(["FT._LIST"])).map(textOf);
+}
+
+/** Returns the names of the tenants of a cluster, or none if the server is Redis or the user may not list them. */
+export async function tenantsOf(server: RespClient): Promise<readonly ByteString[]> {
+  return itemsOf(await server.send(["TENANT.LIST"])).map(textOf);
 }
 
 /** Returns the replication id of a server, the offset after its last write, and whether it follows another server. */

@@ -1,5 +1,5 @@
 // Copies the keys of a running Redis server into a cluster. It only reads, so it also works with servers that refuse replicas.
-import { type ByteString, DATABASES } from "@quorate/machine";
+import { type ByteString, DATABASES, quote } from "@quorate/machine";
 import {
   databasesOf,
   expiryOf,
@@ -9,9 +9,17 @@ import {
   NotCopied,
   READERS,
   type Step,
+  tenantsOf,
 } from "../client/read-value.ts";
-import { RespClient, type Servers } from "../client/resp-client.ts";
-import { type ImportCounts, type ImportOptions, KeyGone, PARTIAL_KEYS, withWriter } from "./import-writer.ts";
+import { RespClient, RespError, type Servers } from "../client/resp-client.ts";
+import {
+  type ImportCounts,
+  type ImportOptions,
+  type ImportWriter,
+  KeyGone,
+  PARTIAL_KEYS,
+  withWriter,
+} from "./import-writer.ts";
 
 export interface RedisSource extends Servers {
   /** The only database to import. Default: all databases, and the functions. */
@@ -20,12 +28,13 @@ export interface RedisSource extends Servers {
 
 /** Copies the keys of a Redis server into a cluster. Updates `counts` while it runs. */
 export async function importRedis(from: RedisSource, options: ImportOptions, counts: ImportCounts): Promise<void> {
-  const { match, report } = options;
+  const { match, note, report } = options;
   const source = await RespClient.connectAny(from);
   try {
     await withWriter(options, counts, async (writer) => {
       const databases: number[] = [];
-      for (const { database, keys } of await databasesOf(source, from.database)) {
+      const all = await databasesOf(source, from.database);
+      for (const { database, keys } of all.filter((each) => each.keys > 0)) {
         if (database >= DATABASES)
           report(`database ${database} with ${keys} keys: the cluster has databases 0 to ${DATABASES - 1}`);
         else databases.push(database);
@@ -41,11 +50,31 @@ export async function importRedis(from: RedisSource, options: ImportOptions, cou
           const [type, isKept] = await Promise.all([source.run("TYPE", key), writer.keeps(key)]);
           if (!isKept) await writer.copy(key, stepsOf(source, key, String(type)), worker);
         });
-        await writer.noteIndexes(await indexesOf(source));
       }
+      await noteIndexes(
+        source,
+        writer,
+        all.slice(0, DATABASES).map(({ database }) => database),
+      );
+      for (const tenant of await tenantsOf(source))
+        note(
+          `tenant ${quote(tenant)} is left out; to copy its keys, run the import as a user of that tenant in both clusters`,
+        );
     });
   } finally {
     source.close();
+  }
+}
+
+async function noteIndexes(source: RespClient, writer: ImportWriter, databases: readonly number[]): Promise<void> {
+  // Redis lists the indexes of database 0 in every database. In a cluster, two databases can have indexes with the same name.
+  const isRedis = (await source.send(["CHANGES.RANGE"])) instanceof RespError;
+  let repeated: readonly ByteString[] = [];
+  for (const database of databases) {
+    await source.send(["SELECT", String(database)]);
+    const names = (await indexesOf(source)).filter((name) => !repeated.includes(name));
+    if (names.length > 0) await writer.noteIndexes(database, names);
+    if (isRedis && database === 0) repeated = names;
   }
 }
 

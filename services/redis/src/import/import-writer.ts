@@ -27,7 +27,7 @@ export interface ImportOptions {
   readonly isDryRun: boolean;
   /** Called for each key that could not be copied. */
   readonly report: (problem: string) => void;
-  /** Called for each key, library and search index that the import leaves out by design. */
+  /** Called for each key, library, search index and tenant that the import leaves out by design. */
   readonly note: (omission: string) => void;
 }
 
@@ -195,13 +195,13 @@ export class ImportWriter {
     }
   }
 
-  /** Names those of the source's search indexes that the selected database lacks. */
-  async noteIndexes(names: readonly ByteString[]): Promise<void> {
-    const own = await indexesOf(this.#target);
+  /** Names those of the source's search indexes that a database lacks. Call it after the last key, because it selects that database. */
+  async noteIndexes(database: number, names: readonly ByteString[]): Promise<void> {
+    // A tenant has only database 0.
+    const isMissing = (await this.#target.send(["SELECT", String(database)])) instanceof RespError;
+    const own = isMissing ? [] : await indexesOf(this.#target);
     for (const name of names.filter((each) => !own.includes(each)))
-      this.#options.note(
-        `search index ${quote(name)} in database ${this.#database} is left out; create it with FT.CREATE`,
-      );
+      this.#options.note(`search index ${quote(name)} in database ${database} is left out; create it with FT.CREATE`);
   }
 
   #keep(key: ByteString): void {

@@ -88,7 +88,12 @@ class Comparison {
       if (JSON.stringify(theirs) !== JSON.stringify(ours)) this.#differs("the functions differ");
     }
     const found = await Promise.all(sides.map((side) => databasesOf(side, source.database)));
-    for (const database of new Set(found.flat().map((each) => each.database))) {
+    for (const database of new Set(
+      found
+        .flat()
+        .filter(({ keys }) => keys > 0)
+        .map((each) => each.database),
+    )) {
       if (database >= DATABASES) this.#differs(`the cluster lacks database ${database}`);
       else await this.#compareDatabase(database);
     }
