@@ -111,6 +111,7 @@ jobs:
         with:
           go-version: stable
           cache: false
+      - run: sudo apt-get update && sudo apt-get install -y strace
       - run: bash -c "$COMMAND"
       - if: failure()
         run: echo "::error::To repeat this job, run $COMMAND"

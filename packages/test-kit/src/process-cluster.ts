@@ -79,8 +79,8 @@ export interface ProcessClusterOptions {
   readonly nodeFlags?: readonly string[];
   /** How long a replica may take to start. Default: a minute. */
   readonly readyMs?: number;
-  /** The time by which each sync of the replicas is delayed. A delay needs strace. Default: 0. */
-  readonly syncDelayMs?: number;
+  /** Returns the time by which each sync of a replica is delayed. A delay needs strace. Default: 0. */
+  readonly syncDelayMs?: (index: number) => number;
 }
 
 /** Returns the start of a command line that runs `quorate` as users do: the Node.js binary and the path of the bundle. */
@@ -109,7 +109,7 @@ export async function startProcessCluster({
   nodeFlags = [],
   operators,
   readyMs = 60_000,
-  syncDelayMs = 0,
+  syncDelayMs = () => 0,
   secure = false,
 }: ProcessClusterOptions = {}): Promise<ProcessCluster> {
   const command = [process.execPath, ...nodeFlags, entry ?? (await quorateCommand())[1]!];
@@ -167,7 +167,7 @@ interface Parts {
   readonly etcd: boolean;
   readonly ports: number[];
   readonly readyMs: number;
-  readonly syncDelayMs: number;
+  readonly syncDelayMs: (index: number) => number;
   readonly secure: boolean;
 }
 
@@ -294,7 +294,7 @@ export class ProcessCluster {
     const child = spawnGuarded(
       [
         ...[
-          ...withSlowSyncs(command, this.#parts.syncDelayMs),
+          ...withSlowSyncs(command, this.#parts.syncDelayMs(index)),
           "start",
           "--config",
           join(this.directoryOf(index), "quorate.yaml"),

@@ -12,6 +12,10 @@ export interface ProxyOptions {
   readonly port?: number;
   /** The replicas that the command names. Default: all that serve. */
   readonly replicas?: readonly number[];
+  /** The path of another build's bundled `quorate` command, to run instead of this build. */
+  readonly entry?: string;
+  /** The file descriptor that gets the proxy's log. */
+  readonly log?: number;
 }
 
 export interface ProxyProcess {
@@ -25,12 +29,16 @@ export interface ProxyProcess {
 
 export async function startProxy(cluster: ProcessCluster, options: ProxyOptions = {}): Promise<ProxyProcess> {
   const [free, metricsPort] = await freePorts(2);
-  const { port = free!, replicas = cluster.serving.toSorted((a, b) => a - b) } = options;
+  const { entry, log, port = free!, replicas = cluster.serving.toSorted((a, b) => a - b) } = options;
   const { ca } = cluster.secrets ?? {};
   const urls = replicas.map((at) => `${ca === undefined ? "redis" : "rediss"}://127.0.0.1:${cluster.redisPort(at)}`);
   const flags = ["--listen", `127.0.0.1:${port}`, "--metrics", `127.0.0.1:${metricsPort}`];
   const env = { ...environment(), NODE_EXTRA_CA_CERTS: ca };
-  const child = startProcess([...(await quorateCommand()), "proxy", ...flags, ...urls], { env });
+  const quorate = entry === undefined ? await quorateCommand() : [process.execPath, entry];
+  const child = startProcess([...quorate, "proxy", ...flags, ...urls], {
+    env,
+    stdio: ["ignore", "ignore", log ?? "ignore"],
+  });
   const metric = async (name: string): Promise<readonly number[]> => {
     const text = await (await fetch(`http://127.0.0.1:${metricsPort}/metrics`)).text();
     return [...text.matchAll(RegExp(`^quorate_proxy_${name}\\b\\S* (\\S+)$`, "gm"))].map(([, value]) => Number(value));

@@ -21,23 +21,23 @@ const higherLevel: Plugin = {
     })),
 };
 
-const otherCounts: Plugin = {
+const otherCounts = (counts: string): Plugin => ({
   name: "other-counts",
   setup: (build) =>
-    build.onLoad({ filter: /members\/counts\.ts$/ }, () => ({ contents: 'export const COUNTS = "0123456789abcdef";' })),
-};
+    build.onLoad({ filter: /members\/counts\.ts$/ }, () => ({ contents: `export const COUNTS = "${counts}";` })),
+});
 
 /**
  * Bundles the `quorate` program of an imagined release, and returns its path. The bundle is removed
- * when the current test ends, or at `endScope` outside of a test.
+ * when the current test ends, or at `endScope` outside of a test. Replicas take builds with different `counts` for different versions.
  */
-export async function bundleNextBuild(kind: "next" | "patch" = "next"): Promise<string> {
-  const folder = join(root, "packages/node/.run", `${kind}-${process.pid}`);
+export async function bundleNextBuild(kind: "next" | "patch" = "next", counts = "0123456789abcdef"): Promise<string> {
+  const folder = join(root, "packages/node/.run", `${kind}-${counts}-${process.pid}`);
   atEnd(() => rmSync(folder, { recursive: true, force: true }));
   const outfile = join(folder, "bin.mjs");
   await inOnePiece(root, `packages/node/test/levels/${kind}-build.ts`, {
     outfile,
-    plugins: [otherCounts, ...bundleOptions().plugins!, ...(kind === "next" ? [higherLevel] : [])],
+    plugins: [otherCounts(counts), ...bundleOptions().plugins!, ...(kind === "next" ? [higherLevel] : [])],
   });
   return outfile;
 }

@@ -1,6 +1,7 @@
 // Records what happens in a soak: requests with their outcomes, faults, measurements and problems.
 import type { Client, Command, Outcome } from "@quorate/client";
 import { pause, waitUntil } from "@quorate/test-kit";
+import type { Counted } from "./coverage.ts";
 import { type Failure, failureOf } from "./failure.ts";
 
 /**
@@ -26,6 +27,7 @@ export class Journal {
   readonly requests = new Map<string, Requests>();
   /** The samples of each measured size in bytes, keyed by names such as `heap of r1`. */
   readonly sizes = new Map<string, Point[]>();
+  readonly counts = new Map<Counted, number>();
   readonly events: string[] = [];
   readonly problems: string[] = [];
   /** A promise that rejects when `abort` is first called. */
@@ -68,6 +70,10 @@ export class Journal {
 
   measure(name: string, bytes: number): void {
     this.sizes.set(name, [...(this.sizes.get(name) ?? []), { minute: this.minute, value: bytes }]);
+  }
+
+  count(name: Counted, more = 1): void {
+    this.counts.set(name, (this.counts.get(name) ?? 0) + more);
   }
 
   requestsOf(name: string): Requests {

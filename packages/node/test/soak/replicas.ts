@@ -9,6 +9,7 @@ import { operatorsVote } from "@quorate/core";
 import { makeEncryptionKey } from "@quorate/replica";
 import { pause, RespClient, temporaryDirectory, waitUntil } from "@quorate/test-kit";
 import { type ProcessCluster, quorateCommand, startProcessCluster } from "@quorate/test-kit/process-cluster";
+import type { Counted } from "./coverage.ts";
 import { type Journal, PATIENCE_MS } from "./journal.ts";
 import { connectAs, FIRST_USER, KEYS, otherUsers, PROGRAMS } from "./users.ts";
 
@@ -39,6 +40,10 @@ export const LASTING = 0;
 const HEAP = "--max-old-space-size=512";
 const PROBE = ["--expose-gc", "--import", new URL("heap-probe.mjs", import.meta.url).href];
 const LOG_CHARS = 3000;
+/** Each delay is above the 1 ms from which a member sends riders. They differ, so that others can commit a rider before its sync. */
+const SYNC_DELAYS_MS = [4, 2, 12, 7];
+
+const syncDelayMs = (index: number): number => SYNC_DELAYS_MS[index % SYNC_DELAYS_MS.length]!;
 
 export const nameOf = (index: number): string => `r${index + 1}`;
 
@@ -63,6 +68,7 @@ export async function startReplicas(mode: Mode, ledger: object, journal: Journal
     ledger,
     nodeFlags: [HEAP, ...PROBE],
     readyMs: PATIENCE_MS,
+    syncDelayMs,
   });
   return new Replicas({ cluster, encryptionFile, entry, journal, mode });
 }
@@ -73,10 +79,13 @@ export class Replicas {
   readonly encryptionFile: string;
   /** The indexes of the current members, including those that are down. The soak's clients choose their replicas from this list. */
   members: readonly number[];
-  /** The path of the `quorate` bundle that replicas start with. */
+  /** The path of the newest `quorate` bundle. New members start with it; the others keep their bundle until `install`. */
   entry: string;
   readonly #journal: Journal;
   readonly #mayEnd = new WeakSet<ChildProcess>();
+  readonly #installed = new Map<number, string>();
+  /** The highest value of each counter that the journal has got, keyed by the id of the process and the name. */
+  readonly #counted = new Map<string, number>();
   #admin: Client | undefined;
 
   constructor(parts: Pick<Replicas, "cluster" | "encryptionFile" | "entry" | "mode"> & { readonly journal: Journal }) {
@@ -87,7 +96,15 @@ export class Replicas {
     this.#journal = parts.journal;
     this.members = this.cluster.serving.toSorted();
     this.cluster.administer = (words) => this.change(words);
-    for (const index of this.members) this.#watch(index);
+    for (const index of this.members) {
+      this.#installed.set(index, this.entry);
+      this.#watch(index);
+    }
+  }
+
+  /** The members that lack the newest bundle. */
+  get outdated(): readonly number[] {
+    return this.members.filter((index) => this.#entryOf(index) !== this.entry);
   }
 
   get urls(): readonly string[] {
@@ -159,9 +176,45 @@ export class Replicas {
       .catch(() => undefined);
   }
 
+  /** Reads a replica's metrics, unless it is down. The result returns the sum of the samples of the metric `quorate_NAME`. */
+  async metrics(index: number): Promise<((name: string) => number) | undefined> {
+    const response = await this.get(index, "/metrics");
+    if (response?.status !== 200) return undefined;
+    const samples = (name: string) => [...response.text.matchAll(RegExp(`^quorate_${name}(?:{.*})? (\\S+)$`, "gm"))];
+    return (name) => samples(name).reduce((sum, [, value]) => sum + Number(value), 0);
+  }
+
+  /** Adds the increase of the replicas' counters to the journal. If a process ends, its increase since the last call is lost. */
+  async count(): Promise<void> {
+    const countAt = async (index: number): Promise<void> => {
+      const [{ pid }, metric] = [this.cluster.process(index), await this.metrics(index)];
+      if (metric === undefined) return;
+      const add = (name: Counted, total: number): void => {
+        const before = this.#counted.get(`${pid} ${name}`) ?? 0;
+        if (total <= before) return;
+        this.#counted.set(`${pid} ${name}`, total);
+        this.#journal.count(name, total - before);
+      };
+      const syncs = metric("wal_fsync_seconds_count");
+      if (1000 * metric("wal_fsync_seconds_sum") >= syncs * syncDelayMs(index)) add("slow syncs", syncs);
+      add("riders", metric("riders_total"));
+      add("disconnects by the gate", metric("overload_disconnects_total"));
+    };
+    await Promise.all(this.cluster.serving.map(countAt));
+  }
+
   async start(index: number): Promise<void> {
-    await this.cluster.start(index, [], this.entry);
+    this.#installed.set(index, this.#entryOf(index));
+    await this.cluster.start(index, [], this.#entryOf(index));
     this.#watch(index);
+  }
+
+  /** Stops a replica, and starts it with the newest bundle. */
+  async install(index: number): Promise<void> {
+    this.expectEnd(index);
+    await this.cluster.stop(index);
+    this.#installed.delete(index);
+    await this.start(index);
   }
 
   /** Marks the replica's current process as allowed to exit, so that its exit does not abort the soak. */
@@ -193,6 +246,10 @@ export class Replicas {
     const child = this.cluster.process(index);
     child.send({ kind: "heap-snapshot", path }, () => {});
     for await (const [{ kind }] of on(child, "message")) if (kind === "heap-snapshot") return;
+  }
+
+  #entryOf(index: number): string {
+    return this.#installed.get(index) ?? this.entry;
   }
 
   #watch(index: number): void {

@@ -3,6 +3,7 @@ import { cpSync, mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { createRng, printHistory } from "@quorate/sim";
 import { pause } from "@quorate/test-kit";
+import { describeCounts, missingIn } from "./coverage.ts";
 import { runFaults } from "./faults/run-faults.ts";
 import { growthOf } from "./growth.ts";
 import { Journal, PATIENCE_MS } from "./journal.ts";
@@ -19,6 +20,8 @@ import { etcd } from "./workloads/etcd.ts";
 import { hostile } from "./workloads/hostile.ts";
 import { http } from "./workloads/http.ts";
 import { LEDGER, ledger } from "./workloads/ledger.ts";
+import { overload } from "./workloads/overload.ts";
+import { proxy } from "./workloads/proxy.ts";
 import { redis } from "./workloads/redis.ts";
 import { websocket } from "./workloads/websocket.ts";
 
@@ -34,7 +37,7 @@ export interface SoakOptions {
   print(line: string): void;
 }
 
-const WORKLOADS = { redis, http, websocket, etcd, documents, counter, ledger, hostile, backups };
+const WORKLOADS = { redis, http, websocket, etcd, documents, counter, ledger, proxy, hostile, overload, backups };
 const MEASURE_MS = 15_000;
 
 /**
@@ -48,11 +51,15 @@ export async function runSoak(options: SoakOptions): Promise<readonly string[]> 
   mkdirSync(folder, { recursive: true });
   const journal = new Journal(print);
   const replicas = await startReplicas(mode, LEDGER, journal);
-  const soak = { replicas, journal, history: new KeyHistory(journal), rng: createRng(seed) };
+  const soak = { replicas, journal, folder, history: new KeyHistory(journal), rng: createRng(seed) };
   const summary: string[] = [];
-  const measuring = setInterval(() => replicas.measure(), MEASURE_MS);
+  const measuring = setInterval(() => {
+    replicas.measure();
+    void replicas.count();
+  }, MEASURE_MS);
   try {
     await Promise.race([runAndCheck(soak, options), journal.aborted]);
+    for (const name of missingIn(journal.counts, minutes, mode)) journal.problem(`the run had no ${name}`);
     const growth = growthOf(journal.sizes, minutes, mode);
     for (const { isTooLarge, text } of growth) if (isTooLarge) journal.problem(`too much growth: ${text}`);
     summary.push(...(growth.length > 0 ? growth.map(({ text }) => text) : ["the run is too short to check growth"]));
@@ -70,6 +77,7 @@ export async function runSoak(options: SoakOptions): Promise<readonly string[]> 
   writeFileSync(join(folder, "history.jsonl"), printHistory(events));
   for (const problem of checkHistory(soak.history)) journal.problem(problem);
   summary.push(`Porcupine has checked a history of ${events.length} events`, ...describeRequests(journal));
+  summary.push(`in the whole run: ${describeCounts(journal.counts)}`);
   for (const line of summary) print(line);
   writeFileSync(join(folder, "index.html"), drawPage(`Soak in ${mode} mode, seed ${seed}`, summary, journal));
   await keepFiles(replicas, folder, journal.problems.length > 0);
@@ -84,7 +92,11 @@ async function runAndCheck(soak: Soak, { hasCanary, minutes }: SoakOptions): Pro
     workloads.push(await create({ ...soak, rng: rng.fork(name) }));
   const running = new Map(workloads.map(({ name, run }) => [name, run().catch((error) => journal.abort(error))]));
   const steady = workloads.flatMap(({ isOccasional, name }) => (isOccasional ? [] : name));
-  await runFaults({ ...soak, rng: rng.fork("faults") }, minutes, () => journal.progress(steady));
+  await runFaults({ ...soak, rng: rng.fork("faults") }, minutes, async () => {
+    for (const workload of workloads) await workload.adapt?.();
+    await journal.progress(steady);
+    await replicas.count();
+  });
 
   journal.note("the clients stop");
   journal.isOver = true;

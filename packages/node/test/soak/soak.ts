@@ -8,6 +8,8 @@ export interface Soak {
   readonly replicas: Replicas;
   readonly journal: Journal;
   readonly history: KeyHistory;
+  /** The folder for the results. */
+  readonly folder: string;
   /** The random generator. Each workload, and the sequence of faults, has a separate generator. */
   readonly rng: Rng;
 }
@@ -22,6 +24,8 @@ export interface Workload {
   readonly isOccasional?: true;
   /** Runs the workload until the soak is over (`journal.isOver`). */
   run(): Promise<void>;
+  /** Adapts the workload to new members or a new version. The soak calls it between two faults, when all members run. */
+  adapt?(): Promise<void>;
   /**
    * Reads all data of this workload from one replica, and throws if the data are wrong. The replica may also be one that was
    * restored from a backup.

@@ -10,6 +10,12 @@ import { atEnd } from "@quorate/test-kit";
  */
 export const PROGRAMS = { name: "programs", token: "programs".padEnd(32, "0") };
 
+/** The user of the overloading client. A replica closes connections of the user with the most memory, so no other client shares it. */
+export const GREEDY = { name: "greedy", token: "greedy".padEnd(32, "0") };
+
+/** The users that each new member must be allowed to sign in. */
+export const BOUND_USERS = [PROGRAMS, GREEDY];
+
 /** The signing keys of the soak's users. The user `shop` belongs to a tenant. */
 export const KEYS = { admin: await generateUserKey(), app: await generateUserKey(), shop: await generateUserKey() };
 
@@ -21,10 +27,10 @@ export const otherUsers = (members: readonly string[]): readonly (readonly strin
   ["USER.SET", "app", "KEY", KEYS.app.publicKey, "+@all", "-@admin"],
   ["TENANT.SET", "shop"],
   ["USER.SET", "shop", "KEY", KEYS.shop.publicKey, "+@all", "-@admin", "TENANT", "shop"],
-  [
-    ...["USER.SET", PROGRAMS.name, "TOKENHASH", tokenHash(PROGRAMS.token), "+@all", "-@admin"],
+  ...BOUND_USERS.map(({ name, token }) => [
+    ...["USER.SET", name, "TOKENHASH", tokenHash(token), "+@all", "-@admin"],
     ...members.flatMap((member) => ["MEMBER", member]),
-  ],
+  ]),
 ];
 
 /** Connects a client that signs as this user. Given a single URL, the client trusts that replica and uses no other replica. */

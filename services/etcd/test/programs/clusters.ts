@@ -27,7 +27,7 @@ export async function startQuorate(
 ): Promise<Members & { readonly cluster: ProcessCluster; readonly redisUrl: string }> {
   const cluster = await startProcessCluster({
     etcd: true,
-    syncDelayMs,
+    syncDelayMs: () => syncDelayMs,
     flags: ["--etcd-progress", "1"],
     ...(entry && { entry }),
   });

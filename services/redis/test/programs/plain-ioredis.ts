@@ -6,3 +6,6 @@ export function plainIoredis(port: number): Redis {
   // Without a listener, ioredis prints each lost connection.
   return new Redis({ host: "127.0.0.1", port, ...options }).on("error", () => {});
 }
+
+/** Connects ioredis with its default options. */
+export const defaultIoredis = (url: string): Redis => new Redis(url);

@@ -3,7 +3,7 @@ import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { nameOf } from "../replicas.ts";
 import type { Fault, Soak } from "../soak.ts";
-import { PROGRAMS } from "../users.ts";
+import { BOUND_USERS } from "../users.ts";
 import { disposable } from "./victims.ts";
 
 export const replace: Fault = (soak) => replaceMember(soak, soak.rng.pick(disposable(soak)), soak.rng.chance(0.5));
@@ -14,7 +14,7 @@ export async function replaceMember({ journal, replicas }: Soak, old: number, is
   if (isDead) await replicas.kill(old);
   else replicas.expectEnd(old);
   const added = await cluster.invite("REPLACE", nameOf(old));
-  await replicas.run("USER.SET", PROGRAMS.name, "MEMBER", nameOf(added));
+  for (const { name } of BOUND_USERS) await replicas.run("USER.SET", name, "MEMBER", nameOf(added));
   replicas.members = replicas.members.map((index) => (index === old ? added : index));
   await replicas.start(added);
   await cluster.retired(old);

@@ -4,7 +4,8 @@ import type { Fault, Soak } from "../soak.ts";
 import { equivocate } from "./equivocate.ts";
 import { freeze } from "./freeze.ts";
 import { kill } from "./kill.ts";
-import { partition } from "./partition.ts";
+import { outage, partition } from "./partition.ts";
+import { beginPatch, continuePatch } from "./patch.ts";
 import { replace } from "./replace.ts";
 import { upgrade } from "./upgrade.ts";
 import { wipe } from "./wipe.ts";
@@ -18,13 +19,18 @@ const CALM_MS_MAX = 8000;
 export async function runFaults(soak: Soak, minutes: number, recovery: () => Promise<void>): Promise<void> {
   const { journal, replicas, rng } = soak;
   const faults = [kill, freeze, partition, wipe, replace, ...(replicas.mode === "byzantine" ? [equivocate] : [])];
-  // The upgrade restarts the lasting replica, so it comes early.
-  let round: Fault[] = rng.shuffle(faults).toSpliced(rng.integer(3), 0, upgrade);
+  // The upgrade and the patch restart the lasting replica, so they come early.
+  let round: Fault[] = [...rng.shuffle(faults).toSpliced(rng.integer(3), 0, upgrade, beginPatch), outage];
   for (;;) {
     await recovery();
     await pause(rng.integer(CALM_MS_MAX));
     if (journal.isOver || journal.minute >= minutes) return;
-    await round.shift()!(soak);
+    const [fault, isPatching] = [round.shift()!, replicas.outdated.length > 0];
+    await fault(soak);
+    if (isPatching && fault !== continuePatch) {
+      journal.count("faults during the patch");
+      round.unshift(continuePatch);
+    }
     if (round.length === 0) round = rng.shuffle(faults);
   }
 }

@@ -16,9 +16,7 @@ export const upgrade: Fault = async (soak) => {
   // On a slow machine, a later restart of the lasting replica would empty its caches just before the first measurement.
   for (const index of [LASTING, ...rng.shuffle(disposable(soak))]) {
     journal.note(`upgrade ${nameOf(index)}`);
-    replicas.expectEnd(index);
-    await replicas.cluster.stop(index);
-    await replicas.start(index);
+    await replicas.install(index);
   }
   const levels = () => journal.commit("administration", replicas.admin, cmd.level());
   await waitUntil(async () => (await levels()).possible === NEXT, `support for level ${NEXT}`, PATIENCE_MS);

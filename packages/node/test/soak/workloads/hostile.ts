@@ -17,6 +17,7 @@ const ATTACK_MINUTES = 1.25;
 const PAUSE_MINUTES = 0.75;
 const STEP_MS = 500;
 const WRITES_PER_LOOK = 10;
+const CALM_CLIENT_BYTES = 4 * 2 ** 20;
 const ATTACKER = [
   "--conditions=@quorate/source",
   ...["--import", import.meta.resolve("tsx")],
@@ -44,13 +45,15 @@ export async function hostile({ journal, replicas, rng }: Soak): Promise<Workloa
     let first: number | undefined;
     while (!journal.isOver) {
       for (let count = 0; count < WRITES_PER_LOOK; count++) await replicas.run("INCR", "rounds");
-      const metrics = await replicas.get(LASTING, "/metrics");
-      if (metrics === undefined) continue;
-      const round = Number(/^quorate_round(?:{.*})? (\d+)$/m.exec(metrics.text)?.[1] ?? 0);
+      const metric = await replicas.metrics(LASTING);
+      if (metric === undefined) continue;
+      const round = metric("round");
       first ??= round;
       if (round < first || round > first + DEFAULT_LIMITS.gcDepth) return;
     }
   }
+
+  const clientBytes = async (): Promise<number> => (await replicas.metrics(LASTING))?.("client_memory_bytes") ?? 0;
 
   async function during(minutes: number, step: () => Promise<unknown>): Promise<void> {
     for (const end = journal.minute + minutes; journal.minute < end && !journal.isOver; await pause(STEP_MS))
@@ -82,6 +85,8 @@ export async function hostile({ journal, replicas, rng }: Soak): Promise<Workloa
         const enough = backups() + 2;
         await Promise.all([during(PAUSE_MINUTES, async () => {}), displaceBlocks()]);
         while (backups() < enough && !journal.isOver) await pause(STEP_MS);
+        // The buffers of the overloading client must not look like a leak either.
+        while ((await clientBytes()) > CALM_CLIENT_BYTES && !journal.isOver) await pause(STEP_MS);
         replicas.measure();
       }
     },
