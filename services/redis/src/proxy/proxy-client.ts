@@ -129,6 +129,7 @@ export class ProxyClient implements LinkListener {
         break;
       case FRAME.restored:
         this.#phase = "served";
+        if (this.#requests.count === 0) this.#waitedMs = 0;
         if (this.#endedMs !== undefined) this.#link!.write(instruction("END"));
         break;
       case FRAME.attached:
@@ -219,7 +220,7 @@ export class ProxyClient implements LinkListener {
     const { cluster } = this.#host;
     const { patienceMs, silenceMs } = cluster.limits;
     const mayLeave = !isRestored && !this.#hasClosed && cluster.hasUntried(this.#failuresAt, replica);
-    return mayLeave ? 2 * silenceMs : patienceMs;
+    return mayLeave ? Math.min(patienceMs, silenceMs * 2 ** (1 + this.#failures)) : patienceMs;
   }
 
   /** Returns how long a link stays at a replica that is not ready. That replica may only be busy, perhaps with these requests. */

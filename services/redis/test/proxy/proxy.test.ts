@@ -382,6 +382,12 @@ describe("a tenant behind the proxy", () => {
     return client;
   }
 
+  it("does not lose its quota to the replies of a pipeline", async () => {
+    const client = await signIn(await openTestProxy(), "BYTES 50000");
+    const replies = await ask(client, `SETRANGE large 5000 x${"; GET large; APPEND log x".repeat(25)}`);
+    expect(replies).not.toMatch(/OOM|ERR/);
+  });
+
   it("loses a subscriber's connection that no replica takes", async () => {
     const test = await openTestProxy({ limits: { backoffMs: 100 } });
     const client = await signIn(test, "CONNECTIONS 1");

@@ -121,7 +121,7 @@ describe("FT.SEARCH", () => {
   describe.each(["DIALECT 1", "DIALECT 2"])("with %s", (dialect) => {
     const people = new SearchDriver({ config: FEW_STEPS });
     people.do("FT.CREATE i SCHEMA t TEXT g TAG hidden TEXT SORTABLE NOINDEX");
-    people.do("HSET a hidden word t", "George W. O'Brien, 2 * 3", "g", "science fiction,x  y,(50%),-5,a-b@c.d");
+    people.do("HSET a hidden word t", "George W. O'Brien, 2 * 3", "g", "science fiction,x  y,(50%),-5,a-b@c.d,w?v");
 
     it.each([
       "(@t:'george w')",
@@ -130,6 +130,8 @@ describe("FT.SEARCH", () => {
       "w'g*ge'",
       "george?brien^2",
       '"2 * 3"',
+      '"2*3"',
+      "@g:{w?v}",
       "@g:{ science \t fiction }",
       "@g:{science  fi*}",
       "@g:{x\\ \\ y}",
@@ -148,12 +150,9 @@ describe("FT.SEARCH", () => {
       ["@g:{x | ~poem}", 8, "\\~"],
       ["@g:{(novel|poem)}", 4, "\\("],
       ["@g:{a\\,b,c}", 8, "\\,"],
-      ["@g:{n?vel}", 5, `\\? | "<tag>" | w'<pattern>'`],
       ["@g:{x @g:{y}", 9, "\\{"],
       ["x ge*ge", 2, "w'<pattern>'"],
       ['x w"ge?rge"', 2, "w'<pattern>'"],
-      ['"x geo*"', 0, "<word>*"],
-      ['"*orge"', 0, "<word>*"],
       ["ismissing(g)", 10, "@"],
     ])("%s gets an error at offset %i that suggests %s", (query, offset, expected) => {
       expect(people.find("i", query, dialect)).toContain(

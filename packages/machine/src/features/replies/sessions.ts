@@ -88,7 +88,7 @@ interface Attempt {
 const APPLIED = "a";
 const REJECTED = "r";
 const INLINE_BYTES_MAX = 128;
-/** The part of a user's free quota that the replies of one session may take, so that pipelines leave room for each other. */
+/** The part of the free quota that the replies of one session may take, so that pipelines leave room for each other. */
 const FREE_SHARE = 1 / 8;
 
 const UNUSED = { acknowledged: 0, replyBytes: 0, generation: 0, lastOrdered: 0, inline: "", inlineSequence: 0 };
@@ -220,24 +220,23 @@ export class Sessions {
     return reply;
   }
 
-  /** Returns how many more bytes of replies the sessions of this session's user may keep. */
-  #spareOfUser({ owner }: Session): number {
-    return this.#context.config.recordBytesPerUserMax - this.#outcomes.usageOf(owner.id).bytes;
+  /** Returns how many more bytes of replies the quotas of the session's user and tenant allow. */
+  #spareBytes({ owner, tenant }: Session): number {
+    const { config, tenants } = this.#context;
+    return Math.min(config.recordBytesPerUserMax - this.#outcomes.usageOf(owner.id).bytes, tenants.spareBytes(tenant));
   }
 
   #roomError(session: Session, sequence: number): ErrorReply | undefined {
-    const [{ config, tenants }, { acknowledged, replyBytes, tenant }] = [this.#context, session];
+    const { acknowledged, replyBytes } = session;
     // A user above a quota can still delete data, with one command at a time. And a client cannot acknowledge any reply while its
     // oldest command is refused.
     if (replyBytes === 0 || sequence === acknowledged + 1) return undefined;
-    const bytesMax = Math.min(config.sessionReplyBytesMax, FREE_SHARE * this.#spareOfUser(session));
-    const hasRoom = replyBytes <= bytesMax && tenants.spareBytes(tenant) >= 0;
-    return hasRoom ? undefined : errors.unacknowledgedReplies.reply(replyBytes);
+    const bytesMax = Math.min(this.#context.config.sessionReplyBytesMax, FREE_SHARE * this.#spareBytes(session));
+    return replyBytes <= bytesMax ? undefined : errors.unacknowledgedReplies.reply(replyBytes);
   }
 
   #runNew(id: ByteString, before: Session, { blocks, isLate, numbering, run, start }: Attempt): Reply {
-    const spareBytes = Math.min(this.#spareOfUser(before), this.#context.tenants.spareBytes(before.tenant));
-    const reply = isLate ? errors.commandExpired.reply() : run(spareBytes);
+    const reply = isLate ? errors.commandExpired.reply() : run(this.#spareBytes(before));
     if (reply === POSTPONED) return reply;
     // The command may have closed this session or resolved another of its numbers.
     const session = this.#sessions.get(id) === this.#record ? before : this.read(id);

@@ -11,8 +11,11 @@ import { literally, wildcardPattern } from "./patterns.ts";
 
 const GRAMMAR: Grammar = { error: errors.querySyntax, bytesMax: 1024 * 1024, depthMax: 32 };
 const NAME = /[\w\x80-\xff]+/y;
-/** Matches a character that looks like an operator in a tag without quotes. The sign of a number is not an operator. */
-const TAG_OPERATOR = /[(){[\]%~?,;"$]|^!|^-(?!\d)/;
+/**
+ * Matches a character that looks like an operator in a tag without quotes.
+ * The sign of a number is not one, and some clients leave `?` unescaped.
+ */
+const TAG_OPERATOR = /[(){[\]%~,;"$]|^!|^-(?!\d)/;
 export const METERS: ReadonlyMap<string, number> = new Map(Object.entries({ m: 1, km: 1000, mi: 1609.34, ft: 0.3048 }));
 
 /** A field that a query names, with the offset of the name in the query. */

@@ -1,7 +1,7 @@
 // Parses the query language of Redis. A function returns undefined for a part that has only stop words; the query ignores it.
 import type { ByteMap, ByteString } from "@quorate/machine";
 import type { Field, Schema } from "../indexes/schema.ts";
-import { type Scanner, searchUnescaped } from "../scanner.ts";
+import type { Scanner } from "../scanner.ts";
 import type { Steps } from "../steps.ts";
 import { stemOf } from "../text/stem.ts";
 import { type Language, termOf, tokensOf } from "../text/tokens.ts";
@@ -181,9 +181,7 @@ class QueryParser {
     if (wildcard !== undefined)
       return { kind: "pattern", fields, pattern: wildcardPattern(folded(wildcard), this.#steps) };
     const quoted = from.quoted();
-    const isPhraseWithWildcard =
-      quoted === undefined ? from.sees('*"') : from.takeHere("*") || searchUnescaped(quoted, /[^ ]\*|\*[^ ]/) >= 0;
-    if (isPhraseWithWildcard) from.fail("<word>* | *<word>", at);
+    if (quoted === undefined ? from.sees('*"') : from.takeHere("*")) from.fail("<word>* | *<word>", at);
     if (quoted !== undefined) return quoted === "" ? this.#emptyText(fields, at) : this.#phrase(fields, quoted);
     const fuzzy = from.match(/%{1,3}/y);
     const before = from.match(/\*(?=[\w$\\\x80-\xff])/y) ?? "";
