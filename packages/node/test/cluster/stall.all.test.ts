@@ -8,7 +8,6 @@ import { NO_OBSERVER } from "@quorate/replica/internals";
 import type { RunningReplica } from "@quorate/server";
 import { advance, useTestClock } from "@quorate/test-kit/clock";
 import { expect, it, onTestFinished, vi } from "vitest";
-import { SegmentLog } from "../../../replica/src/disk/log/block-log.ts";
 import { overridden } from "../../../replica/test/transport/overridden.ts";
 import { openServers } from "../../src/run/create-replica.ts";
 import { createLocalCluster, type LocalClusterOptions } from "../../src/run/local-cluster.ts";
@@ -172,9 +171,9 @@ it("a replica stays ready during a long command, even while slower members still
 });
 
 it("a replica is not ready while a sync of its block log hangs", async () => {
-  const cluster = await createLocalCluster({ replicas: 1, durability: "fsync" });
+  const cluster = await createLocalCluster({ replicas: 1, durability: "memory" });
   onTestFinished(() => cluster.close());
-  const syncing = vi.spyOn(SegmentLog.prototype, "syncingMs", "get").mockReturnValue(100 * STALL_MS);
+  const syncing = vi.spyOn(cluster.replica(0), "syncingMs", "get").mockReturnValue(STALL_MS);
   const { why } = cluster.replica(0).ready();
   syncing.mockRestore();
   expect([why, cluster.replica(0).ready().ready]).toEqual([expect.stringContaining("check its disk"), true]);
