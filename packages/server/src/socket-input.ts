@@ -1,4 +1,4 @@
-// Changes how Node.js reads sockets. All code of the servers that depends on the internals of sockets is in this file.
+// Changes how Node.js reads and writes sockets. All code of the servers that depends on the internals of sockets is in this file.
 import { Socket } from "node:net";
 import { Duplex, Readable } from "node:stream";
 
@@ -103,6 +103,35 @@ export function interceptInput(socket: Socket, { onDemand, receive }: Intercepto
     },
   };
 }
+
+type Written = (error?: Error | null) => void;
+
+/**
+ * Makes a socket send long writes in slices. `onWrite` gets the size of each write, or of its slices, before it begins. A TLS socket
+ * keeps a buffer of the size of its largest write until it closes.
+ */
+export function sliceOutput(socket: Socket, sliceBytes: number, onWrite: (bytes: number) => void): void {
+  const { _write, _writev } = socket;
+  const fits = (bytes: number): boolean => {
+    onWrite(Math.min(bytes, sliceBytes));
+    return bytes <= sliceBytes;
+  };
+  const writeSlices = (bytes: Buffer, done: Written): void =>
+    _write.call(socket, bytes.subarray(0, sliceBytes), "buffer" as BufferEncoding, (error) =>
+      error || bytes.length <= sliceBytes ? done(error) : writeSlices(bytes.subarray(sliceBytes), done),
+    );
+  socket._write = (chunk: Buffer | string, encoding, done) =>
+    fits(Buffer.byteLength(chunk, encoding))
+      ? _write.call(socket, chunk, encoding, done)
+      : writeSlices(bufferOf({ chunk, encoding }), done);
+  socket._writev = (parts, done) =>
+    fits(parts.reduce((sum, { chunk, encoding }) => sum + Buffer.byteLength(chunk, encoding), 0))
+      ? _writev!.call(socket, parts, done)
+      : writeSlices(Buffer.concat(parts.map(bufferOf)), done);
+}
+
+const bufferOf = ({ chunk, encoding }: { chunk: Buffer | string; encoding: BufferEncoding }): Buffer =>
+  typeof chunk === "string" ? Buffer.from(chunk, encoding) : chunk;
 
 const ignore = (): void => {};
 

@@ -161,9 +161,28 @@ describe("the account", () => {
   );
 
   it("closes the oldest unfinished TLS handshakes, so that a new client can connect", async () => {
-    const { address, pair } = await openGate({ hasUsers: true, server: tlsServer(), bytesMax: 300_000 });
+    const { address, gate, pair } = await openGate({ hasUsers: true, server: tlsServer() });
+    gate.tlsMemory.bytesMax = 600_000;
     const all = [await pair(), await pair(), await pair(connectTls({ ...address, ...TLS }), "secureConnection")];
     expect(all.map(({ client }) => client.isClosed)).toEqual([true, false, false]);
+  });
+
+  it("counts the largest read and one slice of the largest write of a TLS connection, until it closes", async () => {
+    const { address, gate, pair, reasons } = await openGate({ server: tlsServer(), bytesMax: Infinity });
+    const { far, near } = await pair(connectTls({ ...address, ...TLS }), "secureConnection");
+    const idleBytes = gate.tlsMemory.bytes;
+    const parts = ["é".repeat(500_000), BYTES, "short", BYTES];
+    const expected = Buffer.concat(parts.map((part) => Buffer.from(part)));
+    const received: Buffer[] = [];
+    far.on("data", (chunk: Buffer) => received.push(chunk));
+    for (const part of parts) near.write(part);
+    await waitUntil(() => Buffer.concat(received).equals(expected));
+    expect(gate.tlsMemory.bytes - idleBytes).toBe(256 * 1024);
+    gate.tlsMemory.bytesMax = gate.tlsMemory.bytes + 20_000;
+    far.setMaxSendFragment(512);
+    far.write(BYTES);
+    await once(near.resume(), "close");
+    expect([reasons, gate.tlsMemory.bytes]).toEqual([["tls"], 0]);
   });
 
   it("closes many tiny clients at once, so that it seldom ranks them", () => {

@@ -422,6 +422,8 @@ class HttpServer implements ClientServer {
       this.#upgrades.handleUpgrade(request, socket, head, (webSocket) => {
         countUnfinishedMessages(socket);
         const client = serve(webSocket);
+        // The request stays for later checks of its sign-in. Its other headers can take more memory than the connection.
+        Object.assign(request, { headers: { authorization: request.headers.authorization }, rawHeaders: [] });
         this.#sockets.add(client);
         webSocket.once("close", () => this.#sockets.delete(client));
         this.#requests.inc({ route: path, code: "101" });

@@ -230,6 +230,8 @@ export const LOADS: Readonly<Record<string, () => Load>> = {
       await exchange(socket, command("CLIENT", "SETNAME", name));
       await exchange(socket, command("WATCH", name));
     }),
+  "resp/accident/idle-after-large-replies": () =>
+    visits(2500, async (dial) => ask(await respUser(dial), "GET", "large"), 10),
   "resp/accident/half-closed": () => ({
     ...crowd(12, respUser, async (socket, at) => {
       const text = "x".repeat(KIB << (at % 6));

@@ -10,6 +10,7 @@ import { Server as HttpsServer } from "node:https";
 import type { Server, Socket } from "node:net";
 import { performance } from "node:perf_hooks";
 import { TLSSocket, Server as TlsServer } from "node:tls";
+import { getHeapStatistics } from "node:v8";
 import { invariant } from "@quorate/core";
 import { ClientMemory, HELD_BYTES_MAX, rankByOwner } from "../client-memory.ts";
 import type { Instruments } from "../instruments.ts";
@@ -24,6 +25,8 @@ const STRANGERS_MAX = 8192;
 const STRANGERS_SHARE = 1 / 8;
 /** The part of the account that clients keep while the measured memory is short. */
 const SHORT_SHARE = 1 / 2;
+/** The memory for TLS, as a multiple of the heap limit. A container has about twice the heap. */
+const TLS_SHARE = 1 / 2;
 const MEASURE_MS = 100;
 /** The part of the time that measuring may take, including its garbage collections. */
 const MEASURE_SHARE = 1 / 5;
@@ -56,6 +59,8 @@ export function gatedClient(socket: Socket): GatedClient {
 export class Gate {
   /** The account. Memory that belongs to one connection is added through its `GatedClient`. */
   readonly memory: ClientMemory = new ClientMemory(HELD_BYTES_MAX);
+  /** The buffers of TLS. They are apart from the account, because idle connections keep them, and because they take no heap. */
+  readonly tlsMemory: ClientMemory = new ClientMemory(TLS_SHARE * getHeapStatistics().heap_size_limit);
   readonly #strangersMemory = new ClientMemory(STRANGERS_SHARE * HELD_BYTES_MAX);
   readonly #clients = new Set<GatedClient>();
   readonly #strangers = new Set<GatedClient>();
@@ -125,6 +130,7 @@ export class Gate {
       memory: this.memory,
       strangers: this.#strangers,
       strangersMemory: this.#strangersMemory,
+      tlsMemory: this.tlsMemory,
       needsSignIn: () => access.anonymous === undefined,
       report: ({ address, bytes, user }, reason) => {
         const [at, total] = [performance.now(), (this.#last?.total ?? 0) + 1];

@@ -8,6 +8,7 @@ import { printAddress } from "../address.ts";
 import type { ClientMemory, MemoryUser } from "../client-memory.ts";
 import { type InterceptedInput, interceptInput } from "../socket-input.ts";
 import { ChunkQueue } from "./chunk-queue.ts";
+import { TlsBuffers } from "./tls-buffers.ts";
 import type { Turns, WaitingInput } from "./turns.ts";
 
 /** The most that a parser gets at once. The gate stops reading from a socket when this much waits. */
@@ -16,22 +17,22 @@ const SLICE_BYTES = 16 * 1024;
 const SMALL_BYTES = 2048;
 /** The assumed memory for each byte of input that a parser has got, and that the server has neither answered nor counted. */
 const PARSED_BYTES = 32;
-/** The memory of an unfinished TLS handshake. OpenSSL allocates it as soon as a client announces a long message. */
-const HANDSHAKE_BYTES = 128 * 1024;
 
 /**
  * Why the gate closes a connection:
  * - `memory`: the account of all clients is full.
  * - `strangers`: the clients that have not signed in are too many, or exceed their part of the account.
+ * - `tls`: the buffers of all TLS connections exceed their limit.
  * - `heap`: the measured memory of the process is short.
  */
-export type OverloadReason = "memory" | "strangers" | "heap";
+export type OverloadReason = "memory" | "strangers" | "tls" | "heap";
 
 /** The parts of the gate that the clients of one listener share. */
 export interface GateParts {
   readonly turns: Turns;
   readonly memory: ClientMemory;
   readonly strangersMemory: ClientMemory;
+  readonly tlsMemory: ClientMemory;
   /** The clients that must still sign in, oldest first. */
   readonly strangers: Set<GatedClient>;
   needsSignIn(): boolean;
@@ -52,6 +53,7 @@ export class GatedClient implements MemoryUser, WaitingInput {
   /** The socket that the parser reads. With TLS, it replaces the TCP socket after the handshake. */
   #socket: Socket;
   #input: InterceptedInput | undefined;
+  #tls: TlsBuffers | undefined;
   /** The entry in the strangers' part of the account. Undefined once the client is admitted. */
   #stranger: MemoryUser | undefined = { disconnect: () => this.disconnect("strangers") };
   #signIns = 0;
@@ -98,7 +100,6 @@ export class GatedClient implements MemoryUser, WaitingInput {
 
   /** The memory in the account. Unsent output counts even if the server reports nothing. */
   get bytes(): number {
-    if (this.#input === undefined) return HANDSHAKE_BYTES;
     // Only `drain` tells the gate that output was sent.
     const unsentBytes = this.#socket.writableNeedDrain ? this.#socket.writableLength : 0;
     return this.#waiting.bytes + Math.max(this.#heldBytes, unsentBytes);
@@ -164,9 +165,9 @@ export class GatedClient implements MemoryUser, WaitingInput {
     this.#socket.destroy();
   }
 
-  /** Counts a TLS handshake in the account, until `intercept` is called. */
+  /** Begins to count the memory of TLS. The handshake lasts until `intercept` is called. */
   beginHandshake(): void {
-    this.#parts.memory.reserve(this, (this.#reservedBytes = this.bytes));
+    this.#tls = new TlsBuffers(this, this.#tcp, this.#parts.tlsMemory);
   }
 
   /** Puts the gate between this socket and its parser. */
@@ -176,7 +177,7 @@ export class GatedClient implements MemoryUser, WaitingInput {
       receive: (chunk) => this.#receive(chunk),
       onDemand: () => this.#proceed(),
     });
-    this.#account();
+    this.#tls?.endHandshake(socket);
   }
 
   takeTurn(): void {
@@ -188,6 +189,7 @@ export class GatedClient implements MemoryUser, WaitingInput {
 
   /** Takes a chunk or the end from the socket, and returns whether the socket may read on. */
   #receive(chunk: Buffer | null): boolean {
+    this.#tls?.noteInput();
     if (this.isClosed) return false;
     if (chunk === null) this.#isEndWaiting = true;
     else this.#waiting.add(chunk, this.#reservedBytes > 0);
@@ -266,6 +268,7 @@ export class GatedClient implements MemoryUser, WaitingInput {
   #release(): void {
     this.#isReleased = true;
     this.#waiting.clear();
+    this.#tls?.release();
     this.#leaveStrangers();
     this.#parts.memory.reserve(this, 0);
   }
