@@ -14,6 +14,8 @@ const FREED_SHARE = 1 / 64;
 export interface MemoryUser {
   /** Clients with the same owner count as one consumer, so that many small ones cannot displace a larger one of another owner. */
   readonly owner?: string;
+  /** How many times its memory counts when owners are compared. Default: 1. */
+  readonly weight?: number;
   /** Disconnects this client or request. Called at the memory limit, for the `MemoryUser` with the largest buffers. */
   disconnect(): void;
 }
@@ -29,7 +31,7 @@ export function rankByOwner<User extends MemoryUser>(
     .map(([user, bytes]) => {
       // This is the memory that the owner still has when its larger clients are gone.
       const owner = user.owner ?? user;
-      const sum = bytes + (sums.get(owner) ?? 0);
+      const sum = (user.weight ?? 1) * bytes + (sums.get(owner) ?? 0);
       sums.set(owner, sum);
       return { user, bytes, sum };
     })

@@ -167,6 +167,25 @@ describe("the account", () => {
     expect(all.map(({ client }) => client.isClosed)).toEqual([true, false, false]);
   });
 
+  it("closes TLS handshakes before the connections of a user with more memory", async () => {
+    const { address, gate, pair } = await openGate({ server: tlsServer() });
+    const disconnect = vi.fn();
+    gate.tlsMemory.bytesMax = 2_400_000;
+    gate.tlsMemory.reserve({ owner: "user ann", disconnect }, 2_000_000);
+    const [{ client }] = [await pair(), await pair(connectTls({ ...address, ...TLS }), "secureConnection")];
+    expect([client.isClosed, disconnect.mock.calls]).toEqual([true, []]);
+  });
+
+  it("counts a long TLS handshake while it runs, and after it", async () => {
+    const { address, gate, pair } = await openGate({ server: tlsServer() });
+    const ALPNProtocols = Array<string>(200).fill("x".repeat(200));
+    await pair(connectTls({ ...address, ...TLS, ALPNProtocols }), "secureConnection");
+    expect(gate.tlsMemory.bytes).toBeGreaterThan(150_000);
+    const { far } = await pair();
+    far.write(`1603010006010200000303${`1603014000${"00".repeat(0x4000)}`.repeat(6)}`, "hex");
+    await waitUntil(() => gate.tlsMemory.bytes > 1_000_000);
+  });
+
   it("counts the largest read and one slice of the largest write of a TLS connection, until it closes", async () => {
     const { address, gate, pair, reasons } = await openGate({ server: tlsServer(), bytesMax: Infinity });
     const { far, near } = await pair(connectTls({ ...address, ...TLS }), "secureConnection");
@@ -177,7 +196,7 @@ describe("the account", () => {
     far.on("data", (chunk: Buffer) => received.push(chunk));
     for (const part of parts) near.write(part);
     await waitUntil(() => Buffer.concat(received).equals(expected));
-    expect(gate.tlsMemory.bytes - idleBytes).toBe(256 * 1024);
+    expect(gate.tlsMemory.bytes - idleBytes).toBe(64 * 1024);
     gate.tlsMemory.bytesMax = gate.tlsMemory.bytes + 20_000;
     far.setMaxSendFragment(512);
     far.write(BYTES);

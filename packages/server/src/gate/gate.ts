@@ -132,7 +132,7 @@ export class Gate {
       strangersMemory: this.#strangersMemory,
       tlsMemory: this.tlsMemory,
       needsSignIn: () => access.anonymous === undefined,
-      report: ({ address, bytes, user }, reason) => {
+      report: ({ address, user }, reason, bytes) => {
         const [at, total] = [performance.now(), (this.#last?.total ?? 0) + 1];
         this.#last = { server, reason, at, total };
         counter.inc({ server, reason });

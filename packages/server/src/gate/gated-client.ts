@@ -4,6 +4,7 @@
 // - The parser gets all bytes in order, and then the end of the input, unless the connection closes first.
 // - The parser gets nothing while it has paused the socket, or after the connection has closed, for example after a freeze.
 import type { Socket } from "node:net";
+import type { TLSSocket } from "node:tls";
 import { printAddress } from "../address.ts";
 import type { ClientMemory, MemoryUser } from "../client-memory.ts";
 import { type InterceptedInput, interceptInput } from "../socket-input.ts";
@@ -36,7 +37,7 @@ export interface GateParts {
   /** The clients that must still sign in, oldest first. */
   readonly strangers: Set<GatedClient>;
   needsSignIn(): boolean;
-  report(client: GatedClient, reason: OverloadReason): void;
+  report(client: GatedClient, reason: OverloadReason, bytes: number): void;
 }
 
 export class GatedClient implements MemoryUser, WaitingInput {
@@ -159,7 +160,7 @@ export class GatedClient implements MemoryUser, WaitingInput {
   disconnect(reason: OverloadReason = "memory"): void {
     if (this.#isReleased) return;
     const { isClosed } = this;
-    if (!isClosed) this.#parts.report(this, reason);
+    if (!isClosed) this.#parts.report(this, reason, reason === "tls" ? this.#tls!.bytes : this.bytes);
     this.#release();
     if (!isClosed) this.onOverload?.();
     this.#socket.destroy();
@@ -168,6 +169,7 @@ export class GatedClient implements MemoryUser, WaitingInput {
   /** Begins to count the memory of TLS. The handshake lasts until `intercept` is called. */
   beginHandshake(): void {
     this.#tls = new TlsBuffers(this, this.#tcp, this.#parts.tlsMemory);
+    this.#tls.beginHandshake();
   }
 
   /** Puts the gate between this socket and its parser. */
@@ -177,7 +179,7 @@ export class GatedClient implements MemoryUser, WaitingInput {
       receive: (chunk) => this.#receive(chunk),
       onDemand: () => this.#proceed(),
     });
-    this.#tls?.endHandshake(socket);
+    this.#tls?.endHandshake(socket as TLSSocket);
   }
 
   takeTurn(): void {

@@ -1,27 +1,38 @@
 // The memory that Node.js and OpenSSL keep for one TLS connection. It lies outside of the heap, and no statistic of V8 shows it.
 // Its buffers grow with the largest read and the largest write, and shrink only when the connection closes.
 import type { Socket } from "node:net";
+import type { TLSSocket } from "node:tls";
 import type { ClientMemory, MemoryUser } from "../client-memory.ts";
 import { sliceOutput } from "../socket-input.ts";
 
 /** The memory of an unfinished handshake. OpenSSL allocates it as soon as a client announces a long message. */
 const HANDSHAKE_BYTES = 256 * 1024;
+/** The memory that stays for each byte of a handshake, and the same if these bytes may be certificates. */
+const [HELLO_FACTOR, CERTIFICATES_FACTOR] = [3, 10];
+/** No event reports the input of a handshake. */
+const HANDSHAKE_CHECK_MS = 250;
+/** Clients that have not signed in lose connections first, until they hold this many times less than the largest user. */
+const STRANGERS_WEIGHT = 16;
 const CONNECTION_BYTES = 40 * 1024;
 /** The most that the input buffers keep. */
 const READ_BYTES = 80 * 1024;
-/** The slice of a long write. Each one takes a turn of the event loop, so shorter ones would slow down large replies. */
-const WRITE_BYTES = 256 * 1024;
+/** The slice of a long write. */
+const WRITE_BYTES = 64 * 1024;
 
 interface TlsClient {
   readonly owner: string;
+  readonly isStranger: boolean;
   disconnect(reason: "tls"): void;
 }
 
 export class TlsBuffers implements MemoryUser {
+  bytes = 0;
   readonly #client: TlsClient;
   readonly #tcp: Socket;
   readonly #memory: ClientMemory;
   readonly #largest = { read: 0, write: 0 };
+  /** The timer that runs during the handshake. */
+  #handshake: NodeJS.Timeout | undefined;
   #bytesRead = 0;
   #isReleased = false;
 
@@ -29,7 +40,16 @@ export class TlsBuffers implements MemoryUser {
     this.#client = client;
     this.#tcp = tcp;
     this.#memory = memory;
-    memory.reserve(this, HANDSHAKE_BYTES);
+  }
+
+  beginHandshake(): void {
+    const count = (): void => this.#reserve(Math.max(HANDSHAKE_BYTES, CERTIFICATES_FACTOR * this.#tcp.bytesRead));
+    this.#handshake = setInterval(count, HANDSHAKE_CHECK_MS).unref();
+    count();
+  }
+
+  get weight(): number {
+    return this.#handshake !== undefined || this.#client.isStranger ? STRANGERS_WEIGHT : 1;
   }
 
   get owner(): string {
@@ -40,9 +60,13 @@ export class TlsBuffers implements MemoryUser {
     this.#client.disconnect("tls");
   }
 
-  endHandshake(socket: Socket): void {
+  endHandshake(socket: TLSSocket): void {
+    clearInterval(this.#handshake);
+    this.#handshake = undefined;
     sliceOutput(socket, WRITE_BYTES, (bytes) => this.#grow("write", bytes));
-    this.#account();
+    const hasAskedForCertificate = socket.authorized || Boolean(socket.authorizationError);
+    this.#bytesRead = this.#tcp.bytesRead;
+    this.#reserve(CONNECTION_BYTES + (hasAskedForCertificate ? CERTIFICATES_FACTOR : HELLO_FACTOR) * this.#bytesRead);
   }
 
   /** Call this for each decrypted chunk. One read from the network can have many of them. */
@@ -53,17 +77,19 @@ export class TlsBuffers implements MemoryUser {
   }
 
   release(): void {
+    clearInterval(this.#handshake);
+    this.#reserve(0);
     this.#isReleased = true;
-    this.#memory.reserve(this, 0);
   }
 
   #grow(buffer: "read" | "write", bytes: number): void {
-    if (bytes <= this.#largest[buffer]) return;
+    const more = bytes - this.#largest[buffer];
+    if (more <= 0) return;
     this.#largest[buffer] = bytes;
-    this.#account();
+    this.#reserve(this.bytes + more);
   }
 
-  #account(): void {
-    if (!this.#isReleased) this.#memory.reserve(this, CONNECTION_BYTES + this.#largest.read + this.#largest.write);
+  #reserve(bytes: number): void {
+    if (!this.#isReleased) this.#memory.reserve(this, (this.bytes = bytes));
   }
 }
