@@ -5,7 +5,7 @@ import { type AddressInfo, connect, createServer, type Server, type Socket } fro
 import { performance } from "node:perf_hooks";
 import { Duplex } from "node:stream";
 import { setImmediate as nextTurn } from "node:timers/promises";
-import { connect as connectTls, createServer as createTlsServer } from "node:tls";
+import { connect as connectTls, createServer as createTlsServer, type TLSSocket } from "node:tls";
 import { atEnd, atScale, waitUntil } from "@quorate/test-kit";
 import { describe, expect, it, vi } from "vitest";
 import { Gate, gatedClient } from "../src/gate/gate.ts";
@@ -198,7 +198,7 @@ describe("the account", () => {
     await waitUntil(() => Buffer.concat(received).equals(expected));
     expect(gate.tlsMemory.bytes - idleBytes).toBe(64 * 1024);
     gate.tlsMemory.bytesMax = gate.tlsMemory.bytes + 20_000;
-    far.setMaxSendFragment(512);
+    (far as TLSSocket).setMaxSendFragment(512);
     far.write(BYTES);
     await once(near.resume(), "close");
     expect([reasons, gate.tlsMemory.bytes]).toEqual([["tls"], 0]);
