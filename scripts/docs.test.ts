@@ -132,8 +132,11 @@ describe("documentation", () => {
           ?.map((code) => code.replace(/ +# .*/g, ""))
           .sort(),
         sections: text.match(/^#+ /gm),
-        figures: text.match(/(?<=\| )[\d,.]+(?= \|)/g),
-        links: [...text.matchAll(/\]\((.+?)\)/g)].map(([, target]) => basename(target!).replace(".zh", "")).sort(),
+        figures: text.match(/(?<=\| )[\d,.*]+(?= \|)/g),
+        // A link within the page names a translated heading.
+        links: [...text.matchAll(/\]\((.+?)\)/g)]
+          .map(([, target]) => basename(target!).replace(/\.zh|^#.*/, ""))
+          .sort(),
       };
     });
     expect(chinese).toEqual(english);

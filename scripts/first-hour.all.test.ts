@@ -14,7 +14,7 @@ const ROOT = fileURLToPath(new URL("..", import.meta.url));
 const CTRL_C = "\x03";
 const START_MS = 600_000;
 /** Matches the example process ids that the documentation shows for the replicas: 7201 for r1, and 7202 for r2. */
-const SHOWN_ID = /\b720(\d)\b/;
+const SHOWN_ID = /\b720(\d)\b/g;
 /**
  * The environment of the shell in which the test follows the documentation as a new user would. It omits the variables that npm
  * and Vitest set, because a real user has none of them.
@@ -98,11 +98,13 @@ async function startCluster(page: string) {
 
 it("the commands of the README work in a new clone", { timeout: 3 * START_MS }, async () => {
   const page = read("README.md");
-  const [first, , ...others] = blocksOf(page, "sh");
+  const [first, count, , ...others] = blocksOf(page, "sh");
   // `ci.yml` runs `npm test` in a new clone.
   expect([first!.replace(/ +#.*/g, ""), ...others]).toEqual(["npm start\nnpm test"]);
   const cluster = await startCluster(page);
   expect(await (await fetch("http://127.0.0.1:8001/")).text()).toContain("<title>Quorate");
+  const numbers = Array.from({ length: 1000 }, (_, at) => `(integer) ${at + 1}`);
+  expect((await shell(cluster.withIds(count!), clone)).split("\n")).toEqual(numbers);
   await cluster.stop();
 
   expect(page).toContain("`npm start -- --ledger`");
@@ -113,7 +115,7 @@ it.runIf(WITH_LARGE_PROGRAMS)(
   "the exchange of the README starts in a new clone",
   { timeout: 2 * START_MS },
   async () => {
-    const exchange = await serve(blocksOf(read("README.md"), "sh")[1]!, copyRepository());
+    const exchange = await serve(blocksOf(read("README.md"), "sh")[2]!, copyRepository());
     expect((await fetch(exchange.output.match(/http:\/\/[\d.:]+\/?(?=\s|$)/g)!.at(-1)!)).status).toBe(200);
   },
 );

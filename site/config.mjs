@@ -10,7 +10,7 @@ export function configure({ base, outDir }) {
     outDir,
     title: "Quorate",
     description:
-      "A store for state that you cannot afford to lose: it needs no failover, and serves your Redis and etcd clients.",
+      "A leaderless key-value store for state that you cannot afford to lose. It serves your Redis and etcd clients.",
     head: [["link", { rel: "icon", href: `${base}learn/console/icon.svg` }]],
     ignoreDeadLinks: [/^http:\/\/(127\.0\.0\.1|localhost)/],
     markdown: { html: false, attrs: { disable: true }, anchor: { slugify: anchorOf }, config: keepBraces },

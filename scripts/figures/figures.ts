@@ -102,42 +102,93 @@ function plots(tables: Tables): Readonly<Record<string, string>> {
   };
 }
 
+interface SummaryRow {
+  /** The label in English and in Chinese. */
+  readonly labels: readonly [string, string];
+  readonly protocol: string;
+  /** The figure of Quorate, and that of the peer if there is one. */
+  readonly figures: readonly number[];
+  readonly peer: string;
+}
+
+function summaryRows(tables: Tables): readonly SummaryRow[] {
+  const { etcd } = tables;
+  const cells = (name: string, row: RegExp, ...columns: readonly string[]) =>
+    columns.map((column) => tables.figure(name, row, column));
+  const rate = (name: string, load: RegExp) => ({
+    protocol: "Redis",
+    figures: cells(name, load, "commands/s", "etcd: commands/s"),
+    peer: etcd,
+  });
+  const put = (load: RegExp) => ({
+    protocol: "etcd",
+    figures: cells("etcd: rates", load, "requests/s", "etcd: requests/s"),
+    peer: etcd,
+  });
+  const redis = (name: string, load: RegExp, column: string) => ({
+    protocol: "Redis",
+    figures: cells(name, load, column, "Redis"),
+    peer: "Redis",
+  });
+  const pause = (system: string, fault: RegExp) => tables.figure(`failover: ${system}`, fault, "longest pause, ms");
+  const ledger = (clients: number, column: string) => ({
+    protocol: "JSON-RPC",
+    figures: ["ERC-20 transfer", "CometBFT"].map((load) =>
+      tables.figure("ledger", new RegExp(`^4 of 4 ${clients} ${load}`), column),
+    ),
+    peer: tables
+      .rows("ledger")
+      .map(({ load }) => String(load))
+      .find((load) => load.startsWith("CometBFT"))!,
+  });
+  return [
+    {
+      labels: [
+        "pause of the other clients when a replica or the leader is killed, ms",
+        "杀掉一个副本或领导者时其他客户端的停顿，毫秒",
+      ],
+      protocol: "Redis",
+      figures: [pause("Quorate", /^`kill -9` of one/), pause("etcd", /^`kill -9` of the leader/)],
+      peer: etcd,
+    },
+    { labels: ["writes per second, 64 connections", "每秒写入，64 个连接"], ...rate("compare", /^writes, 64 conn/) },
+    {
+      labels: ["linearizable reads per second, 64 connections", "每秒线性一致读取，64 个连接"],
+      ...rate("compare", /^reads, 64 conn/),
+    },
+    { labels: ["writes per second, 1 connection", "每秒写入，1 个连接"], ...rate("compare", /^writes, 1 conn/) },
+    {
+      labels: ["the same on a slow disk, compared with etcd's leader", "同上，慢速磁盘，与 etcd 的领导者相比"],
+      ...rate("slow-syncs", /leader/),
+    },
+    {
+      labels: ["puts per second, 64 callers, after a long warm-up", "每秒 put，64 个调用方，充分预热后"],
+      ...put(/^put \d/),
+    },
+    {
+      labels: ["BullMQ jobs per second, 50 at once", "每秒 BullMQ 任务，并发 50 个"],
+      ...redis("jobs", /^50 /, "jobs/s"),
+    },
+    {
+      labels: ["time of a ledger transaction, 1 client, ms", "一笔账本交易的耗时，1 个客户端，毫秒"],
+      ...ledger(1, "median ms"),
+    },
+    {
+      labels: ["ledger transactions per second, 64 clients", "每秒账本交易，64 个客户端"],
+      ...ledger(64, "per second"),
+    },
+  ];
+}
+
 /** Returns the benchmark summary table of the READMEs, in English (`language` 0) or in Chinese (1). */
 function summary(tables: Tables, language: 0 | 1): string {
-  const rate = (load: RegExp) =>
-    ["commands/s", "etcd: commands/s"].map((column) => tables.figure("compare", load, column));
-  const pause = (system: string, fault: RegExp) => tables.figure(`failover: ${system}`, fault, "longest pause, ms");
-  const ledger = (clients: number, column: string) =>
-    ["ERC-20 transfer", "CometBFT"].map((load) =>
-      tables.figure("ledger", new RegExp(`^4 of 4 ${clients} ${load}`), column),
+  const lines = summaryRows(tables).map(({ figures, labels, peer, protocol }) => {
+    const best = labels[0].endsWith(", ms") ? Math.min(...figures) : Math.max(...figures);
+    const [own, other = ""] = figures.map((figure) =>
+      figure === best && peer !== "" ? `**${printNumber(figure)}**` : printNumber(figure),
     );
-  const cometBft = tables
-    .rows("ledger")
-    .map(({ load }) => String(load))
-    .find((load) => load.startsWith("CometBFT"))!;
-  const rows: readonly (readonly [readonly [string, string], readonly number[], string])[] = [
-    [["writes per second, 1 connection", "每秒写入，1 个连接"], rate(/^writes, 1 conn/), tables.etcd],
-    [["writes per second, 64 connections", "每秒写入，64 个连接"], rate(/^writes, 64 conn/), tables.etcd],
-    [
-      ["linearizable reads per second, 64 connections", "每秒线性一致读取，64 个连接"],
-      rate(/^reads, 64 conn/),
-      tables.etcd,
-    ],
-    [
-      ["pause after `kill -9` of a replica or the leader, ms", "`kill -9` 一个副本或领导者后的停顿，毫秒"],
-      [pause("Quorate", /^`kill -9` of one/), pause("etcd", /^`kill -9` of the leader/)],
-      tables.etcd,
-    ],
-    [
-      ["time of a ledger transaction, 1 client, ms", "一笔账本交易的耗时，1 个客户端，毫秒"],
-      ledger(1, "median ms"),
-      cometBft,
-    ],
-    [["ledger transactions per second, 64 clients", "每秒账本交易，64 个客户端"], ledger(64, "per second"), cometBft],
-  ];
-  return [
-    ["| | Quorate | peer | |", "| | Quorate | 同类系统 | |"][language],
-    "|---|---:|---:|---|",
-    ...rows.map(([label, figures, peer]) => `| ${[label[language], ...figures.map(printNumber), peer].join(" | ")} |`),
-  ].join("\n");
+    return `| ${[labels[language], protocol, own, other, peer].join(" | ")} |`;
+  });
+  const heads = ["| | Quorate's protocol | Quorate | peer | |", "| | Quorate 的协议 | Quorate | 同类系统 | |"];
+  return [heads[language], "|---|---|---:|---:|---|", ...lines].join("\n");
 }

@@ -1,6 +1,6 @@
 apiVersion: v2
 name: quorate
-description: "A store for state that you cannot afford to lose: it needs no failover, and serves your Redis and etcd clients."
+description: "A leaderless key-value store for state that you cannot afford to lose. It serves your Redis and etcd clients."
 type: application
 version: 0.1.0
 appVersion: 0.1.0

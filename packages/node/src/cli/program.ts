@@ -68,7 +68,7 @@ export async function runCommand(argv: readonly string[], io: Io): Promise<numbe
 export function createProgram(context: Context): Command {
   const program = new Command("quorate")
     .description(
-      "A store for state that you cannot afford to lose: it needs no failover, and serves your Redis and etcd clients.",
+      "A leaderless key-value store for state that you cannot afford to lose. It serves your Redis and etcd clients.",
     )
     .version(readVersion(), "--version", "print the version")
     .helpOption("-h, --help", "print this help")

@@ -51,7 +51,7 @@ async function openTerminal() {
      * text shows.
      */
     async follow(text: string): Promise<void> {
-      const examples = consoleExamples(text).filter(({ line }) => !line.startsWith("kill "));
+      const examples = consoleExamples(text);
       expect(examples).not.toEqual([]);
       // The output goes into a pipe, but the pages show that of a terminal.
       for (const { line, output } of examples)
@@ -93,8 +93,7 @@ it.runIf(hasRedisCli)(
   async () => {
     const { directory, follow, join, makeProject, run, start } = await openTerminal();
     const [readme, gettingStarted] = [readPage("README.md"), readPage("docs/getting-started.md")];
-    const [sentence, command] = /To follow all guides on one cluster, start it with `(.*?)`/.exec(readme)!;
-    expect(gettingStarted).toContain(sentence);
+    const [, command] = /To follow all guides on one cluster, start it with `(.*?)`/.exec(gettingStarted)!;
     const first = await start(command!);
 
     await follow(readme);
