@@ -8,7 +8,7 @@
 
 import type { Millis } from "@quorate/core";
 import type { Read, Supervisor } from "@quorate/engine";
-import type { Machine } from "@quorate/machine";
+import { type Machine, replyBytes } from "@quorate/machine";
 import type { Outcome, ReadOrigin, Words } from "@quorate/server";
 import type { Clock } from "../base/clock.ts";
 import type { Watchdog } from "../fatal-work/watchdog.ts";
@@ -26,6 +26,8 @@ const TURN_MS = 10;
 const USER_TURN_MS = 2 * TURN_MS;
 /** A user waits for one read barrier for each turn that it has used, up to this number. A write of another user takes as long. */
 const WAITED_BARRIERS = 4;
+/** The assumed speed at which a server encodes, encrypts and sends a reply. */
+const SENT_BYTES_PER_MS = 256 * 1024;
 
 interface UserTurn {
   readonly start: Millis;
@@ -127,19 +129,20 @@ export class Reads {
     }
     if (isWanted && this.lastMs >= SLOW_READ_MS && this.size > 1) this.#endTurn(origin);
     this.finish(read, outcome);
-    if (this.size > 0) this.#charge(read, start);
+    if (this.size > 0) this.#charge(read, start, outcome);
     else if (this.#userTurns.size > 0) this.#userTurns.clear();
   }
 
-  /** Adds the time of a read, including the encoding of its reply, to the turn of its user. */
-  #charge({ since, user }: ClientRead, start: Millis): void {
+  /** Adds the time of a read to the turn of its user. A server may encode the reply later, so its size sets a minimum. */
+  #charge({ since, user }: ClientRead, start: Millis, outcome: Outcome | undefined): void {
     const { clock, runtime } = this.#options;
     let turn = this.#userTurns.get(user);
     if (turn?.postponed !== undefined || this.#isStopped) return;
     // If the read has arrived after the turn began, all reads that waited then have had their turn.
     if (turn === undefined || since > turn.start)
       this.#userTurns.set(user, (turn = { start, usedMs: 0, postponed: undefined }));
-    turn.usedMs += clock.monotonic() - start;
+    const bytes = outcome?.kind === "reply" ? replyBytes(outcome.reply, USER_TURN_MS * SENT_BYTES_PER_MS) : 0;
+    turn.usedMs += Math.max(clock.monotonic() - start, bytes / SENT_BYTES_PER_MS);
     if (turn.usedMs < USER_TURN_MS) return;
     const postponed: Read[] = (turn.postponed = []);
     const release = (method: keyof Read) => (): void => {

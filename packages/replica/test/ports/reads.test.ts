@@ -35,6 +35,23 @@ it("the later reads of a connection wait for one that has found a deadline", () 
   expect(answered).toEqual(["c", "a", "b"]);
 });
 
+it("another user reads after a few large replies, even if their queries take no time", () => {
+  const [queue, answered]: [Read[], string[]] = [[], []];
+  const reply = { kind: "bulk", value: "x".repeat(2 ** 20) };
+  const reads = new Reads({
+    machine: { query: () => ({ reply }) },
+    runtime: { read: (read: Read) => queue.push(read), time: 0 },
+    clock: { monotonic: () => 0 },
+    observer: { read() {} },
+    reports: { check() {} },
+  } as unknown as ReadsOptions);
+  for (const user of [...Array(100).fill("eve"), "ann"])
+    reads.add([], () => answered.push(user), user, { isClosed: false });
+  for (const read of queue) read.ready();
+  expect(answered.indexOf("ann")).toBeLessThan(10);
+  expect(answered).toHaveLength(101);
+});
+
 describe("a connection with many slow reads", () => {
   /**
    * Sets up a replica's `Reads` on a fake engine, and queues five reads: four of one connection, and one of another. A read of a
