@@ -58,21 +58,29 @@ export class ClientMemory {
    * all clients then exceeds the limit, it disconnects the clients with the largest buffers.
    */
   reserve(user: MemoryUser, bytes: number): void {
+    if (bytes === 0) this.#remove(user);
+    else this.update(user, bytes);
+  }
+
+  /**
+   * Like `reserve`, but remembers a user that holds nothing, until `reserve(user, 0)`. A map that gains and loses an entry with each
+   * command fills the old generation of the heap with its tables.
+   */
+  update(user: MemoryUser, bytes: number): void {
     const more = bytes - (this.#users.get(user) ?? 0);
     this.bytes += more;
-    if (bytes === 0) this.#users.delete(user);
-    else this.#users.set(user, bytes);
+    this.#users.set(user, bytes);
     // A disconnected client releases its memory by this method. That must not nest a further disconnection.
     if (more > 0 && this.bytes > this.bytesMax) this.#disconnectLargest();
   }
 
   /** Disconnects the largest client of the owner with the most memory, until the others fit. Among equals, the oldest goes first. */
   #disconnectLargest(): void {
-    const ranked = rankByOwner([...this.#users]);
+    const ranked = rankByOwner([...this.#users].filter(([, bytes]) => bytes > 0));
     const bytesMax = Math.min(this.bytesMax, this.bytes - FREED_SHARE * this.bytesMax);
     while (this.bytes > bytesMax && ranked.length > 0) {
       const { user } = ranked.pop()!;
-      if (!this.#users.has(user)) continue;
+      if (!this.#users.get(user)) continue;
       this.#remove(user);
       user.disconnect();
     }

@@ -257,7 +257,7 @@ export class GatedClient implements MemoryUser, WaitingInput {
     // A client is not at fault for input that waits for its sign-in. The parser gets less than two slices until then.
     if (this.isStranger)
       strangersMemory.reserve(this.#stranger!, bytes - this.#waiting.bytes + this.uncountedBytes(2 * SMALL_BYTES));
-    if (bytes !== this.#reservedBytes && !this.#isReleased) memory.reserve(this, (this.#reservedBytes = bytes));
+    if (bytes !== this.#reservedBytes && !this.#isReleased) memory.update(this, (this.#reservedBytes = bytes));
   }
 
   #leaveStrangers(): void {
