@@ -204,7 +204,7 @@ describe("an election", () => {
     const first = await ada.campaign("mayor", { owner: "ada" });
     await eventually(() => winners.at(-1)).toBe("ada");
     const second = bob.campaign("mayor", { owner: "bob" });
-    await pause(50);
+    await eventually(async () => (await ada.electionWinner("mayor"))?.waiting).toBe(1);
     expect(await first.release()).toBe(true);
     const office = await second;
     expect(office.token).toBeGreaterThan(first.token);

@@ -123,7 +123,7 @@ it.runIf(hasRedisCli)(
     await run(create!);
     await Promise.all([first.stop(), joined.stop()]);
     await start(startRestored!);
-    expect(await run("redis-cli -p 7002 MGET stock room cart:1")).toBe("9\ntidy\ntea");
+    expect(await run("redis-cli -p 7002 MGET version room cart:1")).toBe("1.5\ntidy\ntea");
     expect(await run(/`(quorate call GET .*?)`/.exec(readPage("docs/backup.md"))![1]!)).toBe('"hello"');
 
     // Only a cluster with users has an opener to show.
