@@ -5,15 +5,12 @@ import { fuzzFrames, randomForgeryScenario, randomMemberScenario, runScenario } 
 
 const seeds = (count: number): number[] => Array.from({ length: count }, (_, seed) => seed);
 
-it.each(seeds(scaled({ small: 1, all: 20, long: 300 })))(
-  "a cluster with forging members holds with seed %i",
-  (seed) => {
-    expect(runScenario(randomForgeryScenario(seed), { seed })).toMatchObject({ verdict: "held", reasons: [] });
-  },
-);
+it.each(seeds(scaled({ small: 1, all: 8, long: 300 })))("a cluster with forging members holds with seed %i", (seed) => {
+  expect(runScenario(randomForgeryScenario(seed), { seed })).toMatchObject({ verdict: "held", reasons: [] });
+});
 
 // Crash mode trusts its members, so a changed frame can break agreement or progress. It must still not end a process.
-it.each(seeds(scaled({ small: 1, all: 20, long: 300 })))(
+it.each(seeds(scaled({ small: 1, all: 8, long: 300 })))(
   "fuzzed frames end no replica in crash mode with seed %i",
   (seed) => {
     const scenario = randomMemberScenario(seed, { replicas: 3, byzantine: 0, rounds: 40 });

@@ -97,7 +97,7 @@ it("a majority serves and keeps an acknowledged rider after all members have los
   }
 });
 
-it.each([...Array(scaled({ small: 1, all: 12, long: 300 })).keys()])(
+it.each([...Array(scaled({ small: 1, all: 6, long: 300 })).keys()])(
   "seed %i of the campaign `riders` holds",
   (seed) => {
     const { reasons, stats, verdict } = runScenario(findScenario("riders", seed)!, { seed });

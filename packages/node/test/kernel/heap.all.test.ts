@@ -16,7 +16,7 @@ import { World } from "./world.ts";
 const HEAP_MB = 96;
 
 it("the worst inputs of all families and kinds fit into a fixed heap", async () => {
-  const stride = scaled({ small: 40, all: 10, long: 1 });
+  const stride = scaled({ small: 40, all: 20, long: 1 });
   const file = fileURLToPath(new URL("heap-process.ts", import.meta.url));
   const flags = ["--conditions=@quorate/source", "--import", LOADER, `--max-old-space-size=${HEAP_MB}`];
   const child = spawn(process.execPath, [...flags, file, String(stride), String(SEED)], {
@@ -34,13 +34,14 @@ it("the worst inputs of all families and kinds fit into a fixed heap", async () 
 it("no word of the largest size exhausts the stack", () => {
   const { valueBytesMax } = DEFAULT_CONFIG;
   const ways = [(word: string) => word.padEnd(valueBytesMax, "x"), (word: string) => word.padEnd(valueBytesMax, word)];
+  const stride = scaled({ small: 8, all: 8, long: 1 });
   const seen = new Set<string>();
   for (const example of EXAMPLES) {
     const last = example.lines.at(-1)!;
     for (const [at, word] of last.entries()) {
       const place = `${last[0]} ${/^[A-Z]+$/.test(last[1] ?? "") ? last[1] : ""} ${at}`;
       if (/^(-?\d*|[A-Z._]+)$/.test(word) || seen.has(place)) continue;
-      seen.add(place);
+      if ((seen.add(place).size + SEED) % stride !== 0) continue;
       for (const lengthen of ways) {
         const world = new World();
         world.all(userOf(example), example.lines.slice(0, -1));

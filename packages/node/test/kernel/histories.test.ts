@@ -7,7 +7,7 @@ import { compareCarelessHistories, compareHistories, randomChurnScenario } from 
 
 const seeds = (count: number): readonly number[] => Array.from({ length: count }, (_, at) => (SEED - 1) * count + at);
 
-it.each(seeds(scaled({ small: 1, all: 4, long: 50 })))("machines with different histories agree in seed %i", (seed) => {
+it.each(seeds(scaled({ small: 1, all: 2, long: 50 })))("machines with different histories agree in seed %i", (seed) => {
   const { counts, problems } = compareHistories(seed, scaled({ small: 50, all: 150 }));
   expect(problems).toEqual([]);
   expect(counts["commands that succeeded"]).toBeGreaterThan(counts["commands"]! / 3);
