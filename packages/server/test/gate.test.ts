@@ -186,6 +186,16 @@ describe("the account", () => {
     await waitUntil(() => gate.tlsMemory.bytes > 1_000_000);
   });
 
+  it("counts a request that arrives with the end of the TLS handshake only as a read", async () => {
+    const { address, gate, pair } = await openGate({ server: tlsServer() });
+    const far: TLSSocket = connectTls({ ...address, ...TLS }, () => far.write(Buffer.alloc(50_000)));
+    const { near } = await pair(far, "secureConnection");
+    let received = 0;
+    near.on("data", ({ length }) => (received += length));
+    await waitUntil(() => received === 50_000);
+    expect(gate.tlsMemory.bytes).toBeLessThan(110_000);
+  });
+
   it("counts the largest read and one slice of the largest write of a TLS connection, until it closes", async () => {
     const { address, gate, pair, reasons } = await openGate({ server: tlsServer(), bytesMax: Infinity });
     const { far, near } = await pair(connectTls({ ...address, ...TLS }), "secureConnection");

@@ -191,7 +191,7 @@ export class GatedClient implements MemoryUser, WaitingInput {
 
   /** Takes a chunk or the end from the socket, and returns whether the socket may read on. */
   #receive(chunk: Buffer | null): boolean {
-    this.#tls?.noteInput();
+    this.#tls?.noteInput(chunk?.length ?? 0);
     if (this.isClosed) return false;
     if (chunk === null) this.#isEndWaiting = true;
     else this.#waiting.add(chunk, this.#reservedBytes > 0);

@@ -34,6 +34,8 @@ export class TlsBuffers implements MemoryUser {
   /** The timer that runs during the handshake. */
   #handshake: NodeJS.Timeout | undefined;
   #bytesRead = 0;
+  /** The last read of the handshake can also contain requests. Until the next read, this has their size so far. */
+  #early: { readonly factor: number; bytes: number } | undefined;
   #isReleased = false;
 
   constructor(client: TlsClient, tcp: Socket, memory: ClientMemory) {
@@ -66,13 +68,19 @@ export class TlsBuffers implements MemoryUser {
     sliceOutput(socket, WRITE_BYTES, (bytes) => this.#grow("write", bytes));
     const hasAskedForCertificate = socket.authorized || Boolean(socket.authorizationError);
     this.#bytesRead = this.#tcp.bytesRead;
-    this.#reserve(CONNECTION_BYTES + (hasAskedForCertificate ? CERTIFICATES_FACTOR : HELLO_FACTOR) * this.#bytesRead);
+    this.#early = { factor: hasAskedForCertificate ? CERTIFICATES_FACTOR : HELLO_FACTOR, bytes: 0 };
+    this.#reserve(CONNECTION_BYTES + this.#early.factor * this.#bytesRead);
   }
 
   /** Call this for each decrypted chunk. One read from the network can have many of them. */
-  noteInput(): void {
+  noteInput(chunkBytes: number): void {
     const { bytesRead } = this.#tcp;
-    this.#grow("read", Math.min(READ_BYTES, bytesRead - this.#bytesRead));
+    if (bytesRead > this.#bytesRead) this.#early = undefined;
+    if (this.#early !== undefined) {
+      this.#early.bytes += chunkBytes;
+      this.#reserve(this.bytes - this.#early.factor * chunkBytes);
+    }
+    this.#grow("read", Math.min(READ_BYTES, this.#early?.bytes ?? bytesRead - this.#bytesRead));
     this.#bytesRead = bytesRead;
   }
 

@@ -158,7 +158,13 @@ export class Callers {
       run: (words, consistency) =>
         this.#patiently(call, (isFirst) => {
           if (!signIn.isValid) throw etcdError("invalidToken");
-          return this.#attempt(signIn, words, consistency === "stale" || (consistency === "newest" && !isFirst));
+          const isStale = consistency === "stale" || (consistency === "newest" && !isFirst);
+          return this.#attempt(
+            signIn,
+            words,
+            isStale,
+            consistency === "linearizable" ? call.client.reading : undefined,
+          );
         }),
     };
   }
@@ -181,13 +187,15 @@ export class Callers {
     throw call.needsLeader && /^(NOQUORUM|LOADING) /.test(reply.text) ? etcdError("noQuorum") : statusOf(reply.text);
   }
 
-  async #attempt(signIn: SignIn, words: readonly Word[], isStale: boolean): Promise<Reply> {
+  async #attempt(signIn: SignIn, words: readonly Word[], isStale: boolean, reading?: Set<Connection>): Promise<Reply> {
     const connection = this.#idle.pop() ?? this.#connect();
     connection.signedIn = signIn;
     const { tenant } = connection;
+    reading?.add(connection);
     const reply = await new Promise<Reply>((resolve) =>
       connection.run(words.map(bytesOfWord), resolve, isStale ? STALE : LINEARIZABLE),
     );
+    reading?.delete(connection);
     // The connection of a tenant counts for its quota until it closes.
     if (tenant !== 0 || connection.isClosed || this.#idle.length >= IDLE_CONNECTIONS_MAX) connection.close();
     else this.#idle.push(connection);

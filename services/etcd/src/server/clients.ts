@@ -1,7 +1,7 @@
 // The connections of the server. At the connection limit, the oldest client that has not signed in is closed, or else the client
 // that has been idle longest.
 import type { Socket } from "node:net";
-import { type GatedClient, gatedClient } from "@quorate/server";
+import { type Connection, type GatedClient, gatedClient } from "@quorate/server";
 
 export interface ClientLimits {
   readonly connectionsMax: number;
@@ -12,6 +12,8 @@ export class Client {
   readonly address: string;
   readonly gated: GatedClient;
   readonly connectedAt: number = performance.now();
+  /** The connections to the replica on which ranges of this client wait. They close with the client, which cancels the ranges. */
+  readonly reading: Set<Connection> = new Set();
   /** The client's socket. With TLS, the secure socket replaces the plain one. */
   socket: Socket;
   user: string | undefined;
@@ -38,6 +40,7 @@ export class Client {
 
   close(): void {
     this.socket.destroy();
+    for (const connection of this.reading) connection.close();
   }
 }
 

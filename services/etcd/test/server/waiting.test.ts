@@ -3,7 +3,7 @@ import { waitUntil } from "@quorate/test-kit";
 import { useTestClock } from "@quorate/test-kit/clock";
 import { testHost } from "@quorate/test-kit/host";
 import { createSoloReplica } from "@quorate/test-kit/solo-replica";
-import { expect, it, onTestFinished } from "vitest";
+import { expect, it, onTestFinished, vi } from "vitest";
 import { etcdModule } from "../../src/module/index.ts";
 import { startEtcdServer } from "../../src/server/etcd-server.ts";
 import { eventsOf, TestClient } from "../client.ts";
@@ -48,6 +48,17 @@ it("a write is not repeated after an unknown outcome, or after its client has le
   await expect.poll(() => metric("calls")).toBe(0);
   replica.refuse(undefined);
   expect(await client.put("c")).toBe(3);
+});
+
+it("a range that waits for its turn is cancelled when its client disconnects", async () => {
+  const { client, replica, server } = await openServer();
+  const read = vi.spyOn(replica, "read").mockImplementation(() => {});
+  const range = client.attempt("Range", { key: "a" });
+  await waitUntil(() => read.mock.calls.length > 0);
+  client.raw.close();
+  await range;
+  await waitUntil(() => server.connections === 0);
+  expect(read.mock.calls[0]![3]?.isClosed).toBe(true);
 });
 
 it("a replica that starts answers probes, and completes connections of gRPC only when it is ready", async () => {
