@@ -184,6 +184,7 @@ export class Callers {
       reply = await repeatRefused(reply, () => attempt(false), mayWait).finally(() => this.waitingCount--);
     }
     if (reply.kind !== "error") return reply;
+    if (call.client.socket.destroyed) throw etcdError("canceled");
     throw call.needsLeader && /^(NOQUORUM|LOADING) /.test(reply.text) ? etcdError("noQuorum") : statusOf(reply.text);
   }
 
