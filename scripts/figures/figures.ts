@@ -128,9 +128,14 @@ function summaryRows(tables: Tables): readonly SummaryRow[] {
   const redis = (name: string, load: RegExp, column: string) => ({
     protocol: "Redis",
     figures: cells(name, load, column, "Redis"),
-    peer: "Redis",
+    peer: tables.experimentOf(name).notes[0]!,
   });
   const pause = (system: string, fault: RegExp) => tables.figure(`failover: ${system}`, fault, "longest pause, ms");
+  const ownPause = (fault: RegExp) => ({
+    protocol: "Redis",
+    figures: cells("proxy: pauses", fault, "pause, ms"),
+    peer: "",
+  });
   const ledger = (clients: number, column: string) => ({
     protocol: "JSON-RPC",
     figures: ["ERC-20 transfer", "CometBFT"].map((load) =>
@@ -151,6 +156,14 @@ function summaryRows(tables: Tables): readonly SummaryRow[] {
       figures: [pause("Quorate", /^`kill -9` of one/), pause("etcd", /^`kill -9` of the leader/)],
       peer: etcd,
     },
+    {
+      labels: [
+        "pause behind the proxy when the client's own replica is killed, ms",
+        "使用代理时，客户端所连副本被杀掉后的停顿，毫秒",
+      ],
+      ...ownPause(/^killed/),
+    },
+    { labels: ["the same when that replica freezes, ms", "同上，该副本冻结时，毫秒"], ...ownPause(/^frozen/) },
     { labels: ["writes per second, 64 connections", "每秒写入，64 个连接"], ...rate("compare", /^writes, 64 conn/) },
     {
       labels: ["linearizable reads per second, 64 connections", "每秒线性一致读取，64 个连接"],
@@ -162,8 +175,13 @@ function summaryRows(tables: Tables): readonly SummaryRow[] {
       ...rate("slow-syncs", /leader/),
     },
     {
-      labels: ["puts per second, 64 callers, after a long warm-up", "每秒 put，64 个调用方，充分预热后"],
-      ...put(/^put \d/),
+      labels: ["puts per second, 64 callers, after a warm-up of 20 s", "每秒 put，64 个调用方，预热 20 秒后"],
+      ...put(/^put, after/),
+    },
+    { labels: ["the same after a long warm-up", "同上，充分预热后"], ...put(/^put \d/) },
+    {
+      labels: ["`SET` per second, 64 connections", "每秒 `SET`，64 个连接"],
+      ...redis("jobs: SET", /^64 /, "writes/s"),
     },
     {
       labels: ["BullMQ jobs per second, 50 at once", "每秒 BullMQ 任务，并发 50 个"],
