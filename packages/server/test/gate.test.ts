@@ -287,6 +287,22 @@ it("lanes get equal time, however many connections they have, and leave the even
   expect(Math.abs(usedMs.many - usedMs.one)).toBeLessThanOrEqual(5);
 });
 
+it("a lane gets large slices only while its slices are quick", async () => {
+  let now = 0;
+  const clock = vi.spyOn(performance, "now").mockImplementation(() => now);
+  atEnd(() => clock.mockRestore());
+  const [turns, durations] = [new Turns(ignore), [1, 1, 1, 1, 50, 8, 1, 1]];
+  const sizes: number[] = [];
+  const takeTurn = (bytes: number): void => {
+    sizes.push(bytes / 1024);
+    now += durations.shift()!;
+    if (durations.length > 0) turns.add({ takeTurn }, "lane");
+  };
+  turns.add({ takeTurn }, "lane");
+  while (durations.length > 0) await nextTurn();
+  expect(sizes).toEqual([2, 4, 8, 16, 16, 2, 2, 4]);
+});
+
 it("short memory closes small connections of the largest user before a larger one of another user", async () => {
   const { measured, pair, reasons } = await openGate();
   const [large, ...small] = [await pair(), await pair(), await pair(), await pair()] as const;

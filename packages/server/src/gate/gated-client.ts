@@ -10,12 +10,8 @@ import type { ClientMemory, MemoryUser } from "../client-memory.ts";
 import { type InterceptedInput, interceptInput } from "../socket-input.ts";
 import { ChunkQueue } from "./chunk-queue.ts";
 import { TlsBuffers } from "./tls-buffers.ts";
-import type { Turns, WaitingInput } from "./turns.ts";
+import { SLICE_BYTES, SMALL_BYTES, type Turns, type WaitingInput } from "./turns.ts";
 
-/** The most that a parser gets at once. The gate stops reading from a socket when this much waits. */
-const SLICE_BYTES = 16 * 1024;
-/** The slice of a stranger. An ordinary sign-in fits into it. */
-const SMALL_BYTES = 2048;
 /** The assumed memory for each byte of input that a parser has got, and that the server has neither answered nor counted. */
 const PARSED_BYTES = 32;
 
@@ -182,8 +178,8 @@ export class GatedClient implements MemoryUser, WaitingInput {
     this.#tls?.endHandshake(socket as TLSSocket);
   }
 
-  takeTurn(): void {
-    if (this.#mayParse) this.#parseSlice();
+  takeTurn(bytesMax: number): void {
+    if (this.#mayParse) this.#parseSlice(bytesMax);
     this.#isInLane = false;
     this.#account();
     this.#proceed();
@@ -196,7 +192,7 @@ export class GatedClient implements MemoryUser, WaitingInput {
     if (chunk === null) this.#isEndWaiting = true;
     else this.#waiting.add(chunk, this.#reservedBytes > 0);
     while (this.#mayParse && this.#parts.turns.hasTime(this.#isShort && !this.isStranger)) {
-      this.#parseSlice();
+      this.#parseSlice(SLICE_BYTES);
       // The server begins a sign-in only after this call.
       if (this.#stranger !== undefined) break;
     }
@@ -218,8 +214,8 @@ export class GatedClient implements MemoryUser, WaitingInput {
     return this.#waiting.bytes < SLICE_BYTES || (this.#readsAhead && !this.isStranger);
   }
 
-  #parseSlice(): void {
-    const slice = this.#waiting.take(this.isStranger ? SMALL_BYTES : SLICE_BYTES);
+  #parseSlice(bytesMax: number): void {
+    const slice = this.#waiting.take(this.isStranger ? SMALL_BYTES : bytesMax);
     this.#noteAnswers();
     this.#unansweredBytes += slice.length;
     this.#input!.deliver(slice);

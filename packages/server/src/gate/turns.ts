@@ -6,15 +6,21 @@ const TURN_MS = 10;
 const SHORT_REQUESTS_MS = 50;
 /** The time after which the next lane is served. A lane that has taken longer is passed over until it has made up for that. */
 const LANE_MS = 1;
+/** The most that a parser gets at once. The gate stops reading from a socket when this much waits. */
+export const SLICE_BYTES: number = 16 * 1024;
+/** The slice of a stranger, and the first slice of a lane. An ordinary sign-in fits into it. */
+export const SMALL_BYTES = 2048;
 
 export interface WaitingInput {
   /** Passes one slice to the parser, and calls `Turns.add` again if more input waits. */
-  takeTurn(): void;
+  takeTurn(bytesMax: number): void;
 }
 
 interface Lane {
   readonly waiting: Set<WaitingInput>;
   usedMs: number;
+  /** The size of the next slice. It grows only while slices are quick, because 16 KiB can open hundreds of HTTP/2 streams. */
+  sliceBytes: number;
 }
 
 export class Turns {
@@ -42,7 +48,7 @@ export class Turns {
 
   add(input: WaitingInput, name: string): void {
     const lane = this.#lanes.get(name);
-    if (lane === undefined) this.#lanes.set(name, { waiting: new Set([input]), usedMs: 0 });
+    if (lane === undefined) this.#lanes.set(name, { waiting: new Set([input]), usedMs: 0, sliceBytes: SMALL_BYTES });
     else lane.waiting.add(input);
     if (this.#start === undefined) this.#begin();
   }
@@ -65,6 +71,7 @@ export class Turns {
     const charge = (): void => {
       const now = performance.now();
       lane.usedMs += now - start;
+      lane.sliceBytes = now - start < TURN_MS / 2 ? Math.min(SLICE_BYTES, 2 * lane.sliceBytes) : SMALL_BYTES;
       if (lane.waiting.size === 0) this.#lanes.delete(name);
       if (this.#lanes.size === 0) this.#start = undefined;
       else if (now < until) this.#serve(until);
@@ -73,7 +80,7 @@ export class Turns {
     // The time of a slice includes the promises that it resolves. A tick that a microtask schedules runs after all of them.
     queueMicrotask(() => process.nextTick(charge));
     lane.waiting.delete(input);
-    input.takeTurn();
+    input.takeTurn(lane.sliceBytes);
   }
 
   #nextLane(): readonly [string, Lane] {
