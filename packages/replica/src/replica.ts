@@ -854,6 +854,7 @@ class OpenReplica implements OpenedReplica {
         this.#pressure = pressure;
       },
       onBlock: (payload) => this.#accepted(payload),
+      gate: this.connections.gate,
       onCommit: (index) => this.#committed(index),
       onPlace: (place) => {
         this.#place = place;

@@ -83,6 +83,7 @@ export interface ConsensusOptions
     | "logger"
     | "name"
     | "observer"
+    | "gate"
     | "onBlock"
     | "onCommit"
     | "onFailure"
@@ -221,8 +222,8 @@ export class Consensus {
     const reports = new ReadReports(machine, (words, answered) =>
       this.submit({ words, user: "", notAfter: this.time + DEFAULT_DEADLINE_MS }, answered),
     );
-    const { watchdog } = options.containment;
-    this.#reads = new Reads({ machine, runtime: this.#supervisor, reports, watchdog, failed, ...this.#pending });
+    const [{ gate }, { watchdog }] = [options, options.containment];
+    this.#reads = new Reads({ machine, runtime: this.#supervisor, gate, reports, watchdog, failed, ...this.#pending });
     const isExcused = (): boolean => this.#areOthersBusy;
     this.#stallWatch = new StallWatch({ supervisor: this.#supervisor, machine, now: clock.monotonic, isExcused });
   }

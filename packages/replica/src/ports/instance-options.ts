@@ -38,6 +38,8 @@ export interface InstanceOptions extends StateOptions, ContainmentOptions {
   readonly onPressure: (pressure: SpacePressure) => void;
   /** Called with the payload of each accepted block that has commands. */
   readonly onBlock: (payload: Uint8Array) => void;
+  /** The gate of the client connections, which counts the connections that the servers accept. */
+  readonly gate: { readonly acceptedCount: number };
   readonly onCommit: (index: CommitIndex) => void;
   /** Called at the start, and whenever this replica's epoch, role or peers may have changed. */
   readonly onPlace: (place: Place) => void;

@@ -40,6 +40,7 @@ export interface ReadsOptions {
   readonly machine: Machine;
   readonly runtime: Supervisor<CommandTicket>;
   readonly clock: Clock;
+  readonly gate: { readonly acceptedCount: number };
   readonly observer: Pick<ReplicaObserver, "read">;
   /** Returns the outcome that says why the replica currently refuses reads. */
   readonly refusal: () => Outcome;
@@ -135,7 +136,7 @@ export class Reads {
 
   /** Adds the time of a read to the turn of its user. A server may encode the reply later, so its size sets a minimum. */
   #charge({ since, user }: ClientRead, start: Millis, outcome: Outcome | undefined): void {
-    const { clock, runtime } = this.#options;
+    const { clock } = this.#options;
     let turn = this.#userTurns.get(user);
     if (turn?.postponed !== undefined || this.#isStopped) return;
     // If the read has arrived after the turn began, all reads that waited then have had their turn.
@@ -143,14 +144,26 @@ export class Reads {
       this.#userTurns.set(user, (turn = { start, usedMs: 0, postponed: undefined }));
     const bytes = outcome?.kind === "reply" ? replyBytes(outcome.reply, USER_TURN_MS * SENT_BYTES_PER_MS) : 0;
     turn.usedMs += Math.max(clock.monotonic() - start, bytes / SENT_BYTES_PER_MS);
-    if (turn.usedMs < USER_TURN_MS) return;
+    if (turn.usedMs >= USER_TURN_MS) this.#endUserTurn(user, turn);
+  }
+
+  /**
+   * Postpones the reads of a user for a few read barriers. Node.js accepts only one connection in each iteration of the event loop,
+   * so new clients need more iterations than that. While connections arrive, the user waits on, at most as long as its turn took.
+   */
+  #endUserTurn(user: string, turn: UserTurn): void {
+    const { clock, gate, runtime } = this.#options;
+    const until = clock.monotonic() + turn.usedMs;
     const postponed: Read[] = (turn.postponed = []);
     const release = (method: keyof Read) => (): void => {
       this.#userTurns.delete(user);
       for (const read of postponed.splice(0)) read[method]();
     };
-    const wait = (barriers: number): void =>
-      runtime.read({ ready: barriers > 1 ? () => wait(barriers - 1) : release("ready"), fail: release("fail") });
+    const wait = (barriers: number): void => {
+      const { acceptedCount } = gate;
+      const waitsOn = (): boolean => barriers > 1 || (gate.acceptedCount > acceptedCount && clock.monotonic() < until);
+      runtime.read({ ready: () => (waitsOn() ? wait(barriers - 1) : release("ready")()), fail: release("fail") });
+    };
     wait(Math.min(WAITED_BARRIERS, Math.floor(turn.usedMs / USER_TURN_MS)));
   }
 

@@ -21,6 +21,7 @@ it("the later reads of a connection wait for one that has found a deadline", () 
     machine: driver.machine,
     runtime: { read: (read: Read) => queue.push(read), time: 2000, advanceTime() {} },
     clock: { monotonic: () => 0 },
+    gate: { acceptedCount: 0 },
     observer: { read() {} },
     reports: { check() {} },
   } as unknown as ReadsOptions);
@@ -42,6 +43,7 @@ it("another user reads after a few large replies, even if their queries take no 
     machine: { query: () => ({ reply }) },
     runtime: { read: (read: Read) => queue.push(read), time: 0 },
     clock: { monotonic: () => 0 },
+    gate: { acceptedCount: 0 },
     observer: { read() {} },
     reports: { check() {} },
   } as unknown as ReadsOptions);
@@ -50,6 +52,35 @@ it("another user reads after a few large replies, even if their queries take no 
   for (const read of queue) read.ready();
   expect(answered.indexOf("ann")).toBeLessThan(10);
   expect(answered).toHaveLength(101);
+});
+
+it.each([
+  { backlog: 0, pauseMs: 4 },
+  { backlog: 50, pauseMs: 51 },
+  { backlog: Infinity, pauseMs: 200 },
+])("reads of 200 ms pause for $pauseMs ms while $backlog connections wait to be accepted", ({ backlog, pauseMs }) => {
+  const [queue, starts]: [Read[], number[]] = [[], []];
+  const gate = { acceptedCount: 0 };
+  let now = 0;
+  const query = () => {
+    starts.push(now);
+    now += 200;
+    return { reply: OK };
+  };
+  const reads = new Reads({
+    machine: { query },
+    runtime: { read: (read: Read) => queue.push(read), time: 0 },
+    clock: { monotonic: () => now },
+    gate,
+    observer: { read() {} },
+    reports: { check() {} },
+  } as unknown as ReadsOptions);
+  for (let at = 0; at < 2; at++) reads.add([], () => {}, "eve", { isClosed: false });
+  for (; queue.length > 0; now++) {
+    for (const read of queue.splice(0)) read.ready();
+    if (gate.acceptedCount < backlog) gate.acceptedCount++;
+  }
+  expect(starts).toEqual([0, 200 + pauseMs]);
 });
 
 describe("a connection with many slow reads", () => {
@@ -70,6 +101,7 @@ describe("a connection with many slow reads", () => {
       machine: { query },
       runtime: { read: (read: Read) => queue.push(read), time: 0 },
       clock: { monotonic: () => now },
+      gate: { acceptedCount: 0 },
       observer: { read() {} },
       reports: { check() {} },
       refusal: () => ({ kind: "refused" }),

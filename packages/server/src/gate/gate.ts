@@ -61,6 +61,8 @@ export class Gate {
   readonly memory: ClientMemory = new ClientMemory(HELD_BYTES_MAX);
   /** The buffers of TLS. They are apart from the account, because idle connections keep them, and because they take no heap. */
   readonly tlsMemory: ClientMemory = new ClientMemory(TLS_SHARE * getHeapStatistics().heap_size_limit);
+  /** The number of connections that all servers have accepted since the start. */
+  acceptedCount = 0;
   readonly #strangersMemory = new ClientMemory(STRANGERS_SHARE * HELD_BYTES_MAX);
   readonly #clients = new Set<GatedClient>();
   readonly #strangers = new Set<GatedClient>();
@@ -104,6 +106,7 @@ export class Gate {
       bySocket.set(socket, client);
       byAddresses.set(addresses, client);
       this.#clients.add(client);
+      this.acceptedCount++;
       socket.once("close", () => {
         this.#clients.delete(client);
         if (byAddresses.get(addresses) === client) byAddresses.delete(addresses);
