@@ -178,8 +178,12 @@ export class Callers {
     let reply = await attempt(true);
     if (isPassingRefusal(reply)) {
       const until = Math.min(call.dueAt, performance.now() + WAIT_MS);
+      // A call can end several turns of the event loop after its socket.
       const mayWait = (): boolean =>
-        !call.isOver && performance.now() < until && !(call.needsLeader && this.#lacksQuorum());
+        !call.isOver &&
+        !call.client.socket.destroyed &&
+        performance.now() < until &&
+        !(call.needsLeader && this.#lacksQuorum());
       this.waitingCount++;
       reply = await repeatRefused(reply, () => attempt(false), mayWait).finally(() => this.waitingCount--);
     }

@@ -5,6 +5,8 @@ import { testHost } from "@quorate/test-kit/host";
 import { createSoloReplica } from "@quorate/test-kit/solo-replica";
 import { expect, it, onTestFinished, vi } from "vitest";
 import { etcdModule } from "../../src/module/index.ts";
+import type { Call } from "../../src/server/call.ts";
+import { Callers } from "../../src/server/callers.ts";
 import { startEtcdServer } from "../../src/server/etcd-server.ts";
 import { eventsOf, TestClient } from "../client.ts";
 import { openServer } from "./open-server.ts";
@@ -59,6 +61,16 @@ it("a range that waits for its turn is cancelled when its client disconnects", a
   await range;
   await waitUntil(() => server.connections === 0);
   expect(read.mock.calls[0]![3]?.isClosed).toBe(true);
+});
+
+it("a read is not repeated after its socket has closed, even if its call has not ended yet", async () => {
+  const replica = createSoloReplica({ modules: [etcdModule] });
+  const { access, logger } = testHost(replica);
+  const read = vi.spyOn(replica, "read");
+  replica.refuse("overloaded");
+  const call = { client: { socket: { destroyed: true } }, dueAt: Infinity, isOver: false } as Call;
+  await expect(new Callers(replica, access, logger, () => false).read(call, ["ETCD.LEASES"])).rejects.toThrow("cancel");
+  expect(read).toHaveBeenCalledOnce();
 });
 
 it("a replica that starts answers probes, and completes connections of gRPC only when it is ready", async () => {
