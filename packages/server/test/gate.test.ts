@@ -287,7 +287,7 @@ it("lanes get equal time, however many connections they have, and leave the even
   expect(Math.abs(usedMs.many - usedMs.one)).toBeLessThanOrEqual(5);
 });
 
-it("a lane gets large slices only while its slices are quick", async () => {
+it("a connection gets large slices while its own slices are quick, even beside a slow connection", async () => {
   let now = 0;
   const clock = vi.spyOn(performance, "now").mockImplementation(() => now);
   atEnd(() => clock.mockRestore());
@@ -296,9 +296,16 @@ it("a lane gets large slices only while its slices are quick", async () => {
   const takeTurn = (bytes: number): void => {
     sizes.push(bytes / 1024);
     now += durations.shift()!;
-    if (durations.length > 0) turns.add({ takeTurn }, "lane");
+    if (durations.length > 0) turns.add(input, "lane");
   };
-  turns.add({ takeTurn }, "lane");
+  const input = { takeTurn };
+  const slow = {
+    takeTurn(): void {
+      now += 50;
+      if (durations.length > 0) turns.add(slow, "lane");
+    },
+  };
+  for (const each of [slow, input]) turns.add(each, "lane");
   while (durations.length > 0) await nextTurn();
   expect(sizes).toEqual([2, 4, 8, 16, 16, 2, 2, 4]);
 });

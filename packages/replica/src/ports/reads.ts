@@ -26,6 +26,8 @@ const TURN_MS = 10;
 const USER_TURN_MS = 2 * TURN_MS;
 /** A user waits for one read barrier for each turn that it has used, up to this number. A write of another user takes as long. */
 const WAITED_BARRIERS = 4;
+/** The longest time that a user waits for new connections. The time of its turn may include a freeze of the process. */
+const ACCEPT_MS_MAX = 250;
 /** The assumed speed at which a server encodes, encrypts and sends a reply. */
 const SENT_BYTES_PER_MS = 256 * 1024;
 
@@ -153,7 +155,7 @@ export class Reads {
    */
   #endUserTurn(user: string, turn: UserTurn): void {
     const { clock, gate, runtime } = this.#options;
-    const until = clock.monotonic() + turn.usedMs;
+    const until = clock.monotonic() + Math.min(turn.usedMs, ACCEPT_MS_MAX);
     const postponed: Read[] = (turn.postponed = []);
     const release = (method: keyof Read) => (): void => {
       this.#userTurns.delete(user);

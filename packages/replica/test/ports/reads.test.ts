@@ -55,16 +55,17 @@ it("another user reads after a few large replies, even if their queries take no 
 });
 
 it.each([
-  { backlog: 0, pauseMs: 4 },
-  { backlog: 50, pauseMs: 51 },
-  { backlog: Infinity, pauseMs: 200 },
-])("reads of 200 ms pause for $pauseMs ms while $backlog connections wait to be accepted", ({ backlog, pauseMs }) => {
+  { readMs: 200, backlog: 0, pauseMs: 4 },
+  { readMs: 200, backlog: 50, pauseMs: 51 },
+  { readMs: 200, backlog: Infinity, pauseMs: 200 },
+  { readMs: 3000, backlog: Infinity, pauseMs: 250 },
+])("reads of $readMs ms pause for $pauseMs ms if $backlog new connections wait", ({ backlog, pauseMs, readMs }) => {
   const [queue, starts]: [Read[], number[]] = [[], []];
   const gate = { acceptedCount: 0 };
   let now = 0;
   const query = () => {
     starts.push(now);
-    now += 200;
+    now += readMs;
     return { reply: OK };
   };
   const reads = new Reads({
@@ -80,7 +81,7 @@ it.each([
     for (const read of queue.splice(0)) read.ready();
     if (gate.acceptedCount < backlog) gate.acceptedCount++;
   }
-  expect(starts).toEqual([0, 200 + pauseMs]);
+  expect(starts).toEqual([0, readMs + pauseMs]);
 });
 
 describe("a connection with many slow reads", () => {

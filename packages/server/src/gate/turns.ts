@@ -8,7 +8,7 @@ const SHORT_REQUESTS_MS = 50;
 const LANE_MS = 1;
 /** The most that a parser gets at once. The gate stops reading from a socket when this much waits. */
 export const SLICE_BYTES: number = 16 * 1024;
-/** The slice of a stranger, and the first slice of a lane. An ordinary sign-in fits into it. */
+/** The slice of a stranger, and a connection's first slice in a lane. An ordinary sign-in fits into it. */
 export const SMALL_BYTES = 2048;
 
 export interface WaitingInput {
@@ -17,10 +17,9 @@ export interface WaitingInput {
 }
 
 interface Lane {
-  readonly waiting: Set<WaitingInput>;
+  /** Each input with the size of its next slice. Only quick slices grow, because 16 KiB can open hundreds of HTTP/2 streams. */
+  readonly waiting: Map<WaitingInput, number>;
   usedMs: number;
-  /** The size of the next slice. It grows only while slices are quick, because 16 KiB can open hundreds of HTTP/2 streams. */
-  sliceBytes: number;
 }
 
 export class Turns {
@@ -48,8 +47,8 @@ export class Turns {
 
   add(input: WaitingInput, name: string): void {
     const lane = this.#lanes.get(name);
-    if (lane === undefined) this.#lanes.set(name, { waiting: new Set([input]), usedMs: 0, sliceBytes: SMALL_BYTES });
-    else lane.waiting.add(input);
+    if (lane === undefined) this.#lanes.set(name, { waiting: new Map([[input, SMALL_BYTES]]), usedMs: 0 });
+    else lane.waiting.set(input, SMALL_BYTES);
     if (this.#start === undefined) this.#begin();
   }
 
@@ -66,12 +65,13 @@ export class Turns {
 
   #serve(until: number): void {
     const [name, lane] = this.#nextLane();
-    const input = lane.waiting.values().next().value!;
+    const [input, bytes] = lane.waiting.entries().next().value!;
     const start = performance.now();
     const charge = (): void => {
       const now = performance.now();
       lane.usedMs += now - start;
-      lane.sliceBytes = now - start < TURN_MS / 2 ? Math.min(SLICE_BYTES, 2 * lane.sliceBytes) : SMALL_BYTES;
+      const isQuick = now - start < TURN_MS / 2;
+      if (isQuick && lane.waiting.has(input)) lane.waiting.set(input, Math.min(SLICE_BYTES, 2 * bytes));
       if (lane.waiting.size === 0) this.#lanes.delete(name);
       if (this.#lanes.size === 0) this.#start = undefined;
       else if (now < until) this.#serve(until);
@@ -80,7 +80,7 @@ export class Turns {
     // The time of a slice includes the promises that it resolves. A tick that a microtask schedules runs after all of them.
     queueMicrotask(() => process.nextTick(charge));
     lane.waiting.delete(input);
-    input.takeTurn(lane.sliceBytes);
+    input.takeTurn(bytes);
   }
 
   #nextLane(): readonly [string, Lane] {
