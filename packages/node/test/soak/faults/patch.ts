@@ -29,13 +29,14 @@ export const continuePatch: Fault = async (soak) => {
   const { journal, replicas, rng } = soak;
   // The last fault may have replaced the last member without the patch.
   if (replicas.outdated.length > 0) await patch(soak, rng.pick(replicas.outdated));
-  // At least two members have the patch now, which turns the counters off in both modes.
-  const isOpen = replicas.outdated.length > 0;
+  // At least two members have the patch now, which turns the counters off in both modes. They turn on when at most f members
+  // lack it (docs/decisions/0044).
+  const isOpen = replicas.outdated.length > (replicas.mode === "byzantine" ? 1 : 0);
   for (const index of replicas.members) {
     const agrees = async () => (await replicas.metrics(index))?.("upgrade_open") === Number(isOpen);
     await waitUntil(agrees, `${nameOf(index)} to turn its counters ${isOpen ? "off" : "on"}`, PATIENCE_MS);
   }
-  if (isOpen) return;
+  if (replicas.outdated.length > 0) return;
   journal.note("all members have the patch, and count again");
   journal.count("finished patches");
 };
