@@ -34,9 +34,13 @@ async function freeze(cluster: ProcessCluster, victims: readonly number[]): Prom
   for (const index of victims) cluster.process(index).kill("SIGCONT");
 }
 
+/** Returns the status of a member's readiness probe, or undefined if the connection fails, as it does directly after a freeze. */
+const readiness = async (cluster: ProcessCluster, index: number): Promise<number | undefined> =>
+  (await fetch(`${cluster.etcdUrl(index)}/readyz`).catch(() => undefined))?.status;
+
 const becomes = (cluster: ProcessCluster, index: number, status: number): Promise<unknown> =>
   waitUntil(
-    () => pause(POLL_MS).then(async () => (await fetch(`${cluster.etcdUrl(index)}/readyz`)).status === status),
+    () => pause(POLL_MS).then(async () => (await readiness(cluster, index)) === status),
     `the status ${status} of r${index + 1}`,
     PATIENCE_MS,
   );
