@@ -3,7 +3,12 @@ export type { Need } from "./access/need.ts";
 export { sealRules } from "./access/seal-rules.ts";
 export { hashPassword, hashSecrets, tokenHash } from "./access/secrets.ts";
 export { NO_SIGN_IN, type SignIn } from "./access/sign-in.ts";
-export { forwardingRefusal, hasSignedCommands, userOfSignIn } from "./access/signed-command-mode.ts";
+export {
+  forwardingRefusal,
+  hasSignedCommands,
+  isDenialAfterRemoval,
+  userOfSignIn,
+} from "./access/signed-command-mode.ts";
 export { type Address, isLoopback, parseAddress, printAddress } from "./address.ts";
 export { type Audit, auditTo } from "./audit.ts";
 export { CallError, type CallOutcome, call, type TryCallOptions, tryCall, type Value, type Word } from "./call.ts";

@@ -26,13 +26,17 @@ function query(replica: ReplicaApi, ...words: readonly string[]): Reply | undefi
   return outcome.kind === "reply" ? outcome.reply : undefined;
 }
 
-/** Returns one field of the reply to USER.GET for this user, as a list of strings. */
-function fieldOf(replica: ReplicaApi, user: string, field: string): readonly string[] {
-  const reply = query(replica, "USER.GET", user);
+/** Returns the items of one field of a map. A single value is one item. */
+function itemsOf(reply: Reply | undefined, field: string): readonly Reply[] {
   const entries = reply?.kind === "map" ? reply.entries : [];
   const value = entries.find(([name]) => name.kind === "bulk" && name.value === field)?.[1];
-  const items = value?.kind === "array" ? value.items : [value];
-  return items.flatMap((item) => (item?.kind === "bulk" ? item.value : []));
+  return value === undefined ? [] : value.kind === "array" ? value.items : [value];
+}
+
+/** Returns one field of the reply to USER.GET for this user, as a list of strings. */
+function fieldOf(replica: ReplicaApi, user: string, field: string): readonly string[] {
+  const items = itemsOf(query(replica, "USER.GET", user), field);
+  return items.flatMap((item) => (item.kind === "bulk" ? item.value : []));
 }
 
 export function hasSignedCommands(replica: ReplicaApi): boolean {
@@ -52,6 +56,18 @@ export function signInRefusal(replica: ReplicaApi, user: string): string | undef
   if (members.includes(replica.name)) return undefined;
   const others = members.length === 0 ? "" : `sign in at ${members.join(" or ")}, or `;
   return `NOPERM '${user}' is not bound to ${replica.name}; ${others}ask an administrator for USER.SET ${user} MEMBER ${replica.name}`;
+}
+
+/**
+ * Whether an error may only mean that this member was removed, which ends the bindings of its users. Another replica may then accept
+ * the user. The state has the removal before the role changes, because the epoch ends only when a quorum has signed that commit.
+ */
+export function isDenialAfterRemoval(replica: ReplicaApi, reply: Reply): boolean {
+  if (reply.kind !== "error" || replica.epoch.fault.byzantine === 0 || !/^NO(AUTH|PERM) /.test(reply.text))
+    return false;
+  if (replica.role !== "member") return replica.role === "leaving" || replica.role === "retired";
+  const names = itemsOf(query(replica, "MEMBER.LIST"), "members").flatMap((member) => itemsOf(member, "name"));
+  return !names.some((name) => name.kind === "bulk" && name.value === utf8(replica.name));
 }
 
 /**

@@ -3,7 +3,14 @@
 // Each request gets exactly one frame with a reply, and that reply is final. If this replica cannot give a final reply, it leaves the
 // link. Any client can open a link, and gains no permission by it.
 import { type ByteString, byteString, type Reply } from "@quorate/machine";
-import { isPassingRefusal, type Make, printAddress, type RunOptions, type Words } from "@quorate/server";
+import {
+  isDenialAfterRemoval,
+  isPassingRefusal,
+  type Make,
+  printAddress,
+  type RunOptions,
+  type Words,
+} from "@quorate/server";
 import { RedisHandler } from "../connection/handler.ts";
 import type { TransactionCommands } from "../connection/transactions.ts";
 import { isAtLimit, isShortage, LinkSession, needsRepeat } from "./link-session.ts";
@@ -136,7 +143,7 @@ export class ProxyLink {
       this.#checkRestored(reply);
       return;
     }
-    if (needsRepeat(reply)) this.leave(isAtLimit(reply));
+    if (this.#needsRepeat(reply)) this.leave(isAtLimit(reply));
     // A protocol error belongs to no request.
     else if (request === undefined) this.push(this.#output.encode(reply));
     else this.#finish(request, reply, confirmations + (isShown ? this.#output.encode(reply) : ""));
@@ -175,6 +182,10 @@ export class ProxyLink {
 
   readonly #isLast = (): boolean => this.#isPinned && this.state.isPinned;
 
+  #needsRepeat(reply: Reply): boolean {
+    return needsRepeat(reply) || isDenialAfterRemoval(this.#server.replica, reply);
+  }
+
   #endSession(): void {
     this.#session?.end();
     this.#session = undefined;
@@ -208,7 +219,7 @@ export class ProxyLink {
     // The proxy already has these changes.
     this.state.takeFrames();
     if (reply.kind !== "error" || this.#client.isEnding) return;
-    if (isPassingRefusal(reply) || isQuota(reply)) this.leave();
+    if (isPassingRefusal(reply) || isQuota(reply) || isDenialAfterRemoval(this.#server.replica, reply)) this.leave();
     else this.#output.disconnect("not-restored");
   }
 
@@ -228,7 +239,8 @@ export class ProxyLink {
       words,
       () => session.attach(),
       (reply) => {
-        if (needsRepeat(reply) || isPassingRefusal(reply) || (generation > 1 && isQuota(reply))) return this.leave();
+        if (this.#needsRepeat(reply) || isPassingRefusal(reply) || (generation > 1 && isQuota(reply)))
+          return this.leave();
         if (isShortage(reply)) return this.#send(FRAME.shortage);
         this.#session = reply.kind === "error" ? undefined : session;
         this.#writeRefusal = reply.kind === "error" ? reply.text : NO_NUMBER;

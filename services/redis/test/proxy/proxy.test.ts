@@ -1,6 +1,6 @@
 import dns from "node:dns";
 import { createConnection } from "node:net";
-import { kernelErrors } from "@quorate/machine";
+import { array, bulk, byteString, integer, kernelErrors, type Reply } from "@quorate/machine";
 import { atEnd, encode, type RespClient, waitUntil } from "@quorate/test-kit";
 import { createTestAccess } from "@quorate/test-kit/access";
 import { describe, expect, it, vi } from "vitest";
@@ -108,6 +108,31 @@ describe("after a switch", () => {
     links[0]!.break();
     send(client, "INCR n");
     expect([await client.end(), await ask(direct, "GET n")]).toEqual(["", "nil"]);
+  });
+
+  it.each([
+    ["a switch to a removed member", "solo-2", "INCR n", /^:1$/],
+    ["a sign-in at a removed member", "solo-2", "AUTH ann secret; INCR n", /^OK; :1$/],
+    ["a sign-in at a current member", "solo-1", "AUTH ann secret", /not bound/],
+  ])("a missing binding is final only at a current member: %s", async (_, member, line, expected) => {
+    const solo = { members: 4, fault: { crash: 0, byzantine: 1 } };
+    const { connect, direct, links, replica } = await openTestProxy({ server: { solo } });
+    await ask(direct, "ACL SETUSER ann on >secret ~* +@all");
+    const client = await connect();
+    await ask(client, "AUTH ann secret");
+    const isSwitch = !line.startsWith("AUTH");
+    const field = (name: string, value: Reply): Reply => ({ kind: "map", entries: [[bulk(name), value]] });
+    const unbound: Readonly<Record<string, Reply>> = {
+      "USER.SIGNED": integer(1),
+      "MEMBER.LIST": field("members", array([field("name", bulk(member))])),
+    };
+    const readStale = replica.readStale.bind(replica);
+    vi.spyOn(replica, "readStale").mockImplementation((words, user) => {
+      const reply = links.length === (isSwitch ? 2 : 1) ? unbound[byteString(words[0]!)] : undefined;
+      return reply === undefined ? readStale(words, user) : { kind: "reply", reply, index: 0, block: undefined };
+    });
+    if (isSwitch) links[0]!.break();
+    expect(await ask(client, line)).toMatch(expected);
   });
 
   it("the client that has given the user default a password stays signed in", async () => {
