@@ -34,7 +34,8 @@ const get = async (port: number, path: string) => JSON.parse(await getText(port,
 /** Waits until all three members are ready, and resolves with their public keys by name. */
 function members(): Promise<Readonly<Record<string, string>>> {
   return eventually(async () => {
-    for (const port of [8001, 8002, 8003]) assert.ok((await get(port, "/v1/status")).ready);
+    // Without a message, a failed `assert.ok` parses this file to make one, which can block the test's writers for 20 s.
+    for (const port of [8001, 8002, 8003]) assert.ok((await get(port, "/v1/status")).ready, `${port} is not ready`);
     const report: { members: { name: string; key: string; state: string }[] } = await get(8001, "/v1/members");
     assert.deepEqual(report.members.map(({ name, state }) => `${name} ${state}`).sort(), ["a up", "b up", "c up"]);
     return Object.fromEntries(report.members.map(({ key, name }) => [name, key]));
