@@ -42,7 +42,8 @@ export function onInput(
   if (consumer !== undefined) consumer.listener = listener;
   internals[BUFFER] = shared;
   internals[CALLBACK] = (length: number): boolean => {
-    if (consumer !== undefined || !mayBypassStream(socket)) return socket.push(copyOfInput(length));
+    // The gate and `joinUnreadChunks` replace `push`, and may keep earlier input that this chunk must not pass.
+    if (socket.push !== Readable.prototype.push || !mayBypassStream(socket)) return socket.push(copyOfInput(length));
     listener(borrows ? shared.subarray(0, length) : copyOfInput(length));
     return true;
   };
