@@ -3,6 +3,7 @@
 export { atEnd, beginScope, endScope } from "./clean-up.ts";
 export { WITH_LARGE_PROGRAMS } from "./large-programs.ts";
 export { LOADER } from "./loader.ts";
+export { usePlatform } from "./platform.ts";
 export { freeOffset, freePorts, isFree } from "./ports.ts";
 export { endProcess, type ProcessOptions, startProcess } from "./process.ts";
 export { yieldToStarts } from "./replica-starts.ts";

@@ -6,6 +6,7 @@ import { addAudit } from "./audit.ts";
 import { addBackup } from "./backup.ts";
 import { EXIT, EXIT_MEANINGS, errorCode, exitCodeOf, UsageError } from "./base/exit-code.ts";
 import type { Context, Io } from "./base/io.ts";
+import { checkPlatform } from "./base/platform.ts";
 import { addTlsOptions } from "./base/remote-tls.ts";
 import { addS3 } from "./base/s3.ts";
 import { columns } from "./base/text.ts";
@@ -84,6 +85,7 @@ export function createProgram(context: Context): Command {
     program.commandsGroup(heading);
     for (const add of verbs) add(program, context);
   }
+  for (const verb of program.commands) verb.hook("preAction", () => checkPlatform(verb.name()));
   addTlsOptions(program);
   addUserKeyOptions(program);
   return program;

@@ -19,6 +19,7 @@ import type { ReplicaConfig } from "../../config/replica-config.ts";
 import type { ReplicaFiles } from "../../config/replica-files.ts";
 import { createReplica, type DeployedReplica } from "../../run/create-replica.ts";
 import type { HostEvent, Io } from "../base/io.ts";
+import { checkNodeVersion } from "../base/platform.ts";
 import { watchCertificates } from "./certificate-watch.ts";
 import { LocalFaults } from "./local-faults.ts";
 
@@ -59,6 +60,7 @@ const INTERRUPTED = 130;
 export async function runReplica({ onOpen, reload, ...options }: RunOptions, io: Io): Promise<void> {
   const { config, files } = options;
   const logger = createLogger({ level: config.log.level, member: config.member, write: io.stderr });
+  checkNodeVersion(process.versions.node, logger);
   const listeners: ((() => void) | undefined)[] = [];
   const on = (event: HostEvent, listener: () => void) => void listeners.push(io.host?.on(event, listener));
 

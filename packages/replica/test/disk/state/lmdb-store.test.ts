@@ -8,6 +8,7 @@ import { MemoryStore, type Store, type Write } from "@quorate/machine";
 import { storeConformance } from "@quorate/machine/conformance";
 import { LOADER, scaled, usedBytes } from "@quorate/test-kit";
 import fc from "fast-check";
+import { open } from "lmdb";
 import { afterAll, beforeAll, describe, expect, it, vi } from "vitest";
 import { LmdbStore, type LmdbStoreOptions } from "../../../src/disk/state/index.ts";
 import { compactState } from "../../../src/disk/state/lmdb-store.ts";
@@ -319,6 +320,20 @@ describe("LmdbStore", () => {
     const again = openAt(path);
     expect([again.index, again.get("kept"), again.get("key 1")]).toEqual([3, "1", undefined]);
     await again.close();
+  });
+
+  it.each([4096, 16_384])("finds little reusable space in a full file with pages of %i bytes", async (pageSize) => {
+    const path = join(root, `pages-of-${pageSize}`);
+    await open({ path, pageSize }).close();
+    const store = openAt(path);
+    store.commit(
+      1,
+      Array.from({ length: 100 }, (_, nth) => [`key ${nth}`, "x".repeat(48_000)]),
+    );
+    store.release(1);
+    await store.flush();
+    expect(store.reusableBytes).toBeLessThan(store.fileBytes / 10);
+    await store.close();
   });
 
   it("accepts a large commit after it was compacted", async () => {
