@@ -1,8 +1,13 @@
 """valkey-glide in failover.ts."""
+import os
 import sys
 import time
 
 from glide_sync import Batch, GlideClient, GlideClientConfiguration, NodeAddress, RequestError, Script
+
+# The library logs warnings to standard output, where the test would take them for answers.
+answers = os.fdopen(os.dup(sys.stdout.fileno()), "w")
+os.dup2(sys.stderr.fileno(), sys.stdout.fileno())
 
 port = int(sys.argv[2])
 client = GlideClient.create(GlideClientConfiguration([NodeAddress("127.0.0.1", port)], request_timeout=10_000))
@@ -21,4 +26,4 @@ def echo(word):
 
 
 for line in sys.stdin:
-    print(echo(line.strip()), flush=True)
+    print(echo(line.strip()), file=answers, flush=True)
