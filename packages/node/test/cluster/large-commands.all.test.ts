@@ -3,7 +3,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { pause, RespClient } from "@quorate/test-kit";
 import { type ProcessCluster, startProcessCluster } from "@quorate/test-kit/process-cluster";
-import { expect, it } from "vitest";
+import { beforeAll, expect, it } from "vitest";
 
 const TEST_MS = 600_000;
 
@@ -11,16 +11,19 @@ const words = (count: number, of: (n: number) => readonly string[]): string[] =>
   Array.from({ length: count }, (_, n) => of(n)).flat();
 const script = (source: string): string[] => ["EVAL", source, "0"];
 
-const startCluster = (): Promise<ProcessCluster> => startProcessCluster({ nodeFlags: ["--max-old-space-size=512"] });
+let cluster: ProcessCluster;
+beforeAll(async () => {
+  cluster = await startProcessCluster({ nodeFlags: ["--max-old-space-size=512"] });
+}, TEST_MS);
 
-const connect = (cluster: ProcessCluster, replica: number): Promise<RespClient> =>
-  RespClient.connect(cluster.redisPort(replica));
+const connect = (replica: number): Promise<RespClient> => RespClient.connect(cluster.redisPort(replica));
 
 /** Runs a test while a client of each replica writes and reads. */
-async function besideOtherClients(cluster: ProcessCluster, test: () => Promise<void>): Promise<void> {
+async function besideOtherClients(test: () => Promise<void>): Promise<void> {
   let isOver = false;
   const others = Array.from({ length: cluster.size }, async (_, replica) => {
-    const client = await connect(cluster, replica);
+    const client = await connect(replica);
+    await client.run("DEL", `count ${replica}`);
     for (let count = 1; !isOver; count++, await pause(50)) {
       expect(await client.run("INCR", `count ${replica}`)).toBe(`:${count}`);
       expect(await client.run("GET", `count ${replica}`)).toBe(`"${count}"`);
@@ -39,14 +42,32 @@ function run(client: RespClient, ...commands: readonly (readonly string[])[]): P
   return client.replies(commands.length);
 }
 
+// This test is the first one, because the metrics must come from its own commands.
+it(
+  "large commands that arrive together all succeed, in the order of their connections",
+  async () => {
+    await besideOtherClients(async () => {
+      const sent = [0, 0, 1, 2].map(async (replica, at) => {
+        const large = script(`for i = 1, 12e6 do end return redis.call('INCR', 'order ${at}')`);
+        const plain = ["INCR", `order ${at}`];
+        expect(await run(await connect(replica), large, plain, large, plain)).toEqual([":1", ":2", ":3", ":4"]);
+      });
+      await Promise.all(sent);
+    });
+    const metrics = await (await fetch(`${cluster.httpUrl(0)}/metrics`)).text();
+    expect(metrics).toMatch(/^quorate_postponed_commands_total\S* [1-9]/m);
+    expect(metrics).toMatch(/^quorate_long_commands_total\S* [1-9]/m);
+  },
+  TEST_MS,
+);
+
 it(
   "bulk commands succeed",
   async () => {
-    const cluster = await startCluster();
-    const client = await connect(cluster, 0);
+    const client = await connect(0);
     const last = async (...commands: readonly (readonly string[])[]): Promise<string> =>
       (await run(client, ...commands)).at(-1)!;
-    await besideOtherClients(cluster, async () => {
+    await besideOtherClients(async () => {
       client.send(["MULTI"]);
       for (let n = 0; n < 50_000; n++) client.send(["SET", `cache:${n}`, "v".repeat(100), "EX", "3600"]);
       client.send(["EXEC"]);
@@ -73,30 +94,6 @@ it(
   TEST_MS,
 );
 
-it(
-  "large commands that arrive together all succeed, in the order of their connections",
-  async () => {
-    const cluster = await startCluster();
-    await besideOtherClients(cluster, async () => {
-      const sent = [0, 0, 1, 2].map(async (replica, at) => {
-        const large = script(`for i = 1, 12e6 do end return redis.call('INCR', 'order ${at}')`);
-        const plain = ["INCR", `order ${at}`];
-        expect(await run(await connect(cluster, replica), large, plain, large, plain)).toEqual([
-          ":1",
-          ":2",
-          ":3",
-          ":4",
-        ]);
-      });
-      await Promise.all(sent);
-    });
-    const metrics = await (await fetch(`${cluster.httpUrl(0)}/metrics`)).text();
-    expect(metrics).toMatch(/^quorate_postponed_commands_total\S* [1-9]/m);
-    expect(metrics).toMatch(/^quorate_long_commands_total\S* [1-9]/m);
-  },
-  TEST_MS,
-);
-
 /** Returns the user CPU time of the main thread of a process, in hundredths of a second. */
 const cpuTicks = (pid: number): number =>
   Number(readFileSync(`/proc/${pid}/task/${pid}/stat`, "latin1").split(") ")[1]!.split(" ")[11]);
@@ -106,7 +103,7 @@ const cpuTicks = (pid: number): number =>
  * answering a `PING`. CPU time alone is no proof, because the replica also works for its other clients. If `reply` arrives first,
  * the replica is stopped then.
  */
-async function stopInsideCommand(cluster: ProcessCluster, probe: RespClient, reply: Promise<unknown>, ms: number) {
+async function stopInsideCommand(probe: RespClient, reply: Promise<unknown>, ms: number) {
   const replica = cluster.process(0);
   const stop = async (): Promise<void> => {
     replica.kill("SIGSTOP");
@@ -138,14 +135,13 @@ function settled(promise: Promise<unknown>): () => boolean {
 it.runIf(process.platform === "linux")(
   "a replica that stays in one command for longer than all time-outs loses no link and no client",
   async () => {
-    const cluster = await startCluster();
-    const [client, probe] = [await connect(cluster, 0), await connect(cluster, 0)];
+    const [client, probe] = [await connect(0), await connect(0)];
     const loop = (count: number): string[] => script(`for i = 1, ${count} do local a = i % 7.5 end return 1`);
-    await besideOtherClients(cluster, async () => {
+    await besideOtherClients(async () => {
       // The first script of a replica is slow even if it is short, and would be mistaken for the long command.
       expect(await client.run(...loop(1e6))).toBe(":1");
       const reply = client.run(...loop(3e7));
-      await stopInsideCommand(cluster, probe, reply, 12_000);
+      await stopInsideCommand(probe, reply, 12_000);
       expect(await reply).toBe(":1");
     });
   },
