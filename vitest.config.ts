@@ -20,7 +20,7 @@ const COMPUTED = atScale("all")
   ? ["packages/sim/test/*.test.ts", ...PURE.map((pattern) => pattern.replace(".test.ts", ".all.test.ts"))]
   : [];
 /**
- * The time budget in seconds for each package's test files in `npm test`, on an idle machine with two cores. Packages that are
+ * The time budget in seconds for each package's quick test files, on an idle machine with two cores. Packages that are
  * not listed have 15 s. Up to four files run at a time.
  */
 const BUDGETS = {
@@ -35,10 +35,10 @@ const BUDGETS = {
 };
 /**
  * The additional Vitest reporters, which list the skipped tests and the durations of the tests. Their output is for maintainers,
- * so they run only in the CI, or if `TEST_SKIPS` is set.
+ * so they run only in the CI, or if `TEST_SKIPS` or `TEST_TIMES` is set.
  */
 const details =
-  process.env["CI"] || process.env["TEST_SKIPS"]
+  process.env["CI"] || process.env["TEST_SKIPS"] || process.env["TEST_TIMES"]
     ? [new SkippedTests(process.env["TEST_SKIPS"]), new TestTimes(atScale("all") ? undefined : BUDGETS)]
     : [];
 const KIT = "packages/test-kit/src";

@@ -1,4 +1,4 @@
-// The CI starts every test file, and the nightly workflow every campaign.
+// `.ci/run` or `.ci/run rest` starts every test file, and the nightly workflow every campaign.
 import { execFile, spawnSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { join, posix, relative } from "node:path";
@@ -6,7 +6,10 @@ import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { expect, it } from "vitest";
 import { parse } from "yaml";
+import { workspacesOf } from "./build/workspaces.mjs";
 import * as campaigns from "./campaigns/campaigns.ts";
+import { MUTATIONS } from "./mutations/mutations.ts";
+import { FIRST_CHECK, firstCheckOf, partOf, REST } from "./testing/test-runs.mjs";
 
 const ROOT = fileURLToPath(new URL("..", import.meta.url));
 const git = (...args: string[]): string[] =>
@@ -22,6 +25,49 @@ it("Vitest lists every test file of the repository at size all", async () => {
   expect(tracked.filter((path) => !listed.includes(path))).toEqual([]);
 });
 
+const TESTS = git("ls-files", "-co", "--exclude-standard", "*.test.ts");
+const read = (path: string): string => readFileSync(join(ROOT, path), "utf8");
+
+it("each test file is in exactly one of the parts that .ci/run and .ci/run rest start", () => {
+  const files = [...read(".ci/run").matchAll(/^[^#\n]* run_part \S+ (\w+)$/gm)].flatMap(([, part]) =>
+    spawnSync(process.execPath, ["scripts/testing/test-runs.mjs", part!], { cwd: ROOT, encoding: "utf8" }).stdout.match(
+      /.+/g,
+    ),
+  );
+  expect(files.sort()).toEqual(TESTS.toSorted());
+});
+
+it(".ci/run has the files that notice the mutations, the README's commands and the installed package, and those of npm test", () => {
+  const kept = [
+    ...firstCheckOf(ROOT),
+    ...MUTATIONS.map(({ test }) => test),
+    "scripts/first-hour.all.test.ts",
+    "scripts/pack.all.test.ts",
+  ];
+  expect(kept.filter((path) => !TESTS.includes(path) || partOf(ROOT, path) === "rest")).toEqual([]);
+});
+
+it("npm test has the tests of the servers and the cluster with each protocol", () => {
+  const files = TESTS.filter((path) => /^packages\/server\/|cluster\/protocols/.test(path));
+  expect(firstCheckOf(ROOT)).toEqual(expect.arrayContaining(files));
+});
+
+it("npm test has a file of each package, and each entry of the lists in test-runs.mjs selects a file", () => {
+  const unused = (starts: readonly string[], files: readonly string[]) =>
+    starts.filter((start) => !files.some((path) => path.startsWith(start)));
+  const packages = workspacesOf(ROOT).map(({ folder }) => `${folder}/`);
+  expect(unused([...packages, ...FIRST_CHECK], firstCheckOf(ROOT))).toEqual([]);
+  const rest = TESTS.filter((path) => partOf(ROOT, path) === "rest");
+  expect(unused(REST, rest)).toEqual([]);
+});
+
+it("the nightly workflow runs .ci/run rest, and a release waits for it", () => {
+  const [nightly, release] = ["nightly", "release"].map((name) => parse(read(`.github/workflows/${name}.yml`)).jobs);
+  expect(nightly.rest.env.COMMAND).toBe(".ci/run rest");
+  expect(release.rest.steps).toContainEqual({ run: ".ci/run rest" });
+  expect(release.publish.needs).toContain("rest");
+});
+
 it("no test is selected by the size long, which the CI does not run", () => {
   const users = git("grep", "-lE", String.raw`atScale\("long"\)`, "--", "*.ts");
   expect(users).toEqual(["packages/test-kit/src/scale.ts"]);
@@ -29,12 +75,12 @@ it("no test is selected by the size long, which the CI does not run", () => {
 });
 
 it("the nightly workflow has a job for each campaign", () => {
-  const { jobs } = parse(readFileSync(join(ROOT, ".github/workflows/nightly.yml"), "utf8"));
+  const { jobs } = parse(read(".github/workflows/nightly.yml"));
   expect(jobs.campaign.strategy.matrix.name.toSorted()).toEqual(Object.keys(campaigns).sort());
 });
 
 it("Dependabot watches each lock file", () => {
-  const { updates } = parse(readFileSync(join(ROOT, ".github/dependabot.yml"), "utf8"));
+  const { updates } = parse(read(".github/dependabot.yml"));
   const folders = git("ls-files", "*package-lock.json").map((path) => posix.dirname(`/${path}`));
   expect(updates[0].directories.toSorted()).toEqual(folders.sort());
 });

@@ -9,30 +9,17 @@ import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { freeOffset, freePorts, startProcess, temporaryDirectory, waitUntil } from "@quorate/test-kit";
-import { publint } from "publint";
-import { formatMessage } from "publint/utils";
 import { beforeAll, describe, expect, it, type TestContext } from "vitest";
 import { blocksOf } from "../packages/node/test/cli/console-examples.ts";
 import { readPage } from "../packages/node/test/cli/page-shell.ts";
 import { followServerGuide } from "../packages/node/test/cli/server-guide.ts";
-import { type BuiltPackage, buildPackages, buildStandalone, PUBLISHED } from "./build/build.ts";
+import { type BuiltPackage, buildPackages, buildStandalone } from "./build/build.ts";
 import { checkAuction, checkJobRunner } from "./testing/check-examples.ts";
+import { env, throwOutput } from "./testing/package-tools.ts";
 
 const root = fileURLToPath(new URL("..", import.meta.url));
 const run = promisify(execFile);
 const HOOK_MS = 900_000;
-
-/**
- * The environment for the programs that the test runs as a user of the published packages would. It omits the variables that npm,
- * the test runner and Quorate itself use, except for npm's registry, cache and proxy settings.
- */
-const env = Object.fromEntries(
-  Object.entries(process.env).filter(
-    ([name]) =>
-      /^npm_config_(registry|cache|userconfig|.*proxy)$/i.test(name) ||
-      !/^(npm_|init_cwd|node_env|node_options|vitest|quorate_|dev$|test$|test_|prod$|mode$)/i.test(name),
-  ),
-);
 
 const versionIn = (project: string, name: string): string =>
   JSON.parse(readFileSync(join(project, "node_modules", name, "package.json"), "utf8")).version;
@@ -49,7 +36,7 @@ describe("the published packages", () => {
   let prefix: string;
   let registryError: string | undefined;
 
-  const options = () => ({ cwd: home, env, timeout: 240_000, shell: process.platform === "win32" });
+  const options = () => ({ cwd: home, env, timeout: 240_000 });
 
   beforeAll(async () => {
     packages = buildPackages(temporaryDirectory("packages"));
@@ -85,24 +72,6 @@ describe("the published packages", () => {
       expect(JSON.parse(manifest)).toMatchObject({ name, files: expect.arrayContaining(["dist"]) });
     }
   });
-
-  it("are accepted by publint", async () => {
-    for (const { folder } of packages) {
-      const { messages, pkg } = await publint({ pkgDir: folder, strict: true, pack: false });
-      expect(messages.map((message) => formatMessage(message, pkg ?? {}))).toEqual([]);
-    }
-  });
-
-  it.each(PUBLISHED.map(({ manifest }) => manifest.name))(
-    "%s is accepted by npm publish and are-the-types-wrong",
-    async (name) => {
-      const attw = join(root, "scripts/node_modules/@arethetypeswrong/cli/dist/index.js");
-      const { folder, tarball } = packages.find((each) => each.name === name)!;
-      const { stderr } = await run("npm", ["publish", "--dry-run", "--ignore-scripts"], { ...options(), cwd: folder });
-      expect(stderr).not.toContain("auto-corrected");
-      await run(process.execPath, [attw, tarball, "--profile", "esm-only", "--format", "ascii"]).catch(throwOutput);
-    },
-  );
 
   it("install the quorate command", async (context) => {
     needsInstallation(context);
@@ -248,8 +217,3 @@ describe("the published packages", () => {
     await run(process.execPath, [tsc, "-p", join(program, name)], options()).catch(throwOutput);
   }
 });
-
-/** Throws an error with the standard output of a failed program, because compilers and linters write their errors there. */
-function throwOutput({ stdout }: { readonly stdout: string }): never {
-  throw new Error(stdout);
-}

@@ -1,4 +1,4 @@
-# What takes too long for each change. Each job runs the npm command in COMMAND, and prints it again if it fails.
+# What takes too long for each change. Each job runs the command in COMMAND, and prints it again if it fails.
 name: Nightly
 on:
   schedule:
@@ -32,6 +32,20 @@ jobs:
       - uses: actions/setup-node@820762786026740c76f36085b0efc47a31fe5020 # v7.0.0
         with:
           node-version: "24"
+      - run: bash -c "$COMMAND"
+      - if: failure()
+        run: echo "::error::To repeat this job, run $COMMAND"
+  rest:
+    runs-on: ubuntu-latest
+    timeout-minutes: 90
+    container:
+      image: node:24-bookworm
+      options: --init --privileged
+    env:
+      COMMAND: .ci/run rest
+    steps:
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
+      - uses: ./.github/actions/prepare
       - run: bash -c "$COMMAND"
       - if: failure()
         run: echo "::error::To repeat this job, run $COMMAND"
@@ -162,12 +176,12 @@ jobs:
       - run: bash -c "$COMMAND"
       - if: failure()
         run: echo "::error::To repeat this job, run $COMMAND"
-  # socket-input.ts, unread-input.ts and watchdog.ts use internals of Node.js, and `engines` has no upper limit.
+  # socket-input.ts and watchdog.ts use internals of Node.js, and `engines` has no upper limit.
   newest-node:
     runs-on: ubuntu-latest
     timeout-minutes: 30
     env:
-      COMMAND: npm run test:all -- socket-input unread-input cluster/freeze fatal-work/processes
+      COMMAND: npm run test:all -- packages/server/ cluster/protocols cluster/freeze fatal-work/processes
     steps:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
       - uses: actions/setup-node@820762786026740c76f36085b0efc47a31fe5020 # v7.0.0

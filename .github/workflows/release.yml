@@ -10,6 +10,16 @@ concurrency: release
 jobs:
   test:
     uses: ./.github/workflows/ci.yml
+  rest:
+    runs-on: ubuntu-latest
+    timeout-minutes: 90
+    container:
+      image: node:24-bookworm
+      options: --init --privileged
+    steps:
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
+      - uses: ./.github/actions/prepare
+      - run: .ci/run rest
   nightly:
     runs-on: ubuntu-latest
     timeout-minutes: 5
@@ -28,7 +38,7 @@ jobs:
             exit 1
           fi
   publish:
-    needs: [test, nightly]
+    needs: [test, rest, nightly]
     runs-on: ubuntu-latest
     timeout-minutes: 45
     permissions:

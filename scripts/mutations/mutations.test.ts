@@ -1,6 +1,5 @@
 // The list of mutations fits the sources and docs/safety.md. `npm run test:mutations` runs the mutations themselves.
-import { execFileSync } from "node:child_process";
-import { existsSync, readFileSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { transformSync } from "esbuild";
@@ -15,16 +14,14 @@ const RULES = [...read("docs/safety.md").matchAll(/^\*\*Rule (\d+):.*?\((`[^)]+`
   number: Number(number),
   names: [...names!.matchAll(/([#\w]+)`/g)].map(([, name]) => name!),
 }));
-const SOURCES = execFileSync(
-  "git",
-  ["ls-files", "packages/engine/src", "packages/core/src/committee", "packages/replica/src/disk/log"],
-  { cwd: ROOT, encoding: "utf8" },
-)
-  .trim()
-  .split("\n")
-  .map(read);
+const SOURCES = ["packages/engine/src", "packages/core/src/committee", "packages/replica/src/disk/log"].flatMap(
+  (folder) =>
+    readdirSync(join(ROOT, folder), { recursive: true, encoding: "utf8" })
+      .filter((path) => path.endsWith(".ts"))
+      .map((path) => read(join(folder, path))),
+);
 
-it.each(MUTATIONS)("the mutation $name applies, compiles, and names a file of npm test", (mutation) => {
+it.each(MUTATIONS)("the mutation $name applies, compiles, and names a quick file", (mutation) => {
   const mutated = mutate(read(mutation.file), mutation);
   expect(mutated).not.toBe(read(mutation.file));
   expect(() => transformSync(mutated, { loader: "ts" })).not.toThrow();

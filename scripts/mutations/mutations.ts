@@ -12,7 +12,7 @@ export interface Mutation {
   /** The text to replace by `to`. It must occur exactly once in the file. */
   readonly from: string;
   readonly to: string;
-  /** The test file that must fail with this mutation. It must be part of `npm test`. */
+  /** The test file that must fail with this mutation. It must be a quick file, and not a `*.all.test.ts`. */
   readonly test: string;
 }
 

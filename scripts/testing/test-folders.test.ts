@@ -1,6 +1,6 @@
 import { fileURLToPath } from "node:url";
 import { expect, it } from "vitest";
-import { CONTRACTS, foldersOfTests } from "./test-folders.mjs";
+import { bundlesOfTests, CONTRACTS, foldersOfTests } from "./test-folders.mjs";
 
 const ROOT = fileURLToPath(new URL("../..", import.meta.url));
 const [EVM, REDIS] = ["packages/evm/test/programs", "services/redis/test/programs"];
@@ -15,4 +15,12 @@ it.each([
   [[], FOLDERS],
 ])("test:all with %j installs %j", (args, folders) => {
   expect(foldersOfTests(ROOT, args, FOLDERS)).toEqual(folders);
+});
+
+it.each([
+  ["packages/server/src/list-of.test.ts", []],
+  ["packages/sim/test/named.test.ts", ["simulator"]],
+  ["packages/node/test/cli/local.test.ts", ["command"]],
+])("%s needs the bundles %j", (test, bundles) => {
+  expect(bundlesOfTests(ROOT, [test])).toEqual(bundles);
 });

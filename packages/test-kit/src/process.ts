@@ -9,6 +9,8 @@ const STOP_MS = 15_000;
 export interface ProcessOptions {
   readonly stdio?: StdioOptions;
   readonly cwd?: string;
+  /** Whether the child gets its own session, without a terminal. */
+  readonly detached?: boolean;
   /**
    * The environment of the child process. By default, it is this process's environment without the QUORATE_ variables, because a
    * replica would read those as its settings.

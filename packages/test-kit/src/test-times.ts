@@ -1,5 +1,6 @@
 // Prints the time of each package's tests next to its budget, and the slowest files. Times depend on the load of the machine,
-// so they never fail a run.
+// so they never fail a run. If `TEST_TIMES` names a file, the time of every test file is appended to it.
+import { appendFileSync } from "node:fs";
 import { relative, sep } from "node:path";
 import type { Reporter, TestModule } from "vitest/node";
 
@@ -34,13 +35,14 @@ export class TestTimes implements Reporter {
   }
 
   onTestRunEnd(modules: readonly TestModule[]): void {
-    if (modules.length <= SLOWEST_FILES.quick) return;
     const files = modules.map((module) => ({
       path: relative(process.cwd(), module.moduleId).replaceAll(sep, "/"),
       ms: module.diagnostic().duration + module.diagnostic().collectDuration,
       cpuMs: module.meta().cpuMs ?? 0,
     }));
-    console.log(printTimes(files, this.#budgets));
+    const record = process.env["TEST_TIMES"];
+    if (record) appendFileSync(record, files.map((file) => `${printTime(file)}\n`).join(""));
+    if (files.length > SLOWEST_FILES.quick) console.log(printTimes(files, this.#budgets));
   }
 }
 
