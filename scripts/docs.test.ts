@@ -41,12 +41,12 @@ function anchorsOf(text: string): ReadonlySet<string> {
   return new Set(headings.map(([, heading = ""]) => anchorOf(heading)));
 }
 
-/** Returns the command lines in the `sh` and `console` code blocks of a Markdown page, without prompts, output and comments. */
+/** Returns the command lines in the `sh` and `console` code blocks of a Markdown page, without prompts and output. */
 function shellLines(text: string): string[] {
   return [
     ...blocksOf(text).flatMap((block) => block.split("\n")),
     ...blocksOf(text, "console").flatMap((block) => block.match(/(?<=^\w*\$ ).*/gm) ?? []),
-  ].map((line) => line.replace(/\s+#.*$/, ""));
+  ];
 }
 
 /** For each documentation page with shell commands, the test files that read the page and run its commands. */
@@ -127,10 +127,7 @@ describe("documentation", () => {
     const [chinese, english] = paths.map((path) => {
       const text = textOf(path);
       return {
-        code: text
-          .match(/```[\s\S]*?```|`[^`\n]+`/g)
-          ?.map((code) => code.replace(/ +# .*/g, ""))
-          .sort(),
+        code: text.match(/```[\s\S]*?```|`[^`\n]+`/g)?.sort(),
         sections: text.match(/^#+ /gm),
         figures: text.match(/(?<=\| )[\d,.*]+(?= \|)/g),
         // A link within the page names a translated heading.
@@ -187,6 +184,14 @@ describe("documentation", () => {
   // Commands with the reader's own files, and calls to a running cluster, have tests of their own.
   const isRunnable = (word: string) => !/\.(dag|jsonl|json)$/.test(word) && !["--live", "call"].includes(word);
   const runnable = shown.filter(({ argv }) => argv.every(isRunnable));
+
+  // An interactive zsh, the shell of macOS, passes a comment as arguments, and refuses a pattern that matches no file.
+  it("shows no command with a comment, an unquoted ? or [, or a fixed process id", () => {
+    const isUnfit = (line: string): boolean =>
+      /(^|\s)#|\w[?[]|\bkill( -\w+)? \d/.test(line.replace(/'[^']*'|"[^"]*"/g, "TEXT"));
+    const lines = pages.flatMap(({ path, text }) => shellLines(text).map((line) => ({ path, line })));
+    expect(lines.filter(({ line }) => isUnfit(line))).toEqual([]);
+  });
 
   it("shows commands", () => {
     expect(runnable.length).toBeGreaterThan(4);

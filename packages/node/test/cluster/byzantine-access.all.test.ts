@@ -226,7 +226,9 @@ it("the commands of the page work, a key user changes the members by a vote, and
   const keyFile = /QUORATE_USER_KEY=(.*)/.exec(local.output.stdout)![1]!;
   const quorate = commandAt(urls, keyFile);
   const annFile = join(directory, "ann.key");
-  for (const [, line, output] of PAGE.matchAll(/^quorate (call .*?) +# (.*)$/gm)) {
+  const calls = [...PAGE.matchAll(/^\$ quorate (call .*)\n(.*)$/gm)];
+  expect(calls).toHaveLength(5);
+  for (const [, line, output] of calls) {
     const expanded = line!.replace('"$(quorate key make ann.key)"', await quorate(["key", "make", annFile]));
     expect(await quorate(expanded.replace("ann.key", annFile).split(" "))).toBe(output);
   }
