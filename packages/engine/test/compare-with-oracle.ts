@@ -32,6 +32,8 @@ export function compareWithOracle(
     restored.committer.restore(point);
     while (!restored.isComplete) restored.receive();
     const where = `seed ${seed}, restored after commit ${at + 1}`;
+    // An empty log is a prefix too.
+    if (restored.committer.isRestoring) throw new Error(`${where}: the restore does not end`);
     checkPrefix(restored.commits.map(printEngine), whole.slice(at + 1), where);
   }
   const changes = replica.commits.filter(({ point }) => point.ownersChanged).length;

@@ -147,3 +147,34 @@ it("rounds below the horizon do not count: replicas may hold different blocks th
   for (const held of [blocks, partial])
     expect(blockLogOf(held, { gcDepth: 4, slotDrop: 1, slotRegain: 30 }).commits[0]!.point.credits).toEqual([1, 1, 1]);
 });
+
+it("a restore does not wait for an anchor that a change of the owners has put at the horizon", () => {
+  const all = [0, 1, 2, 3, 4];
+  const parentsOf = (round: number, author: number): readonly number[] => {
+    if (round === 1) return [];
+    if (round > 4) return all;
+    // C, D and E hear only each other, so the history of C4 lacks the anchor A1.
+    return author < 2 ? [0, 1, 2] : [2, 3, 4];
+  };
+  const blocks = [1, 2, 3, 4, 5, 6, 7, 8].flatMap((round) =>
+    all.map((author) => ({
+      author,
+      round,
+      previous: round - 1,
+      strongParents: parentsOf(round, author),
+      sameRoundVotes: [],
+      hasCommands: ["A1", "C4", "C6"].includes(name({ author, round })),
+    })),
+  );
+  const start = () => new DagLog(committeeOf(5, 2), { gcDepth: 4, weakDepth: 2, slotDrop: 1 });
+  const [whole, restored] = [start(), start()];
+  for (const block of blocks) whole.add(block);
+  whole.advance();
+  const { point } = whole.commits[1]!;
+  restored.committer.restore(point);
+  expect([point.covering.map(name), restored.committer.horizon]).toEqual([["A1", "C4"], 1]);
+
+  for (const block of blocks) if (block.round > restored.committer.horizon) restored.add(block);
+  restored.advance();
+  expect(restored.commits.map((commit) => commit.point)).toEqual([whole.commits[2]!.point]);
+});
