@@ -1,6 +1,7 @@
 // Members that lose power before their rider is durable.
 import type { AuthorIndex } from "@quorate/core";
 import { BLOCK_KIND } from "@quorate/engine";
+import { riderOf } from "@quorate/engine/internals";
 import type { ScenarioRun } from "../../run/scenario-run.ts";
 import { DEFAULT_WORKLOAD } from "../../workload/workload.ts";
 import { defineScenario, equalStakes, type Scenario } from "../scenario.ts";
@@ -91,4 +92,30 @@ const riderAfterRestarts = defineScenario({
   faults: [1, 2, 3].map((member) => ({ at: 970 + member, fault: { verb: "reboot", member } })),
 });
 
-export const RIDERS: readonly Scenario[] = [riderForgotten, riderFromLog, riderAfterRestarts];
+const riderCommittedIndirectly = defineScenario({
+  ...QUIET,
+  name: "rider-committed-indirectly",
+  about:
+    "only one member votes for a forgotten rider; an anchor commits it, and its member gets the same commits later",
+  faults: [{ at: 2_500, fault: { verb: "restart", member: 0 } }],
+  chaosMs: [4_000, 4_000],
+  script(run) {
+    const { replicas } = run.world;
+    forgetRider(run, 2, (frame) => frame[2] !== riderOf(0, replicas.length));
+    // This write makes member 2 pass both rounds in which it could vote for the rider.
+    run.after(600, () => noteWrite(run, 2, "after"));
+    run.after(1_000, () => hearAgain(run));
+    run.after(2_400, () => {
+      const riders = replicas.slice(1).flatMap(({ runtime }) => runtime!.graph(1).flatMap((round) => round.riders));
+      const indirect = riders.filter(({ author, isOrdered, slot }) => author === 0 && isOrdered && slot === "indirect");
+      run.note("indirect commits", indirect.length);
+    });
+  },
+  check: (run) => [
+    ...expectNote(run, "indirect commits", { least: 2 }),
+    ...expectNote(run, "after", {}),
+    ...expectEvents(run, "rider-returned", 1),
+  ],
+});
+
+export const RIDERS: readonly Scenario[] = [riderForgotten, riderCommittedIndirectly, riderFromLog, riderAfterRestarts];
