@@ -11,6 +11,8 @@ const SAMPLE = [
   "lost-disk-of-three",
   "snapshot-during-recovery",
   "restart-during-second-recovery",
+  "answer-names-erased-block",
+  "rider-committed-indirectly",
   "outage-when-idle",
   "raced-offers",
   "grow-and-shrink",

@@ -26,6 +26,8 @@ const ENDED = 0;
 interface Reply {
   readonly round: Round;
   readonly rounds: readonly Round[];
+  /** Whether the link of this reply has broken. A crash may then have erased blocks that `rounds` names. */
+  readonly isStale?: boolean;
 }
 
 type State =
@@ -202,10 +204,19 @@ export class Recovery {
 
   linkDown(member: AuthorIndex): void {
     this.#requests.delete(member);
+    if (this.#state.kind !== "asking") return;
+    const reply = this.#state.replies.get(member);
+    if (reply !== undefined) this.#state.replies.set(member, { ...reply, isStale: true });
   }
 
+  /**
+   * Keeps the first reply of a member's newest link. Under load, each further reply would name blocks that have not arrived yet.
+   * A stale reply counts until it is replaced, because its sender may stay down.
+   */
   replied(from: AuthorIndex, reply: Reply): void {
-    if (this.#state.kind === "asking" && !this.#state.replies.has(from)) this.#state.replies.set(from, reply);
+    if (this.#state.kind !== "asking") return;
+    const kept = this.#state.replies.get(from);
+    if (kept === undefined || kept.isStale) this.#state.replies.set(from, reply);
   }
 
   run(now: Millis): void {

@@ -47,6 +47,15 @@ describe("a member that has lost its disk", () => {
     expect(cluster.ownRounds).toEqual([]);
   });
 
+  it("counts the answer of a member whose link has broken since", () => {
+    const cluster = afterLoss();
+    reply(cluster, 2, 5);
+    cluster.runtime.linkDown(2);
+    reply(cluster, 1, 5);
+    cluster.sendRounds(6, 10);
+    expect(cluster.ownRounds[0]).toBe(8);
+  });
+
   it("answers no barrier and no recovery until its first new block is durable", () => {
     const cluster = afterLoss();
     expect(answers(cluster)).toBe(0);

@@ -1,5 +1,6 @@
 // Crashes at every point between writes, power failures, and lost disks.
 
+import { RECOVERY } from "@quorate/engine/internals";
 import type { TimedFault } from "../../fault/fault.ts";
 import { DEFAULT_WORKLOAD } from "../../workload/workload.ts";
 import { defineScenario, equalStakes, type Scenario } from "../scenario.ts";
@@ -297,6 +298,49 @@ const quorumNeedsLateMember: Scenario = defineScenario({
   check: (run) => expectNote(run, "recovered", { least: 1 }),
 });
 
+const answerNamesErasedBlock = defineScenario({
+  name: "answer-names-erased-block",
+  about: "the answers to a recovery name a block that a power loss then erases everywhere: the recovery still ends",
+  delays: { kind: "constant", ms: 1 },
+  disk: { syncMs: 0.5, syncTailMs: 0, flushEveryMs: 50 },
+  workload: { ...DEFAULT_WORKLOAD, clients: 0 },
+  faults: [{ at: 6_000, fault: { verb: "wipe", member: 0, restartMs: 1 } }],
+  chaosMs: [12_000, 12_000],
+  script(run) {
+    const { network, replicas } = run.world;
+    const lost = replicas[0]!;
+    const { model } = lost.disk;
+    for (let nth = 0; nth < 20; nth++)
+      run.after(1_000 + 20 * nth, () => run.submit(1, ["SET", `key${nth}`, "v".repeat(nth < 10 ? 10_000 : 1)]));
+    // The failing disk is slow. So its last block reaches the others after their last sync.
+    run.after(1_400, () => {
+      lost.disk.model = { ...model, syncMs: 200 };
+      noteWrite(run, 1, "last");
+    });
+    // The catch-up takes about a second, so it has not reached that block when the others lose power.
+    run.after(6_000, () => {
+      lost.disk.model = model;
+      network.bandwidth = { bytesPerSecond: 100_000, queueBytesMax: 2 ** 24 };
+    });
+    const answered = new Set<number>();
+    network.tamper = (frame, from) => {
+      if (frame[0] === RECOVERY) answered.add(from);
+      return frame;
+    };
+    const losePower = (): void => {
+      network.bandwidth = undefined;
+      for (const other of replicas.slice(1)) {
+        other.disk.losesUnsynced = true;
+        other.crash();
+        other.start();
+      }
+    };
+    when(run, () => answered.size === 2, losePower);
+    run.after(11_000, () => run.note("ready", Number(lost.runtime?.availability === "ready")));
+  },
+  check: (run) => expectNote(run, "ready", { least: 1 }),
+});
+
 export const DURABILITY: readonly Scenario[] = [
   crashPoints,
   crashPointsByzantine,
@@ -308,6 +352,7 @@ export const DURABILITY: readonly Scenario[] = [
   lostDiskOfLargeStateCrash,
   lostDiskOfLargeStateByzantine,
   snapshotDuringRecovery,
+  answerNamesErasedBlock,
   lostLogEnd,
   quorumNeedsLateMember,
   longFlush,
