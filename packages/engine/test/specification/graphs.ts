@@ -105,6 +105,7 @@ class BlockWriter {
       hasCommands: true,
     };
     const other = sameRoundVotes.find((member) => member !== author)!;
+    const withoutVote = { ...next, strongParents: sameRoundVotes.filter((member) => member !== other) };
     const changed = (at: number, bits: number): Uint8Array => {
       const content = this.#content(next);
       content[at]! ^= bits;
@@ -117,9 +118,8 @@ class BlockWriter {
       "no quorum of parents": this.#certify(
         this.#content({ ...next, previous: 0, recovered: true, strongParents: [] }),
       ),
-      "a vote that is not kept": this.#certify(
-        this.#content({ ...next, strongParents: sameRoundVotes.filter((member) => member !== other) }),
-      ),
+      "a vote that is not kept": this.#certify(this.#content(withoutVote)),
+      "a vote that a recovered block does not keep": this.#certify(this.#content({ ...withoutVote, recovered: true })),
       "two parents of one author": this.#certify(
         this.#content({ ...next, weakParents: [{ author: other, round: round - 1 }] }),
       ),

@@ -186,7 +186,7 @@ class Graph:
         b = read_block(data, self.committee)
         check_well_formed(b, self.genesis, self.epoch, self.committee)
         require(b.round == 1 or self.committee.is_quorum(b.strong), "strong holds no quorum")
-        if 0 < b.previous == b.round - 1 and not b.flags & RECOVERED and (b.previous, b.member) in self.blocks:
+        if 0 < b.previous == b.round - 1 and (b.previous, b.member) in self.blocks:
             require(self.blocks[b.previous, b.member].same <= b.strong, "strong lacks an author of the previous same")
         if self.committee.byzantine:
             check_certificate(b, self.genesis, self.committee)
