@@ -134,6 +134,19 @@ jobs:
       - run: bash -c "$COMMAND"
       - if: failure()
         run: echo "::error::To repeat this job, run $COMMAND"
+  proof:
+    needs: seed
+    runs-on: ubuntu-latest
+    timeout-minutes: 120
+    container: node:24-bookworm
+    env:
+      COMMAND: npm run test:proof -- --mutations --weakenings --seeds 500 --from ${{ needs.seed.outputs.day }}00000
+    steps:
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
+      - run: apt-get update && apt-get install -y --no-install-recommends coq
+      - run: bash -c "$COMMAND"
+      - if: failure()
+        run: echo "::error::To repeat this job, run $COMMAND"
   slither:
     runs-on: ubuntu-latest
     timeout-minutes: 20

@@ -16,7 +16,9 @@ export interface Mutation {
   readonly test: string;
 }
 
-export function mutate(source: string, { file, from, name, to }: Mutation): string {
+export type Edit = Pick<Mutation, "name" | "file" | "from" | "to">;
+
+export function mutate(source: string, { file, from, name, to }: Edit): string {
   const parts = source.split(from);
   if (parts.length !== 2)
     throw new Error(`${file} has the text of the mutation ${name} ${parts.length - 1} times, and not once`);
@@ -210,6 +212,14 @@ export const MUTATIONS: readonly Mutation[] = [
     file: `${ENGINE}/byzantine/certifier.ts`,
     from: "if (block.author !== from) {",
     to: "if (false) {",
+    test: `${SAFETY}/signing.test.ts`,
+  },
+  {
+    rule: 12,
+    name: "second-proposal-signed",
+    file: `${ENGINE}/byzantine/signer.ts`,
+    from: "return continuesChain(last, block);",
+    to: "return block.round === last || continuesChain(last, block);",
     test: `${SAFETY}/signing.test.ts`,
   },
   {
@@ -430,6 +440,14 @@ export const MUTATIONS: readonly Mutation[] = [
   },
   {
     rule: 18,
+    name: "recovery-answered-during-recovery",
+    file: `${ENGINE}/runtime.ts`,
+    from: "if (this.#recovery.isActive) return;\n    this.#send(to, { kind: RECOVERY",
+    to: "this.#send(to, { kind: RECOVERY",
+    test: `${SAFETY}/recovery.test.ts`,
+  },
+  {
+    rule: 18,
     name: "recovery-ends-without-block",
     file: `${ENGINE}/sync/recovery.ts`,
     from: 'this.#core.own.chain.kind === "intact") this.#becomeWriting();',
@@ -442,6 +460,14 @@ export const MUTATIONS: readonly Mutation[] = [
     file: `${ENGINE}/sync/recovery.ts`,
     from: "(isByzantine ? 3 : 2)",
     to: "(isByzantine ? 3 : 1)",
+    test: `${SAFETY}/recovery.test.ts`,
+  },
+  {
+    rule: 19,
+    name: "two-rounds-too-early",
+    file: `${ENGINE}/sync/recovery.ts`,
+    from: "(isByzantine ? 3 : 2)",
+    to: "(isByzantine ? 3 : 0)",
     test: `${SAFETY}/recovery.test.ts`,
   },
   {

@@ -1,0 +1,53 @@
+(* Replays the trace on the standard input in the programs of Extract.v. Prints what it has counted. If the model does
+   not allow an event, prints the reason instead, and exits with 1. *)
+open Model
+open Trace
+
+let replay_epoch () =
+  let c = read_committee () in
+  let bad = has (list int) in
+  (* A random graph has no members that act. The laws of such a graph are checked, and do not follow from a theorem. *)
+  let is_given = flag () in
+  let blocks = Array.of_list (list read_block) in
+  if not (soundThresholds c) then refuse "the thresholds are not sound";
+  if stakeOf c bad > c.byzantine then refuse "more stake is Byzantine than the committee tolerates";
+  if is_given && brokenLaws c (Array.to_list blocks) <> [] then refuse "the given graph breaks a law";
+  let members = Members.create c bad in
+  let points = Hashtbl.create 64 in
+  Hashtbl.add points 0 (initial c);
+  let processes = Array.of_list (list (fun () -> (int (), Replica.create c points))) in
+  let block () = blocks.(int ()) in
+  for _ = 1 to int () do
+    let m, replica = processes.(int ()) in
+    match word () with
+    | "start" -> let found = int () in Members.start members m ~found ~recovers:(flag ())
+    | "make" -> Members.perform members m (Make (block ()))
+    | "ride" -> let rider = block () in Members.perform members m (Ride (rider, block ()))
+    | "sync" -> Members.perform members m Sync
+    | "sign" -> Members.sign members m (block ())
+    | "answer" -> Members.answer members m (int ())
+    | "hear" -> let from = int () in Members.perform members m (Hear (from, int ()))
+    | "rejoin" -> Members.perform members m (Rejoin (int ()))
+    | "accept" ->
+      let b = block () in
+      if is_given then Members.add members b;
+      if not (Members.counts members b) then refuse "member %d accepts %s, which does not count" m (print_block b);
+      Replica.accept replica b
+    | "advance" -> let round = int () in Replica.advance replica round (list word)
+    | "expire" -> Replica.expire replica
+    | "restore" -> Replica.restore replica (int ())
+    | "await-covering" -> Replica.await_covering replica
+    | "begin-read" -> Replica.begin_read replica (int ()) members.heads
+    | "hear-barrier" -> let from = int () in Replica.hear replica from (int ())
+    | "end-read" ->
+      let id = int () in
+      Replica.end_read replica id bad ~applied:(int ());
+      note (if is_given then "reads in random graphs" else "reads in simulations")
+    | verb -> failwith ("unknown event " ^ verb)
+  done;
+  if not is_given then note (if c.byzantine > 0 then "epochs in Byzantine mode" else "epochs in crash mode")
+
+let () =
+  for _ = 1 to int () do replay_epoch () done;
+  if word () <> "" then failwith "the trace continues after its last epoch";
+  Hashtbl.iter (fun what count -> Printf.printf "%d %s\n" count what) counts

@@ -1,0 +1,106 @@
+(* Replays the committer and the reads of one process. *)
+open Model
+open Trace
+
+type read = {
+  heads : int array; (* The highest round of each author when the read began. *)
+  commits : int; (* The length of the longest log at that moment. *)
+  answers : int list array; (* The rounds that each member has named since. *)
+}
+
+type t = {
+  committee : committee;
+  points : (int, state) Hashtbl.t; (* The state after each number of commits. All replicas share this table. *)
+  dag : block By_name.t;
+  reads : (int, read) Hashtbl.t;
+  mutable highest : int;
+  mutable unordered : block list; (* It keeps the property `ListsUnordered` of Ordering.v. *)
+  mutable state : state;
+}
+
+let create c points =
+  { committee = c; points; dag = By_name.create 64; reads = Hashtbl.create 8;
+    highest = 0; unordered = []; state = initial c }
+
+let view t = { get = By_name.find_opt t.dag; top = t.highest }
+let is_above_horizon t round = round > horizon t.committee t.state
+
+let accept t b =
+  if not (hasParents t.committee (view t) (horizon t.committee t.state) b) then
+    refuse "the engine accepts %s before one of its parents" (print_block b);
+  By_name.replace t.dag (nameOf b) b;
+  t.highest <- Int.max t.highest b.round;
+  if is_above_horizon t b.round && isUnordered t.state.log b then t.unordered <- b :: t.unordered
+
+let expire t = t.unordered <- List.filter (fun b -> is_above_horizon t b.round) t.unordered
+
+let restore t commits =
+  match Hashtbl.find_opt t.points commits with
+  | None -> refuse "the engine continues after commit %d, which no replica has made" commits
+  | Some state ->
+    note "restores";
+    By_name.reset t.dag;
+    t.highest <- 0;
+    t.unordered <- [];
+    t.state <- state
+
+(* The engine makes no commit after a restore, because it waits for the covering. *)
+let await_covering t =
+  let is_missing x = is_above_horizon t (fst x) && not (By_name.mem t.dag x) in
+  if not (List.exists is_missing (pointOf t.committee t.state.log).covering) then
+    refuse "a restore waits although it has all anchors above its horizon"
+
+(* Counts the rule that passes the next slot. *)
+let note_slot t =
+  let c = t.committee and s = t.state and v = view t in
+  match s.todo with
+  | [] -> ()
+  | a :: _ ->
+    let how =
+      if test (v.get (s.current, a)) (cannotOrderAnything c t.unordered) then "passed without a decision"
+      else
+        (if decide c v (ownersAt c s) s.current a = Commit then "committed" else "skipped")
+        ^ if decideDirectly c v s.current a = Undecided then " indirectly" else " directly" in
+    note ((if a < c.members then "slots " else "slots of riders ") ^ how)
+
+(* The model has made a commit, which must be the first one of the engine. Returns the other ones. *)
+let match_commit t next commits =
+  let commit = List.hd next.log in
+  match commits with
+  | [] -> refuse "the model commits %s, and the engine nothing" (print_commit commit)
+  | text :: rest ->
+    if text <> print_commit commit then refuse "the model commits %s, and the engine %s" (print_commit commit) text;
+    note "commits";
+    if next.current > t.state.current then note "changes of the owners";
+    Hashtbl.replace t.points (List.length next.log) next;
+    t.unordered <- List.filter (isUnordered [ commit ]) t.unordered;
+    rest
+
+(* The engine has made these commits, and has stopped in this round. The model must do the same. *)
+let rec advance t round commits =
+  match step t.committee (view t) t.unordered t.state with
+  | None ->
+    if commits <> [] || t.state.current <> round then
+      refuse "the engine passes a slot of round %d at which the model waits" t.state.current
+  | Some next ->
+    if next.current > round then refuse "the engine waits in round %d, which the model passes" round;
+    note_slot t;
+    let rest = if next.log == t.state.log then commits else match_commit t next commits in
+    t.state <- next;
+    advance t round rest
+
+let begin_read t id heads =
+  let answers = Array.make t.committee.members [] in
+  Hashtbl.replace t.reads id { heads = Array.copy heads; commits = Hashtbl.length t.points - 1; answers }
+
+let hear t m r =
+  Hashtbl.iter (fun _ { answers; _ } -> if not (has answers.(m) r) then answers.(m) <- r :: answers.(m)) t.reads
+
+(* The engine answers a read from a state with `applied` commits. That state can be behind the committer, so this also
+   checks the conclusion of the theorem. *)
+let end_read t id bad ~applied =
+  let { heads; commits; answers } = Hashtbl.find t.reads id in
+  Hashtbl.remove t.reads id;
+  if not (passesBarrier t.committee (Array.get heads) bad (Array.get answers) (view t) t.state) then
+    refuse "the engine answers a read before the fresh answers of a read quorum are satisfied";
+  if applied < commits then refuse "a read sees %d of %d earlier commits" applied commits

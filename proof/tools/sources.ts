@@ -1,0 +1,94 @@
+// Runs the engine on a random graph or in a scenario of the simulator, and returns the trace. `bundle.ts` loads this file.
+import { createRng, findScenario, RANDOM_SCENARIOS, ScenarioRun } from "@quorate/sim";
+import { Reads } from "../../packages/engine/src/apply/reads.ts";
+import { RandomView, randomGraph } from "../../packages/engine/test/random-graph.ts";
+import { recordCommitter, recordReads } from "./record.ts";
+import { startRecording } from "./recorded-engine.ts";
+import { list, Process, Trace } from "./trace.ts";
+
+export interface Recording {
+  /** The input of the driver. */
+  readonly text: string;
+  /** The error with which the engine has stopped, if it has. The trace has the events before it. */
+  readonly failure: unknown;
+}
+
+/** The length of a random scenario, if its campaign lets the caller choose. */
+const ROUNDS = 40;
+const OPERATIONS_MAX = 50;
+
+export const CAMPAIGNS: readonly string[] = RANDOM_SCENARIOS.map(({ name }) => name);
+
+export const isSource = (name: string): boolean => name === "graphs" || findScenario(name, 1) !== undefined;
+
+export function record(source: string, seed: number): Recording {
+  return source === "graphs" ? recordGraph(seed) : recordSimulation(source, seed);
+}
+
+function failureOf(run: () => void): unknown {
+  try {
+    run();
+    return undefined;
+  } catch (error) {
+    return error;
+  }
+}
+
+/** A writer and a reader get the blocks of a graph in random orders. Further replicas continue from each commit point. */
+function recordGraph(seed: number): Recording {
+  const rng = createRng(seed);
+  const graph = randomGraph(rng);
+  const { blocks, committee, rules } = graph;
+  const [writer, reader] = [new RandomView(rng, graph), new RandomView(rng, graph)];
+  const trace = new Trace(committee, rules, writer.committer.point);
+  const start = ({ committer }: RandomView): Process => {
+    const process = new Process(trace, rng.integer(committee.members.length));
+    recordCommitter(committer, process);
+    return process;
+  };
+  const finish = (replica: RandomView, step: number, afterStep?: () => void): void => {
+    while (!replica.isComplete) {
+      replica.receive(step);
+      replica.committer.expire();
+      afterStep?.();
+    }
+  };
+  const failure = failureOf(() => {
+    start(writer);
+    writer.receive(rng.integer(blocks.length));
+    finish(reader, 1, beginRead(reader, start(reader), writer));
+    finish(writer, 1 + rng.integer(10));
+    for (const { point } of writer.commits) {
+      const restored = new RandomView(rng, graph);
+      start(restored);
+      restored.committer.restore(point);
+      finish(restored, 1);
+    }
+  });
+  return { text: list([trace.print({ isGiven: true })], "\n"), failure };
+}
+
+/** Begins a read, which each member answers with its newest block at the writer. Returns a function that continues the read. */
+function beginRead({ committer, dag }: RandomView, process: Process, writer: RandomView): () => void {
+  const { committee } = process.trace;
+  const own = { durableRound: writer.dag.headRound(process.member) };
+  const core = { committee, committer, dag, self: process.member, own, pacemaker: { linked: [] } };
+  const reads = new Reads(core as never, () => undefined);
+  const run = () => reads.run({ now: () => 0 } as never, committer.point.index);
+  recordReads(reads, own, process);
+  reads.add({ ready: () => undefined, fail: () => undefined });
+  run();
+  for (const member of committee.members.keys()) reads.answered(member, 1, writer.dag.headRound(member));
+  return run;
+}
+
+function recordSimulation(name: string, seed: number): Recording {
+  const scenario = findScenario(name, seed, { rounds: ROUNDS })!;
+  const traces = startRecording(scenario.adversaries.members);
+  const run = new ScenarioRun({ ...scenario, operations: Math.min(scenario.operations, OPERATIONS_MAX) }, { seed });
+  // A block log that loses synced records is outside the model. So that fault only crashes its replica here.
+  for (const { disk } of run.world.replicas) disk.truncate = () => false;
+  const failure = failureOf(() => run.run()) ?? run.recorder.failures[0]?.error;
+  const epochs = [...traces.values()].map((trace) => trace.print({ isGiven: false }));
+  return { text: list(epochs, "\n"), failure };
+}
