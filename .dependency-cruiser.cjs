@@ -63,6 +63,13 @@ module.exports = {
       to: { pathNot: inside("(counters|lua)/src/") },
     },
     {
+      name: "http2-stands-alone",
+      comment: "It takes bytes and returns bytes: it has no socket, and knows nothing of etcd.",
+      severity: "error",
+      from: { path: "^services/etcd/src/http2/" },
+      to: { pathNot: "^services/etcd/src/http2/" },
+    },
+    {
       name: "engine-knows-only-core",
       comment: "The engine is pure: it reaches disks, links, clocks and the state machine through its ports.",
       severity: "error",

@@ -13,6 +13,7 @@ updates:
       - /packages/evm/test/programs
       - /scripts
       - /scripts/regexes
+      - /services/etcd/test/http2/examples
       - /services/ledger/contracts
       - /services/ledger/test/programs
       - /services/ledger/test/programs/long

@@ -1,0 +1,105 @@
+// The two containers in which a connection keeps bytes. Both report the memory that they really keep. Neither keeps a small view
+// of a large buffer, such as the pool of Node.js, because a client could then keep kilobytes with each byte.
+
+/** Adds to the memory that a connection keeps, or subtracts from it. It must not call the connection. */
+export type Hold = (bytes: number) => void;
+
+export const NO_BYTES: Buffer = Buffer.alloc(0);
+
+const CAPACITY_MIN = 512;
+/** The memory of a queued chunk, in addition to its bytes. */
+const CHUNK_BYTES = 256;
+
+/** Copies pieces into one buffer. While it is empty, it keeps no memory. */
+export class GrowingBuffer {
+  length = 0;
+  readonly #hold: Hold;
+  #buffer = NO_BYTES;
+
+  constructor(hold: Hold) {
+    this.#hold = hold;
+  }
+
+  get bytes(): Buffer {
+    return this.#buffer.subarray(0, this.length);
+  }
+
+  add(piece: Uint8Array): void {
+    const length = this.length + piece.length;
+    if (length > this.#buffer.length) {
+      const larger = Buffer.allocUnsafeSlow(Math.max(CAPACITY_MIN, length, 2 * this.length));
+      this.#buffer.copy(larger, 0, 0, this.length);
+      this.#hold(larger.length - this.#buffer.length);
+      this.#buffer = larger;
+    }
+    this.#buffer.set(piece, this.length);
+    this.length = length;
+  }
+
+  /** Removes and returns all bytes. They no longer count. */
+  take(): Buffer {
+    if (this.length === 0) return NO_BYTES;
+    const { bytes } = this;
+    this.#hold(-this.#buffer.length);
+    this.#buffer = NO_BYTES;
+    this.length = 0;
+    return bytes;
+  }
+}
+
+interface Chunk {
+  rest: Uint8Array;
+  readonly heldBytes: number;
+  next: Chunk | undefined;
+}
+
+/** The parts of a response that wait for a window or for the socket. A chunk counts until its last byte is taken. */
+export class SendQueue {
+  heldBytes = 0;
+  readonly #hold: Hold;
+  #head: Chunk | undefined;
+  #tail: Chunk | undefined;
+
+  constructor(hold: Hold) {
+    this.#hold = hold;
+  }
+
+  get isEmpty(): boolean {
+    return this.#head === undefined;
+  }
+
+  add(bytes: Uint8Array): void {
+    const { byteLength } = bytes.buffer;
+    const rest = byteLength > 2 * bytes.length ? new Uint8Array(bytes) : bytes;
+    const chunk = { rest, heldBytes: CHUNK_BYTES + (rest === bytes ? byteLength : rest.length), next: undefined };
+    if (this.#tail === undefined) this.#head = chunk;
+    else this.#tail.next = chunk;
+    this.#tail = chunk;
+    this.#count(chunk.heldBytes);
+  }
+
+  /** Removes and returns at most `length` bytes of the first chunk. The queue must not be empty. */
+  take(length: number): Uint8Array {
+    const head = this.#head!;
+    const { rest } = head;
+    if (rest.length > length) {
+      head.rest = rest.subarray(length);
+      return rest.subarray(0, length);
+    }
+    this.#head = head.next;
+    if (head.next === undefined) this.#tail = undefined;
+    this.#count(-head.heldBytes);
+    return rest;
+  }
+
+  clear(): void {
+    if (this.isEmpty) return;
+    this.#head = this.#tail = undefined;
+    this.#count(-this.heldBytes);
+  }
+
+  #count(bytes: number): void {
+    this.heldBytes += bytes;
+    this.#hold(bytes);
+  }
+}
