@@ -113,6 +113,6 @@ export {
 export type { GenesisSection, InitialMember, RouteHost, ServerDefinition, ServerHost, Service } from "./service.ts";
 export { addressSchema, commaList, listenSchema, MEMBER_ADDRESSES, type Setting } from "./settings.ts";
 export { SiteGuard } from "./site-guard.ts";
-export { onInput, plainStreamOf, readThroughStream } from "./socket-input.ts";
+export { onInput, readThroughStream } from "./socket-input.ts";
 export { CountedResponse, HEADERS_KEPT, hasTooManyHeaders, joinUnreadChunks } from "./unread-input.ts";
 export { isPassingRefusal, OPENING_MS, Opening, repeatRefused } from "./waiting.ts";

@@ -1,6 +1,6 @@
 // Changes how Node.js reads and writes sockets. All code of the servers that depends on the internals of sockets is in this file.
 import { Socket } from "node:net";
-import { Duplex, Readable } from "node:stream";
+import { type Duplex, Readable } from "node:stream";
 
 interface SocketInternals {
   readonly _handle?: { useUserBuffer?(buffer: Uint8Array): void } | null;
@@ -138,21 +138,4 @@ const ignore = (): void => {};
 /** Makes the HTTP/1.1 parser of Node.js read the stream of its socket. It bypasses the stream until another listener is added. */
 export function readThroughStream(socket: Socket): void {
   socket.on("data", ignore).off("data", ignore);
-}
-
-/** Wraps a socket for an HTTP/2 server of Node.js, which would bypass the stream of a real socket, and so the gate. */
-export function plainStreamOf(socket: Socket): Duplex {
-  const stream = new Duplex({
-    readableHighWaterMark: 1,
-    read: () => void socket.resume(),
-    writev: (parts, done) => void socket.write(Buffer.concat(parts.map(({ chunk }) => chunk)), done),
-    final: (done) => void socket.end(done),
-    destroy(error, done) {
-      socket.destroy();
-      done(error);
-    },
-  });
-  onInput(socket, (bytes) => stream.push(bytes) || socket.pause());
-  socket.on("close", () => stream.destroy());
-  return stream.on("error", ignore);
 }

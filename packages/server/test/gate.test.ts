@@ -1,6 +1,5 @@
 import { once } from "node:events";
 import { createServer as createHttpServer } from "node:http";
-import { connect as connectHttp2, createServer as createHttp2Server } from "node:http2";
 import { type AddressInfo, connect, createServer, type Server, type Socket } from "node:net";
 import { performance } from "node:perf_hooks";
 import { Duplex } from "node:stream";
@@ -12,7 +11,7 @@ import { Gate, gatedClient } from "../src/gate/gate.ts";
 import { Turns } from "../src/gate/turns.ts";
 import type { Instruments, Labels } from "../src/instruments.ts";
 import { SILENT } from "../src/log.ts";
-import { onInput, plainStreamOf } from "../src/socket-input.ts";
+import { onInput } from "../src/socket-input.ts";
 
 const ignore = (): void => {};
 const BYTES = Buffer.alloc(300_000, "seventeen letters");
@@ -94,23 +93,13 @@ describe("a parser behind the gate", () => {
     expect([parse.mock.calls.length, client.hasWaitingInput]).toEqual([1, false]);
   });
 
-  it("cannot bypass it with HTTP/1.1 of Node.js", async () => {
+  // A test for the size `all` makes the CI run this file on the newest Node.js. The tests of the servers cover the oldest.
+  it.runIf(atScale("all"))("cannot bypass it with HTTP/1.1 of Node.js", async () => {
     const { pair, reasons } = await openGate({
       hasUsers: true,
       server: createHttpServer((request) => request.resume()),
     });
     (await pair()).far.write(`PUT / HTTP/1.1\r\nHost: a\r\nContent-Length: ${BYTES.length}\r\n\r\n${BYTES}`);
-    await expect.poll(() => reasons).toEqual(["strangers"]);
-  });
-
-  // A test for the size `all` makes the CI run this file on the newest Node.js. The tests of the servers cover the oldest.
-  it.runIf(atScale("all"))("cannot bypass it with HTTP/2 of Node.js", async () => {
-    const http2 = createHttp2Server().on("stream", (stream) => stream.on("error", ignore));
-    const server = createServer((socket) => http2.emit("connection", plainStreamOf(socket)));
-    const { address, reasons } = await openGate({ hasUsers: true, server });
-    const session = connectHttp2(`http://127.0.0.1:${address.port}`).on("error", ignore);
-    atEnd(() => session.destroy());
-    session.request({ ":method": "PUT" }).on("error", ignore).write(BYTES);
     await expect.poll(() => reasons).toEqual(["strangers"]);
   });
 });

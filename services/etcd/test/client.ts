@@ -1,4 +1,5 @@
 // A client for tests. Requests and responses are the JSON of the gateway, except that keys and values are texts.
+import type { SessionOptions } from "node:http2";
 import { atEnd } from "@quorate/test-kit";
 import protojson from "protobufjs/ext/protojson.js";
 import { type EtcdAddress, EtcdClient } from "../src/wire/client.ts";
@@ -38,8 +39,12 @@ export class TestClient {
   }
 
   /** Connects a test client to an etcd endpoint. The connection closes when the test ends. */
-  static async connect(url: string, options: Omit<EtcdAddress, "url"> = {}): Promise<TestClient> {
-    const raw = await EtcdClient.connect({ url, ...options });
+  static async connect(
+    url: string,
+    options: Omit<EtcdAddress, "url"> = {},
+    http2?: SessionOptions,
+  ): Promise<TestClient> {
+    const raw = await EtcdClient.connect({ url, ...options }, http2);
     atEnd(() => raw.close());
     return new TestClient(raw);
   }

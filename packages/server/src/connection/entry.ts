@@ -1,7 +1,7 @@
 // A command in the queue of a connection.
 import type { CommitIndex, Millis, Numbering, SignInStamp } from "@quorate/core";
 import { type ErrorReply, heldBytes, type Reply, type TableEntry } from "@quorate/machine";
-import type { Submission, Words } from "../replica-api.ts";
+import type { ReadOrigin, Submission, Words } from "../replica-api.ts";
 
 /**
  * How a command has ended:
@@ -48,6 +48,8 @@ export interface RunOptions {
   readonly notAfter?: Millis;
   /** Whether to read the local state, which may be out of date. Default: the setting of the connection. */
   readonly stale?: boolean;
+  /** The sender of a read. If it has closed when the read's turn comes, the read is refused. Default: the connection. */
+  readonly origin?: ReadOrigin;
   /** Converts the state machine's reply before the client gets it, even if the command is part of a transaction. */
   readonly finish?: Finish;
   /** Whether later commands wait until this one has its reply. */

@@ -198,7 +198,8 @@ export class Pipeline implements HandlerPipeline {
     else {
       entry.way = "barrier";
       this.#openReads++;
-      this.#replica.read(this.#located(entry.words), (outcome) => this.#receiveRead(entry, outcome), entry.user, this);
+      const receive = (outcome: Outcome): void => this.#receiveRead(entry, outcome);
+      this.#replica.read(this.#located(entry.words), receive, entry.user, entry.options.origin ?? this);
     }
   }
 
@@ -316,9 +317,11 @@ export class Pipeline implements HandlerPipeline {
   }
 
   #readStale(entry: Entry): void {
-    this.#schedule(entry, [
-      () => this.#receive(entry, this.#replica.readStale(this.#located(entry.words), entry.user)),
-    ]);
+    const read = (): void => {
+      if (entry.options.origin?.isClosed === true) this.refuse(entry, neverSent("its sender has cancelled it"));
+      else this.#receive(entry, this.#replica.readStale(this.#located(entry.words), entry.user));
+    };
+    this.#schedule(entry, [read]);
   }
 
   /**

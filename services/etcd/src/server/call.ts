@@ -1,11 +1,12 @@
 // One call of a method, over gRPC or the gateway. It gives the handler the requests one by one, and counts its memory for its client.
 import type { IncomingHttpHeaders } from "node:http";
-import type { Readable, Writable } from "node:stream";
+import type { StreamListener } from "../http2/stream.ts";
 import type { RequestLimits } from "../wire/decode.ts";
 import type { Splitter } from "../wire/frames.ts";
 import type { Method } from "../wire/schema.ts";
 import { etcdError, Status } from "../wire/status.ts";
 import type { Client } from "./clients.ts";
+import type { BodyStream } from "./exchange.ts";
 
 /**
  * A long list in the response to an etcd call, whose items are already encoded for sending. `field` names the list's field in the
@@ -30,29 +31,23 @@ export type ListFrame = readonly [start: Uint8Array, between?: Uint8Array, end?:
 /** The transport of one call, with everything that differs between gRPC and the JSON gateway. */
 export interface Protocol {
   readonly format: "grpc" | "json";
-  readonly input: Readable;
-  /** The response stream. It closes when the client has the whole response, or has disconnected. */
-  readonly output: Writable;
+  readonly stream: BodyStream;
   readonly splitter: Splitter;
   readonly limits: RequestLimits;
   /** Decodes a request. Returns the request, and its size in the encoding of gRPC. Throws if the bytes are invalid. */
   decode(bytes: Buffer): readonly [request: unknown, bytes: number];
   encodeList(field: string, items: readonly object[]): Uint8Array;
   /**
-   * Encodes a response, and returns the bytes to write, or undefined if the client has disconnected. Before the first response,
-   * it writes the headers. If `list` is given, the caller writes the items of that list field itself, and the result has the
-   * bytes that surround them.
+   * Encodes a response, and returns the bytes to write. Before the first response, it writes the headers. If `list` is given, the
+   * caller writes the items of that list field itself, and the result has the bytes that surround them.
    */
-  encode(message: object, list?: ListSize): ListFrame | undefined;
-  /**
-   * Ends the response to the call. `last` is the encoded final message, if there is one. `error` is the gRPC status to report, or
-   * undefined if the call has succeeded.
-   */
-  finish(last: Uint8Array | undefined, error: Status | undefined): void;
+  encode(message: object, list?: ListSize): ListFrame;
+  /** Ends the response to the call. `error` is the gRPC status to report, or undefined if the call has succeeded. */
+  finish(error: Status | undefined): void;
 }
 
 /** The bytes that each open call counts against the memory limit for clients, in addition to its stream and its messages. */
-const CALL_BYTES = 4 * 1024;
+export const CALL_BYTES: number = 4 * 1024;
 const MESSAGE_BYTES = 128;
 /** The number of requests that may wait for the handler before the input is paused. */
 const WAITING_MAX = 16;
@@ -76,7 +71,7 @@ function timeoutOf({ "grpc-timeout": text }: IncomingHttpHeaders): number {
   return unit === undefined ? Infinity : Number(count) * MS_BY_UNIT[unit]!;
 }
 
-export class Call {
+export class Call implements StreamListener {
   readonly method: Method;
   readonly client: Client;
   /**
@@ -96,7 +91,8 @@ export class Call {
   #wake: (() => void) | undefined;
   #onDrained: (() => void) | undefined;
   #heldBytes = 0;
-  #unsentBytes = 0;
+  /** Whether the call has been congested since it last reported that it is drained. */
+  #wasCongested = false;
   /** The bytes that the request that the handler received last counts against the memory limit for clients. */
   #requestBytes = 0;
   /**
@@ -111,20 +107,9 @@ export class Call {
     this.needsLeader = (headers["hasleader"] ?? headers["grpc-metadata-hasleader"]) === "true";
     this.dueAt = performance.now() + timeoutOf(headers);
     this.#protocol = protocol;
-    const { input, output, splitter } = protocol;
-    input.on("data", (chunk: Buffer) => this.#receive(chunk.length, () => splitter.push(chunk)));
-    input.on("end", () => {
-      this.#hasAllInput = true;
-      this.#receive(0, () => splitter.end());
-    });
-    // A stream that the client resets without an error would stay open until its input is read, and its output is written.
-    input.on("aborted", () => output.destroy());
-    output.on("close", () => {
-      this.#stop();
-      this.release();
-    });
     client.begin(method.name);
     this.hold(CALL_BYTES);
+    protocol.stream.listen(this);
   }
 
   get format(): string {
@@ -136,7 +121,7 @@ export class Call {
   }
 
   get isCongested(): boolean {
-    return this.#unsentBytes > CONGESTED_BYTES;
+    return this.#protocol.stream.unsentBytes > CONGESTED_BYTES;
   }
 
   /** Whether a received request waits to be taken by `next`. */
@@ -213,10 +198,9 @@ export class Call {
   }
 
   send(message: object, { field, parts }: EncodedList = NO_LIST): void {
+    if (this.isOver) return;
     const bytes = parts.reduce((sum, part) => sum + part.length, 0);
-    const frame = this.isOver ? undefined : this.#protocol.encode(message, bytes === 0 ? undefined : { field, bytes });
-    if (frame === undefined) return;
-    const [start, between, end] = frame;
+    const [start, between, end] = this.#protocol.encode(message, bytes === 0 ? undefined : { field, bytes });
     const all = [start, ...parts.flatMap((part) => [between, part]).slice(1), end].filter((each) => each !== undefined);
     // Clients of the gateway expect each object of a stream in one chunk.
     for (const each of this.format === "json" ? [Buffer.concat(all)] : all) this.#write(each);
@@ -236,9 +220,8 @@ export class Call {
         "EXHAUSTED",
         `grpc: trying to send message larger than max (${list.bytes} vs. ${RESPONSE_BYTES_MAX})`,
       );
-    const frame = this.isOver ? undefined : this.#protocol.encode(message, list);
-    if (frame === undefined) throw etcdError("canceled");
-    let [before, between, end]: readonly (Uint8Array | undefined)[] = frame;
+    if (this.isOver) throw etcdError("canceled");
+    let [before, between, end]: readonly (Uint8Array | undefined)[] = this.#protocol.encode(message, list);
     await produce(async (part) => {
       for (const each of [before, part]) this.#write(each);
       before = between;
@@ -253,10 +236,9 @@ export class Call {
    */
   finish(error?: Status, message?: object): void {
     if (this.isOver) return;
-    const last = message && this.#protocol.encode(message)?.[0];
+    if (message !== undefined) this.#write(this.#protocol.encode(message)[0]);
     this.#stop();
-    this.#protocol.finish(last, error);
-    this.hold(last?.length ?? 0);
+    this.#protocol.finish(error);
   }
 
   /**
@@ -269,12 +251,33 @@ export class Call {
     this.client.end();
   }
 
+  onData(bytes: Buffer): void {
+    this.#receive(bytes.length, () => this.#protocol.splitter.push(bytes));
+  }
+
+  onEnd(): void {
+    this.#hasAllInput = true;
+    this.#receive(0, () => this.#protocol.splitter.end());
+  }
+
+  onSent(): void {
+    if (!this.#wasCongested || this.isCongested) return;
+    this.#wasCongested = false;
+    this.#wake?.();
+    this.#onDrained?.();
+  }
+
+  onClose(): void {
+    // The stream no longer counts the headers, but a running handler still keeps them.
+    this.hold(this.#protocol.stream.headersBytes);
+    this.#stop();
+    this.release();
+  }
+
   #write(bytes: Uint8Array | undefined): void {
     if (bytes === undefined || this.isOver) return;
-    const size = bytes.length + MESSAGE_BYTES;
-    this.#unsentBytes += size;
-    this.#protocol.output.write(bytes, () => this.#sent(size));
-    this.hold(size);
+    this.#protocol.stream.write(bytes);
+    this.#wasCongested ||= this.isCongested;
   }
 
   #decode(bytes: Buffer): readonly [unknown, number] {
@@ -304,17 +307,8 @@ export class Call {
 
   #pause(isPaused: boolean): void {
     this.#isPaused = isPaused;
-    if (isPaused) this.#protocol.input.pause();
-    else this.#protocol.input.resume();
-  }
-
-  #sent(bytes: number): void {
-    const { isCongested } = this;
-    this.#unsentBytes -= bytes;
-    this.hold(-bytes);
-    if (!isCongested || this.isCongested) return;
-    this.#wake?.();
-    this.#onDrained?.();
+    if (isPaused) this.#protocol.stream.pause();
+    else this.#protocol.stream.resume();
   }
 
   async #changed(): Promise<void> {

@@ -13,7 +13,10 @@ import {
   isPassingRefusal,
   type Logger,
   NO_SIGN_IN,
+  type Outcome,
+  type ReadOrigin,
   type RunningReplica,
+  type RunOptions,
   refusalText,
   repeatRefused,
   type SignIn,
@@ -49,6 +52,25 @@ export interface Caller {
  */
 type Waiter = Pick<Call, "client" | "dueAt" | "isOver" | "needsLeader">;
 
+/**
+ * A call as the origin of its reads. The replica refuses the reads of a closed origin when their turn comes. Until then the handler
+ * waits, so that the memory of a cancelled read still counts.
+ */
+class CallOrigin implements ReadOrigin {
+  readonly #call: Waiter;
+
+  constructor(call: Waiter) {
+    this.#call = call;
+  }
+
+  get isClosed(): boolean {
+    return isAbandoned(this.#call);
+  }
+}
+
+/** A call can end several turns of the event loop after its socket. */
+const isAbandoned = (call: Waiter): boolean => call.isOver || call.client.socket.destroyed;
+
 interface Token {
   readonly user: string;
   readonly endsAt: Millis;
@@ -62,7 +84,6 @@ const WAIT_MS = 7000;
 const USERS_UNKNOWN: Reply = { kind: "error", text: "LOADING this replica does not know its users yet" };
 const IDLE_CONNECTIONS_MAX = 256;
 const TOKENS_MAX = 4096;
-const [STALE, LINEARIZABLE] = [{ stale: true }, { stale: false }];
 
 const bytesOfWord = (word: Word): Uint8Array => (typeof word === "object" ? bufferOf(word) : bytesOfText(String(word)));
 const hashOf = (token: string): string => createHash("sha256").update(token).digest("hex");
@@ -133,14 +154,14 @@ export class Callers {
   /** Runs a read-only command as a linearizable read, without the permission checks of any user. */
   read(call: Waiter, words: readonly Word[]): Promise<Reply> {
     const replica = this.#replica;
-    const attempt = (): Promise<Reply> =>
-      new Promise((resolve) =>
-        replica.read(words.map(bytesOfWord), (outcome) => {
-          if (outcome.kind === "reply") return resolve(outcome.reply);
-          const reason = outcome.kind === "refused" ? outcome.reason : "no-quorum";
-          resolve({ kind: "error", text: refusalText(reason, replica.machineConfig) });
-        }),
+    const attempt = async (): Promise<Reply> => {
+      const outcome = await new Promise<Outcome>((resolve) =>
+        replica.read(words.map(bytesOfWord), resolve, "", new CallOrigin(call)),
       );
+      if (outcome.kind === "reply") return outcome.reply;
+      const reason = outcome.kind === "refused" ? outcome.reason : "no-quorum";
+      return { kind: "error", text: refusalText(reason, replica.machineConfig) };
+    };
     return this.#patiently(call, attempt);
   }
 
@@ -158,13 +179,8 @@ export class Callers {
       run: (words, consistency) =>
         this.#patiently(call, (isFirst) => {
           if (!signIn.isValid) throw etcdError("invalidToken");
-          const isStale = consistency === "stale" || (consistency === "newest" && !isFirst);
-          return this.#attempt(
-            signIn,
-            words,
-            isStale,
-            consistency === "linearizable" ? call.client.reading : undefined,
-          );
+          const stale = consistency === "stale" || (consistency === "newest" && !isFirst);
+          return this.#attempt(signIn, words, { stale, origin: new CallOrigin(call) });
         }),
     };
   }
@@ -178,29 +194,21 @@ export class Callers {
     let reply = await attempt(true);
     if (isPassingRefusal(reply)) {
       const until = Math.min(call.dueAt, performance.now() + WAIT_MS);
-      // A call can end several turns of the event loop after its socket.
       const mayWait = (): boolean =>
-        !call.isOver &&
-        !call.client.socket.destroyed &&
-        performance.now() < until &&
-        !(call.needsLeader && this.#lacksQuorum());
+        !isAbandoned(call) && performance.now() < until && !(call.needsLeader && this.#lacksQuorum());
       this.waitingCount++;
       reply = await repeatRefused(reply, () => attempt(false), mayWait).finally(() => this.waitingCount--);
     }
     if (reply.kind !== "error") return reply;
-    if (call.client.socket.destroyed) throw etcdError("canceled");
+    if (isAbandoned(call)) throw etcdError("canceled");
     throw call.needsLeader && /^(NOQUORUM|LOADING) /.test(reply.text) ? etcdError("noQuorum") : statusOf(reply.text);
   }
 
-  async #attempt(signIn: SignIn, words: readonly Word[], isStale: boolean, reading?: Set<Connection>): Promise<Reply> {
+  async #attempt(signIn: SignIn, words: readonly Word[], options?: RunOptions): Promise<Reply> {
     const connection = this.#idle.pop() ?? this.#connect();
     connection.signedIn = signIn;
     const { tenant } = connection;
-    reading?.add(connection);
-    const reply = await new Promise<Reply>((resolve) =>
-      connection.run(words.map(bytesOfWord), resolve, isStale ? STALE : LINEARIZABLE),
-    );
-    reading?.delete(connection);
+    const reply = await new Promise<Reply>((resolve) => connection.run(words.map(bytesOfWord), resolve, options));
     // The connection of a tenant counts for its quota until it closes.
     if (tenant !== 0 || connection.isClosed || this.#idle.length >= IDLE_CONNECTIONS_MAX) connection.close();
     else this.#idle.push(connection);
@@ -230,7 +238,7 @@ export class Callers {
       token.isExtending = true;
       const forget = (): boolean => this.#tokens.delete(text);
       const extension = ["ETCD.SIGNIN", hashOf(text), token.mark];
-      this.#attempt(this.#access.signedIn(token.user, false), extension, false).then(forget, forget);
+      this.#attempt(this.#access.signedIn(token.user, false), extension).then(forget, forget);
     }
     return token.user;
   }

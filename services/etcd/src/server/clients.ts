@@ -1,7 +1,7 @@
 // The connections of the server. At the connection limit, the oldest client that has not signed in is closed, or else the client
 // that has been idle longest.
 import type { Socket } from "node:net";
-import { type Connection, type GatedClient, gatedClient } from "@quorate/server";
+import { type GatedClient, gatedClient } from "@quorate/server";
 
 export interface ClientLimits {
   readonly connectionsMax: number;
@@ -12,14 +12,12 @@ export class Client {
   readonly address: string;
   readonly gated: GatedClient;
   readonly connectedAt: number = performance.now();
-  /** The connections to the replica on which ranges of this client wait. They close with the client, which cancels the ranges. */
-  readonly reading: Set<Connection> = new Set();
   /** The client's socket. With TLS, the secure socket replaces the plain one. */
   socket: Socket;
   user: string | undefined;
   lastMethod = "";
   lastCallAt: number = this.connectedAt;
-  calls = 0;
+  #calls = 0;
 
   constructor(id: number, socket: Socket) {
     this.id = id;
@@ -28,19 +26,23 @@ export class Client {
     this.address = this.gated.address;
   }
 
+  /** Whether the client has no call, and the socket has sent the last response. */
+  get isIdle(): boolean {
+    return this.#calls === 0 && this.socket.writableLength === 0;
+  }
+
   begin(method: string): void {
-    this.calls++;
+    this.#calls++;
     this.lastMethod = method;
     this.lastCallAt = performance.now();
   }
 
   end(): void {
-    this.calls--;
+    this.#calls--;
   }
 
   close(): void {
     this.socket.destroy();
-    for (const connection of this.reading) connection.close();
   }
 }
 
@@ -88,8 +90,7 @@ export class Clients {
     let idlest: readonly [GatedClient, Client] | undefined;
     for (const entry of this.#open) {
       const [{ isStranger }, client] = entry;
-      if (isStranger || (client.calls === 0 && client.lastCallAt < (idlest?.[1].lastCallAt ?? Infinity)))
-        idlest = entry;
+      if (isStranger || (client.isIdle && client.lastCallAt < (idlest?.[1].lastCallAt ?? Infinity))) idlest = entry;
       // This is the oldest client that has not signed in.
       if (isStranger) break;
     }

@@ -2,7 +2,6 @@
 //
 // It finds the user of a call before it decodes a request. The memory of all calls is bounded, and so is the time that watches
 // take in one iteration of the event loop.
-import type { ServerHttp2Stream } from "node:http2";
 import {
   type ClientControls,
   type ClientServer,
@@ -19,19 +18,21 @@ import {
   type ServerTls,
   SiteGuard,
 } from "@quorate/server";
+import type { Http2Stream } from "../http2/stream.ts";
 import { Watches } from "../watch/watches.ts";
 import { type RequestLimits, requestLimits } from "../wire/decode.ts";
 import { bytesOfText } from "../wire/messages.ts";
 import { HEALTH_METHODS, METHODS, type Method } from "../wire/schema.ts";
 import { etcdError, Status } from "../wire/status.ts";
 import { AUTH, authenticate } from "./auth.ts";
-import { Call, type Protocol } from "./call.ts";
+import { CALL_BYTES, Call, type Protocol } from "./call.ts";
 import { Callers } from "./callers.ts";
 import { type ClientLimits, Clients } from "./clients.ts";
 import { CLUSTER } from "./cluster.ts";
 import { Counts } from "./counts.ts";
 import { EtcdMetrics, METRICS_TYPE } from "./etcd-metrics.ts";
-import { Gateway, type HttpExchange, sendError, sendJson } from "./gateway.ts";
+import type { HttpExchange } from "./exchange.ts";
+import { Gateway, sendError, sendJson, sendText } from "./gateway.ts";
 import { Grpc, refuseStream } from "./grpc.ts";
 import { checkNeed, type Handler, keepSignedIn, readStale, type ServerParts, statusNumber } from "./handler.ts";
 import { KV } from "./kv.ts";
@@ -125,6 +126,7 @@ class EtcdServer implements ClientServer {
       opening: this.#opening,
       onGrpc: (request, stream) => this.#serveGrpc(request, stream),
       onHttp: (request, exchange) => this.#serveHttp(request, exchange),
+      onDefect: (error) => this.#reportDefect(error, "HTTP/2"),
     });
     const scheme = tls === undefined ? "http" : "https";
     this.#parts = {
@@ -221,7 +223,7 @@ class EtcdServer implements ClientServer {
     const closed = this.#listener.close();
     const cut = this.dismiss();
     const sweep = setInterval(() => {
-      for (const client of this.#clients.all) if (client.calls === 0) client.close();
+      for (const client of this.#clients.all) if (client.isIdle) client.close();
     }, 20);
     await closed;
     clearTimeout(cut);
@@ -231,7 +233,7 @@ class EtcdServer implements ClientServer {
     this.#parts.callers.close();
   }
 
-  #serveGrpc(request: Request, stream: ServerHttp2Stream): void {
+  #serveGrpc(request: Request, stream: Http2Stream): void {
     const method = request.method === "POST" ? BY_PATH.get(request.path) : undefined;
     if (method !== undefined) void this.#serve(request, method, new Grpc(stream, method, this.#requestLimits));
     else refuseStream(stream, new Status("UNIMPLEMENTED", `unknown method ${request.path.slice(0, 200)}`));
@@ -267,18 +269,20 @@ class EtcdServer implements ClientServer {
   }
 
   async #serveMetrics({ client, headers }: Request, exchange: HttpExchange): Promise<void> {
+    // Like a call, the request counts until this handler ends, even if the client resets it.
+    const heldBytes = CALL_BYTES + exchange.stream.headersBytes;
+    client.gated.hold(heldBytes);
     try {
       const caller = await this.#parts.callers.identify(
         { client, dueAt: 0, isOver: false, needsLeader: false },
         headers,
       );
       if (caller.tenant !== 0) throw etcdError("denied");
-      const text = this.#metrics.print(this.#parts);
-      exchange.input.resume();
-      if (exchange.begin(200, METRICS_TYPE)) exchange.output.end(text);
+      sendText(exchange, 200, METRICS_TYPE, this.#metrics.print(this.#parts));
     } catch (error) {
       sendError(exchange, error instanceof Status ? error : this.#reportDefect(error, "metrics"));
     }
+    client.gated.hold(-heldBytes);
   }
 
   async #serve({ client, headers }: Request, method: Method, protocol: Protocol): Promise<void> {

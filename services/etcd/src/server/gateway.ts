@@ -1,5 +1,4 @@
 // etcd's JSON gateway: the methods of gRPC as POST requests. A stream is a sequence of JSON objects in both directions.
-import type { Readable, Writable } from "node:stream";
 import { parseUntrustedJson } from "@quorate/machine";
 import protojson from "protobufjs/ext/protojson.js";
 import { decodeRequest, type RequestLimits, tooManyFields } from "../wire/decode.ts";
@@ -7,14 +6,9 @@ import { Collector, type Splitter } from "../wire/frames.ts";
 import type { Method } from "../wire/schema.ts";
 import { CODES, Status } from "../wire/status.ts";
 import type { ListFrame, ListSize, Protocol } from "./call.ts";
+import type { BodyStream, HttpExchange } from "./exchange.ts";
 
-/** A request over HTTP/1.1 or HTTP/2. */
-export interface HttpExchange {
-  readonly input: Readable;
-  readonly output: Writable;
-  /** Writes the headers of a response, by default one in JSON. Returns false if the client is gone. */
-  begin(status: number, type?: string): boolean;
-}
+const JSON_TYPE = "application/json";
 
 const HTTP_STATUSES: ReadonlyMap<number, number> = new Map([
   [CODES.CANCELED, 499],
@@ -29,18 +23,21 @@ const HTTP_STATUSES: ReadonlyMap<number, number> = new Map([
   [CODES.UNAUTHENTICATED, 401],
 ]);
 
-export function sendJson({ begin, input, output }: HttpExchange, status: number, body: object): void {
-  input.resume();
-  if (begin(status)) output.end(JSON.stringify(body));
+export function sendText({ begin, stream }: HttpExchange, status: number, type: string, text: string): void {
+  begin(status, type);
+  stream.write(Buffer.from(text));
+  stream.end();
 }
+
+export const sendJson = (exchange: HttpExchange, status: number, body: object): void =>
+  sendText(exchange, status, JSON_TYPE, JSON.stringify(body));
 
 export const sendError = (exchange: HttpExchange, { code, message }: Status): void =>
   sendJson(exchange, HTTP_STATUSES.get(code) ?? 500, { code, message });
 
 export class Gateway implements Protocol {
   readonly format = "json";
-  readonly input: Readable;
-  readonly output: Writable;
+  readonly stream: BodyStream;
   readonly splitter: Splitter;
   readonly limits: RequestLimits;
   readonly #exchange: HttpExchange;
@@ -48,7 +45,8 @@ export class Gateway implements Protocol {
   #hasBegun = false;
 
   constructor(exchange: HttpExchange, method: Method, limits: RequestLimits) {
-    ({ input: this.input, output: this.output } = this.#exchange = exchange);
+    this.#exchange = exchange;
+    this.stream = exchange.stream;
     this.splitter = new ObjectSplitter(limits);
     this.limits = limits;
     this.#method = method;
@@ -67,9 +65,8 @@ export class Gateway implements Protocol {
     return Buffer.from(JSON.stringify(list).slice(1, -1));
   }
 
-  encode(message: object, list?: ListSize): ListFrame | undefined {
-    this.#hasBegun ||= this.#exchange.begin(200);
-    if (!this.#hasBegun) return undefined;
+  encode(message: object, list?: ListSize): ListFrame {
+    this.#begin(200);
     const [before, after] = this.#method.isStream ? ['{"result":', "}\n"] : ["", ""];
     const json = JSON.stringify(protojson.toJson(this.#method.response, message));
     if (list === undefined) return [Buffer.from(before + json + after)];
@@ -77,15 +74,21 @@ export class Gateway implements Protocol {
     return [Buffer.from(`${before}${json.slice(0, -1)},"${list.field}":[`), COMMA, Buffer.from(`]}${after}`)];
   }
 
-  finish(last: Uint8Array | undefined, error: Status | undefined): void {
-    if (error === undefined) {
-      if (this.#hasBegun || this.#exchange.begin(200)) this.output.end(last);
-      return;
+  finish(error: Status | undefined): void {
+    if (error === undefined) this.#begin(200);
+    else {
+      const { code, message } = error;
+      const body = this.#method.isStream ? { error: { code, message } } : { code, message };
+      const text = JSON.stringify(body) + (this.#hasBegun ? "\n" : "");
+      this.#begin(HTTP_STATUSES.get(code) ?? 500);
+      this.stream.write(Buffer.from(text));
     }
-    const { code, message } = error;
-    const body = this.#method.isStream ? { error: { code, message } } : { code, message };
-    if (this.#hasBegun) this.output.end(`${JSON.stringify(body)}\n`);
-    else sendJson(this.#exchange, HTTP_STATUSES.get(code) ?? 500, body);
+    this.stream.end();
+  }
+
+  #begin(status: number): void {
+    if (!this.#hasBegun) this.#exchange.begin(status, JSON_TYPE);
+    this.#hasBegun = true;
   }
 }
 

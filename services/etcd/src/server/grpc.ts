@@ -1,6 +1,7 @@
 // gRPC over one stream of HTTP/2.
-import { constants, type ServerHttp2Stream } from "node:http2";
 import { utf8 } from "@quorate/machine";
+import { encodeHeaders } from "../http2/hpack.ts";
+import type { Http2Stream } from "../http2/stream.ts";
 import { decodeRequest, type RequestLimits } from "../wire/decode.ts";
 import { FrameSplitter, frameHead } from "../wire/frames.ts";
 import type { Method } from "../wire/schema.ts";
@@ -13,34 +14,33 @@ import type { ListFrame, ListSize, Protocol } from "./call.ts";
  */
 const EXCESS_BYTES = 512 * 1024;
 
-const HEADERS = { ":status": 200, "content-type": "application/grpc" };
-const WITH_TRAILERS = { waitForTrailers: true, sendDate: false };
-const OK = { "grpc-status": "0" };
+const HEADERS = { ":status": "200", "content-type": "application/grpc" };
+const ENCODED_HEADERS = encodeHeaders(HEADERS);
+const ENCODED_OK = encodeHeaders({ "grpc-status": "0" });
+
+/** The bytes that gRPC escapes in a message, and the spaces with which no header may begin or end. */
+const ESCAPED = /[^ -$&-~]|^ | $/g;
 
 const trailersOf = ({ code, message }: Status) => ({
   "grpc-status": String(code),
-  "grpc-message": utf8(message).replace(/[^ -$&-~]/g, (byte) => `%${byte.charCodeAt(0).toString(16).padStart(2, "0")}`),
+  "grpc-message": utf8(message).replace(ESCAPED, (byte) => `%${byte.charCodeAt(0).toString(16).padStart(2, "0")}`),
 });
 
-const isGone = ({ closed, destroyed }: ServerHttp2Stream): boolean => closed || destroyed;
-
 /** Sends an error status on a stream that has no response yet, and closes the stream. */
-export function refuseStream(stream: ServerHttp2Stream, error: Status): void {
-  if (isGone(stream)) return;
-  stream.respond({ ...HEADERS, ...trailersOf(error) }, { endStream: true });
-  stream.close(constants.NGHTTP2_NO_ERROR);
+export function refuseStream(stream: Http2Stream, error: Status): void {
+  stream.endWithTrailers(encodeHeaders({ ...HEADERS, ...trailersOf(error) }));
 }
 
 export class Grpc implements Protocol {
   readonly format = "grpc";
-  readonly input: ServerHttp2Stream;
-  readonly output: ServerHttp2Stream;
+  readonly stream: Http2Stream;
   readonly splitter: FrameSplitter;
   readonly limits: RequestLimits;
   readonly #method: Method;
+  #hasBegun = false;
 
-  constructor(stream: ServerHttp2Stream, method: Method, limits: RequestLimits) {
-    this.input = this.output = stream;
+  constructor(stream: Http2Stream, method: Method, limits: RequestLimits) {
+    this.stream = stream;
     this.splitter = new FrameSplitter(limits.bytesMax + EXCESS_BYTES);
     this.limits = limits;
     this.#method = method;
@@ -59,28 +59,23 @@ export class Grpc implements Protocol {
     return this.#method.response.encode({ [field]: items }).finish();
   }
 
-  encode(message: object, list?: ListSize): ListFrame | undefined {
-    const stream = this.output;
-    if (isGone(stream)) return undefined;
-    if (!stream.headersSent) stream.respond(HEADERS, WITH_TRAILERS);
+  encode(message: object, list?: ListSize): ListFrame {
+    this.#begin();
     const start = this.#method.response.encode(message).finish();
     return [Buffer.concat([frameHead(start.length + (list?.bytes ?? 0)), start])];
   }
 
-  finish(last: Uint8Array | undefined, error: Status | undefined): void {
-    const stream = this.output;
-    if (isGone(stream)) return;
-    if (!stream.headersSent && error !== undefined) {
-      refuseStream(stream, error);
+  finish(error: Status | undefined): void {
+    if (!this.#hasBegun && error !== undefined) {
+      refuseStream(this.stream, error);
       return;
     }
-    if (!stream.headersSent) stream.respond(HEADERS, WITH_TRAILERS);
-    stream.once("wantTrailers", () => {
-      if (isGone(stream)) return;
-      stream.sendTrailers(error === undefined ? OK : trailersOf(error));
-      // Otherwise the stream stays open until the client ends its requests.
-      if (!stream.readableEnded) setImmediate(() => stream.close(constants.NGHTTP2_NO_ERROR));
-    });
-    stream.end(last);
+    this.#begin();
+    this.stream.endWithTrailers(error === undefined ? ENCODED_OK : encodeHeaders(trailersOf(error)));
+  }
+
+  #begin(): void {
+    if (!this.#hasBegun) this.stream.respond(ENCODED_HEADERS);
+    this.#hasBegun = true;
   }
 }

@@ -2,26 +2,27 @@
 //
 // The handshake of HTTP/2 waits until the replica has been ready once. Until then, clients of gRPC use their other endpoints.
 import { createServer as createHttp1Server, type IncomingHttpHeaders } from "node:http";
-import { createServer as createHttp2Server, type Http2Session, type ServerHttp2Stream } from "node:http2";
 import { type AddressInfo, createServer, type Server, type Socket } from "node:net";
 import { createServer as createTlsServer, type TLSSocket } from "node:tls";
 import {
   CountedResponse,
   HEADERS_KEPT,
   hasTooManyHeaders,
-  joinUnreadChunks,
   type ListenerHost,
   listenForClients,
   type Opening,
-  plainStreamOf,
   readClientCertificates,
   readThroughStream,
   type ServerTls,
   showCertificate,
   tlsOptions,
 } from "@quorate/server";
+import type { RequestHead } from "../http2/request-head.ts";
+import { HEADERS_BYTES_MAX } from "../http2/settings.ts";
+import type { Http2Stream } from "../http2/stream.ts";
 import type { Client, Clients } from "./clients.ts";
-import type { HttpExchange } from "./gateway.ts";
+import { type HttpExchange, http1Exchange, http2Exchange } from "./exchange.ts";
+import { Http2Socket } from "./http2-socket.ts";
 
 export interface Request {
   readonly client: Client;
@@ -36,34 +37,22 @@ export interface ListenerOptions {
   readonly tls: ServerTls | undefined;
   readonly clients: Clients;
   readonly opening: Opening;
-  onGrpc(request: Request, stream: ServerHttp2Stream): void;
+  onGrpc(request: Request, stream: Http2Stream): void;
   onHttp(request: Request, exchange: HttpExchange): void;
+  onDefect(error: unknown): void;
 }
 
 const PREFACE = "PRI ";
 const ALPN = { ALPNProtocols: ["h2", "http/1.1"] };
 const HANDSHAKE_MS = 10_000;
 const KEEP_ALIVE_MS = 30_000;
-const HEADERS_BYTES_MAX = 16 * 1024;
-/** The bytes that each open HTTP/2 stream counts against the memory limit for clients, in addition to its headers. */
-const STREAM_BYTES = 4 * 1024;
-const JSON_TYPE = "application/json";
-
-const HTTP2_OPTIONS = {
-  // One connection of Go's client can carry thousands of watches. The memory limit for all clients bounds them.
-  settings: { maxConcurrentStreams: 32_768, maxHeaderListSize: HEADERS_BYTES_MAX },
-  // The unit is megabytes. The limit includes unsent responses, so with a lower one Node.js would refuse the client's other calls
-  // during a large response.
-  maxSessionMemory: 1024,
-  maxHeaderListPairs: 64,
-};
-const CONNECTION_WINDOW_BYTES = 4 * 1024 * 1024;
 
 const ignore = (): void => {};
 
-function partsOf(target: string): Pick<Request, "path" | "query"> {
-  const [path = "", query = ""] = target.split("?", 2);
-  return { path, query };
+function requestOf(client: Client, method: string, target: string, headers: IncomingHttpHeaders): Request {
+  const at = target.indexOf("?");
+  if (at < 0) return { client, method, path: target, query: "", headers };
+  return { client, method, path: target.slice(0, at), query: target.slice(at + 1), headers };
 }
 
 export class Listener {
@@ -74,18 +63,12 @@ export class Listener {
     keepAliveTimeout: 0,
     ServerResponse: CountedResponse,
   });
-  readonly #http2 = createHttp2Server(HTTP2_OPTIONS);
-  readonly #sessions = new Set<Http2Session>();
+  readonly #http2 = new Set<Http2Socket>();
   /**
    * The HTTP/2 clients whose handshake is held back until the replica is ready for the first time. Each has a timer that closes
    * its connection if that takes too long.
    */
   readonly #early = new Map<Client, NodeJS.Timeout>();
-  /**
-   * The client whose socket is currently being passed to the HTTP/2 server. That server emits its `session` event during this
-   * call, and the event's handler reads this field to learn which client the session belongs to.
-   */
-  #entering: Client | undefined;
 
   constructor(options: ListenerOptions) {
     const { clients, tls } = (this.#options = options);
@@ -103,7 +86,6 @@ export class Listener {
         if (!client.socket.destroyed) this.#enterHttp2(client);
       }
     });
-    this.#http2.on("session", (session) => this.#serveHttp2(session, this.#entering!));
     this.#http1.maxHeadersCount = HEADERS_KEPT;
     this.#http1.on("connection", readThroughStream);
     this.#http1.on("request", (input, output) => {
@@ -111,10 +93,8 @@ export class Listener {
       // Node.js reads further requests of the connection without a limit, and holds their responses.
       if (client === undefined || output.socket === null) return void input.socket.destroy();
       if (hasTooManyHeaders(input)) return void output.writeHead(431, { Connection: "close" }).end();
-      const begin = (status: number, type = JSON_TYPE): boolean =>
-        !output.writeHead(status, { "Content-Type": type }).destroyed;
-      const request = { client, method: input.method ?? "", ...partsOf(input.url ?? ""), headers: input.headers };
-      options.onHttp(request, { input: input.on("error", ignore), output: output.on("error", ignore), begin });
+      const request = requestOf(client, input.method ?? "", input.url ?? "", input.headers);
+      options.onHttp(request, http1Exchange(input, output, client.gated));
     });
   }
 
@@ -131,10 +111,10 @@ export class Listener {
   }
 
   /**
-   * Closes all HTTP/2 sessions gracefully. Running calls may finish, but the clients must begin new calls on another connection.
+   * Closes all HTTP/2 connections gracefully. Running calls may finish, but the clients must begin new calls on another connection.
    */
   dismiss(): void {
-    for (const session of this.#sessions) session.close();
+    for (const http2 of this.#http2) http2.goAway();
   }
 
   /** Stops listening, and resolves when the last connection has closed. */
@@ -176,9 +156,13 @@ export class Listener {
       socket.once("close", () => this.#leaveEarly(client));
       return;
     }
-    this.#entering = client;
-    this.#http2.emit("connection", plainStreamOf(client.socket));
-    this.#entering = undefined;
+    const http2 = new Http2Socket(client, {
+      onRequest: (head, stream) => this.#serveHttp2(client, head, stream),
+      onDefect: this.#options.onDefect,
+    });
+    this.#http2.add(http2);
+    client.socket.once("close", () => this.#http2.delete(http2));
+    if (!this.#server.listening) http2.goAway();
   }
 
   #leaveEarly(client: Client): void {
@@ -186,31 +170,9 @@ export class Listener {
     this.#early.delete(client);
   }
 
-  #serveHttp2(session: Http2Session, client: Client): void {
-    const { onGrpc, onHttp } = this.#options;
-    this.#sessions.add(session);
-    session.once("close", () => this.#sessions.delete(session));
-    session.on("error", ignore);
-    if (!this.#server.listening) session.close();
-    session.once("remoteSettings", () => session.destroyed || session.setLocalWindowSize(CONNECTION_WINDOW_BYTES));
-    session.on(
-      "stream",
-      (stream: ServerHttp2Stream, headers: IncomingHttpHeaders, _: number, raw: readonly string[]) => {
-        // A client can keep any stream open, and repeat large headers with a few bytes.
-        const bytes = raw.reduce((sum, text) => sum + 2 * text.length, STREAM_BYTES);
-        stream.on("error", ignore).on("close", () => client.gated.hold(-bytes));
-        client.gated.hold(bytes);
-        joinUnreadChunks(stream, client.gated);
-        const request = { client, method: String(headers[":method"]), ...partsOf(String(headers[":path"])), headers };
-        if (headers["content-type"]?.startsWith("application/grpc") === true) return onGrpc(request, stream);
-        const begin = (status: number, type = JSON_TYPE): boolean => {
-          if (stream.closed || stream.destroyed) return false;
-          stream.respond({ ":status": status, "content-type": type });
-          return true;
-        };
-        const host = String(headers[":authority"] ?? headers.host);
-        onHttp({ ...request, headers: { ...headers, host } }, { input: stream, output: stream, begin });
-      },
-    );
+  #serveHttp2(client: Client, { headers, method, target }: RequestHead, stream: Http2Stream): void {
+    const request = requestOf(client, method, target, headers);
+    if (headers["content-type"]?.startsWith("application/grpc") === true) this.#options.onGrpc(request, stream);
+    else this.#options.onHttp(request, http2Exchange(stream));
   }
 }

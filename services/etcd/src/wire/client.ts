@@ -1,6 +1,12 @@
 // A client of etcd's API over gRPC, for the import.
 import { once } from "node:events";
-import { type ClientHttp2Session, type ClientHttp2Stream, connect, type SecureClientSessionOptions } from "node:http2";
+import {
+  type ClientHttp2Session,
+  type ClientHttp2Stream,
+  connect,
+  type SecureClientSessionOptions,
+  type SessionOptions,
+} from "node:http2";
 import { FrameSplitter, frameHead } from "./frames.ts";
 import { METHODS } from "./schema.ts";
 import { Status } from "./status.ts";
@@ -42,8 +48,8 @@ export class EtcdClient {
   }
 
   /** Connects to an etcd server, and signs in if a user is given. Rejects with a `Status` on failure. */
-  static async connect({ tls, url, user }: EtcdAddress): Promise<EtcdClient> {
-    const session = connect(url, { ...tls, maxSessionMemory: 1024 }).on("error", () => {});
+  static async connect({ tls, url, user }: EtcdAddress, http2: SessionOptions = {}): Promise<EtcdClient> {
+    const session = connect(url, { ...tls, ...http2, maxSessionMemory: 1024 }).on("error", () => {});
     const client = new EtcdClient(session, url);
     try {
       await once(session, "remoteSettings", { signal: AbortSignal.timeout(CONNECT_MS) });

@@ -6,6 +6,7 @@ import { fileURLToPath } from "node:url";
 
 export const ETCD_VERSION = "3.7.4";
 const APISERVER_MODULE = "k8s.io/apiserver@v0.37.2";
+const H2SPEC_MODULE = "github.com/summerwind/h2spec/cmd/h2spec@v2.2.1+incompatible";
 const KUBERNETES_VERSION = "1.34.3";
 const PATRONI_VERSION = "4.1.5";
 const APPLICATIONS = { seaweedfs: "4.18", traefik: "3.7.1", vault: "2.0.1" };
@@ -56,6 +57,8 @@ const build = (source: string) => (target: string) => void run(goModule(), "go",
 
 export const etcd = (): string => installed("bin/etcd", build("go.etcd.io/etcd/server/v3"));
 export const etcdctl = (): string => installed("bin/etcdctl", build("go.etcd.io/etcd/etcdctl/v3"));
+export const h2spec = (): string =>
+  installed("bin/h2spec", () => run(TOOLS, "env", `GOBIN=${join(TOOLS, "bin")}`, "go", "install", H2SPEC_MODULE));
 
 /** Builds one of this repository's Go test programs, and returns its path. Unlike etcd's programs, it is rebuilt on every call. */
 function own(name: string): string {

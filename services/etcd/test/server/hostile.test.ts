@@ -9,7 +9,7 @@ import { FrameSplitter, frameHead } from "../../src/wire/frames.ts";
 import { METHODS } from "../../src/wire/schema.ts";
 import { EVERYTHING, TestClient } from "../client.ts";
 import { putsOf } from "../model.ts";
-import { openServer } from "./open-server.ts";
+import { openServer, WITHOUT_TABLE } from "./open-server.ts";
 
 type Opened = Awaited<ReturnType<typeof openServer>>;
 
@@ -20,7 +20,7 @@ const encoded = (method: string, request: object): Buffer =>
 const ALL = { key: Buffer.from("\0"), rangeEnd: Buffer.from("\0") };
 
 function sessionOf({ url }: Opened): ClientHttp2Session {
-  const session = connect(url, { maxSessionMemory: 1000 }).on("error", ignore);
+  const session = connect(url, { ...WITHOUT_TABLE, maxSessionMemory: 1000 }).on("error", ignore);
   atEnd(() => session.destroy());
   return session;
 }

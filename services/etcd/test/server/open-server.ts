@@ -11,6 +11,9 @@ type Options = EtcdSettings &
   Partial<Pick<ServerHost, "tls">> &
   Pick<SoloOptions, "config"> & { readonly clientMemoryBytes?: number };
 
+/** The options of a client that leaves the server's header table empty. While such a client is idle, its memory is exactly 0. */
+export const WITHOUT_TABLE = { maxDeflateDynamicTableSize: 0 };
+
 /**
  * Starts an etcd server on one in-memory replica, and connects one client. Both close when the test ends, and the test fails if
  * the server has logged an error.
@@ -36,7 +39,7 @@ export async function openServer({ config = {}, tls, clientMemoryBytes, ...setti
     replica,
     server,
     url,
-    client: await TestClient.connect(url, { tls: tls && { ca: tls.ca } }),
+    client: await TestClient.connect(url, { tls: tls && { ca: tls.ca } }, WITHOUT_TABLE),
     run: (words: readonly string[] | string) =>
       call(replica, ...((typeof words === "string" ? words.split(" ") : words) as [string, ...string[]])),
     metric: async (name: string) =>

@@ -76,3 +76,9 @@ it("in a closed cluster, /metrics needs a user outside of tenants", async () => 
     400, 403, 200,
   ]);
 });
+
+it("a call may have the invalid authority that version 3.5.0 of Go's client sends", async () => {
+  const { client } = await openServer();
+  client.raw.headers[":authority"] = "#initially=[127.0.0.1:2379;127.0.0.2:2379]";
+  expect(await client.put("a")).toBe(2);
+});

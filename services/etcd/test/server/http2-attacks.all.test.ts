@@ -1,0 +1,281 @@
+// The attacks that have harmed other servers of HTTP/2. Another user writes and reads during each attack and after it, and no
+// memory stays in the account.
+import { connect } from "node:net";
+import { atEnd, waitUntil } from "@quorate/test-kit";
+import { afterEach, beforeAll, expect, it, vi } from "vitest";
+import { encodeHeaders } from "../../src/http2/hpack.ts";
+import { CALL_BYTES } from "../../src/server/call.ts";
+import { frameHead } from "../../src/wire/frames.ts";
+import { METHODS } from "../../src/wire/schema.ts";
+import { TestClient } from "../client.ts";
+import {
+  bodyIn,
+  data,
+  errorsIn,
+  field,
+  frame,
+  framesIn,
+  HANDSHAKE,
+  headers,
+  initialWindow,
+  join,
+  lastData,
+  NEWEST_ENTRY,
+  OPEN_WINDOWS,
+  type Part,
+  PING,
+  POST,
+  type RawFrame,
+  repeat,
+  reset,
+  streams,
+  tableField,
+  uint32,
+  windowUpdate,
+} from "../http2/raw-frames.ts";
+import { openServer, WITHOUT_TABLE } from "./open-server.ts";
+
+const MEMORY_BYTES = 16_000_000;
+const LARGE_BYTES = 500_000;
+const LAST_PING = "all read";
+
+let opened: Awaited<ReturnType<typeof openServer>>;
+let other: TestClient;
+/** The header with which an attacker is a user instead of a stranger. */
+let token: Buffer;
+const attackers: Attacker[] = [];
+
+const gate = () => opened.replica.connections.gate;
+
+class Attacker {
+  readonly socket = connect(Number(new URL(opened.url).port), "127.0.0.1").on("error", () => {});
+  readonly #overloadsBefore = gate().lastOverload?.total;
+  #received = join();
+
+  constructor() {
+    attackers.push(this);
+    this.socket.on("data", (bytes: Buffer) => (this.#received = join(this.#received, bytes))).write(HANDSHAKE);
+  }
+
+  /** Why the gate has closed a connection since this one began. */
+  get overload(): string | undefined {
+    const last = gate().lastOverload;
+    return last?.total === this.#overloadsBefore ? undefined : last?.reason;
+  }
+
+  get frames(): RawFrame[] {
+    return framesIn(this.#received);
+  }
+
+  /** Resolves with the different errors so far, when the server has read the frames or has closed the connection. */
+  async send(...parts: readonly Part[]): Promise<string[]> {
+    const start = this.#received.length;
+    this.socket.write(join(...parts, frame("PING", 0, 0, LAST_PING)));
+    await waitUntil(() => this.socket.destroyed || this.#received.includes(LAST_PING, start));
+    return [...new Set(errorsIn(this.frames))];
+  }
+
+  /** Signs in with stream 1. */
+  async signIn(): Promise<this> {
+    await this.send(call(1, "Range", { key: join("none") }));
+    await waitUntil(() => bodyIn(this.frames).length > 0);
+    this.#received = join();
+    return this;
+  }
+}
+
+const get = (path: string): Buffer => encodeHeaders({ ":method": "GET", ":scheme": "http", ":path": path });
+const grpc = (path: string): Buffer =>
+  encodeHeaders({ ":method": "POST", ":scheme": "http", ":path": path, "content-type": "application/grpc" });
+const HEALTH_WATCH = grpc("/grpc.health.v1.Health/Watch");
+
+function call(id: number, method: string, message: object): Buffer {
+  const { path, request } = METHODS.get(method)!;
+  const bytes = request.encode(message).finish();
+  return join(headers(id, grpc(path), token), lastData(id, frameHead(bytes.length), bytes));
+}
+
+async function expectOtherServed(): Promise<void> {
+  const revision = await other.put("other");
+  expect((await other.call("Range", { key: "other" })).kvs).toMatchObject([{ mod_revision: String(revision) }]);
+}
+
+async function besideOther<Result>(attack: Promise<Result>): Promise<Result> {
+  return (await Promise.all([attack, expectOtherServed()]))[0];
+}
+
+beforeAll(async () => {
+  opened = await openServer({ clientMemoryBytes: MEMORY_BYTES });
+  await opened.client.put("large", "x".repeat(LARGE_BYTES));
+  const signIn = async (name: string): Promise<TestClient> => {
+    await opened.run(`USER.SET ${name} PASSWORD secret +@all ~*`);
+    return await TestClient.connect(opened.url, { user: { name, password: "secret" } }, WITHOUT_TABLE);
+  };
+  other = await signIn("ann");
+  token = encodeHeaders((await signIn("eve")).raw.headers);
+});
+
+afterEach(async () => {
+  opened.replica.release();
+  await expectOtherServed();
+  for (const { socket } of attackers.splice(0)) socket.destroy();
+  await waitUntil(async () => gate().memory.bytes === 0 && (await opened.metric("calls")) === 0, "an empty account");
+});
+
+const UNFINISHED = frame("HEADERS", 0, 1, POST);
+const LARGE_ENTRY = tableField("pad", "x".repeat(4000));
+
+it.each<[string, string, () => Buffer]>([
+  [
+    "CONTINUATION without an end",
+    "GOAWAY ENHANCE_YOUR_CALM",
+    () => join(UNFINISHED, repeat(frame("CONTINUATION", 0, 1, LARGE_ENTRY), 9)),
+  ],
+  [
+    "empty CONTINUATION without an end",
+    "GOAWAY ENHANCE_YOUR_CALM",
+    () => join(UNFINISHED, repeat(frame("CONTINUATION", 0, 1), 4000)),
+  ],
+  ["thousands of empty fields", "RST_STREAM ENHANCE_YOUR_CALM", () => headers(1, POST, repeat(field("", ""), 5000))],
+  ["one empty field", "RST_STREAM PROTOCOL_ERROR", () => headers(1, POST, field("", ""))],
+  [
+    "a block that names 48 MB of the table",
+    "RST_STREAM ENHANCE_YOUR_CALM",
+    () => headers(1, POST, LARGE_ENTRY, repeat(NEWEST_ENTRY, 12_000)),
+  ],
+  ["a line break in a field", "RST_STREAM PROTOCOL_ERROR", () => headers(1, HEALTH_WATCH, field("a", "b\r\ntoken: c"))],
+  [
+    "a wrong length of a body",
+    "RST_STREAM PROTOCOL_ERROR",
+    () => join(headers(1, HEALTH_WATCH, field("content-length", "4")), data(1, frameHead(0))),
+  ],
+  ["a wrong length of a frame", "GOAWAY FRAME_SIZE_ERROR", () => frame("WINDOW_UPDATE", 0, 0, 1)],
+  [
+    "data beyond a window",
+    "RST_STREAM FLOW_CONTROL_ERROR",
+    () => join(headers(1, HEALTH_WATCH), repeat(data(1, Buffer.alloc(1024)), 64)),
+  ],
+])("a stranger that sends %s gets %s", async (_, error, bytes) => {
+  expect(await besideOther(new Attacker().send(bytes()))).toEqual([error]);
+});
+
+it("a large entry of the table counts for each stream that names it", async () => {
+  const attacker = new Attacker();
+  const named = streams(80, (id) => headers(id, get("/livez"), repeat(NEWEST_ENTRY, 4)), 3);
+  await besideOther(attacker.send(headers(1, get("/livez"), LARGE_ENTRY), named));
+  expect([attacker.overload, attacker.socket.destroyed]).toEqual(["strangers", true]);
+});
+
+const RESETS = [
+  ["the client resets", reset],
+  ["the client makes the server reset", (id: number) => windowUpdate(id, 0)],
+] as const;
+
+it.each(RESETS)("writes that %s count until their handlers end", async (_, end) => {
+  const attacker = await new Attacker().signIn();
+  opened.replica.hold();
+  await attacker.send(streams(100, (id) => call(id, "Put", { key: join("a") }), 3));
+  await attacker.send(streams(100, end, 3));
+  expect(await opened.metric("calls")).toBe(100);
+  expect(gate().memory.bytes).toBeGreaterThan(100 * CALL_BYTES);
+});
+
+it.each(RESETS)("a waiting read that %s is cancelled, and counts until the replica drops it", async (_, end) => {
+  const attacker = await new Attacker().signIn();
+  const read = vi.spyOn(opened.replica, "read");
+  atEnd(() => read.mockRestore());
+  opened.replica.hold();
+  const range = { key: join("a") };
+  await attacker.send(call(3, "Range", range), call(5, "Range", range));
+  await attacker.send(call(7, "Txn", { success: [{ requestRange: range }] }));
+  await attacker.send(end(3), end(7));
+  expect(read.mock.calls.map(([, , , origin]) => origin?.isClosed)).toEqual([true, false, true]);
+  expect(await opened.metric("calls")).toBe(3);
+});
+
+it("a reset cancels a serializable read that waits behind other work", async () => {
+  const attacker = await new Attacker().signIn();
+  const add = vi.spyOn(opened.replica.connections.work, "add").mockImplementationOnce(() => {});
+  const read = vi.spyOn(opened.replica, "readStale");
+  atEnd(() => vi.restoreAllMocks());
+  await attacker.send(call(3, "Range", { key: join("a"), serializable: true }));
+  await attacker.send(reset(3));
+  read.mockClear();
+  expect([add.mock.calls[0]![0].next().done, read.mock.calls]).toEqual([true, []]);
+});
+
+it.each([
+  ["calls", grpc(METHODS.get("Range")!.path)],
+  ["requests for metrics", get("/metrics")],
+])("a stranger's %s count while their tokens are checked, even after a reset", async (_, block) => {
+  const attacker = new Attacker();
+  opened.replica.hold();
+  // The answers to the pings make the input look answered.
+  for (let first = 1; first < 1500 && !attacker.socket.destroyed; first += 30)
+    await attacker.send(streams(15, (id) => join(headers(id, block, field("token", "wrong")), reset(id)), first));
+  expect(attacker.overload).toBe("strangers");
+});
+
+it.each([
+  ["PING", PING],
+  ["SETTINGS", frame("SETTINGS", 0, 0)],
+])("a stranger that floods with %s and does not read is disconnected", async (_, bytes) => {
+  const attacker = new Attacker();
+  const flood = repeat(bytes, 20_000);
+  // The buffers of the operating system fill first.
+  for (let sent = 0; attacker.overload === undefined && sent < 100_000_000; sent += flood.length)
+    await besideOther(new Promise((resolve) => attacker.socket.pause().write(flood, resolve)));
+  expect(attacker.overload).toBe("strangers");
+});
+
+it.each([
+  ["empty DATA", data(3), []],
+  ["PRIORITY", frame("PRIORITY", 0, 3, uint32(5), 0), []],
+  ["unknown frames", frame("UNKNOWN", 0, 0), []],
+  ["changes of the initial window", join(initialWindow(1), initialWindow(0)), ["GOAWAY ENHANCE_YOUR_CALM"]],
+])("a flood of %s beside 1,000 streams takes no further memory", async (_, bytes, errors) => {
+  const attacker = await new Attacker().signIn();
+  await attacker.send(
+    initialWindow(0),
+    streams(1000, (id) => headers(id, get("/livez")), 3),
+  );
+  const before = gate().memory.bytes;
+  expect(await besideOther(attacker.send(repeat(bytes, 30_000)))).toEqual(errors);
+  await waitUntil(() => gate().memory.bytes <= before);
+});
+
+it("a response counts in full while a window of one byte lets it out", async () => {
+  const attacker = await new Attacker().signIn();
+  await attacker.send(initialWindow(1), call(3, "Range", { key: join("large") }));
+  for (let length = 1; length < 10; length++) {
+    await waitUntil(() => bodyIn(attacker.frames).length === length);
+    expect(gate().memory.bytes).toBeGreaterThan(LARGE_BYTES);
+    await besideOther(attacker.send(windowUpdate(3, 1)));
+  }
+});
+
+it.each([
+  ["windows of one byte", initialWindow(1)],
+  ["open windows and a full socket", OPEN_WINDOWS],
+])("a user that asks for large responses with %s is disconnected", async (_, windows) => {
+  const attacker = await new Attacker().signIn();
+  attacker.socket.pause().write(windows);
+  for (let first = 3; attacker.overload === undefined && first < 1000; first += 8) {
+    attacker.socket.write(streams(4, (id) => call(id, "Range", { key: join("large") }), first));
+    await expectOtherServed();
+    expect(gate().memory.bytes).toBeLessThanOrEqual(MEMORY_BYTES);
+  }
+  expect(attacker.overload).toBe("memory");
+});
+
+it("a client that keeps its socket open after an error is disconnected", async () => {
+  const attacker = new Attacker();
+  attacker.socket.allowHalfOpen = true;
+  attacker.socket.write(data(0));
+  // Only a write shows that the other side has closed.
+  await waitUntil(() => {
+    attacker.socket.write(PING);
+    return attacker.socket.destroyed;
+  });
+  expect([errorsIn(attacker.frames), attacker.overload]).toEqual([["GOAWAY PROTOCOL_ERROR"], undefined]);
+});
