@@ -83,8 +83,8 @@ export class Call implements StreamListener {
   /** Whether the call has ended, because the server has finished it with a gRPC status, or because the client has disconnected. */
   isOver = false;
   readonly #protocol: Protocol;
-  readonly #waiting: Buffer[] = [];
-  readonly #listeners: (() => void)[] = [];
+  #waiting: Buffer[] = [];
+  #listeners: (() => void)[] = [];
   #hasAllInput = false;
   #isPaused = false;
   /** Wakes the method's handler while it waits for something to happen in this call, such as a new request or a drained output. */
@@ -144,6 +144,12 @@ export class Call implements StreamListener {
    */
   async next<Request>(): Promise<Request | undefined> {
     while (!this.#hasNext) await this.#changed();
+    return this.take();
+  }
+
+  /** Like `next`, for a request that has already arrived. */
+  take<Request>(): Request | undefined {
+    if (this.isOver) throw etcdError("canceled");
     const bytes = this.#waiting.shift();
     this.hold(-this.#requestBytes);
     this.#requestBytes = bytes === undefined ? 0 : bytes.length + MESSAGE_BYTES;
@@ -322,10 +328,11 @@ export class Call implements StreamListener {
   #stop(): void {
     if (this.isOver) return;
     this.isOver = true;
-    this.#waiting.length = 0;
+    this.#waiting = [];
     // The rest of the input is discarded.
     if (this.#isPaused) this.#pause(false);
-    for (const listener of this.#listeners.splice(0)) listener();
+    for (const listener of this.#listeners) listener();
+    this.#listeners = [];
     this.#wake?.();
   }
 }

@@ -36,7 +36,7 @@ export function orderWords(request: RangeMessage): Word[] {
   return words;
 }
 
-function rangeWords(request: RangeMessage): Word[] {
+export function rangeWords(request: RangeMessage): Word[] {
   const words = [...keyWords(request), ...orderWords(request)];
   addNumber(words, "LIMIT", request.limit);
   addNumber(words, "REVISION", request.revision);
@@ -103,7 +103,7 @@ const inner: Header = (revision) => ({ revision });
 export const keyValuesIn = (reply: Reply | undefined): object[] =>
   itemsIn(reply).map((item) => messageOf(keyValueIn(item)!));
 
-function rangeResponse(reply: Reply, header: Header): object {
+export function rangeResponse(reply: Reply, header: Header): object {
   const [revision, count, more, keyValues] = itemsIn(reply);
   return {
     header: header(numberIn(revision)),

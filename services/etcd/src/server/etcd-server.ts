@@ -304,7 +304,8 @@ class EtcdServer implements ClientServer {
       await call.arrived();
       if (name in PUBLIC_HANDLERS) call.finish(undefined, await PUBLIC_HANDLERS[name]!(server, call));
       else {
-        const context = { server, call, caller: await server.callers.identify(call, headers) };
+        const found = server.callers.identify(call, headers);
+        const context = { server, call, caller: found instanceof Promise ? await found : found };
         // The connection may have closed during the sign-in, and the client may have repeated the request elsewhere.
         if (client.socket.destroyed) throw etcdError("canceled");
         gated.admit(context.caller.user);

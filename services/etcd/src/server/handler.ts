@@ -36,17 +36,17 @@ export interface Context {
 
 /**
  * The implementation of an etcd method. It returns the last response, or undefined if it has sent all responses itself. It throws
- * a `Status` on failure.
+ * a `Status` on failure. The server calls it when the first request, or the end of the requests, has arrived.
  */
 export type Handler = (context: Context) => Promise<object | undefined>;
 
 /** Builds the handler of a method that takes a single request. */
 export const withRequest =
   <Request>(handle: (request: Request, context: Context) => Promise<object | undefined>): Handler =>
-  async (context) => {
-    const request = await context.call.next<Request>();
+  (context) => {
+    const request = context.call.take<Request>();
     if (request === undefined) throw new Status("INVALID", "the call has no request; send one");
-    return await handle(request, context);
+    return handle(request, context);
   };
 
 /** Throws a gRPC `Status` unless the caller's user has the level of access that the called etcd method requires. */

@@ -1,11 +1,11 @@
-// The ranges of the KV service. All of them are read in slices, so none of them holds up other clients.
+// The ranges of the KV service. A range of several keys is read in slices, so that it does not hold up other clients.
 import { setImmediate } from "node:timers/promises";
 import { errors } from "../module/errors.ts";
 import { SORT_ORDERS, SORT_TARGETS } from "../module/requests.ts";
 import { itemsIn, keyValueIn } from "../replies.ts";
 import { bytesOfText, numberOf, type RangeMessage } from "../wire/messages.ts";
 import { Status, statusOf } from "../wire/status.ts";
-import { keyValuesIn, orderWords } from "./commands.ts";
+import { keyValuesIn, orderWords, rangeResponse, rangeWords } from "./commands.ts";
 import { type Context, messageOf } from "./handler.ts";
 import { isCompacted, readInSlices, type SlicedRange } from "./slices.ts";
 
@@ -63,9 +63,19 @@ interface List {
  */
 type Hold = (bytes: number) => void;
 
-export async function range(request: RangeMessage, context: Context): Promise<object | undefined> {
+export function range(request: RangeMessage, context: Context): Promise<object | undefined> {
+  const isSorted = checkedOrder(request).length > 0 && !request.countOnly;
+  if (request.rangeEnd.length === 0) return readOneKey(request, context);
+  return sendList(request, context, isSorted ? readSorted : readByKey);
+}
+
+async function readOneKey(request: RangeMessage, { caller, server }: Context): Promise<object> {
+  const consistency = request.serializable ? "stale" : "linearizable";
+  return rangeResponse(await caller.run(["ETCD.RANGE", ...rangeWords(request)], consistency), server.header);
+}
+
+async function sendList(request: RangeMessage, context: Context, read: typeof readByKey): Promise<object | undefined> {
   const { call } = context;
-  const read = checkedOrder(request).length > 0 && !request.countOnly ? readSorted : readByKey;
   const { bytes, parts, response, rest } = await despiteCompactions(request, context, read);
   if (bytes === 0) return response;
   await call.sendLong(response, { field, bytes }, async (write) => {

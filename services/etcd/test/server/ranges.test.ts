@@ -115,6 +115,29 @@ it("a sorted or filtered range in slices equals the same range in a transaction"
   );
 });
 
+it("a range of one key equals the range in slices that ends behind that key", async () => {
+  const { client, run } = await openServer();
+  for (const line of ["PUT a 1", "PUT b 2", "PUT a 3", "DELETE b", "COMPACT 3"]) await run(`ETCD.${line}`);
+  const requests = fc.record({
+    key: fc.constantFrom("a", "a", "b", "c", "k".repeat(2000)),
+    sort_target: fc.constantFrom("KEY", "MOD", "VALUE"),
+    sort_order: fc.constantFrom("NONE", "DESCEND"),
+    limit: fc.constantFrom(0, 1, -1, "9223372036854775807"),
+    revision: fc.constantFrom(0, 0, -1, 2, 3, 6),
+    keys_only: fc.boolean(),
+    count_only: fc.boolean(),
+    serializable: fc.boolean(),
+    min_mod_revision: fc.constantFrom(0, 3, 5),
+  });
+  await fc.assert(
+    fc.asyncProperty(requests, async (request) => {
+      const inSlices = await client.attempt("Range", { ...request, range_end: `${request.key}\0` });
+      expect(await client.attempt("Range", request)).toEqual(inSlices);
+    }),
+    { numRuns: scaled({ small: 40, all: 400, long: 5000 }) },
+  );
+});
+
 it("a sorted range needs no more steps at once than a slice", async () => {
   const { client, run } = await openServer({ config: { stepsPerQuery: 30_000 } });
   await Promise.all(putsOf("k", 4000).map(run));
