@@ -62,7 +62,7 @@ import { DeadlinePassed } from "./keys/keyspace.ts";
 import { Restoration, snapshotOf, verify } from "./machine-snapshot.ts";
 import { Queries } from "./queries/queries.ts";
 import { viewOf } from "./queries/state-view.ts";
-import { countUses, deliverChangeRecords, runHook } from "./run/background-work.ts";
+import { beginModule, countUses, deliverChangeRecords, runHook } from "./run/background-work.ts";
 import { nextDeadline } from "./run/due-deadlines.ts";
 import type { CommandTable } from "./run/kernel-context.ts";
 import type { CaptureCounts, Module } from "./run/module.ts";
@@ -142,7 +142,7 @@ export interface Stats {
   readonly sessions: number;
   readonly scripts: number;
   /**
-   * The number of suspensions: units of work that have failed, and commands and kinds of work that skips have suspended. `WORK.LIST`
+   * The number of suspensions: units of work that have failed, and commands, users and kinds of work that skips have suspended. `WORK.LIST`
    * shows them.
    */
   readonly suspended: number;
@@ -543,7 +543,7 @@ export class Machine {
     if (context.index === 1) {
       createFirstOperators(runner);
       createFirstUsers(runner);
-      for (const module of this.#modules) if (module.begin) runHook(runner, module, "begin");
+      for (const module of this.#modules) if (module.begin) beginModule(runner, module);
     }
     if (context.endsEpoch === true) parts.members.beginEpoch(context.index, parts.members.roster);
     const replies = yield* this.#runWork(context, groups);

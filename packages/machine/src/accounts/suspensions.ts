@@ -1,5 +1,5 @@
 // Suspended work: work that has failed, and that would otherwise run again in each commit. It does not run until an administrator
-// retries or drops it. A skip can also suspend a command, or a whole kind of work (features/work/repeats.ts).
+// retries or drops it. A skip can also suspend a command, a user, or a whole kind of work (features/work/).
 //
 //   z n number       subject, kind, tenant, commit and error
 //   z s subject      number
@@ -42,6 +42,8 @@ export const SUBJECTS = {
   garbage: "g",
   module: (name: string): ByteString => `m${name}`,
   derivedIndex: (id: number): ByteString => `p${id}`,
+  /** The commands of one user, and its deadlines that run commands. */
+  user: (id: number): ByteString => `u${id}`,
   /** All work of one kind. */
   kind: (kind: string): ByteString => `k${kind}`,
   /** The work of one kind in one tenant, or outside of all tenants if `tenant` is 0. */
@@ -100,6 +102,11 @@ export class Suspensions {
   hasKind(kind: string, tenant: number): boolean {
     if (this.#meta.suspendedCount === 0) return false;
     return this.has(SUBJECTS.kind(kind)) || this.has(SUBJECTS.kindOfTenant(kind, tenant));
+  }
+
+  /** Whether the user with this id is suspended. Costs no steps. */
+  hasUser(id: number): boolean {
+    return this.#meta.suspendedCount > 0 && this.has(SUBJECTS.user(id));
   }
 
   /** The log time at which the next suspension ends by itself; `Infinity` if there is none. Costs no steps. */

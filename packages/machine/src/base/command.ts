@@ -55,6 +55,8 @@ export type CommandFlag =
    * need such reads to sign in to that replica.
    */
   | "when-diverged"
+  /** A suspended user may run this write, because its clients need it to sign in, or to learn the outcomes of their commands. */
+  | "when-suspended"
   /**
    * The command may run while the earlier commands of its member are postponed to a later commit. It is for commands that
    * replicas submit for their own purposes, and not for clients.

@@ -49,6 +49,8 @@ const WORDS = {
   skipped: "ERR the cluster has skipped this work, because it ended the replicas; it was not applied. Do not repeat it",
   commandSuspended:
     "ERR the cluster has skipped this work before, because it ended the replicas; it was not applied. It is refused for a day, or until an administrator runs WORK.RETRY",
+  userSuspended:
+    "ERR this user is suspended, because its work has ended the replicas twice; the command was not applied. An administrator must run WORK.LIST and WORK.RETRY",
   moduleSuspended:
     "ERR the module '{0}' is suspended, because its hook has failed; an administrator must run WORK.LIST and WORK.RETRY",
   workNotDroppable:

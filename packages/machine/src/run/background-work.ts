@@ -79,6 +79,12 @@ export function runHook(context: KernelContext, module: BuiltInModule, hook: Hoo
   run(context, SUBJECTS.module(module.name), hookTask(context, module, hook));
 }
 
+/** Runs the hook `begin`. A suspension from a backup ends first, because the module must learn that the cluster is new. */
+export function beginModule(context: KernelContext, module: BuiltInModule): void {
+  context.suspensions.remove(SUBJECTS.module(module.name));
+  runHook(context, module, "begin");
+}
+
 /** Returns a source for each derived index whose scheduled work is due. */
 export function indexSources(context: KernelContext): readonly Source[] {
   const { budget, commands, databases, derivedIndexes, time } = context;

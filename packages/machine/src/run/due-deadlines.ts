@@ -29,17 +29,24 @@ export function kindOf({ commands }: KernelContext, { kind }: TimerQueueName): R
   return found;
 }
 
+/** Whether skips have suspended the kind of a timer queue, or the user whose commands it runs. */
+function isSuspended(context: KernelContext, timerQueue: TimerQueue): boolean {
+  const { suspensions } = context;
+  if (suspensions.hasKind(timerQueue.kind, timerQueue.tenant)) return true;
+  return suspensions.hasUser(timerQueue.owner) && kindOf(context, timerQueue).runsCommands === true;
+}
+
 /**
  * Returns the log time from which the deadlines of a timer queue may run. Deadlines that run commands wait until the tenant's
  * step quota and the rate limits allow that. Other deadlines do not wait. The result is `Infinity` if the queue's tenant was
- * removed, if its module or its kind is suspended, and for the expiry of keys in import mode.
+ * removed, if its module, kind or user is suspended, and for the expiry of keys in import mode.
  */
 function readyAt(context: KernelContext, timerQueue: TimerQueue): Millis {
   const { rateLimits, suspensions, tenants } = context;
   const { module, payersOf, runsCommands } = kindOf(context, timerQueue);
   // The release of a removed tenant deletes its deadlines.
   if (!tenants.exists(timerQueue.tenant) || suspensions.has(SUBJECTS.module(module))) return Infinity;
-  if (suspensions.hasKind(timerQueue.kind, timerQueue.tenant)) return Infinity;
+  if (isSuspended(context, timerQueue)) return Infinity;
   if (context.meta.isImporting !== 0 && timerQueue.kind === EXPIRY && timerQueue.tenant === 0) return Infinity;
   if (runsCommands !== true) return 0;
   const tenant = tenants.at(timerQueue.tenant);
@@ -53,15 +60,15 @@ function readyAt(context: KernelContext, timerQueue: TimerQueue): Millis {
  * The log time at which a deadline next needs a commit; `Infinity` if there is none. Each timer queue is paced by itself, so that
  * an overdue queue, which waits for the end of a gap, does not hide a lock that ends within that gap.
  *
- * A deadline of a suspended kind does not run, but still gets its commit. Otherwise log time would stand still in an idle cluster, and
- * the next command would find an expired key or lock alive.
+ * A deadline of a suspended kind or user does not run, but still gets its commit. Otherwise log time would stand still in an idle
+ * cluster, and the next command would find an expired key, lock or vote alive.
  */
 export function nextDeadline(context: KernelContext): Millis {
-  const { deadlines, meta, suspensions } = context;
+  const { deadlines, meta } = context;
   let next = Infinity;
   for (const timerQueue of deadlines.timerQueues) {
     if (timerQueue.next >= next) continue;
-    const at = suspensions.hasKind(timerQueue.kind, timerQueue.tenant)
+    const at = isSuspended(context, timerQueue)
       ? timerQueue.nextAfter(meta.time)
       : pacedAt(meta, Math.max(timerQueue.next, readyAt(context, timerQueue)));
     next = Math.min(next, at);

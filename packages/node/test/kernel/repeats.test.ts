@@ -3,28 +3,12 @@ import { databasePrefix, printReply } from "@quorate/machine";
 import { Driver, encoded } from "@quorate/test-kit/driver";
 import { describe, expect, it, vi } from "vitest";
 import { BACKGROUND_LOADS, DEADLINE_LOADS, hostileUserOf } from "./loads.ts";
+import { retryAll, skipKind, skipping } from "./skipping.ts";
 import { DUE_MS, World } from "./world.ts";
 
 const SKIPPED = /the cluster has skipped this work,/;
 const REFUSED = /the cluster has skipped this work before/;
 const DAY_MS = 24 * 3_600_000;
-
-/** Runs `act`, and skips each unit for which `isFatal` is true, as the members would. Returns the number of skips. */
-function skipping({ machine }: Driver, isFatal: (kind: string) => boolean, act: () => unknown): number {
-  const { applyInSteps, stats } = machine;
-  machine.applyInSteps = (context, groups) => {
-    const skips: { place: number; isRest: boolean }[] = [];
-    machine.observer.begun = (place, kind) => void (isFatal(kind) && skips.push({ place, isRest: false }));
-    return applyInSteps.call(machine, { ...context, skips }, groups);
-  };
-  act();
-  machine.applyInSteps = applyInSteps;
-  machine.observer.begun = undefined;
-  return machine.stats.skips.count - stats.skips.count;
-}
-
-const skipKind = (driver: Driver, kind: string, act: () => unknown): number =>
-  skipping(driver, (each) => each === kind, act);
 
 /** Applies these commands in one commit that skips the first one, and returns their replies. */
 function skipFirst(driver: Driver, ...lines: string[]): readonly string[] {
@@ -32,11 +16,6 @@ function skipFirst(driver: Driver, ...lines: string[]): readonly string[] {
   const apply = () => (replies = driver.commit(lines.map((line) => line.split(" "))).map((reply) => printReply(reply)));
   skipping(driver, () => units++ === 0, apply);
   return replies;
-}
-
-function retryAll(world: World): void {
-  const numbers = [...world.read("root", "WORK.LIST").matchAll(/"number"\s.*?\(integer\) (\d+)/gs)];
-  world.must("root", `WORK.RETRY ${numbers.map(([, number]) => number).join(" ")}`);
 }
 
 describe("a skipped command", () => {
@@ -68,7 +47,18 @@ describe("a skipped command", () => {
     expect(length).toBe(0);
   });
 
-  it("is refused only for its user, database and arguments", () => {
+  it.each([
+    ["SET k 1", "SET k 2 PX 5", "SET other 1"],
+    ["EVAL return 1 queue token1", `EVALSHA ${"0".repeat(40)} 1 queue token2`, "EVAL return 1 other token1"],
+    ["LMPOP 1 k LEFT", "LMPOP 1 k RIGHT", "LMPOP 2 k other LEFT"],
+    ["EVAL return 0 a", "eval return 0 a", "EVAL return 0 b"],
+  ])("%s has the repeat %s, but not %s", (...lines) => {
+    const [, repeat, other] = skipFirst(new Driver(), ...lines);
+    expect(repeat).toMatch(REFUSED);
+    expect(other).not.toMatch(/error/);
+  });
+
+  it("is refused only for its user, database and keys", () => {
     const world = new World();
     world.user = "mallory";
     skipFirst(world, "SET ab c");

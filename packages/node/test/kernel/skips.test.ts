@@ -1,8 +1,11 @@
 // What a commit does with the work that the members have agreed to skip.
 import type { Skip, Skips } from "@quorate/core";
-import { printReply } from "@quorate/machine";
-import { encoded } from "@quorate/test-kit/driver";
+import { fastDigester, MemoryStore, printReply, restoreAsNew } from "@quorate/machine";
+import { createRng } from "@quorate/sim";
+import { SEED, scaled } from "@quorate/test-kit";
+import { Driver, encoded } from "@quorate/test-kit/driver";
 import { describe, expect, it } from "vitest";
+import { retryAll, skipKind, skipping } from "./skipping.ts";
 import { World } from "./world.ts";
 
 const SKIPPED = /the cluster has skipped this work/;
@@ -25,7 +28,7 @@ function applySkipping(
   return replies[0]!.map((reply) => printReply(reply));
 }
 
-const isOn = (world: World, user: string): boolean => /"on"/.test(world.read("root", "USER.GET", user));
+const isSuspended = (world: World, user: string): boolean => world.read("root", "WORK.LIST").includes(`"user ${user}"`);
 const skipCommandOf = (world: World, user: string) => applySkipping(world, [unit(1)], user, ["INCR n"]);
 
 describe("a commit with skips", () => {
@@ -48,28 +51,30 @@ describe("a commit with skips", () => {
       expect(replies).toEqual([expect.stringMatching(SKIPPED), expect.stringMatching(SKIPPED)]);
       expect(world.read("mallory", "GET", "timers")).toBe(`"${count}"`);
     }
-    expect(isOn(world, "mallory")).toBe(true);
+    expect(isSuspended(world, "mallory")).toBe(false);
   });
 
-  it("disables a user and its timers at the second skip within a day, until an administrator enables it", () => {
+  it("suspends a user and its timers at the second skip within a day, until an administrator retries it", () => {
     const world = new World();
     world.must("mallory", `TIMER.SET later ${2 * DAY_MS} SET ran 1`);
     skipCommandOf(world, "mallory");
     world.time += DAY_MS;
     skipCommandOf(world, "mallory");
     skipCommandOf(world, "eve");
-    expect([isOn(world, "mallory"), isOn(world, "eve")]).toEqual([true, true]);
+    expect([isSuspended(world, "mallory"), isSuspended(world, "eve")]).toEqual([false, false]);
 
     world.must("mallory", "TIMER.SET job 5 INCR n");
     world.time += 10;
     applySkipping(world, [unit(1)]);
     expect(world.read("root", "WORK.LIST")).toMatch(SKIPPED);
-    expect(world.as("mallory", "INCR other")).toMatch(/NOPERM/);
+    expect(world.as("mallory", "INCR other")).toMatch(/this user is suspended/);
     world.passDeadlines(2 * DAY_MS);
     world.commit([]);
     expect(world.read("root", "EXISTS", "ran")).toBe("(integer) 0");
-    expect(world.read("root", "AUDIT.READ", "admin", "0")).toMatch(/USER\.DISABLED.*mallory/);
-    world.must("root", "USER.SET mallory ON");
+    expect(world.read("root", "AUDIT.READ", "admin", "0")).toMatch(/USER\.SUSPENDED.*mallory/);
+    retryAll(world);
+    world.passDeadlines(1000);
+    expect(world.read("root", "EXISTS", "ran")).toBe("(integer) 1");
     expect(world.as("mallory", "INCR other")).toBe("(integer) 1");
   });
 
@@ -84,14 +89,82 @@ describe("a commit with skips", () => {
   it("blames no user for a ballot, and audits a place without work", () => {
     const world = new World();
     for (const _ of [1, 2]) applySkipping(world, [unit(1)], "eve", ["VOTE.CAST 1 eve yes"]);
-    expect(isOn(world, "eve")).toBe(true);
+    expect(isSuspended(world, "eve")).toBe(false);
     applySkipping(world, [unit(99)]);
     expect(world.read("root", "AUDIT.READ", "admin", "0")).toMatch(/WORK\.SKIPPED.*\/99/);
   });
+});
 
-  it("never disables the last administrator", () => {
-    const world = new World();
-    for (const _ of [1, 2, 3]) skipCommandOf(world, "root");
-    expect(isOn(world, "root")).toBe(true);
+describe("a suspended user", () => {
+  function suspend(world: World, user: string): World {
+    for (const _ of [1, 2]) skipCommandOf(world, user);
+    expect(isSuspended(world, user)).toBe(true);
+    return world;
+  }
+
+  it("can sign in, read, use sessions and end its own suspension, if it is an administrator", () => {
+    const world = suspend(new World(), "root");
+    expect(world.read("root", "USER.GET", "root")).toContain('"on"');
+    for (const line of ["ETCD.SIGNIN hash mark", "SESSION.OPEN", "SESSION.ATTACH none 1 5", "SESSION.RESOLVE none 1"])
+      expect(world.as("root", line)).not.toMatch(/suspended/);
+    expect(world.as("root", "ONCE id SET a 1")).toMatch(/suspended/);
+    retryAll(world);
+    expect(world.as("root", "SET a 1")).toBe("OK");
   });
+
+  it("needs the permission for a retry, loses its idle sessions, and leaves no suspension when it is dropped", () => {
+    const world = suspend(new World(), "eve");
+    expect(world.as("eve", "WORK.RETRY 1 2 3")).toMatch(/NOPERM/);
+    world.must("eve", "SESSION.OPEN TIMEOUT 5");
+    world.passDeadlines(DAY_MS);
+    expect(world.machine.stats).toMatchObject({ sessions: 0, suspended: 1 });
+    world.must("root", "USER.DROP eve");
+    expect(world.machine.stats.suspended).toBe(0);
+  });
+
+  it("does not stop log time before the deadline of its vote in an idle cluster", () => {
+    const world = new World();
+    for (const line of ["PANEL.SET board VOTERS root", "VOTE.OPEN board subject 5000"]) world.must("mallory", line);
+    suspend(world, "mallory").passDeadlines(5000);
+    expect(world.machine.time).toBe(world.time);
+  });
+});
+
+it("a module begins after a restore, even if the backup has its suspension", () => {
+  let begun = 0;
+  const modules = [{ name: "hooks", families: [], begin: () => void begun++ }];
+  const [old, store] = [new Driver({ modules }), new MemoryStore()];
+  skipKind(old, "hooks.begin", () => old.commit([]));
+  expect([begun, old.machine.stats.suspended]).toEqual([0, 1]);
+  restoreAsNew(store, fastDigester, old.machine.snapshot().pieces);
+  new Driver({ modules, store }).commit([]);
+  expect(begun).toBe(1);
+});
+
+it("each acknowledged timer and vote has run once after the retry, whichever work was skipped", () => {
+  const users = ["root", "ann", "eve", "mallory"];
+  for (let run = 0; run < scaled({ small: 5, all: 20, long: 1000 }); run++) {
+    const [world, rng] = [new World(), createRng(1000 * SEED + run)];
+    for (const user of users) world.must(user, `PANEL.SET of-${user} VOTERS ${user}`);
+    const sent: { user: string; key: string; isAcknowledged: boolean }[] = [];
+    const act = (): void => {
+      const [user, key, ms] = [rng.pick(users), world.newName(), 1 + rng.integer(20_000)];
+      const line = rng.pick([
+        `TIMER.SET ${key} ${ms} INCR ${key}`,
+        `VOTE.OPEN of-${user} ${key} ${ms} ELSE 2 INCR ${key}`,
+      ]);
+      sent.push({ user, key, isAcknowledged: !world.as(user, line).startsWith("(error)") });
+      world.passDeadlines(rng.chance(0.02) ? DAY_MS : rng.integer(1000));
+    };
+    for (let step = 0; step < 80; step++) {
+      skipping(world, () => rng.chance(0.15), act);
+      if (rng.chance(0.3)) world.must("root", `WORK.RETRY ${rng.integer(1 + step)}`);
+    }
+    while (world.machine.stats.suspended > 0) retryAll(world);
+    world.passDeadlines(60_000);
+    expect(world.read("root", "AUDIT.READ", "admin", "0")).toContain("USER.SUSPENDED");
+    expect(sent.some(({ isAcknowledged }) => isAcknowledged)).toBe(true);
+    for (const { isAcknowledged, key, user } of sent)
+      expect(world.read(user, "GET", key), `${key} of ${user} in run ${run}`).toBe(isAcknowledged ? '"1"' : "(nil)");
+  }
 });

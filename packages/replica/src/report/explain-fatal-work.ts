@@ -68,7 +68,7 @@ export function findSkippedWork({ lastSkip }: ExplainInput): readonly Diagnostic
       severity: "note",
       forMs: lastSkip.agoMs,
       what: `the cluster skipped the work ${lastSkip.name} ${printDuration(lastSkip.agoMs)} ago, because it ended the replicas`,
-      rule: "a skipped command is not applied, and other skipped work is suspended; a second skip within a day disables the user",
+      rule: "a skipped command is not applied, and other skipped work is suspended; a second skip within a day suspends the user",
       todo: `find the user and the command under WORK.SKIPPED in the audit log; ${REPORT}`,
     },
   ];

@@ -58,7 +58,7 @@ export function addStateMetrics({ counterOf, gauge }: Instruments, stats: () => 
   count("sessions", "Open client sessions.", ({ sessions }) => sessions);
   count(
     "work_suspended",
-    "Entries of `WORK.LIST`: work that has failed, and the commands and kinds of work that skips have suspended.",
+    "Entries of `WORK.LIST`: work that has failed, and the commands, users and kinds of work that skips have suspended.",
     ({ suspended }) => suspended,
   );
   total(

@@ -62,7 +62,7 @@ export const tokenCommands: readonly CommandDefinition[] = [
     name: "ETCD.SIGNIN",
     arity: 3,
     // The command is `no-multi`, because a timer could otherwise create a token after the password has changed.
-    flags: ["write", "no-multi", "changes-no-keys"],
+    flags: ["write", "no-multi", "changes-no-keys", "when-suspended"],
     keys: NO_KEYS,
     summary:
       "The etcd server runs it for a user whose password it has checked. The token with this hash is then valid for five minutes. The mark is a digest of the stored secrets that it has checked; the command fails if they have changed.",

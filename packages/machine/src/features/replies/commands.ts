@@ -80,7 +80,7 @@ export const sessionCommands: BuiltInFamily = {
       name: "SESSION.ATTACH",
       arity: 4,
       // It lacks the flag `grows`, because its client needs a session to delete data. The number of sessions has its own limits.
-      flags: ["write", "fast", "no-multi", "changes-no-keys"],
+      flags: ["write", "fast", "no-multi", "changes-no-keys", "when-suspended"],
       keys: NO_KEYS,
       summary:
         "Raises the generation of a session, so that no ordered command of an earlier generation is applied any more. If the user has no such session, it opens a new one with this time-out. Returns the name of the session, and the number of its last ordered command that has run. The time-out 0 ends the session instead, and returns null.",
@@ -115,7 +115,7 @@ export const sessionCommands: BuiltInFamily = {
     {
       name: "SESSION.CLOSE",
       arity: 2,
-      flags: ["write", "fast"],
+      flags: ["write", "fast", "when-suspended"],
       keys: NO_KEYS,
       summary: "Ends a session and removes its replies. Returns 0 if the session does not exist.",
       syntax: "SESSION.CLOSE session",
@@ -152,7 +152,7 @@ export const sessionCommands: BuiltInFamily = {
     {
       name: "SESSION.KEEP",
       arity: 2,
-      flags: ["write", "fast"],
+      flags: ["write", "fast", "when-suspended"],
       keys: NO_KEYS,
       summary: "Restarts the time-out of a session.",
       syntax: "SESSION.KEEP session",
@@ -222,7 +222,7 @@ export const sessionCommands: BuiltInFamily = {
     {
       name: "SESSION.OPEN",
       arity: -1,
-      flags: ["write", "grows", "fast", "no-multi"],
+      flags: ["write", "grows", "fast", "no-multi", "when-suspended"],
       keys: NO_KEYS,
       summary: "Opens a session and returns its name. Each numbered command of a session is applied at most once.",
       syntax: "SESSION.OPEN [TIMEOUT milliseconds] [KEY public-key]",
@@ -265,7 +265,7 @@ export const sessionCommands: BuiltInFamily = {
     {
       name: "SESSION.RESOLVE",
       arity: 3,
-      flags: ["write", "fast"],
+      flags: ["write", "fast", "when-suspended"],
       keys: NO_KEYS,
       summary:
         "Rejects a number of a session permanently, unless it was applied. Returns its outcome. The number must be within the window of the session.",

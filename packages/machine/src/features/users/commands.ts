@@ -6,6 +6,7 @@ import { EVERYTHING, isRule, RULE_STEPS, rulesOf } from "../../access/rules.ts";
 import { isPasswordHash } from "../../access/user.ts";
 import { CLOSED, DEFAULT_USER, OPEN, withRules } from "../../access/user-rules.ts";
 import { OPERATOR_USER, type StoredUser, USER_NAME } from "../../access/users.ts";
+import { SUBJECTS } from "../../accounts/suspensions.ts";
 import { accessErrors } from "../../base/access-errors.ts";
 import { word } from "../../base/arguments.ts";
 import type { ByteString } from "../../base/byte-string.ts";
@@ -34,7 +35,7 @@ const DROP_BYTES_MAX = 4096;
  * Throws if no user is left that can sign in and administer users. Call it after a change of a user; the error then undoes that
  * change. `versions` are the changed user before and after the change.
  */
-export function checkAdministered(context: KernelContext, ...versions: readonly (StoredUser | undefined)[]): void {
+function checkAdministered(context: KernelContext, ...versions: readonly (StoredUser | undefined)[]): void {
   const { commands, config } = context;
   // Reading all users takes long. Only the first user, or one that administers before or after the change, can matter.
   const matters = versions.some((user) => user !== undefined && mayChangeUsers(user, commands));
@@ -284,6 +285,7 @@ export const userCommands: BuiltInFamily = {
           if (!cascades) checkNoBelongings(context, before);
           removeTrust(context, before.name);
           context.users.remove(before.name);
+          context.suspensions.remove(SUBJECTS.user(before.id));
           release(context, before.tenant, before.id);
           removed.push(before);
         }

@@ -108,7 +108,7 @@ export const workCommands: BuiltInFamily = {
       flags: ["readonly", "admin"],
       keys: NO_KEYS,
       summary:
-        "Returns up to 100 units of work that have failed and are suspended, oldest first: number, kind, subject, tenant, commit and error. After a skip, an entry can also stand for a refused command, or for all work of a kind. `AFTER` continues after a number.",
+        "Returns up to 100 units of work that have failed and are suspended, oldest first: number, kind, subject, tenant, commit and error. After a skip, an entry can also stand for a refused command, for a user, or for all work of a kind. `AFTER` continues after a number.",
       syntax: "WORK.LIST [AFTER number]",
       examples: [{ run: "WORK.LIST", reply: "(empty array)" }],
       run(context, args) {

@@ -4,10 +4,11 @@ import type { Millis } from "@quorate/core";
 import { SYSTEM } from "../../access/principals.ts";
 import { commandSubject, SUBJECTS } from "../../accounts/suspensions.ts";
 import { type ByteString, utf8 } from "../../base/byte-string.ts";
-import type { Arguments } from "../../base/command.ts";
+import { type Arguments, keysOf } from "../../base/command.ts";
 import { tenantOf } from "../../base/database-names.ts";
 import { errors } from "../../base/errors.ts";
 import { Unpacker, varint } from "../../base/packing.ts";
+import type { ErrorReply } from "../../base/reply.ts";
 import { suspendableKinds } from "../../run/background-work.ts";
 import type { KernelContext } from "../../run/kernel-context.ts";
 import type { RecordKind } from "../../run/module.ts";
@@ -36,30 +37,43 @@ function isExempt({ config }: KernelContext, { command }: Work): boolean {
   return entry?.family === "work" || entry?.name === "RESUME" || words.length > config.argumentsMax;
 }
 
-/** Returns the commands inside the wrappers. Their names are those of the command table, and empty for an unknown command. */
+/** Returns the commands inside the wrappers. */
 function unwrapped(context: KernelContext, words: Arguments, depth = 0): readonly Arguments[] {
   const entry = context.find(words[0] ?? "");
   const inner = WRAPPERS.has(entry?.name ?? "") && depth < WRAPPERS_MAX ? entry!.within!(words.slice(1)) : [];
   if (inner.length === 1) return unwrapped(context, inner[0]!, depth + 1);
-  // The commands of a transaction stay wrapped, because parsing each one would take far longer than decoding it.
-  return (inner.length === 0 ? [words] : inner).map((each) =>
-    each.toSpliced(0, 1, context.find(each[0] ?? "")?.name ?? ""),
-  );
+  return inner.length === 0 ? [words] : inner;
+}
+
+/**
+ * Returns the words that all repeats of a command share: its name and its keys. Other arguments often have a new time or token in
+ * each attempt, so they count only if there is no key. The name is that of the command table, and empty for an unknown command.
+ */
+function repeatedWords(context: KernelContext, words: Arguments): Arguments {
+  const entry = context.find(words[0] ?? "");
+  // Clients alternate between EVAL and EVALSHA for one script.
+  const name = entry?.runsScript === true ? "EVAL" : (entry?.name ?? "");
+  // Parsing each wrapper inside a transaction would take far longer than decoding it.
+  const keys = entry === undefined || WRAPPERS.has(name) ? [] : keysOf(entry.keys, words);
+  return [name].concat(keys.length > 0 ? keys : words.slice(1));
 }
 
 function subjectOf(context: KernelContext, { command, database, user }: Work): ByteString {
   const { owners } = context;
-  const commands = unwrapped(context, command!.words);
+  const commands = unwrapped(context, command!.words).map((words) => repeatedWords(context, words));
   const sender = owners.continuesOpenCluster(user) ? SYSTEM : user;
   const label = commands[0]![0]! + (sender === SYSTEM ? "" : ` by ${utf8(sender)}`);
   return commandSubject(owners.idOf(sender), database, commands, label);
 }
 
-/** Whether the work is a command of a block that equals a suspended one. Costs no steps. */
-export function isRepeat(context: KernelContext, work: Work): boolean {
-  const { suspensions } = context;
-  if (work.logged === undefined || suspensions.nextEnd === Infinity) return false;
-  return !isExempt(context, work) && suspensions.has(subjectOf(context, work));
+/** Returns an error if the work is a command of a block, and it or its user is suspended. Costs no steps. */
+export function suspensionError(context: KernelContext, work: Work): ErrorReply | undefined {
+  const { owners, suspensions } = context;
+  if (work.logged === undefined || isExempt(context, work)) return undefined;
+  if (suspensions.hasUser(owners.idOf(work.user)) && work.command!.entry?.flags.includes("when-suspended") !== true)
+    return errors.userSuspended.reply();
+  const isRepeat = suspensions.nextEnd !== Infinity && suspensions.has(subjectOf(context, work));
+  return isRepeat ? errors.commandSuspended.reply() : undefined;
 }
 
 /** Suspends the repeats of a unit that the members have skipped. */

@@ -1,5 +1,5 @@
 // Leaves out the work that the members have agreed to skip, because it ends replicas (docs/decisions/0043). A skipped command gets an
-// error, which its session keeps. Other skipped work is suspended. A user whose work is skipped twice within a day is disabled.
+// error, which its session keeps. Other skipped work is suspended. A user whose work is skipped twice within a day is suspended.
 // repeats.ts keeps equal work from ending the replicas again.
 //
 //   c commit     the skips of that commit
@@ -21,6 +21,7 @@ import {
 } from "@quorate/core";
 import { SYSTEM } from "../../access/principals.ts";
 import type { StoredUser } from "../../access/users.ts";
+import { SUBJECTS } from "../../accounts/suspensions.ts";
 import { byteString, bytesOf, utf8 } from "../../base/byte-string.ts";
 import { errors } from "../../base/errors.ts";
 import { readU48, Unpacker, u48, varint } from "../../base/packing.ts";
@@ -32,8 +33,7 @@ import { keepingFailure } from "../../run/stages/after-limit.ts";
 import type { Outcome } from "../../run/task.ts";
 import { type Execute, refusal, type Stage, type Work } from "../../run/work.ts";
 import { auditOf } from "../audit/audit.ts";
-import { checkAdministered } from "../users/commands.ts";
-import { isRepeat, REPEAT_MS, suspendRepeats } from "./repeats.ts";
+import { REPEAT_MS, suspendRepeats, suspensionError } from "./repeats.ts";
 
 export interface SkipStats {
   /** The number of skips since the cluster began. */
@@ -52,7 +52,8 @@ export const skip: Stage<Runner> = (work, context, next) => {
   if (own !== undefined) reportUnit(context, work, own);
   if (own !== undefined || (work.logged !== undefined && isInRest(skips, place)))
     return refuse(context, work, errors.skipped.reply(), next);
-  return isRepeat(context, work) ? refuse(context, work, errors.commandSuspended.reply(), next) : next(work);
+  const error = suspensionError(context, work);
+  return error === undefined ? next(work) : refuse(context, work, error, next);
 };
 
 /** Refuses work. Like a session, `ONCE` returns the reply that it has stored, or else stores the error. */
@@ -74,32 +75,44 @@ export const repeatedSkip: Stage<Runner> = (work, context, next) => {
 
 const isInRest = (skips: Skips, place: number): boolean => skips.some((each) => each.isRest && each.place <= place);
 
-/** Suspends the repeats of a skipped unit, audits it, and counts it against its user. `run` undoes a part that fails. */
+/** Suspends the repeats of a skipped unit, audits it, and counts it against its user. */
 function reportUnit(context: Runner, work: Work, skipped: Skip): void {
-  const { index, time, users } = context;
-  const run = (task: () => void): void => void context.runTask({ kind: "skip", database: 0, run: task });
   context.savepoints.mark();
   // This is no unit of work, because a large transaction could exceed the limits of one.
   suspendRepeats(context, work);
-  let user: StoredUser | undefined;
-  let isRepeated = false;
-  run(() => {
-    user = userOf(context, work);
-    const args = [printSkip(index, skipped), work.command?.entry?.name ?? work.kind];
-    auditOf(context).noteOfCluster("WORK.SKIPPED", args, user?.name ?? SYSTEM, work);
-    // The commands of a vote run inside the deciding ballot, but another user has chosen them.
-    if (user === undefined || work.command?.entry?.name.toUpperCase() === "VOTE.CAST") return;
-    const [records, key] = [context.records(SKIPS), `u${u48(user.id)}`];
-    const before = records.peek(key);
-    isRepeated = before !== undefined && time - readU48(before, 0) < REPEAT_MS;
-    records.put(key, u48(time));
+  context.runTask({
+    kind: "skip",
+    database: 0,
+    run() {
+      const user = userOf(context, work);
+      const name = work.command?.entry?.name ?? work.kind;
+      auditOf(context).noteOfCluster(
+        "WORK.SKIPPED",
+        [printSkip(context.index, skipped), name],
+        user?.name ?? SYSTEM,
+        work,
+      );
+      // The commands of a vote run inside the deciding ballot, but another user has chosen them.
+      if (user !== undefined && name.toUpperCase() !== "VOTE.CAST") countAgainst(context, user, work);
+    },
   });
-  if (isRepeated && user?.enabled === true)
-    run(() => {
-      users.write({ ...user!, enabled: false });
-      checkAdministered(context, user);
-      auditOf(context).noteOfCluster("USER.DISABLED", [user!.name], SYSTEM, work);
-    });
+}
+
+/** Records a skip of a user's work, and suspends the user at the second one within a day. */
+function countAgainst(context: Runner, { id, name, tenant }: StoredUser, work: Work): void {
+  const { index, suspensions, time } = context;
+  const [records, key] = [context.records(SKIPS), `u${u48(id)}`];
+  const before = records.peek(key);
+  records.put(key, u48(time));
+  if (before === undefined || time - readU48(before, 0) >= REPEAT_MS) return;
+  suspensions.add({
+    subject: SUBJECTS.user(id),
+    kind: `user ${name}`,
+    tenant,
+    commit: index,
+    error: errors.skipped.reply(),
+  });
+  auditOf(context).noteOfCluster("USER.SUSPENDED", [name], SYSTEM, work);
 }
 
 /** Returns the user that has sent a command, or that owns a timer or other stored work. */
