@@ -1,7 +1,7 @@
 // What a proxy knows about its cluster: the id, the commands and the replicas. It assigns each new link to a replica.
 import { type Address, type Logger, listOf, NameTable, parseAddress, printAddress } from "@quorate/server";
 import { z } from "zod";
-import { TRAIT } from "../server/proxy-protocol.ts";
+import { TRAIT } from "../server/links/proxy-protocol.ts";
 import { DEFAULT_REQUEST_LIMITS } from "../server/request-parser.ts";
 import type { ProxyLimits } from "./limits.ts";
 import { Replica, type ReplicaHost } from "./replica.ts";

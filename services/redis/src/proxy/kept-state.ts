@@ -1,6 +1,6 @@
 // The state of a client's connection after its last answered request, as the replicas have described it.
 import { ByteMap, type ByteString, copyOf, Unpacker } from "@quorate/machine";
-import { FRAME, type FrameType, PART } from "../server/proxy-protocol.ts";
+import { FRAME, type FrameType, PART } from "../server/links/proxy-protocol.ts";
 
 /** The estimated memory overhead of a part. */
 const PART_BYTES = 100;

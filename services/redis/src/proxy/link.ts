@@ -5,7 +5,7 @@ import { type ByteString, byteString } from "@quorate/machine";
 import { onInput } from "@quorate/server";
 import { dial } from "../client/resp-client.ts";
 import { encodeCommand } from "../module/resp.ts";
-import { FRAME, FRAME_HEAD_BYTES, type FrameType, frameBytes } from "../server/proxy-protocol.ts";
+import { FRAME, FRAME_HEAD_BYTES, type FrameType, frameBytes } from "../server/links/proxy-protocol.ts";
 import type { Cluster } from "./cluster.ts";
 import type { Replica } from "./replica.ts";
 

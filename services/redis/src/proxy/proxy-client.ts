@@ -9,7 +9,7 @@ import {
   type MemoryUser,
   onInput,
 } from "@quorate/server";
-import { FRAME, type FrameType, PART } from "../server/proxy-protocol.ts";
+import { FRAME, type FrameType, PART } from "../server/links/proxy-protocol.ts";
 import { error } from "../server/replies.ts";
 import { RequestParser } from "../server/request-parser.ts";
 import { writeReply } from "../server/resp-writer.ts";

@@ -2,7 +2,7 @@
 import { type Address, printAddress } from "@quorate/server";
 import { z } from "zod";
 import { RespClient, type RespReply } from "../client/resp-client.ts";
-import type { Readiness } from "../server/proxy-protocol.ts";
+import type { Readiness } from "../server/links/proxy-protocol.ts";
 import type { ProxyLimits } from "./limits.ts";
 
 const statusSchema = z.tuple([z.string(), z.string(), z.enum(["ready", "slow", "unready"])]);

@@ -9,7 +9,7 @@ import { randomUUID } from "node:crypto";
 import { type ByteString, byteString, bytesOf, copyOf, joined } from "@quorate/machine";
 import type { Words } from "@quorate/server";
 import { encodeCommand } from "../module/resp.ts";
-import { PART, TRAIT } from "../server/proxy-protocol.ts";
+import { PART, TRAIT } from "../server/links/proxy-protocol.ts";
 import type { Cluster } from "./cluster.ts";
 import { KeptState } from "./kept-state.ts";
 import { instruction } from "./link.ts";

@@ -35,7 +35,7 @@ import {
   type Words,
 } from "@quorate/server";
 import { RedisHandler } from "../connection/handler.ts";
-import { ProxyLink } from "./proxy-link.ts";
+import { ProxyLink } from "./links/proxy-link.ts";
 import type { Pushes } from "./pushes.ts";
 import { error, markedForRetry, OK, simple, wrongArity } from "./replies.ts";
 import { RequestParser } from "./request-parser.ts";

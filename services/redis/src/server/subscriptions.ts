@@ -17,7 +17,7 @@ import {
 } from "@quorate/machine";
 import type { RunningReplica } from "@quorate/server";
 import { keyEventsOf } from "./key-events.ts";
-import type { ProxyLink } from "./proxy-link.ts";
+import type { ProxyLink } from "./links/proxy-link.ts";
 import { byTenant, type Pushes } from "./pushes.ts";
 import { bulk } from "./replies.ts";
 import { type Protocol, writePush } from "./resp-writer.ts";

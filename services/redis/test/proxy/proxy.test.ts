@@ -4,7 +4,7 @@ import { array, bulk, byteString, integer, kernelErrors, type Reply } from "@quo
 import { atEnd, encode, type RespClient, waitUntil } from "@quorate/test-kit";
 import { createTestAccess } from "@quorate/test-kit/access";
 import { describe, expect, it, vi } from "vitest";
-import { SESSION_MS } from "../../src/server/proxy-protocol.ts";
+import { SESSION_MS } from "../../src/server/links/proxy-protocol.ts";
 import { openTestServer } from "../server/open-server.ts";
 import { ask, openTestProxy, send, type TestProxy } from "./open-proxy.ts";
 

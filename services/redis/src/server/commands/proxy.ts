@@ -1,6 +1,6 @@
 // PROXY: the questions of `quorate proxy`, and the begin of its links. proxy-protocol.ts describes a link.
 import { CommandError, copyOf } from "@quorate/machine";
-import { traitsOf } from "../proxies.ts";
+import { traitsOf } from "../links/proxies.ts";
 import { array, bulk, error, integer } from "../replies.ts";
 import { PUSHED, type ServerCommand } from "../server-command.ts";
 

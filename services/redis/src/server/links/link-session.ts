@@ -3,10 +3,10 @@
 import { performance } from "node:perf_hooks";
 import { type ByteString, bytesOf, type ErrorReply, kernelErrors, type Reply } from "@quorate/machine";
 import { type Connection, indeterminateText, type Ordering } from "@quorate/server";
+import { error } from "../replies.ts";
+import type { ServerView } from "../server-command.ts";
+import { submitFor } from "../submit-for.ts";
 import { SESSION_MS } from "./proxy-protocol.ts";
-import { error } from "./replies.ts";
-import type { ServerView } from "./server-command.ts";
-import { submitFor } from "./submit-for.ts";
 
 const KEEP_MS = SESSION_MS / 4;
 const NEEDS_RULE = "to write through the proxy, the user needs the rule +session.attach";

@@ -11,15 +11,15 @@ import {
   type RunOptions,
   type Words,
 } from "@quorate/server";
-import { RedisHandler } from "../connection/handler.ts";
-import type { TransactionCommands } from "../connection/transactions.ts";
+import { RedisHandler } from "../../connection/handler.ts";
+import type { TransactionCommands } from "../../connection/transactions.ts";
+import { OK, wholeNumber } from "../replies.ts";
+import type { Route } from "../router.ts";
+import type { ClientView, ServerView } from "../server-command.ts";
 import { isAtLimit, isShortage, LinkSession, needsRepeat } from "./link-session.ts";
 import { LinkState, type TransactionFacts } from "./link-state.ts";
 import { traitsOf } from "./proxies.ts";
 import { encodeFrame, FRAME, type FrameType, TRAIT } from "./proxy-protocol.ts";
-import { OK, wholeNumber } from "./replies.ts";
-import type { Route } from "./router.ts";
-import type { ClientView, ServerView } from "./server-command.ts";
 
 export interface LinkOutput {
   write(bytes: ByteString): void;

@@ -2,14 +2,14 @@
 // with the reply of the request that has caused it. So its copy fits exactly the requests that it will not repeat.
 import { type ByteString, byteString, packList, type Reply, tenantPrefix, withoutTenant } from "@quorate/machine";
 import type { Words } from "@quorate/server";
-import type { TransactionCommands } from "../connection/transactions.ts";
-import { encodeCommand } from "../module/resp.ts";
+import type { TransactionCommands } from "../../connection/transactions.ts";
+import { encodeCommand } from "../../module/resp.ts";
+import { bulk, NULL_ARRAY } from "../replies.ts";
+import { writePush } from "../resp-writer.ts";
+import type { ClientView, ServerView } from "../server-command.ts";
+import type { SubscriptionKind } from "../subscriber-counts.ts";
+import { INVALIDATIONS, type Tracker } from "../tracking.ts";
 import { encodeFrame, FRAME, PART } from "./proxy-protocol.ts";
-import { bulk, NULL_ARRAY } from "./replies.ts";
-import { writePush } from "./resp-writer.ts";
-import type { ClientView, ServerView } from "./server-command.ts";
-import type { SubscriptionKind } from "./subscriber-counts.ts";
-import { INVALIDATIONS, type Tracker } from "./tracking.ts";
 
 export interface TransactionFacts {
   readonly isOpen: boolean;

@@ -2,8 +2,8 @@
 import { performance } from "node:perf_hooks";
 import { type ByteString, bytesOf } from "@quorate/machine";
 import type { RunningReplica } from "@quorate/server";
+import type { Route } from "../router.ts";
 import { type Readiness, TRAIT } from "./proxy-protocol.ts";
-import type { Route } from "./router.ts";
 
 const SLOW_MS = 1000;
 const CLOSED_LINKS_MAX = 32_768;
