@@ -1,4 +1,4 @@
-// One client of the proxy. It moves bytes between the client and its link, and replaces the link when that fails.
+// One client of the proxy. It moves bytes between the client and its link, and decides what the end of a link means.
 import type { Socket } from "node:net";
 import type { ByteString } from "@quorate/machine";
 import {
@@ -14,17 +14,34 @@ import { error } from "../server/replies.ts";
 import { RequestParser } from "../server/request-parser.ts";
 import { writeReply } from "../server/resp-writer.ts";
 import type { Cluster } from "./cluster.ts";
-import { instruction, Link, type LinkListener, setPaused } from "./link.ts";
-import type { Replica } from "./replica.ts";
+import { instruction, type Link, setPaused } from "./link.ts";
 import { Requests } from "./requests.ts";
 import type { Shortages } from "./shortages.ts";
+import { type LinkUser, Switcher } from "./switcher.ts";
 
-const BACKOFF_MS_MIN = 10;
 /** The size of unread replies above which the proxy stops reading from the link. */
 const UNSENT_BYTES_MAX = 1024 * 1024;
 /** How long a client has to close its side of the connection after it has got all replies. */
 const LINGER_MS = 1000;
 const LOST_SESSION = "the proxy has lost its session";
+
+/** The states of a client's connection. It only moves down this list, and can leave states out. `Switcher` has those of its link. */
+const PHASES = [
+  "open",
+  // The proxy reads no more requests, and answers the received ones.
+  "draining",
+  // The client has closed its side. It may repeat its requests on a new connection, so they must not outlast a failure.
+  "half-closed",
+  // Only the last output remains.
+  "finished",
+] as const;
+
+type Phase = (typeof PHASES)[number];
+
+/** Why a link ends: its session is at a limit, its replica is silent or down, or the link has failed in another way. */
+type LinkEnd = "limit" | "replica-failed" | "link-failed";
+
+const failureOf = ({ replica }: Link): LinkEnd => (replica.hasFailed ? "replica-failed" : "link-failed");
 
 export interface ProxyCounts {
   replies: number;
@@ -42,7 +59,7 @@ export interface ProxyHost {
   closed(client: ProxyClient): void;
 }
 
-export class ProxyClient implements LinkListener {
+export class ProxyClient implements LinkUser {
   readonly #socket: Socket;
   readonly #host: ProxyHost;
   readonly #input = new ChunkQueue();
@@ -55,33 +72,27 @@ export class ProxyClient implements LinkListener {
       this.disconnect();
     },
   };
-  #link: Link | undefined;
-  /** `new`: no request has arrived yet. `finished`: only the last output remains. */
-  #phase: "new" | "linking" | "served" | "finished" = "new";
-  /** The time since the client's input has ended, or since the last reply after that. Its received requests still run. */
-  #endedMs: number | undefined;
-  /** Whether the client has closed its side. It may repeat its requests on a new connection, so they must not outlast a failure. */
-  #hasClosed = false;
-  /** Whether the last link that has ended had another reason than a limit of the session. */
-  #hasLinkFailed = false;
+  readonly #switcher: Switcher;
+  #phase: Phase = "open";
+  /** Whether any link has been restored. */
+  #wasServed = false;
+  #lastEnd: LinkEnd | undefined;
   #output = "";
   #isPinned = false;
-  /** The number of links that have ended since the last progress, and of the open ones among them that the proxy has left. */
-  #failures = 0;
-  #departures = 0;
-  readonly #failuresAt = new Map<Replica, number>();
+  /** The time since the phase `open` has ended, or since the last reply after that. */
+  #endedMs = 0;
   /** How long the oldest request or a subscriber has waited for a replica, and how long the current link has worked without a reply. */
   #waitedMs = 0;
   #workedMs = 0;
-  #backoff: NodeJS.Timeout | undefined;
 
   constructor(socket: Socket, host: ProxyHost) {
     this.#socket = socket;
     this.#host = host;
     this.#parser = new RequestParser(host.cluster.requestLimits);
     this.#requests = new Requests(host.cluster, host.shortages);
+    this.#switcher = new Switcher(host.cluster, this);
     onInput(socket, (bytes) => {
-      if (this.#endedMs !== undefined) return;
+      if (this.#phase !== "open") return;
       this.#input.add(bytes, this.#requests.isFull);
       this.#advance();
     });
@@ -95,8 +106,7 @@ export class ProxyClient implements LinkListener {
 
   /** Reads no more requests, and closes the connection when the received ones are answered. */
   drain(): void {
-    if (this.#endedMs === undefined && this.#link?.isRestored === true) this.#link.write(instruction("END"));
-    this.#endedMs ??= 0;
+    this.#endInput("draining");
     this.#advance();
   }
 
@@ -107,6 +117,18 @@ export class ProxyClient implements LinkListener {
     this.#host.closed(this);
   }
 
+  restoring(): ByteString {
+    return this.#requests.state.restore();
+  }
+
+  prefersToStay(): boolean {
+    const requests = this.#requests;
+    // Thousands of idle clients that switch at once would make the next replica slow too.
+    const isIdle = requests.count === 0 && !requests.state.isListening;
+    const causesError = this.#isPinned || requests.hasSuspect;
+    return isIdle || causesError;
+  }
+
   frame(type: FrameType, content: ByteString): void {
     switch (type) {
       case FRAME.reply:
@@ -114,8 +136,8 @@ export class ProxyClient implements LinkListener {
         this.#output += content;
         this.#host.counts.replies++;
         this.#noteProgress();
-        this.#endedMs &&= 0;
-        if (this.#host.cluster.takeMembersTurn()) this.#link!.write(instruction("MEMBERS"));
+        this.#endedMs = 0;
+        if (this.#host.cluster.takeMembersTurn()) this.#switcher.link!.write(instruction("MEMBERS"));
         break;
       case FRAME.push:
         this.#output += content;
@@ -128,9 +150,9 @@ export class ProxyClient implements LinkListener {
         this.#isPinned = content === "1";
         break;
       case FRAME.restored:
-        this.#phase = "served";
+        this.#wasServed = true;
         if (this.#requests.count === 0) this.#waitedMs = 0;
-        if (this.#endedMs !== undefined) this.#link!.write(instruction("END"));
+        if (this.#phase !== "open") this.#switcher.link!.write(instruction("END"));
         break;
       case FRAME.attached:
         if (!this.#requests.attached(content)) this.#giveUp(LOST_SESSION);
@@ -142,7 +164,7 @@ export class ProxyClient implements LinkListener {
         this.#host.cluster.learn(content.split(" "));
         break;
       case FRAME.leave:
-        this.#switch(false, content === "1");
+        this.#switch(content === "1" ? "limit" : "link-failed");
         break;
       case FRAME.beat:
         break;
@@ -156,14 +178,13 @@ export class ProxyClient implements LinkListener {
   }
 
   refused(text: ByteString): void {
-    if (this.#phase === "served" || this.#host.cluster.hasUntried(this.#failuresAt, this.#link!.replica))
-      this.#switch(false);
+    if (this.#wasServed || this.#switcher.hasUntried) this.#switch("link-failed");
     else this.#finish(text);
   }
 
   failed(cause: unknown): void {
     this.#host.logger.error(
-      { replica: this.#link?.replica.name, cause },
+      { replica: this.#switcher.link?.replica.name, cause },
       "a replica broke the protocol; use the same version",
     );
     this.#finish();
@@ -171,42 +192,47 @@ export class ProxyClient implements LinkListener {
 
   ended(isOnPurpose: boolean): void {
     if (isOnPurpose) this.#finish();
-    else this.#switch(this.#link!.replica.hasFailed);
+    else this.#switch(failureOf(this.#switcher.link!));
     this.#advance();
   }
 
   check(): void {
     const { checkMs, waitMs } = this.#host.cluster.limits;
-    const link = this.#link;
-    if (this.#hasClosed && link === undefined && this.#host.cluster.hasOutage) this.#finish();
-    const isServed = link === undefined ? this.#host.cluster.isPacing(this.#open) : this.#checkLink(link);
+    const { link } = this.#switcher;
+    if (this.#phase === "half-closed" && link === undefined && this.#host.cluster.hasOutage) this.#finish();
+    const isServed = link === undefined ? this.#switcher.isPacing : this.#checkLink(link);
     const missesMessages = link?.isRestored !== true && this.#requests.state.isListening && this.#host.cluster.isReady;
     if (!isServed && this.#phase !== "finished" && (this.#requests.count > 0 || missesMessages))
       this.#waitedMs += checkMs;
     const missing = this.#requests.lacksSession ? "free session" : "replica with a quorum";
     if (this.#waitedMs >= waitMs) this.#giveUp(`the proxy has found no ${missing} for ${waitMs} ms`);
     if (this.#requests.check() || !isServed) this.#advance();
-    if (this.#endedMs !== undefined && (this.#endedMs += checkMs) > 2 * waitMs) this.disconnect();
+    if (this.#phase !== "open" && (this.#endedMs += checkMs) > 2 * waitMs) this.disconnect();
+  }
+
+  /** Moves to a phase without input, unless the connection is already beyond that phase. */
+  #endInput(phase: Exclude<Phase, "open" | "finished">): void {
+    if (this.#phase === "open") this.#switcher.restoredLink?.write(instruction("END"));
+    if (PHASES.indexOf(phase) > PHASES.indexOf(this.#phase)) this.#phase = phase;
   }
 
   #inputEnded(): void {
-    this.#hasClosed = true;
-    const isAfterFailure = this.#phase === "served" && this.#hasLinkFailed;
-    const isInFailure = this.#link?.isRestored !== true && (isAfterFailure || this.#host.cluster.hasOutage);
-    if (isInFailure) this.#finish();
-    else this.drain();
+    const isAfterFailure = this.#wasServed && this.#lastEnd !== "limit";
+    if (this.#switcher.restoredLink === undefined && (isAfterFailure || this.#host.cluster.hasOutage)) this.#finish();
+    else this.#endInput("half-closed");
+    this.#advance();
   }
 
   /** Leaves a link if another one would be better. Returns whether the link serves the requests. */
   #checkLink(link: Link): boolean {
-    const [{ cluster }, { replica }, requests] = [this.#host, link, this.#requests];
-    const { checkMs, patienceMs } = cluster.limits;
-    const expectsInput = (requests.count > 0 || !link.isRestored) && !this.#socket.writableNeedDrain;
-    if (expectsInput && !replica.hasFailed) link.silentMs += checkMs;
-    const leaves = replica.isFailing && replica.unreadyMs >= this.#graceMs(link) && cluster.isReady;
-    if (leaves && link.isRestored && requests.count > 0) this.#departures++;
-    if (leaves || link.silentMs >= this.#silentMsMax(link)) this.#switch(replica.hasFailed);
-    if (link !== this.#link || !link.isRestored || replica.state !== "ready" || requests.isAttaching) return false;
+    const [{ checkMs, patienceMs }, requests] = [this.#host.cluster.limits, this.#requests];
+    const leaves = this.#switcher.check({
+      hasRequests: requests.count > 0,
+      isReading: !this.#socket.writableNeedDrain,
+      survivesSwitch: this.#phase !== "half-closed",
+    });
+    if (leaves) this.#switch(failureOf(link));
+    if (leaves || !link.isRestored || link.replica.state !== "ready" || requests.isAttaching) return false;
     // A replica ends other waits earlier, so a request that waits this long waits for a key.
     if (link.silentMs < patienceMs / 2 && (this.#workedMs += checkMs) >= patienceMs) {
       this.#noteProgress();
@@ -215,28 +241,8 @@ export class ProxyClient implements LinkListener {
     return true;
   }
 
-  /** A ready replica may accept no connection, for example in a flood. A new link has sent no request, so leaving it costs little. */
-  #silentMsMax({ isRestored, replica }: Link): number {
-    const { cluster } = this.#host;
-    const { patienceMs, silenceMs } = cluster.limits;
-    const mayLeave = !isRestored && !this.#hasClosed && cluster.hasUntried(this.#failuresAt, replica);
-    return mayLeave ? Math.min(patienceMs, silenceMs * 2 ** (1 + this.#failures)) : patienceMs;
-  }
-
-  /** Returns how long a link stays at a replica that is not ready. That replica may only be busy, perhaps with these requests. */
-  #graceMs({ isRestored }: Link): number {
-    const [{ patienceMs, silenceMs }, requests] = [this.#host.cluster.limits, this.#requests];
-    if (!isRestored) return 0;
-    // Thousands of idle clients that switch at once would make the next replica slow too.
-    const isIdle = requests.count === 0 && !requests.state.isListening;
-    const causesError = this.#isPinned || requests.hasSuspect;
-    return isIdle || causesError ? patienceMs : Math.min(patienceMs, silenceMs * (2 ** this.#departures - 1));
-  }
-
   #noteProgress(): void {
-    if (this.#failures > 0) this.#failuresAt.clear();
-    this.#failures = 0;
-    this.#departures = 0;
+    this.#switcher.noteProgress();
     this.#waitedMs = 0;
     this.#workedMs = 0;
   }
@@ -253,15 +259,12 @@ export class ProxyClient implements LinkListener {
       else if (input.bytes > 0) parser.push(input.take(Infinity));
       else break;
     }
-    if (requests.count === 0 && (this.#endedMs !== undefined || parser.error !== undefined)) {
+    if (requests.count === 0 && (this.#phase !== "open" || parser.error !== undefined)) {
       this.#finish(parser.error === undefined ? "" : writeReply(error(`ERR ${parser.error}`), 2));
       return;
     }
-    if (this.#phase === "new" && requests.count > 0) {
-      this.#phase = "linking";
-      this.#host.cluster.request(this.#open, this.#failuresAt);
-    }
-    const link = this.#link;
+    if (requests.count > 0) this.#switcher.start();
+    const { link } = this.#switcher;
     if (link?.isRestored === true) link.write(requests.takeOutput());
     const awaitsClient = socket.writableLength > UNSENT_BYTES_MAX;
     link?.setPaused(awaitsClient);
@@ -273,34 +276,21 @@ export class ProxyClient implements LinkListener {
     );
   }
 
-  readonly #open = (replica: Replica): void => {
-    this.#link = new Link(this.#host.cluster, replica, this.#requests.state.restore(), this);
-  };
-
-  #switch(hasReplicaFailed: boolean, isForLimit = false): void {
-    this.#hasLinkFailed = !isForLimit;
-    if (this.#isPinned || (this.#hasClosed && this.#hasLinkFailed)) {
-      this.#finish();
-      return;
-    }
-    const { cluster, counts } = this.#host;
-    if (this.#link?.isRestored === true) {
-      counts.switches++;
+  #switch(end: LinkEnd): void {
+    this.#lastEnd = end;
+    if (this.#isPinned || (this.#phase === "half-closed" && end !== "limit")) this.#finish();
+    if (this.#phase === "finished") return;
+    if (this.#switcher.restoredLink !== undefined) {
+      this.#host.counts.switches++;
       this.#output += this.#requests.state.get(PART.farewell);
     }
-    const replica = this.#link?.replica;
-    if (replica !== undefined) this.#failuresAt.set(replica, 1 + (this.#failuresAt.get(replica) ?? 0));
-    this.#unlink();
-    this.#requests.linkEnded(hasReplicaFailed);
-    const backoffMs = Math.min(cluster.limits.backoffMs, BACKOFF_MS_MIN * 2 ** this.#failures++);
-    this.#backoff = setTimeout(
-      () => cluster.request(this.#open, this.#failuresAt),
-      (backoffMs * (1 + Math.random())) / 2,
-    );
+    this.#requests.linkEnded(end === "replica-failed");
+    this.#switcher.switch();
+    this.#workedMs = 0;
   }
 
   #giveUp(why: string): void {
-    this.#switch(false);
+    this.#switch("link-failed");
     this.#noteProgress();
     this.#host.counts.givenUp += this.#requests.count;
     const { errors, mayContinue } = this.#requests.giveUp(why);
@@ -309,21 +299,13 @@ export class ProxyClient implements LinkListener {
     else this.#finish(errors);
   }
 
-  #unlink(): void {
-    this.#link?.close();
-    this.#link = undefined;
-    this.#workedMs = 0;
-    clearTimeout(this.#backoff);
-    this.#host.cluster.cancel(this.#open);
-  }
-
   /** Closes the connection after the last output. Unread input would reset the connection, so it is read and dropped. */
   #finish(last: ByteString = ""): void {
     if (this.#phase === "finished") return;
     this.#phase = "finished";
     this.#endedMs = 0;
-    this.#link?.write(this.#requests.release());
-    this.#unlink();
+    this.#switcher.link?.write(this.#requests.release());
+    this.#switcher.close();
     const socket = this.#socket;
     if (socket.destroyed) this.disconnect();
     else

@@ -1,0 +1,130 @@
+// Keeps one link for one client: it obtains the link, judges whether another one would be better, and replaces it.
+//
+//   unlinked --start--> queued --a replica is assigned--> linked --switch--> pausing --the backoff ends--> queued
+//
+// `close` leads from each state to `unlinked`.
+import type { ByteString } from "@quorate/machine";
+import type { Cluster } from "./cluster.ts";
+import { Link, type LinkListener } from "./link.ts";
+import type { Replica } from "./replica.ts";
+
+const BACKOFF_MS_MIN = 10;
+
+type State =
+  | { readonly kind: "unlinked" }
+  | { readonly kind: "queued" }
+  | { readonly kind: "linked"; readonly link: Link }
+  | { readonly kind: "pausing"; readonly timer: NodeJS.Timeout };
+
+export interface LinkUser extends LinkListener {
+  /** Returns the commands with which a new link begins. */
+  restoring(): ByteString;
+  /** Whether a restored link should stay as long as possible at this replica, which is not ready. */
+  prefersToStay(replica: Replica): boolean;
+}
+
+/** What the user of a link is doing at the time of a check. */
+interface Demand {
+  readonly hasRequests: boolean;
+  /** Whether the user takes input now. Otherwise the silence of the link says nothing about its replica. */
+  readonly isReading: boolean;
+  /** Whether the requests would continue on another link. */
+  readonly survivesSwitch: boolean;
+}
+
+export class Switcher {
+  readonly #cluster: Cluster;
+  readonly #user: LinkUser;
+  #state: State = { kind: "unlinked" };
+  /** The number of links that have ended since the last progress, and of the open ones among them that the proxy has left. */
+  #failures = 0;
+  #departures = 0;
+  readonly #failuresAt = new Map<Replica, number>();
+
+  constructor(cluster: Cluster, user: LinkUser) {
+    this.#cluster = cluster;
+    this.#user = user;
+  }
+
+  get link(): Link | undefined {
+    return this.#state.kind === "linked" ? this.#state.link : undefined;
+  }
+
+  /** The link, if it is restored and so takes requests. */
+  get restoredLink(): Link | undefined {
+    const { link } = this;
+    return link?.isRestored === true ? link : undefined;
+  }
+
+  /** Whether there is no link only because other clients connect first. */
+  get isPacing(): boolean {
+    return this.#cluster.isPacing(this.#open);
+  }
+
+  /** Whether a ready replica other than that of the link has not failed since the last progress. */
+  get hasUntried(): boolean {
+    return this.#cluster.hasUntried(this.#failuresAt, this.link!.replica);
+  }
+
+  start(): void {
+    if (this.#state.kind === "unlinked") this.#enqueue();
+  }
+
+  switch(): void {
+    const replica = this.link?.replica;
+    if (replica !== undefined) this.#failuresAt.set(replica, 1 + (this.#failuresAt.get(replica) ?? 0));
+    this.close();
+    const backoffMs = Math.min(this.#cluster.limits.backoffMs, BACKOFF_MS_MIN * 2 ** this.#failures++);
+    const timer = setTimeout(() => this.#enqueue(), (backoffMs * (1 + Math.random())) / 2);
+    this.#state = { kind: "pausing", timer };
+  }
+
+  close(): void {
+    const state = this.#state;
+    this.#state = { kind: "unlinked" };
+    if (state.kind === "queued") this.#cluster.cancel(this.#open);
+    else if (state.kind === "linked") state.link.close();
+    else if (state.kind === "pausing") clearTimeout(state.timer);
+  }
+
+  noteProgress(): void {
+    if (this.#failures > 0) this.#failuresAt.clear();
+    this.#failures = 0;
+    this.#departures = 0;
+  }
+
+  /** Counts the time of one check. Returns whether the user should switch. */
+  check({ hasRequests, isReading, survivesSwitch }: Demand): boolean {
+    const [cluster, { link }] = [this.#cluster, this];
+    if (link === undefined) return false;
+    const { isRestored, replica } = link;
+    if ((hasRequests || !isRestored) && isReading && !replica.hasFailed) link.silentMs += cluster.limits.checkMs;
+    const leaves = replica.isFailing && replica.unreadyMs >= this.#graceMs(link) && cluster.isReady;
+    if (leaves && isRestored && hasRequests) this.#departures++;
+    return leaves || link.silentMs >= this.#silentMsMax(link, survivesSwitch);
+  }
+
+  /** A ready replica may accept no connection, for example in a flood. A new link has sent no request, so leaving it costs little. */
+  #silentMsMax({ isRestored }: Link, survivesSwitch: boolean): number {
+    const { patienceMs, silenceMs } = this.#cluster.limits;
+    const mayLeave = !isRestored && survivesSwitch && this.hasUntried;
+    return mayLeave ? Math.min(patienceMs, silenceMs * 2 ** (1 + this.#failures)) : patienceMs;
+  }
+
+  /** Returns how long a link stays at a replica that is not ready. That replica may only be busy, perhaps with these requests. */
+  #graceMs({ isRestored, replica }: Link): number {
+    const { patienceMs, silenceMs } = this.#cluster.limits;
+    if (!isRestored) return 0;
+    if (this.#user.prefersToStay(replica)) return patienceMs;
+    return Math.min(patienceMs, silenceMs * (2 ** this.#departures - 1));
+  }
+
+  #enqueue(): void {
+    this.#state = { kind: "queued" };
+    this.#cluster.request(this.#open, this.#failuresAt);
+  }
+
+  readonly #open = (replica: Replica): void => {
+    this.#state = { kind: "linked", link: new Link(this.#cluster, replica, this.#user.restoring(), this.#user) };
+  };
+}
