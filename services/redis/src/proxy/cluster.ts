@@ -64,6 +64,17 @@ export class Cluster implements ReplicaHost {
     return !this.isReady && this.#withState("unknown").length === 0;
   }
 
+  /** The reason for giving up requests that have waited for too long. */
+  get whyUnserved(): string {
+    const mismatch = [...this.replicas.values()].find((replica) => replica.mismatch !== undefined)?.mismatch;
+    return mismatch ?? `the proxy has found no replica with a quorum for ${this.limits.waitMs} ms`;
+  }
+
+  /** Whether all replicas have another version of the link, so that waiting for them is useless. */
+  get isIncompatible(): boolean {
+    return [...this.replicas.values()].every(({ mismatch }) => mismatch !== undefined);
+  }
+
   /** Returns the traits of a command. An unknown command may come from an upgrade, so it gets the safest ones. */
   traitsOf(name: Uint8Array): number {
     return this.#traits?.find(name) ?? TRAIT.writes | TRAIT.isAlone;

@@ -202,10 +202,7 @@ export class ProxyClient implements LinkUser {
     if (this.#phase === "half-closed" && link === undefined && this.#host.cluster.hasOutage) this.#finish();
     const isServed = link === undefined ? this.#switcher.isPacing : this.#checkLink(link);
     const missesMessages = link?.isRestored !== true && this.#requests.state.isListening && this.#host.cluster.isReady;
-    if (!isServed && this.#phase !== "finished" && (this.#requests.count > 0 || missesMessages))
-      this.#waitedMs += checkMs;
-    const missing = this.#requests.lacksSession ? "free session" : "replica with a quorum";
-    if (this.#waitedMs >= waitMs) this.#giveUp(`the proxy has found no ${missing} for ${waitMs} ms`);
+    if (!isServed && this.#phase !== "finished" && (this.#requests.count > 0 || missesMessages)) this.#wait();
     if (this.#requests.check() || !isServed) this.#advance();
     if (this.#phase !== "open" && (this.#endedMs += checkMs) > 2 * waitMs) this.disconnect();
   }
@@ -221,6 +218,14 @@ export class ProxyClient implements LinkUser {
     if (this.#switcher.restoredLink === undefined && (isAfterFailure || this.#host.cluster.hasOutage)) this.#finish();
     else this.#endInput("half-closed");
     this.#advance();
+  }
+
+  /** Counts the time of a check in which no replica has served the client. */
+  #wait(): void {
+    const { cluster } = this.#host;
+    this.#waitedMs += cluster.limits.checkMs;
+    if (this.#waitedMs < cluster.limits.waitMs && !cluster.isIncompatible) return;
+    this.#giveUp(this.#requests.lacksSession ? "the proxy has found no free session" : cluster.whyUnserved);
   }
 
   /** Leaves a link if another one would be better. Returns whether the link serves the requests. */

@@ -2,7 +2,7 @@
 import { type Address, printAddress } from "@quorate/server";
 import { z } from "zod";
 import { RespClient, type RespReply } from "../client/resp-client.ts";
-import type { Readiness } from "../server/links/proxy-protocol.ts";
+import { LINK_VERSION, type Readiness, VERSION_MISMATCH } from "../server/links/proxy-protocol.ts";
 import type { ProxyLimits } from "./limits.ts";
 
 const statusSchema = z.tuple([z.string(), z.string(), z.enum(["ready", "slow", "unready"])]);
@@ -52,6 +52,11 @@ export class Replica {
 
   get hasFailed(): boolean {
     return this.state === "silent" || this.state === "down";
+  }
+
+  /** The explanation of a replica that has another version of the link. */
+  get mismatch(): string | undefined {
+    return this.#why?.startsWith(VERSION_MISMATCH) === true ? this.#why.slice(VERSION_MISMATCH.length) : undefined;
   }
 
   /** Whether clients should leave. A burst or a large command makes all replicas silent, so only silence beside another counts. */
@@ -121,7 +126,7 @@ export class Replica {
   async #askStatus(): Promise<void> {
     this.#askedMs = 0;
     try {
-      const [clusterId, member, readiness] = statusSchema.parse(await this.ask("STATUS"));
+      const [clusterId, member, readiness] = statusSchema.parse(await this.ask("STATUS", LINK_VERSION));
       if (readiness !== "unready") await this.#host.admit(this, clusterId);
       this.member = member;
       this.hear();

@@ -147,3 +147,30 @@ export function send(client: RespClient, line: string): number {
 
 export const ask = async (client: RespClient, line: string): Promise<string> =>
   (await client.replies(send(client, line))).join("; ");
+
+export const until = (client: RespClient, line: string, text: string): Promise<void> =>
+  waitUntil(async () => (await ask(client, line)).includes(text), `${text} from ${line}`);
+export const blocked = (direct: RespClient, count: number): Promise<void> =>
+  until(direct, "INFO clients", `blocked_clients:${count}`);
+export const sessionsOf = async (direct: RespClient): Promise<readonly string[]> =>
+  (await ask(direct, "SESSION.LIST")).match(/\d+\.\d+\.\w+/g) ?? [];
+
+/** Makes the proxy take its first relay for another member than the other relays. */
+export function nameApart({ cluster }: TestProxy["proxy"]): void {
+  const [first] = cluster.replicas.values();
+  Object.defineProperty(first, "member", { get: () => "other", set: () => {} });
+}
+
+/** Returns a client whose second INCR is unanswered. If the link holds only the replies, that INCR is applied. */
+export async function withOpenWrite(
+  { connect, direct, links }: TestProxy,
+  holds: "requests" | "replies",
+): Promise<RespClient> {
+  const client = await connect();
+  await ask(client, "INCR n");
+  links[0]!.holds = holds;
+  send(client, "INCRBY n 1");
+  await waitUntil(() => links[0]!.sent.includes("INCRBY"));
+  if (holds === "replies") await until(direct, "GET n", "2");
+  return client;
+}

@@ -4,35 +4,19 @@ import { array, bulk, byteString, integer, kernelErrors, type Reply } from "@quo
 import { atEnd, encode, type RespClient, waitUntil } from "@quorate/test-kit";
 import { createTestAccess } from "@quorate/test-kit/access";
 import { describe, expect, it, vi } from "vitest";
-import { SESSION_MS } from "../../src/server/links/proxy-protocol.ts";
+import { LINK_VERSION, SESSION_MS } from "../../src/server/links/proxy-protocol.ts";
 import { openTestServer } from "../server/open-server.ts";
-import { ask, openTestProxy, send, type TestProxy } from "./open-proxy.ts";
-
-const until = (client: RespClient, line: string, text: string): Promise<void> =>
-  waitUntil(async () => (await ask(client, line)).includes(text), `${text} from ${line}`);
-const blocked = (direct: RespClient, count: number) => until(direct, "INFO clients", `blocked_clients:${count}`);
-const sessionsOf = async (direct: RespClient): Promise<readonly string[]> =>
-  (await ask(direct, "SESSION.LIST")).match(/\d+\.\d+\.\w+/g) ?? [];
-
-/** Makes the proxy take its first relay for another member than the other relays. */
-function nameApart({ cluster }: TestProxy["proxy"]): void {
-  const [first] = cluster.replicas.values();
-  Object.defineProperty(first, "member", { get: () => "other", set: () => {} });
-}
-
-/** Returns a client whose second INCR is unanswered. If the link holds only the replies, that INCR is applied. */
-async function withOpenWrite(
-  { connect, direct, links }: TestProxy,
-  holds: "requests" | "replies",
-): Promise<RespClient> {
-  const client = await connect();
-  await ask(client, "INCR n");
-  links[0]!.holds = holds;
-  send(client, "INCRBY n 1");
-  await waitUntil(() => links[0]!.sent.includes("INCRBY"));
-  if (holds === "replies") await until(direct, "GET n", "2");
-  return client;
-}
+import {
+  ask,
+  blocked,
+  nameApart,
+  openTestProxy,
+  send,
+  sessionsOf,
+  type TestProxy,
+  until,
+  withOpenWrite,
+} from "./open-proxy.ts";
 
 describe("after a switch", () => {
   it("a waiting pop takes one element, although it still waits at the old replica", async () => {
@@ -466,7 +450,9 @@ describe("a replica", () => {
       await waitUntil(() => frames.includes("THE-END"));
       return frames;
     };
-    await run(`PROXY LINK name ${replica.genesis.clusterId}; AUTH ann secret; PROXY RESTORED; PROXY ATTACH none 1`);
+    await run(
+      `PROXY LINK name ${replica.genesis.clusterId} ${LINK_VERSION}; AUTH ann secret; PROXY RESTORED; PROXY ATTACH none 1`,
+    );
     await run(`PROXY NUMBER 1 0; GET a; PROXY ATTACH ${(await sessionsOf(direct))[0]} 2`);
     await ask(direct, `ACL SETUSER ann ${rule}`);
     const replies = await run(`${line}; PROXY NUMBER 1 0; UNKNOWN`);

@@ -1,10 +1,17 @@
 // PROXY: the questions of `quorate proxy`, and the begin of its links. proxy-protocol.ts describes a link.
-import { CommandError, copyOf } from "@quorate/machine";
+import { CommandError, copyOf, type Reply } from "@quorate/machine";
 import { traitsOf } from "../links/proxies.ts";
-import { array, bulk, error, integer } from "../replies.ts";
+import { LINK_VERSION, VERSION_MISMATCH } from "../links/proxy-protocol.ts";
+import { array, bulk, error, integer, wholeNumber } from "../replies.ts";
 import { PUSHED, type ServerCommand } from "../server-command.ts";
 
 const LINK_NAME_BYTES_MAX = 64;
+
+function versionError(version: string | undefined): Reply | undefined {
+  if (version === LINK_VERSION) return undefined;
+  const versions = `the proxy has link version ${wholeNumber(version) ?? 0}, and the replica has ${LINK_VERSION}`;
+  return error(`${VERSION_MISMATCH}${versions}; run the proxy of the replicas' release`);
+}
 
 export const proxy: ServerCommand = {
   name: "PROXY",
@@ -18,25 +25,31 @@ export const proxy: ServerCommand = {
   inTransaction: "run",
   worksWhileSubscribed: true,
   blocksReading: true,
-  run({ args: [subcommand, name = "", cluster], client, onAnswered, server }) {
+  run({ args: [subcommand, ...args], client, onAnswered, server }) {
     const { proxies, replica } = server;
     switch (subcommand?.toLowerCase()) {
+      // STATUS [version]
       case "status":
-        return array([bulk(replica.genesis.clusterId), bulk(replica.name), bulk(proxies.readiness())]);
+        return (
+          versionError(args[0] ?? LINK_VERSION) ??
+          array([replica.genesis.clusterId, replica.name, proxies.readiness()].map(bulk))
+        );
       case "commands": {
         const commands = server.routes.map((route) => array([bulk(route.name), integer(traitsOf(route))]));
         return array([integer(server.limits.requestBytesMax), array(commands)]);
       }
       case "closed":
-        return integer(Number(proxies.hasClosed(name)));
-      case "link":
+        return integer(Number(proxies.hasClosed(args[0] ?? "")));
+      case "link": {
+        const [name = "", cluster, version] = args;
         if (cluster === undefined || name.length > LINK_NAME_BYTES_MAX || client.link !== undefined) break;
-        if (cluster === replica.genesis.clusterId) {
+        if (version === LINK_VERSION && cluster === replica.genesis.clusterId) {
           client.beginLink(copyOf(name));
           return PUSHED;
         }
         onAnswered(() => client.end());
-        return error("ERR this replica belongs to another cluster; restart the proxy");
+        return versionError(version) ?? error("ERR this replica belongs to another cluster; restart the proxy");
+      }
       // A proxy sends this in the place of a read. A thrown error also fails an open transaction.
       case "fail":
         throw new CommandError(

@@ -6,6 +6,14 @@
 // The replica answers with frames: a byte for the type, four bytes for the length, and the content.
 import type { ByteString } from "@quorate/machine";
 
+/**
+ * The version of this protocol, which `PROXY STATUS` and `PROXY LINK` name. Sidecars are not upgraded together with the replicas, so
+ * raise it with each change that the other side would misread.
+ */
+export const LINK_VERSION = "1";
+/** The code of the error with which a replica refuses another version. It must be the same in all versions. */
+export const VERSION_MISMATCH = "NOPROTO ";
+
 export const FRAME = {
   /** The bytes that answer the oldest request. They may be empty, or be several messages. */
   reply: "R",
