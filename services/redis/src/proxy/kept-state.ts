@@ -12,8 +12,11 @@ export class KeptState {
 
   /** Whether the client waits for messages or invalidations. */
   get isListening(): boolean {
-    for (const part of this.#parts.keys())
-      if (part === PART.farewell || part.startsWith(PART.subscription)) return true;
+    return this.#parts.has(PART.farewell) || this.isSubscribed;
+  }
+
+  get isSubscribed(): boolean {
+    for (const part of this.#parts.keys()) if (part.startsWith(PART.subscription)) return true;
     return false;
   }
 

@@ -15,6 +15,7 @@ import { RequestParser } from "../server/request-parser.ts";
 import { writeReply } from "../server/resp-writer.ts";
 import type { Cluster } from "./cluster.ts";
 import { instruction, type Link, setPaused } from "./link.ts";
+import type { Replica } from "./replica.ts";
 import { Requests } from "./requests.ts";
 import type { Shortages } from "./shortages.ts";
 import { type LinkUser, Switcher } from "./switcher.ts";
@@ -79,9 +80,11 @@ export class ProxyClient implements LinkUser {
   #lastEnd: LinkEnd | undefined;
   #output = "";
   #isPinned = false;
+  /** Whether the client may have missed a message. It must get no later one, because that would hide the gap. */
+  #hasGap = false;
   /** The time since the phase `open` has ended, or since the last reply after that. */
   #endedMs = 0;
-  /** How long the oldest request or a subscriber has waited for a replica, and how long the current link has worked without a reply. */
+  /** How long the oldest request or a client with a cache has waited for a replica, and how long the current link has worked without a reply. */
   #waitedMs = 0;
   #workedMs = 0;
 
@@ -121,12 +124,13 @@ export class ProxyClient implements LinkUser {
     return this.#requests.state.restore();
   }
 
-  prefersToStay(): boolean {
+  prefersToStay({ state }: Replica): boolean {
     const requests = this.#requests;
     // Thousands of idle clients that switch at once would make the next replica slow too.
     const isIdle = requests.count === 0 && !requests.state.isListening;
     const causesError = this.#isPinned || requests.hasSuspect;
-    return isIdle || causesError;
+    // A slow replica only delays messages, and a switch would lose some.
+    return isIdle || causesError || (state === "slow" && requests.state.isSubscribed);
   }
 
   frame(type: FrameType, content: ByteString): void {
@@ -140,7 +144,7 @@ export class ProxyClient implements LinkUser {
         if (this.#host.cluster.takeMembersTurn()) this.#switcher.link!.write(instruction("MEMBERS"));
         break;
       case FRAME.push:
-        this.#output += content;
+        if (!this.#hasGap) this.#output += content;
         break;
       case FRAME.keep:
       case FRAME.forget:
@@ -292,6 +296,9 @@ export class ProxyClient implements LinkUser {
     this.#requests.linkEnded(end === "replica-failed");
     this.#switcher.switch();
     this.#workedMs = 0;
+    this.#hasGap ||= this.#requests.state.isSubscribed;
+    // As in Redis, only the end of its connection tells a subscriber of a gap.
+    if (this.#hasGap) this.#endInput("draining");
   }
 
   #giveUp(why: string): void {
@@ -299,7 +306,7 @@ export class ProxyClient implements LinkUser {
     this.#noteProgress();
     this.#host.counts.givenUp += this.#requests.count;
     const { errors, mayContinue } = this.#requests.giveUp(why);
-    // A subscriber without a request would not learn of the failure otherwise.
+    // A client with a cache but without a request would not learn of the failure otherwise.
     if (mayContinue && errors !== "") this.#output += errors;
     else this.#finish(errors);
   }

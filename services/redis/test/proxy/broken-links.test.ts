@@ -26,10 +26,12 @@ const OF_DATA = [
 const OF_CONNECTION = [
   ...["HELLO 2", "HELLO 3", "SELECT 0", "SELECT 1", "AUTH ann a", "HELLO 3 AUTH bob b", "AUTH bob wrong", "RESET"],
   ...["WATCH n", "WATCH s? h", "UNWATCH", "MULTI", "EXEC", "DISCARD", "NOSUCH", "SET n"],
-  ...["SUBSCRIBE a b; PSUBSCRIBE p?; GET n; UNSUBSCRIBE b a; PUNSUBSCRIBE", "SSUBSCRIBE ?; PING; SUNSUBSCRIBE"],
   ...["CLIENT TRACKING ON NOLOOP", "CLIENT TRACKING ON BCAST PREFIX s?", "CLIENT TRACKING OFF"],
   ...["CLIENT REPLY SKIP; INCR n", "CLIENT REPLY OFF; RPUSH log #; GET n; INCR n; CLIENT REPLY ON"],
 ];
+/** A switch closes a subscriber, so only the last pipeline subscribes. Its replies must still be complete. */
+const SUBSCRIBING =
+  "SUBSCRIBE a b; PSUBSCRIBE p; GET n; INCR n; UNSUBSCRIBE b a; PUNSUBSCRIBE; SSUBSCRIBE a; PING; SUNSUBSCRIBE";
 const GROUP = "XGROUP CREATE x g 0 MKSTREAM";
 const SET_UP = `ACL SETUSER ann on >a ~* &* +@all; ACL SETUSER bob on >b ~* &* +@all -append; ${GROUP}; SELECT 1; ${GROUP}`;
 const DATA = "MGET n sa sb; LRANGE log 0 -1; LRANGE jobs 0 -1; HGETALL h; XRANGE x - +; XPENDING x g";
@@ -86,7 +88,11 @@ async function differenceAt(seed: number, alter = (submission: Submission) => su
         setImmediate(() => answer({ kind: "indeterminate", why: "the test delays the command" }));
       }
     };
-    for (const line of [...pipelines, `RESET; ${DATA}; SELECT 1; ${DATA}`]) {
+    for (const line of [
+      ...pipelines,
+      `RESET; ${DATA}; SELECT 1; ${DATA}`,
+      `HELLO ${chance.pick([2, 3])}; ${SUBSCRIBING}`,
+    ]) {
       if (line.endsWith(DATA)) {
         for (const link of links) link.deliverLate();
         for (const apply of delayed.splice(0)) apply();

@@ -5,8 +5,10 @@ import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 import { SILENT } from "@quorate/server";
 import { atEnd, RespClient, waitUntil } from "@quorate/test-kit";
 import { createTestAccess } from "@quorate/test-kit/access";
+import { vi } from "vitest";
 import type { ProxyLimits } from "../../src/proxy/limits.ts";
 import { RedisProxy } from "../../src/proxy/proxy.ts";
+import type { Replica } from "../../src/proxy/replica.ts";
 import { openTestServer, type TestServer, type TestServerOptions } from "../server/open-server.ts";
 
 const HOST = "127.0.0.1";
@@ -103,7 +105,7 @@ interface TestProxyOptions {
   readonly onLink?: (wire: Wire) => void;
 }
 
-export interface TestProxy extends Pick<TestServer, "replica" | "connect" | "refusals"> {
+export interface TestProxy extends Pick<TestServer, "replica" | "server" | "connect" | "refusals"> {
   readonly proxy: RedisProxy;
   readonly relays: readonly Relay[];
   /** All links so far, oldest first. */
@@ -156,10 +158,7 @@ export const sessionsOf = async (direct: RespClient): Promise<readonly string[]>
   (await ask(direct, "SESSION.LIST")).match(/\d+\.\d+\.\w+/g) ?? [];
 
 /** Makes the proxy take its first relay for another member than the other relays. */
-export function nameApart({ cluster }: TestProxy["proxy"]): void {
-  const [first] = cluster.replicas.values();
-  Object.defineProperty(first, "member", { get: () => "other", set: () => {} });
-}
+export const nameApart = (proxy: RedisProxy): void => pretend(proxy, 0, { member: "other" });
 
 /** Returns a client whose second INCR is unanswered. If the link holds only the replies, that INCR is applied. */
 export async function withOpenWrite(
@@ -173,4 +172,18 @@ export async function withOpenWrite(
   await waitUntil(() => links[0]!.sent.includes("INCRBY"));
   if (holds === "replies") await until(direct, "GET n", "2");
   return client;
+}
+
+/** Makes the proxy see these fields in the status of the replica behind a relay. */
+export function pretend({ cluster }: RedisProxy, relay: number, fields: Partial<Replica>): void {
+  const replica = [...cluster.replicas.values()][relay]!;
+  for (const [name, value] of Object.entries(fields))
+    Object.defineProperty(replica, name, { get: () => value, set: () => {} });
+}
+
+/** Resolves when the proxy has checked its replicas and clients this many times. */
+export async function afterChecks({ cluster }: RedisProxy, count: number): Promise<void> {
+  const check = vi.spyOn(cluster, "check");
+  await waitUntil(() => check.mock.calls.length >= count);
+  check.mockRestore();
 }

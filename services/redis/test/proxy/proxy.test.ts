@@ -42,15 +42,14 @@ describe("after a switch", () => {
     expect(await client.reply()).toBe('["jobs" "a"]');
   });
 
-  it("a client discards its cache, and gets further invalidations and messages", async () => {
+  it("a client discards its cache, and gets further invalidations", async () => {
     const { connect, direct, links } = await openTestProxy();
     const client = await connect();
-    await ask(client, "HELLO 3; SUBSCRIBE news; CLIENT TRACKING ON OPTIN; CLIENT CACHING YES");
+    await ask(client, "HELLO 3; CLIENT TRACKING ON OPTIN; CLIENT CACHING YES");
     links[0]!.break();
     expect([await client.reply(), await ask(client, "GET a")]).toEqual(['>["invalidate" nil]', "nil"]);
     await ask(direct, "SET a 1");
-    await ask(direct, "PUBLISH news hello");
-    expect(await client.replies(2)).toEqual(['>["invalidate" ["a"]]', '>["message" "news" "hello"]']);
+    expect(await client.reply()).toBe('>["invalidate" ["a"]]');
   });
 
   it("a write gets its stored reply, even if the new replica would refuse it", async () => {
@@ -397,13 +396,13 @@ describe("a tenant behind the proxy", () => {
     expect(replies).not.toMatch(/OOM|ERR/);
   });
 
-  it("loses a subscriber's connection that no replica takes", async () => {
+  it("loses the connection of a client with a cache if no replica takes it", async () => {
     const test = await openTestProxy({ limits: { backoffMs: 100 } });
     const client = await signIn(test, "CONNECTIONS 1");
-    await ask(client, "SUBSCRIBE news");
+    await ask(client, "HELLO 3; CLIENT TRACKING ON");
     test.limit({ waitMs: 200 });
     test.links[0]!.break();
-    expect(await client.end()).toBe("");
+    expect(await client.end()).toContain("invalidate");
   });
 
   it("waits for a free connection in a switch", async () => {
