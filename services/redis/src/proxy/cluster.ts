@@ -59,9 +59,13 @@ export class Cluster implements ReplicaHost {
     return this.#withState("ready").length > 0;
   }
 
-  /** Whether the proxy knows that no replica is ready. */
+  get hasQuorum(): boolean {
+    return [...this.replicas.values()].some((replica) => replica.hasQuorum);
+  }
+
+  /** Whether the proxy knows that no replica has a quorum. */
   get hasOutage(): boolean {
-    return !this.isReady && this.#withState("unknown").length === 0;
+    return !this.hasQuorum && this.#withState("unknown").length === 0;
   }
 
   /** The reason for giving up requests that have waited for too long. */
@@ -118,7 +122,7 @@ export class Cluster implements ReplicaHost {
   /** Gives each waiting client the replica with the fewest links. Failures count first, because a refusing replica has no links. */
   assign(): void {
     for (const [open, failures] of this.#waiting) {
-      const free = this.#withState(this.isReady ? "ready" : "slow").filter(({ opening }) => opening < OPENING_MAX);
+      const free = this.#candidates(failures).filter(({ opening }) => opening < OPENING_MAX);
       if (free.length === 0) return;
       const promising = withFewest(free, (replica) => failures.get(replica) ?? 0);
       const best = withFewest(promising, ({ links }) => links);
@@ -148,7 +152,7 @@ export class Cluster implements ReplicaHost {
     this.#membersAgeMs += this.limits.checkMs;
     const isAnyHeard = this.#withState("ready").some(({ wasHeard }) => wasHeard);
     for (const replica of this.replicas.values()) replica.check(isAnyHeard);
-    this.#isPacing = this.isReady;
+    this.#isPacing = this.hasQuorum;
     this.assign();
   }
 
@@ -159,6 +163,14 @@ export class Cluster implements ReplicaHost {
   #add(address: Address): void {
     const replica = new Replica(address, this);
     if (!this.replicas.has(replica.name) && this.replicas.size < REPLICAS_MAX) this.replicas.set(replica.name, replica);
+  }
+
+  /** Returns the replicas that have caught up, unless all of them have failed this client; then the ready ones, or else the slow ones. */
+  #candidates(failures: Failures): readonly Replica[] {
+    const ready = this.#withState("ready");
+    const current = ready.filter(({ hasCaughtUp }) => hasCaughtUp);
+    if (current.some((replica) => !failures.has(replica))) return current;
+    return ready.length > 0 ? ready : this.#withState("slow");
   }
 
   /** Returns the replicas in a state, with only the first address of each member. */

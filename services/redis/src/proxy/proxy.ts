@@ -35,7 +35,7 @@ export class RedisProxy implements ProxyHost {
   }
 
   get isReady(): boolean {
-    return this.#server.listening && this.cluster.isReady;
+    return this.#server.listening && this.cluster.hasQuorum;
   }
 
   /** Resolves with the port, or rejects with a `ServerError`. */

@@ -2,10 +2,15 @@
 import { type Address, printAddress } from "@quorate/server";
 import { z } from "zod";
 import { RespClient, type RespReply } from "../client/resp-client.ts";
-import { LINK_VERSION, type Readiness, VERSION_MISMATCH } from "../server/links/proxy-protocol.ts";
+import { LINK_VERSION, type Readiness, type Status, VERSION_MISMATCH } from "../server/links/proxy-protocol.ts";
 import type { ProxyLimits } from "./limits.ts";
 
-const statusSchema = z.tuple([z.string(), z.string(), z.enum(["ready", "slow", "unready"])]);
+const statusSchema: z.ZodType<Status> = z.tuple([
+  z.string(),
+  z.string(),
+  z.enum(["ready", "slow", "unready"]),
+  z.enum(["current", "behind"]),
+]);
 
 export interface ReplicaHost {
   readonly limits: ProxyLimits;
@@ -26,6 +31,8 @@ export class Replica {
   state: Readiness | "unknown" | "silent" | "down" = "unknown";
   /** The name of the member or observer. Two addresses may lead to the same one. */
   member = "";
+  /** Only new links depend on this. Under overload each replica is behind at times, and switches would add to the load. */
+  hasCaughtUp = false;
   /** Whether any input has come from the replica since the last check. */
   wasHeard = false;
   /** The time since the replica was last ready. */
@@ -48,6 +55,10 @@ export class Replica {
     this.address = address;
     this.name = printAddress(address);
     this.#host = host;
+  }
+
+  get hasQuorum(): boolean {
+    return this.state === "ready" || this.state === "slow";
   }
 
   get hasFailed(): boolean {
@@ -126,9 +137,10 @@ export class Replica {
   async #askStatus(): Promise<void> {
     this.#askedMs = 0;
     try {
-      const [clusterId, member, readiness] = statusSchema.parse(await this.ask("STATUS", LINK_VERSION));
+      const [clusterId, member, readiness, lag] = statusSchema.parse(await this.ask("STATUS", LINK_VERSION));
       if (readiness !== "unready") await this.#host.admit(this, clusterId);
       this.member = member;
+      this.hasCaughtUp = lag === "current";
       this.hear();
       this.#enter(readiness);
     } catch (error) {

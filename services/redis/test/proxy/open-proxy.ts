@@ -135,7 +135,7 @@ export async function openTestProxy(options: TestProxyOptions = {}): Promise<Tes
   const port = await proxy.listen({ host: HOST, port: 0 });
   proxy.watch();
   atEnd(() => proxy.close());
-  await waitUntil(() => [...proxy.cluster.replicas.values()].every(({ state }) => state === "ready"));
+  await waitUntil(() => [...proxy.cluster.replicas.values()].every(({ hasCaughtUp }) => hasCaughtUp));
   const limit = (limits: Partial<ProxyLimits>): void => void Object.assign(proxy.cluster.limits, limits);
   return { ...server, proxy, relays, links, direct, limit, connect: () => RespClient.connect(port) };
 }

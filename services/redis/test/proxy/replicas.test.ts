@@ -1,7 +1,7 @@
 // Which replicas the proxy uses.
-import { waitUntil } from "@quorate/test-kit";
-import { describe, expect, it } from "vitest";
-import { ask, openTestProxy, send } from "./open-proxy.ts";
+import { atEnd, waitUntil } from "@quorate/test-kit";
+import { describe, expect, it, vi } from "vitest";
+import { afterChecks, ask, openTestProxy, pretend, send, until } from "./open-proxy.ts";
 
 describe("a replica with another version of the link", () => {
   const MISMATCH = /the proxy has link version 99, and the replica has \d+; run the proxy of/;
@@ -26,3 +26,45 @@ describe("a replica with another version of the link", () => {
     expect([await ask(await connect(), "INCR n"), proxy.isReady]).toEqual([expect.stringMatching(MISMATCH), false]);
   });
 });
+
+describe("a replica that is behind", () => {
+  it("says so while it applies commits, until a recent read has succeeded", async () => {
+    const { direct, proxy, replica } = await openTestProxy();
+    await proxy.close();
+    await ask(direct, "DBSIZE");
+    const read = vi.spyOn(replica, "read").mockImplementationOnce(() => {});
+    await ask(direct, "PROXY STATUS; INCR n");
+    const now = performance.now.bind(performance);
+    const clock = vi.spyOn(performance, "now").mockImplementation(() => now() + 1100);
+    atEnd(() => clock.mockRestore());
+    expect(await ask(direct, "PROXY STATUS")).toContain('"ready" "behind"');
+    const [words, answer] = read.mock.calls[0]!;
+    answer(replica.readStale(words));
+    expect(await ask(direct, "PROXY STATUS")).toContain("behind");
+    await until(direct, "PROXY STATUS", "current");
+  });
+
+  it("keeps its clients, and gets no new one even in a burst", async () => {
+    const { connect, proxy } = await openTestProxy({ relays: 2 });
+    await ask(await connect(), "PING");
+    pretend(proxy, 0, { member: "other", hasCaughtUp: false });
+    pretend(proxy, 1, { hasCaughtUp: true });
+    const clients = await Promise.all(Array.from({ length: 40 }, connect));
+    await Promise.all(clients.map((client) => ask(client, "PING")));
+    expect([...proxy.cluster.replicas.values()].map(({ links }) => links)).toEqual([1, 40]);
+  });
+});
+
+it.each([{ state: "slow" }, { hasCaughtUp: false }] as const)(
+  "the proxy is ready, moves no client and serves new ones if all replicas have %o",
+  async (status) => {
+    const { connect, proxy } = await openTestProxy({ relays: 2 });
+    const [old, added] = [await connect(), await connect()];
+    send(old, "BLPOP jobs 0");
+    for (const relay of [0, 1]) pretend(proxy, relay, { ...status, member: `r${relay}` });
+    await afterChecks(proxy, 3);
+    added.socket.end("RPUSH jobs a\r\n");
+    expect([await added.end(), await old.reply()]).toEqual([":1\r\n", '["jobs" "a"]']);
+    expect([proxy.isReady, proxy.counts.switches]).toEqual([true, 0]);
+  },
+);

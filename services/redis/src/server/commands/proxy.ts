@@ -30,10 +30,7 @@ export const proxy: ServerCommand = {
     switch (subcommand?.toLowerCase()) {
       // STATUS [version]
       case "status":
-        return (
-          versionError(args[0] ?? LINK_VERSION) ??
-          array([replica.genesis.clusterId, replica.name, proxies.readiness()].map(bulk))
-        );
+        return versionError(args[0] ?? LINK_VERSION) ?? array(proxies.status().map(bulk));
       case "commands": {
         const commands = server.routes.map((route) => array([bulk(route.name), integer(traitsOf(route))]));
         return array([integer(server.limits.requestBytesMax), array(commands)]);

@@ -3,7 +3,7 @@ import { performance } from "node:perf_hooks";
 import { type ByteString, bytesOf } from "@quorate/machine";
 import type { RunningReplica } from "@quorate/server";
 import type { Route } from "../router.ts";
-import { type Readiness, TRAIT } from "./proxy-protocol.ts";
+import { type Readiness, type Status, TRAIT } from "./proxy-protocol.ts";
 
 const SLOW_MS = 1000;
 const CLOSED_LINKS_MAX = 32_768;
@@ -16,20 +16,32 @@ export class Proxies {
   /** Since when the open read has waited without a commit. */
   #readSince: number | undefined;
   #index = 0;
+  /** The start of the last read that has succeeded. The state contains all writes that were acknowledged before that time. */
+  #currentAt = -Infinity;
 
   constructor(replica: RunningReplica) {
     this.#replica = replica;
   }
 
+  /** Returns the answer to `PROXY STATUS`. */
+  status(): Status {
+    const { genesis, name } = this.#replica;
+    const lag = performance.now() - this.#currentAt > SLOW_MS ? "behind" : "current";
+    return [genesis.clusterId, name, this.#readiness(), lag];
+  }
+
   /** A replica that is cut off reports a quorum until its links time out. A read that waits without commits shows that earlier. */
-  readiness(): Readiness {
+  #readiness(): Readiness {
     if (!this.#replica.ready().ready) return "unready";
     if ((this.#replica.syncingMs ?? 0) > SLOW_MS) return "slow";
     if (this.#replica.appliedIndex !== this.#index) this.#readSince &&= performance.now();
     this.#index = this.#replica.appliedIndex;
     if (this.#readSince !== undefined) return performance.now() - this.#readSince > SLOW_MS ? "slow" : "ready";
-    this.#readSince = performance.now();
-    this.#replica.read(QUERY, () => (this.#readSince = undefined));
+    const start = (this.#readSince = performance.now());
+    this.#replica.read(QUERY, ({ kind }) => {
+      this.#readSince = undefined;
+      if (kind === "reply") this.#currentAt = start;
+    });
     return "ready";
   }
 

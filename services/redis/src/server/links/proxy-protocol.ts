@@ -91,5 +91,14 @@ export const TRAIT = {
 /** The answer of a replica about itself. A `slow` replica believes that it has a quorum, but its reads or writes wait. */
 export type Readiness = "ready" | "slow" | "unready";
 
+/** The answer to `PROXY STATUS`. */
+export type Status = readonly [
+  clusterId: string,
+  member: string,
+  readiness: Readiness,
+  /** A replica that applies a backlog is ready, but `behind`. */
+  lag: "current" | "behind",
+];
+
 /** The time-out of a proxy's session. It exceeds the longest wait for large commands. */
 export const SESSION_MS = 120_000;
