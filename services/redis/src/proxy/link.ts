@@ -14,7 +14,7 @@ const KEEP_ALIVE_MS = 15_000;
 export interface LinkListener {
   frame(type: FrameType, content: ByteString): void;
   /** Called after the frames of each piece of input. */
-  received(): void;
+  received?(): void;
   /** Called if the replica answers with an error instead of frames, for example because it has too many clients. */
   refused(error: ByteString): void;
   /** Called if `frame` has thrown. */
@@ -89,7 +89,7 @@ export class Link {
     } catch (cause) {
       this.#listener.failed(cause);
     }
-    this.#listener.received();
+    this.#listener.received?.();
   }
 
   #parse(input: ByteString): void {

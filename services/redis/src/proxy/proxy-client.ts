@@ -1,23 +1,15 @@
 // One client of the proxy. It moves bytes between the client and its link, and decides what the end of a link means.
 import type { Socket } from "node:net";
 import type { ByteString } from "@quorate/machine";
-import {
-  ChunkQueue,
-  type ClientMemory,
-  joinUnreadChunks,
-  type Logger,
-  type MemoryUser,
-  onInput,
-} from "@quorate/server";
+import { ChunkQueue, joinUnreadChunks, type MemoryUser, onInput } from "@quorate/server";
 import { FRAME, type FrameType, PART } from "../server/links/proxy-protocol.ts";
 import { error } from "../server/replies.ts";
 import { RequestParser } from "../server/request-parser.ts";
 import { writeReply } from "../server/resp-writer.ts";
-import type { Cluster } from "./cluster.ts";
+import type { ProxyHost, ProxyTask } from "./host.ts";
 import { instruction, type Link, setPaused } from "./link.ts";
 import type { Replica } from "./replica.ts";
 import { Requests } from "./requests.ts";
-import type { Shortages } from "./shortages.ts";
 import { type LinkUser, Switcher } from "./switcher.ts";
 
 /** The size of unread replies above which the proxy stops reading from the link. */
@@ -44,23 +36,7 @@ type LinkEnd = "limit" | "replica-failed" | "link-failed";
 
 const failureOf = ({ replica }: Link): LinkEnd => (replica.hasFailed ? "replica-failed" : "link-failed");
 
-export interface ProxyCounts {
-  replies: number;
-  switches: number;
-  /** The number of requests that the proxy has answered with an error of its own. */
-  givenUp: number;
-}
-
-export interface ProxyHost {
-  readonly cluster: Cluster;
-  readonly shortages: Shortages;
-  readonly memory: ClientMemory;
-  readonly counts: ProxyCounts;
-  readonly logger: Logger;
-  closed(client: ProxyClient): void;
-}
-
-export class ProxyClient implements LinkUser {
+export class ProxyClient implements LinkUser, ProxyTask {
   readonly #socket: Socket;
   readonly #host: ProxyHost;
   readonly #input = new ChunkQueue();
@@ -195,8 +171,10 @@ export class ProxyClient implements LinkUser {
   }
 
   ended(isOnPurpose: boolean): void {
-    if (isOnPurpose) this.#finish();
-    else this.#switch(failureOf(this.#switcher.link!));
+    if (isOnPurpose) {
+      this.#requests.noteClosedOnPurpose();
+      this.#finish();
+    } else this.#switch(failureOf(this.#switcher.link!));
     this.#advance();
   }
 
@@ -318,6 +296,8 @@ export class ProxyClient implements LinkUser {
     this.#endedMs = 0;
     this.#switcher.link?.write(this.#requests.release());
     this.#switcher.close();
+    const { openSession } = this.#requests;
+    if (openSession !== undefined) this.#host.abandon(openSession);
     const socket = this.#socket;
     if (socket.destroyed) this.disconnect();
     else

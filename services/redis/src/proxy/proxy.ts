@@ -1,10 +1,13 @@
 // `quorate proxy`: one Redis address for a whole cluster (docs/proxy.md). This file accepts the clients, and stops.
 import { type AddressInfo, createServer, type Server, type Socket } from "node:net";
 import { acceptBacklog, ClientMemory, type Instruments, type Listen, type Logger, listenAt } from "@quorate/server";
+import { AbandonedSession } from "./abandoned-session.ts";
 import { Cluster, type ClusterOptions } from "./cluster.ts";
+import type { ProxyCounts, ProxyHost, ProxyTask } from "./host.ts";
 import { DEFAULT_PROXY_LIMITS, type ProxyLimits } from "./limits.ts";
-import { ProxyClient, type ProxyCounts, type ProxyHost } from "./proxy-client.ts";
+import { ProxyClient } from "./proxy-client.ts";
 import type { Replica } from "./replica.ts";
+import type { OpenSession } from "./requests.ts";
 import { Shortages } from "./shortages.ts";
 
 const KEEP_ALIVE_MS = 300_000;
@@ -21,6 +24,8 @@ export class RedisProxy implements ProxyHost {
   readonly logger: Logger;
   readonly #server: Server;
   readonly #clients = new Set<ProxyClient>();
+  /** The clients and the abandoned sessions. */
+  readonly #tasks = new Set<ProxyTask>();
   #checking: NodeJS.Timeout | undefined;
   #onEmpty = (): void => {};
 
@@ -57,18 +62,24 @@ export class RedisProxy implements ProxyHost {
     await acceptBacklog(this.#server);
     this.#server.close();
     for (const client of this.#clients) client.drain();
-    const late = setTimeout(() => {
-      for (const client of this.#clients) client.disconnect();
-    }, this.cluster.limits.drainMs);
-    if (this.#clients.size > 0) await new Promise<void>((resolve) => (this.#onEmpty = resolve));
+    const late = setTimeout(() => this.#disconnectAll(), this.cluster.limits.drainMs);
+    if (this.#tasks.size > 0) await new Promise<void>((resolve) => (this.#onEmpty = resolve));
     clearTimeout(late);
     clearInterval(this.#checking);
     this.cluster.close();
   }
 
-  closed(client: ProxyClient): void {
-    this.#clients.delete(client);
-    if (this.#clients.size === 0) this.#onEmpty();
+  abandon(session: OpenSession): void {
+    if (this.#tasks.size - this.#clients.size >= this.cluster.limits.clientsMax) return;
+    const abandoned = new AbandonedSession(session, this);
+    this.#tasks.add(abandoned);
+    abandoned.start();
+  }
+
+  closed(task: ProxyTask): void {
+    if (task instanceof ProxyClient) this.#clients.delete(task);
+    this.#tasks.delete(task);
+    if (this.#tasks.size === 0) this.#onEmpty();
   }
 
   measure({ counterOf, gauge }: Instruments): void {
@@ -99,13 +110,21 @@ export class RedisProxy implements ProxyHost {
 
   #accept(socket: Socket): void {
     this.watch();
-    if (this.#clients.size < this.cluster.limits.clientsMax) this.#clients.add(new ProxyClient(socket, this));
-    else socket.on("error", () => {}).end("-ERR max number of clients reached\r\n", () => socket.destroy());
+    if (this.#clients.size < this.cluster.limits.clientsMax) {
+      const client = new ProxyClient(socket, this);
+      this.#clients.add(client);
+      this.#tasks.add(client);
+    } else socket.on("error", () => {}).end("-ERR max number of clients reached\r\n", () => socket.destroy());
+  }
+
+  /** The loop also reaches the sessions that the disconnected clients abandon. */
+  #disconnectAll(): void {
+    for (const task of this.#tasks) task.disconnect();
   }
 
   #check(): void {
     this.cluster.check();
     this.shortages.check();
-    for (const client of this.#clients) client.check();
+    for (const task of this.#tasks) task.check();
   }
 }

@@ -33,6 +33,11 @@ interface Session {
   acknowledged: number;
 }
 
+/** A session in which an attempt can still be applied, and the command that signs its user in. */
+export interface OpenSession extends Readonly<Pick<Session, "id" | "generation">> {
+  readonly signIn: ByteString;
+}
+
 interface Request {
   readonly name: Uint8Array;
   readonly heldBytes: number;
@@ -84,6 +89,11 @@ export class Requests {
 
   get lacksSession(): boolean {
     return this.#retryMs !== undefined;
+  }
+
+  get openSession(): OpenSession | undefined {
+    if (this.#session === undefined || !(this.#hasOpenNumbers || this.#hasNumbers)) return undefined;
+    return { ...this.#session, signIn: this.state.get(PART.signIn) };
   }
 
   /** Whether the failure of one more replica would make a read fail. */
@@ -165,6 +175,11 @@ export class Requests {
       if (isPlainRead(request) && ++request.failures === FAILURES_MAX) request.bytes = instruction("FAIL");
     this.#link = newLink();
     this.#retryMs = undefined;
+  }
+
+  /** A replica that closes a link on purpose ends the session of that link itself. */
+  noteClosedOnPurpose(): void {
+    if (this.#link.session === "attached") this.#session = undefined;
   }
 
   /** Forgets the failures of earlier replicas, because the current one has survived the requests. */

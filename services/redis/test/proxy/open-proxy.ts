@@ -164,9 +164,10 @@ export const nameApart = (proxy: RedisProxy): void => pretend(proxy, 0, { member
 export async function withOpenWrite(
   { connect, direct, links }: TestProxy,
   holds: "requests" | "replies",
+  firstLine = "INCR n",
 ): Promise<RespClient> {
   const client = await connect();
-  await ask(client, "INCR n");
+  await ask(client, firstLine);
   links[0]!.holds = holds;
   send(client, "INCRBY n 1");
   await waitUntil(() => links[0]!.sent.includes("INCRBY"));

@@ -225,6 +225,37 @@ describe("the proxy", () => {
     expect(await ask(direct, "GET n")).toBe('"1"');
   });
 
+  it.each<[string, (client: RespClient, test: TestProxy) => Promise<void>]>([
+    [
+      "closes before its link fails",
+      async (client, { links }) => {
+        client.close();
+        await waitUntil(() => links[0]!.sent.includes("END"));
+        links[0]!.break();
+      },
+    ],
+    [
+      "closes after an INDETERMINATE",
+      async (client, { limit, replica }) => {
+        replica.refuse("no-quorum");
+        limit({ waitMs: 1 });
+        expect(await client.reply()).toMatch(/^-INDETERMINATE/);
+        client.socket.end();
+        await client.end();
+        replica.refuse(undefined);
+      },
+    ],
+  ])("prevents the late write of a client that %s", async (_, leave) => {
+    const test = await openTestProxy();
+    await ask(test.direct, "ACL SETUSER ann on >secret ~* +@all");
+    await leave(await withOpenWrite(test, "requests", "AUTH ann secret; INCR n"), test);
+    await until(test.direct, "SESSION.LIST", "[]");
+    test.links[0]!.deliverLate();
+    await waitUntil(() => test.replica.submissions.some(({ words }) => String(words[0]) === "INCRBY"));
+    expect(await ask(test.direct, "INCR n")).toBe(":2");
+    await waitUntil(() => test.proxy.memory.bytes === 0);
+  });
+
   it("keeps the session of a pop that waits for longer than the time-out of a session", async () => {
     const { connect, direct, replica } = await openTestProxy();
     const client = await connect();

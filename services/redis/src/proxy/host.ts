@@ -1,0 +1,29 @@
+// What a proxy shares with its clients.
+import type { ClientMemory, Logger } from "@quorate/server";
+import type { Cluster } from "./cluster.ts";
+import type { OpenSession } from "./requests.ts";
+import type { Shortages } from "./shortages.ts";
+
+/** A client or an abandoned session. */
+export interface ProxyTask {
+  /** Called every `checkMs`. */
+  check(): void;
+  disconnect(): void;
+}
+
+export interface ProxyCounts {
+  replies: number;
+  switches: number;
+  /** The number of requests that the proxy has answered with an error of its own. */
+  givenUp: number;
+}
+
+export interface ProxyHost {
+  readonly cluster: Cluster;
+  readonly shortages: Shortages;
+  readonly memory: ClientMemory;
+  readonly counts: ProxyCounts;
+  readonly logger: Logger;
+  abandon(session: OpenSession): void;
+  closed(task: ProxyTask): void;
+}
