@@ -25,6 +25,8 @@ const TIMER_MS_MAX = 2 ** 31 - 1;
 const TOO_MANY_WAITING = "ERR the clients of this replica wait for too many keys; use fewer keys or another replica";
 
 export class BlockingCommands {
+  /** Called when an attempt of a command has found nothing, so that the command waits. */
+  onWait: (() => void) | undefined;
   readonly #replica: RunningReplica;
   readonly #waiters: KeyWaiters;
   readonly #context: HandlerContext;
@@ -122,6 +124,7 @@ export class BlockingCommands {
       pipeline.suspend(pending);
       const last = waiter.receive(reply);
       if (last !== undefined) pipeline.answer(pending, last);
+      else if (waiter.isBlocked) this.onWait?.();
     };
     pending.onEnd = () => {
       this.#waiter = undefined;

@@ -10,6 +10,8 @@ export interface ProxyLimits {
   readonly patienceMs: number;
   /** The time for which requests wait for a replica with a quorum. */
   readonly waitMs: number;
+  /** The time that a failed replica has to answer again, before a read is blamed for the failure. */
+  readonly blameMs: number;
   /** The longest pause between two links of one client. */
   readonly backoffMs: number;
   /** The time without a write after which a client ends its session. */
@@ -26,6 +28,7 @@ export const DEFAULT_PROXY_LIMITS: ProxyLimits = {
   silenceMs: 1000,
   patienceMs: 15_000,
   waitMs: 30_000,
+  blameMs: 2000,
   backoffMs: 1000,
   sessionIdleMs: 10_000,
   drainMs: 5000,

@@ -60,9 +60,8 @@ export class ProxyClient implements LinkUser, ProxyTask {
   #hasGap = false;
   /** The time since the phase `open` has ended, or since the last reply after that. */
   #endedMs = 0;
-  /** How long the oldest request or a client with a cache has waited for a replica, and how long the current link has worked without a reply. */
+  /** How long the oldest request or a client with a cache has waited for a replica. */
   #waitedMs = 0;
-  #workedMs = 0;
 
   constructor(socket: Socket, host: ProxyHost) {
     this.#socket = socket;
@@ -146,6 +145,10 @@ export class ProxyClient implements LinkUser, ProxyTask {
       case FRAME.leave:
         this.#switch(content === "1" ? "limit" : "link-failed");
         break;
+      case FRAME.waiting:
+        this.#requests.acquit();
+        if (this.#switcher.link!.replica.hasQuorum) this.#noteProgress();
+        break;
       case FRAME.beat:
         break;
       default:
@@ -212,26 +215,19 @@ export class ProxyClient implements LinkUser, ProxyTask {
 
   /** Leaves a link if another one would be better. Returns whether the link serves the requests. */
   #checkLink(link: Link): boolean {
-    const [{ checkMs, patienceMs }, requests] = [this.#host.cluster.limits, this.#requests];
+    const requests = this.#requests;
     const leaves = this.#switcher.check({
       hasRequests: requests.count > 0,
       isReading: !this.#socket.writableNeedDrain,
       survivesSwitch: this.#phase !== "half-closed",
     });
     if (leaves) this.#switch(failureOf(link));
-    if (leaves || !link.isRestored || link.replica.state !== "ready" || requests.isAttaching) return false;
-    // A replica ends other waits earlier, so a request that waits this long waits for a key.
-    if (link.silentMs < patienceMs / 2 && (this.#workedMs += checkMs) >= patienceMs) {
-      this.#noteProgress();
-      requests.acquit();
-    }
-    return true;
+    return !leaves && link.isRestored && link.replica.state === "ready" && !requests.isAttaching;
   }
 
   #noteProgress(): void {
     this.#switcher.noteProgress();
     this.#waitedMs = 0;
-    this.#workedMs = 0;
   }
 
   /** Moves all bytes that can move now, and applies backpressure to both sides. */
@@ -271,9 +267,8 @@ export class ProxyClient implements LinkUser, ProxyTask {
       this.#host.counts.switches++;
       this.#output += this.#requests.state.get(PART.farewell);
     }
-    this.#requests.linkEnded(end === "replica-failed");
+    this.#requests.linkEnded(end === "replica-failed" ? this.#switcher.link!.replica : undefined);
     this.#switcher.switch();
-    this.#workedMs = 0;
     this.#hasGap ||= this.#requests.state.isSubscribed;
     // As in Redis, only the end of its connection tells a subscriber of a gap.
     if (this.#hasGap) this.#endInput("draining");

@@ -10,6 +10,7 @@ const statusSchema: z.ZodType<Status> = z.tuple([
   z.string(),
   z.enum(["ready", "slow", "unready"]),
   z.enum(["current", "behind"]),
+  z.string(),
 ]);
 
 export interface ReplicaHost {
@@ -31,6 +32,7 @@ export class Replica {
   state: Readiness | "unknown" | "silent" | "down" = "unknown";
   /** The name of the member or observer. Two addresses may lead to the same one. */
   member = "";
+  runId = "";
   /** Only new links depend on this. Under overload each replica is behind at times, and switches would add to the load. */
   hasCaughtUp = false;
   /** Whether any input has come from the replica since the last check. */
@@ -137,9 +139,10 @@ export class Replica {
   async #askStatus(): Promise<void> {
     this.#askedMs = 0;
     try {
-      const [clusterId, member, readiness, lag] = statusSchema.parse(await this.ask("STATUS", LINK_VERSION));
+      const [clusterId, member, readiness, lag, runId] = statusSchema.parse(await this.ask("STATUS", LINK_VERSION));
       if (readiness !== "unready") await this.#host.admit(this, clusterId);
       this.member = member;
+      this.runId = runId;
       this.hasCaughtUp = lag === "current";
       this.hear();
       this.#enter(readiness);

@@ -13,15 +13,15 @@ import { PART, TRAIT } from "../server/links/proxy-protocol.ts";
 import type { Cluster } from "./cluster.ts";
 import { KeptState } from "./kept-state.ts";
 import { instruction } from "./link.ts";
+import type { Replica } from "./replica.ts";
 import type { Shortages } from "./shortages.ts";
+import { Suspicion } from "./suspicion.ts";
 
 /** The limits above which the proxy reads no more requests. The count stays below the window of a session. */
 const REQUESTS_MAX = 1000;
 const BYTES_MAX = 1024 * 1024;
 /** The estimated memory overhead of a request. */
 const REQUEST_BYTES = 256;
-/** The number of failed replicas after which a read is not repeated, because it may have caused the failures. */
-const FAILURES_MAX = 2;
 const NAME_BYTES_MAX = 64;
 
 interface Session {
@@ -46,10 +46,11 @@ interface Request {
   traits: number;
   /** The number in the session; 0 if the request has none. */
   sequence: number;
-  failures: number;
+  suspicion: Suspicion | undefined;
 }
 
 const has = ({ traits }: Request, trait: number): boolean => (traits & trait) !== 0;
+const isSuspect = ({ suspicion }: Request): boolean => suspicion !== undefined && suspicion.attemptsLeft <= 0;
 const isPlainRead = (request: Request): boolean => has(request, TRAIT.reads) && request.sequence === 0;
 
 export class Requests {
@@ -58,6 +59,8 @@ export class Requests {
   #idleMs = 0;
   /** The time until the next attempt to open a session; undefined unless the cluster has refused one at a limit. */
   #retryMs: number | undefined;
+  /** The time that the last failed replica has left to answer again. Until then, a suspect read waits. */
+  #blameInMs = 0;
   readonly #cluster: Cluster;
   readonly #shortages: Shortages;
   readonly #queue: Request[] = [];
@@ -98,7 +101,7 @@ export class Requests {
 
   /** Whether the failure of one more replica would make a read fail. */
   get hasSuspect(): boolean {
-    return this.#queue.some(({ failures }) => failures === FAILURES_MAX - 1);
+    return this.#queue.some(({ suspicion }) => suspicion?.attemptsLeft === 1);
   }
 
   add(words: Words): void {
@@ -107,7 +110,7 @@ export class Requests {
     // A client must not give instructions to the link. Without arguments, the replica refuses the command.
     const bytes = name.toLowerCase() === "proxy" ? instruction() : joined(encodeCommand(texts));
     const heldBytes = REQUEST_BYTES + bytes.length;
-    this.#queue.push({ name: bytesOf(name), bytes, heldBytes, traits: 0, sequence: 0, failures: 0 });
+    this.#queue.push({ name: bytesOf(name), bytes, heldBytes, traits: 0, sequence: 0, suspicion: undefined });
     this.#bytes += heldBytes;
   }
 
@@ -119,6 +122,10 @@ export class Requests {
       const request = this.#queue[link.sent]!;
       request.traits = this.#cluster.traitsOf(request.name);
       if (this.#mustWait(request)) break;
+      if (isSuspect(request)) {
+        if (this.#blameInMs > 0) break;
+        request.bytes = instruction("FAIL");
+      }
       const needsNumber = has(request, TRAIT.writes) || request.sequence > 0 || link.writes > 0;
       if (link.session === "none" && (needsNumber || this.#hasOpenNumbers)) return output + this.#attach();
       if (needsNumber && link.session === "attached") request.sequence ||= ++this.#session!.sequence;
@@ -169,10 +176,14 @@ export class Requests {
     if (this.#link.session === "refused" && this.#link.sent === 0) this.#link.session = "none";
   }
 
-  /** Prepares to send all requests again on the next link. */
-  linkEnded(hasReplicaFailed: boolean): void {
-    for (const request of hasReplicaFailed ? this.#queue.slice(0, this.#link.sent) : [])
-      if (isPlainRead(request) && ++request.failures === FAILURES_MAX) request.bytes = instruction("FAIL");
+  /** Prepares to send all requests again on the next link. `failed` is the replica of the last one, if it is silent or down. */
+  linkEnded(failed: Replica | undefined): void {
+    if (failed !== undefined)
+      for (const request of this.#queue.slice(0, this.#link.sent).filter(isPlainRead)) {
+        request.suspicion ??= new Suspicion();
+        request.suspicion.add(failed);
+        this.#blameInMs = this.#cluster.limits.blameMs;
+      }
     this.#link = newLink();
     this.#retryMs = undefined;
   }
@@ -182,9 +193,10 @@ export class Requests {
     if (this.#link.session === "attached") this.#session = undefined;
   }
 
-  /** Forgets the failures of earlier replicas, because the current one has survived the requests. */
+  /** Forgets the failures of earlier replicas, because the current one has survived the oldest request. */
   acquit(): void {
-    for (const request of this.#queue) request.failures = 0;
+    const [oldest] = this.#queue;
+    if (oldest !== undefined) oldest.suspicion = undefined;
   }
 
   /**
@@ -207,8 +219,15 @@ export class Requests {
     return { errors, mayContinue: mayAllFail && this.state.get(PART.transaction) === "" };
   }
 
-  /** Ends an idle session, or the pause after a refused one. Returns whether the link may now get more. */
+  /** Counts the time of one check. Returns whether the link may now get more. */
   check(): boolean {
+    const mayHoldSuspect = this.#blameInMs > 0;
+    if (mayHoldSuspect) this.#blameInMs -= this.#cluster.limits.checkMs;
+    return this.#checkSession() || mayHoldSuspect;
+  }
+
+  /** Ends an idle session, or the pause after a refused one. Returns whether it has done so. */
+  #checkSession(): boolean {
     const { checkMs, sessionIdleMs } = this.#cluster.limits;
     if (this.#retryMs !== undefined && (this.#retryMs -= checkMs) <= 0) {
       this.#retryMs = Infinity;

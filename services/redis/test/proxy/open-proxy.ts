@@ -76,6 +76,8 @@ export interface Relay {
   target: number;
   /** Ends all connections, and accepts no more. */
   kill(): void;
+  /** Accepts connections again. */
+  revive(): void;
 }
 
 async function openRelay(target: number, onLink: (wire: Wire) => void): Promise<Relay> {
@@ -90,9 +92,10 @@ async function openRelay(target: number, onLink: (wire: Wire) => void): Promise<
     isDead = true;
     for (const wire of wires) wire.destroy();
   };
+  const revive = (): void => void (isDead = false);
   atEnd(() => void server.close());
   atEnd(kill);
-  const relay: Relay = { port: (server.address() as AddressInfo).port, wires, target, kill };
+  const relay: Relay = { port: (server.address() as AddressInfo).port, wires, target, kill, revive };
   return relay;
 }
 
@@ -125,7 +128,7 @@ export async function openTestProxy(options: TestProxyOptions = {}): Promise<Tes
     options.onLink?.(wire);
   };
   const relays = await Promise.all(Array.from({ length: options.relays ?? 1 }, () => openRelay(server.port, onLink)));
-  const times = { silenceMs: NEVER, patienceMs: NEVER, waitMs: NEVER, sessionIdleMs: NEVER };
+  const times = { silenceMs: NEVER, patienceMs: NEVER, waitMs: NEVER, blameMs: NEVER, sessionIdleMs: NEVER };
   const proxy = new RedisProxy({
     addresses: relays.map(({ port }) => ({ host: options.host ?? HOST, port })),
     tls: false,

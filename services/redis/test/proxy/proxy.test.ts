@@ -500,16 +500,6 @@ describe("a replica", () => {
 });
 
 describe("the proxy spreads no harm:", () => {
-  it("a read that was unanswered at two failed replicas gets an error", async () => {
-    const { connect, relays, replica } = await openTestProxy({ relays: 3 });
-    const read = replica.read.bind(replica);
-    let attempts = 0;
-    replica.read = (words, ...rest) =>
-      String(words[1]) === "fatal" ? relays[attempts++]!.kill() : read(words, ...rest);
-    expect(await ask(await connect(), "GET fatal; INCR n")).toMatch(/^-ERR two replicas failed .*; :1$/);
-    expect(attempts).toBe(2);
-  });
-
   it("CLIENT KILL closes the client, even if it also ends the proxy's own connection", async () => {
     const { connect, direct, links } = await openTestProxy();
     const client = await connect();

@@ -1,4 +1,5 @@
 // What a replica tells proxies about itself. None of it is data of a user, because a proxy has no credentials.
+import { randomUUID } from "node:crypto";
 import { performance } from "node:perf_hooks";
 import { type ByteString, bytesOf } from "@quorate/machine";
 import type { RunningReplica } from "@quorate/server";
@@ -11,6 +12,7 @@ const QUERY = [bytesOf("USER.REVISION")];
 
 export class Proxies {
   readonly #replica: RunningReplica;
+  readonly #runId = randomUUID();
   /** The names of the last links that the server has closed on purpose. A last frame could stay behind unread replies. */
   readonly #closed = new Set<ByteString>();
   /** Since when the open read has waited without a commit. */
@@ -27,7 +29,7 @@ export class Proxies {
   status(): Status {
     const { genesis, name } = this.#replica;
     const lag = performance.now() - this.#currentAt > SLOW_MS ? "behind" : "current";
-    return [genesis.clusterId, name, this.#readiness(), lag];
+    return [genesis.clusterId, name, this.#readiness(), lag, this.#runId];
   }
 
   /** A replica that is cut off reports a quorum until its links time out. A read that waits without commits shows that earlier. */

@@ -72,6 +72,7 @@ export class ProxyLink {
     this.#output = output;
     this.#transactions = RedisHandler.of(client.connection).transactions;
     this.state = new LinkState(client, server, this.#transactions);
+    client.blocking.onWait = () => this.#send(FRAME.waiting);
   }
 
   /** Follows a PROXY command if it is an instruction, which gets no reply. Returns whether it is one. */
@@ -161,7 +162,7 @@ export class ProxyLink {
 
   /** Called every second. `isBusy` says that a request waits, or has arrived in part. */
   check(now: number, isBusy: boolean): void {
-    if (isBusy) this.#send(FRAME.beat);
+    if (isBusy) this.#send(this.#client.blocking.isWaiting ? FRAME.waiting : FRAME.beat);
     this.#session?.keep(now);
   }
 

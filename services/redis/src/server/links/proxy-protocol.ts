@@ -37,6 +37,8 @@ export const FRAME = {
   members: "M",
   /** A sign of life, once a second while a request waits. */
   beat: "B",
+  /** The oldest request has found nothing, and waits for a key. From then on, this frame replaces `beat`. */
+  waiting: "W",
   /**
    * The last frame of a link whose unanswered requests the proxy must repeat on another link. `1` if the link has only reached a
    * limit of the session, and otherwise `0`.
@@ -98,6 +100,8 @@ export type Status = readonly [
   readiness: Readiness,
   /** A replica that applies a backlog is ready, but `behind`. */
   lag: "current" | "behind",
+  /** A random id that changes with each start of the replica. */
+  runId: string,
 ];
 
 /** The time-out of a proxy's session. It exceeds the longest wait for large commands. */
