@@ -29,6 +29,7 @@ describe("a genesis", () => {
       { ...genesis, level: 2 },
       { ...genesis, counts: "1".repeat(16) },
       { ...genesis, restoredAt: 1 },
+      { ...genesis, restoredFrom: "1".repeat(32) },
       { ...genesis, users: [["ann", "ON"]] },
       { ...genesis, users: [["ann"], ["ON"]] },
       { ...genesis, members: rest },

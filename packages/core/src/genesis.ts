@@ -64,6 +64,8 @@ export interface Genesis {
    * token (the growing number that a lock gives to each holder) from this time.
    */
   readonly restoredAt?: number | undefined;
+  /** The id of the cluster that has made the backup `initialState`. The proxies of that cluster move to this one. */
+  readonly restoredFrom?: string | undefined;
   /** The data that services start with, as JSON values by the name of the service. */
   readonly services?: Readonly<Record<string, unknown>> | undefined;
   /** The users that the first commit creates. No client is served before that commit. */
@@ -107,6 +109,7 @@ export function encodeGenesis(genesis: Genesis): Uint8Array {
   for (const limit of LIMITS) writer.varint(genesis.limits[limit]);
   if (genesis.initialState !== undefined) writer.hex(genesis.initialState);
   if (genesis.restoredAt !== undefined) writer.varint(genesis.restoredAt);
+  if (genesis.restoredFrom !== undefined) writer.hex(genesis.restoredFrom);
   if (genesis.services !== undefined) writer.sized(encodeUtf8(JSON.stringify(genesis.services)));
   // The users are a JSON array, so they cannot be confused with the data of the services.
   if (genesis.users !== undefined) writer.sized(encodeUtf8(JSON.stringify(genesis.users)));

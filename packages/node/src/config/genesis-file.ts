@@ -26,7 +26,7 @@ import { checkServices, SERVICES } from "../services/services.ts";
 import { heapBytesOfMachine } from "./heap.ts";
 import { type ConfigProblem, ConfigProblems } from "./problem.ts";
 
-export type BackupOfGenesis = Pick<BackupFacts, "level" | "valueBytesMax"> & { readonly hash: string };
+export type BackupOfGenesis = Pick<BackupFacts, "cluster" | "level" | "valueBytesMax"> & { readonly hash: string };
 
 /** Creates the genesis of a new cluster. Throws a `ConfigurationError` if the fault bounds are impossible, or a user is invalid. */
 export function newGenesis(
@@ -65,7 +65,9 @@ export function newGenesis(
     fault,
     ...(operators === undefined ? {} : { operators }),
     limits,
-    ...(backup === undefined ? {} : { initialState: backup.hash, restoredAt: Date.now() }),
+    ...(backup === undefined
+      ? {}
+      : { initialState: backup.hash, restoredAt: Date.now(), restoredFrom: backup.cluster }),
     ...(services === undefined ? {} : { services }),
     ...(users === undefined ? {} : { users }),
   };
@@ -104,8 +106,9 @@ const LIMITS = z.strictObject(
     z.ZodInt
   >,
 );
+const CLUSTER_ID = z.string().regex(/^[0-9a-f]{32}$/, { error: "give 16 bytes as hex" });
 const SCHEMA = z.strictObject({
-  clusterId: z.string().regex(/^[0-9a-f]{32}$/, { error: "give 16 bytes as hex" }),
+  clusterId: CLUSTER_ID,
   formatVersion: WHOLE,
   level: z.int({ error: "give a whole number" }).min(1, { error: "give a level from 1" }),
   counts: z.string().refine(isCounts, { error: "give 8 bytes as hex" }),
@@ -121,6 +124,7 @@ const SCHEMA = z.strictObject({
     .min(0, { error: "give 0 or more" })
     .max(2 ** 42, { error: "give a Unix time in milliseconds" })
     .optional(),
+  restoredFrom: CLUSTER_ID.optional(),
   services: z.record(z.string(), z.unknown()).optional(),
   users: z.array(z.array(z.string())).optional(),
   members: z.array(

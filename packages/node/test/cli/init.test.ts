@@ -31,7 +31,7 @@ function writeBackup(): string {
     pieces: [Uint8Array.of(1)],
     close() {},
   } as unknown as MachineSnapshot;
-  const old = { clusterId: "c", limits: { ...DEFAULT_LIMITS, valueBytesMax: 32 * 2 ** 20 } };
+  const old = { clusterId: "c".repeat(32), limits: { ...DEFAULT_LIMITS, valueBytesMax: 32 * 2 ** 20 } };
   writeFileSync(path, Buffer.concat([...openBackup(snapshot, { lacksKeyAdministrator: false }, old).bytes]));
   return path;
 }
@@ -66,7 +66,9 @@ describe("quorate init", () => {
       return (await readReplicaFiles(await load(join(root, name), "a"))).genesis.limits.valueBytesMax / 2 ** 20;
     };
     expect([await mibAfter("same"), await mibAfter("other", "--value-mib", "16")]).toEqual([32, 16]);
-    expect((await readReplicaFiles(await load(join(root, "other"), "a"))).genesis.restoredAt).toBeGreaterThan(0);
+    const { genesis } = await readReplicaFiles(await load(join(root, "other"), "a"));
+    expect(genesis.restoredAt).toBeGreaterThan(0);
+    expect(genesis.restoredFrom).toBe("c".repeat(32));
   });
 
   it("names quorate local only for members that have its addresses", async () => {

@@ -34,23 +34,25 @@ export class Cluster implements ReplicaHost {
   readonly limits: ProxyLimits;
   readonly tls: boolean;
   readonly replicas: Map<string, Replica> = new Map();
-  /** The id of the first cluster that has served. A restored cluster has another id, because it has another history. */
+  /** The id of the first cluster that has served, or of the last one that has replaced it by a restore. */
   id: string | undefined;
   /** The limits of the clients' parsers. They become those of the replicas. */
   readonly requestLimits: { wordsMax: number; requestBytesMax: number; inlineBytesMax: number } = {
     ...DEFAULT_REQUEST_LIMITS,
   };
   readonly #logger: Logger;
+  readonly #disconnectClients: () => void;
   readonly #given: readonly string[];
   readonly #waiting = new Map<Opener, Failures>();
   #traits: NameTable<number> | undefined;
   #membersAgeMs = Infinity;
   #isPacing = false;
 
-  constructor({ addresses, logger, tls }: ClusterOptions, limits: ProxyLimits) {
+  constructor({ addresses, logger, tls }: ClusterOptions, limits: ProxyLimits, disconnectClients: () => void) {
     this.limits = limits;
     this.tls = tls;
     this.#logger = logger;
+    this.#disconnectClients = disconnectClients;
     this.#given = addresses.map(printAddress);
     for (const address of addresses) this.#add(address);
   }
@@ -84,10 +86,9 @@ export class Cluster implements ReplicaHost {
     return this.#traits?.find(name) ?? TRAIT.writes | TRAIT.isAlone;
   }
 
-  async admit(replica: Replica, clusterId: string): Promise<void> {
-    this.id ??= clusterId;
-    if (clusterId !== this.id)
-      throw new Error(`it belongs to the cluster ${clusterId}, not ${this.id}; after a restore, restart the proxy`);
+  async admit(replica: Replica, restoredFrom: string): Promise<void> {
+    this.id ??= replica.clusterId;
+    if (replica.clusterId !== this.id) this.#adopt(replica, restoredFrom);
     if (this.#traits !== undefined) return;
     const [requestBytesMax, commands] = commandsSchema.parse(await replica.ask("COMMANDS"));
     this.requestLimits.requestBytesMax = requestBytesMax;
@@ -158,6 +159,23 @@ export class Cluster implements ReplicaHost {
 
   close(): void {
     for (const replica of this.replicas.values()) replica.close();
+  }
+
+  /**
+   * Moves to the cluster of a replica, or throws the reason against that. A restore has a new random id, so no earlier cluster can
+   * name the current one. The other conditions keep the proxy from a copy that was restored only as a drill.
+   */
+  #adopt({ clusterId, name }: Replica, restoredFrom: string): void {
+    const other = `it belongs to the cluster ${clusterId}, not ${this.id}`;
+    if (restoredFrom !== this.id || !this.#given.includes(name))
+      throw new Error(`${other}; to use that cluster, restart the proxy with its addresses`);
+    if ([...this.replicas.values()].some((each) => each.clusterId === this.id && !each.hasFailed))
+      throw new Error(`${other}; to use the restored cluster, stop all replicas of the old one`);
+    this.#logger.warn({ cluster: clusterId, restoredFrom }, "adopted a restored cluster, and closed all clients");
+    // The requests, watches and caches of the clients belong to another history.
+    this.#disconnectClients();
+    this.id = clusterId;
+    this.#traits = undefined;
   }
 
   #add(address: Address): void {

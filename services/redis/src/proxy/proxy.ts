@@ -31,7 +31,7 @@ export class RedisProxy implements ProxyHost {
 
   constructor(options: ProxyOptions) {
     const limits = { ...DEFAULT_PROXY_LIMITS, ...options.limits };
-    this.cluster = new Cluster(options, limits);
+    this.cluster = new Cluster(options, limits, () => this.#disconnectAll());
     this.shortages = new Shortages(limits);
     this.memory = new ClientMemory(limits.heldBytesMax);
     this.logger = options.logger;

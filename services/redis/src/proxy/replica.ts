@@ -11,13 +11,14 @@ const statusSchema: z.ZodType<Status> = z.tuple([
   z.enum(["ready", "slow", "unready"]),
   z.enum(["current", "behind"]),
   z.string(),
+  z.string(),
 ]);
 
 export interface ReplicaHost {
   readonly limits: ProxyLimits;
   readonly tls: boolean;
-  /** Rejects if the proxy must not use a replica of this cluster. */
-  admit(replica: Replica, clusterId: string): Promise<void>;
+  /** Rejects if the proxy must not use the cluster of this replica. */
+  admit(replica: Replica, restoredFrom: string): Promise<void>;
   changed(replica: Replica, why: string | undefined): void;
 }
 
@@ -33,6 +34,7 @@ export class Replica {
   /** The name of the member or observer. Two addresses may lead to the same one. */
   member = "";
   runId = "";
+  clusterId = "";
   /** Only new links depend on this. Under overload each replica is behind at times, and switches would add to the load. */
   hasCaughtUp = false;
   /** Whether any input has come from the replica since the last check. */
@@ -139,8 +141,11 @@ export class Replica {
   async #askStatus(): Promise<void> {
     this.#askedMs = 0;
     try {
-      const [clusterId, member, readiness, lag, runId] = statusSchema.parse(await this.ask("STATUS", LINK_VERSION));
-      if (readiness !== "unready") await this.#host.admit(this, clusterId);
+      const [clusterId, member, readiness, lag, runId, restoredFrom] = statusSchema.parse(
+        await this.ask("STATUS", LINK_VERSION),
+      );
+      this.clusterId = clusterId;
+      if (readiness !== "unready") await this.#host.admit(this, restoredFrom);
       this.member = member;
       this.runId = runId;
       this.hasCaughtUp = lag === "current";

@@ -2,7 +2,7 @@
 // relay that works, because all lead to the same member.
 import { once } from "node:events";
 import { type AddressInfo, connect, createServer, type Socket } from "node:net";
-import { SILENT } from "@quorate/server";
+import { type Logger, SILENT } from "@quorate/server";
 import { atEnd, RespClient, waitUntil } from "@quorate/test-kit";
 import { createTestAccess } from "@quorate/test-kit/access";
 import { vi } from "vitest";
@@ -104,6 +104,7 @@ interface TestProxyOptions {
   /** The host name of the relays. */
   readonly host?: string;
   readonly limits?: Partial<ProxyLimits>;
+  readonly logger?: Logger;
   readonly server?: TestServerOptions;
   readonly onLink?: (wire: Wire) => void;
 }
@@ -132,7 +133,7 @@ export async function openTestProxy(options: TestProxyOptions = {}): Promise<Tes
   const proxy = new RedisProxy({
     addresses: relays.map(({ port }) => ({ host: options.host ?? HOST, port })),
     tls: false,
-    logger: SILENT,
+    logger: options.logger ?? SILENT,
     limits: { checkMs: 20, backoffMs: 1, drainMs: 0, ...times, ...options.limits },
   });
   const port = await proxy.listen({ host: HOST, port: 0 });

@@ -1,7 +1,10 @@
 // Which replicas the proxy uses.
+
+import { SILENT } from "@quorate/server";
 import { atEnd, waitUntil } from "@quorate/test-kit";
 import { describe, expect, it, vi } from "vitest";
-import { afterChecks, ask, openTestProxy, pretend, send, until } from "./open-proxy.ts";
+import { openTestServer } from "../server/open-server.ts";
+import { afterChecks, ask, openTestProxy, pretend, type Relay, send, until, withOpenWrite } from "./open-proxy.ts";
 
 describe("a replica with another version of the link", () => {
   const MISMATCH = /the proxy has link version 99, and the replica has \d+; run the proxy of/;
@@ -68,3 +71,36 @@ it.each([{ state: "slow" }, { hasCaughtUp: false }] as const)(
     expect([proxy.isReady, proxy.counts.switches]).toEqual([true, 0]);
   },
 );
+
+it("the proxy adopts only a cluster that has replaced its own, and sends it no old write", async () => {
+  let log = "";
+  const logger = { ...SILENT, warn: (...entry: unknown[]) => void (log += JSON.stringify(entry)) };
+  const [test, next] = [await openTestProxy({ relays: 2, logger }), await openTestServer()];
+  const [first, second] = test.relays as [Relay, Relay];
+  const [oldId, oldPort, newId] = [test.replica.genesis.clusterId, first.target, "11".repeat(16)];
+  const logged = (text: string) => waitUntil(() => log.includes(text), text);
+  const move = (relay: Relay, port: number): void => {
+    relay.kill();
+    relay.target = port;
+    relay.revive();
+  };
+  const client = await withOpenWrite(test, "requests");
+  Object.assign(next.replica.genesis, { clusterId: newId, restoredFrom: oldId });
+  move(second, next.port);
+  await logged("stop all replicas of the old one");
+
+  Object.assign(next.replica.genesis, { restoredFrom: "22".repeat(16) });
+  await logged("restart the proxy");
+  first.kill();
+  await waitUntil(() => !test.proxy.isReady);
+  await afterChecks(test.proxy, 3);
+  expect(test.proxy.cluster.id).toBe(oldId);
+
+  Object.assign(next.replica.genesis, { restoredFrom: oldId });
+  await logged("adopted a restored cluster");
+  expect([await client.end(), await ask(await test.connect(), "INCR n")]).toEqual(["", ":1"]);
+
+  for (const relay of test.relays) move(relay, oldPort);
+  await logged(`${oldId}, not ${newId}; to use that cluster, restart the proxy`);
+  expect(test.proxy.cluster.id).toBe(newId);
+});

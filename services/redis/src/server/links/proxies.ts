@@ -29,7 +29,7 @@ export class Proxies {
   status(): Status {
     const { genesis, name } = this.#replica;
     const lag = performance.now() - this.#currentAt > SLOW_MS ? "behind" : "current";
-    return [genesis.clusterId, name, this.#readiness(), lag, this.#runId];
+    return [genesis.clusterId, name, this.#readiness(), lag, this.#runId, genesis.restoredFrom ?? ""];
   }
 
   /** A replica that is cut off reports a quorum until its links time out. A read that waits without commits shows that earlier. */

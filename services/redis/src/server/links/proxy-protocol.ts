@@ -102,6 +102,8 @@ export type Status = readonly [
   lag: "current" | "behind",
   /** A random id that changes with each start of the replica. */
   runId: string,
+  /** The id of the cluster from which this one was restored or recovered; empty if there is none. */
+  restoredFrom: string,
 ];
 
 /** The time-out of a proxy's session. It exceeds the longest wait for large commands. */
