@@ -111,7 +111,7 @@ export class ProxyClient implements LinkUser, ProxyTask {
   frame(type: FrameType, content: ByteString): void {
     switch (type) {
       case FRAME.reply:
-        this.#requests.answered();
+        this.#requests.answered(content.length);
         this.#output += content;
         this.#host.counts.replies++;
         this.#noteProgress();

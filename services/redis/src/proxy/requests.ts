@@ -23,6 +23,8 @@ const BYTES_MAX = 1024 * 1024;
 /** The estimated memory overhead of a request. */
 const REQUEST_BYTES = 256;
 const NAME_BYTES_MAX = 64;
+/** An idle session that stores more than this ends sooner, in proportion, because its replies count against quotas. */
+const STORED_BYTES = 2048;
 
 interface Session {
   /** The name in the cluster; empty until the session is opened. */
@@ -31,6 +33,8 @@ interface Session {
   /** The last number that a request has got. */
   sequence: number;
   acknowledged: number;
+  /** The size of the delivered replies that the cluster stores, because only the next numbered request acknowledges them. */
+  deliveredBytes: number;
 }
 
 /** A session in which an attempt can still be applied, and the command that signs its user in. */
@@ -132,6 +136,7 @@ export class Requests {
       if (request.sequence !== next)
         output += instruction("NUMBER", request.sequence, this.#session?.acknowledged ?? 0);
       link.isNumbering = request.sequence > 0;
+      if (link.isNumbering) this.#session!.deliveredBytes = 0;
       next = link.isNumbering ? request.sequence + 1 : 0;
       output += request.bytes;
       this.#count(request, 1);
@@ -162,13 +167,14 @@ export class Requests {
   }
 
   /** Removes the oldest request, which has got its reply. */
-  answered(): void {
+  answered(replyBytes: number): void {
     const [request, signIn] = [this.#queue.shift()!, this.state.get(PART.signIn)];
     this.#bytes -= request.heldBytes;
     this.#count(request, -1);
     this.state.commit(request.bytes);
     if (request.sequence > 0) {
       this.#session!.acknowledged = request.sequence;
+      this.#session!.deliveredBytes += replyBytes;
       this.#idleMs = 0;
     }
     if (this.state.get(PART.signIn) !== signIn || (this.count === 0 && this.#shortages.has(signIn)))
@@ -236,7 +242,10 @@ export class Requests {
     }
     if (this.#session === undefined || this.#hasOpenNumbers || this.isAttaching) return false;
     this.#idleMs += checkMs;
-    const isDue = this.#idleMs >= sessionIdleMs || this.#shortages.has(this.state.get(PART.signIn));
+    const share = Math.min(1, STORED_BYTES / this.#session.deliveredBytes);
+    // The first check can directly follow a reply, so it does not show that the client is idle.
+    const isDue =
+      this.#idleMs >= Math.max(2 * checkMs, share * sessionIdleMs) || this.#shortages.has(this.state.get(PART.signIn));
     if (isDue && !this.#hasNumbers) this.#session = undefined;
     return this.#session === undefined;
   }
@@ -263,7 +272,7 @@ export class Requests {
   }
 
   #attach(): ByteString {
-    this.#session ??= { id: "", generation: 0, sequence: 0, acknowledged: 0 };
+    this.#session ??= { id: "", generation: 0, sequence: 0, acknowledged: 0, deliveredBytes: 0 };
     this.#link.session = "attaching";
     // An unknown name opens a session. It is random, because the cluster refuses a command that equals a skipped one.
     return instruction("ATTACH", this.#session.id || randomUUID(), ++this.#session.generation);
