@@ -10,7 +10,15 @@ import { symbolsOf } from "../base/glob.ts";
 import type { ErrorReply } from "../base/reply.ts";
 import { GlobSet } from "./glob-set.ts";
 import { firstArgument, keyAccessOf, ruleCategories, subcommandOf } from "./rule-facts.ts";
-import { ALL_CHANNELS_RULE, ALL_KEYS_RULE, isGlob, type KeyPattern, keyPatternOf, type Selector } from "./rules.ts";
+import {
+  ALL_CHANNELS_RULE,
+  ALL_KEYS_RULE,
+  isGlob,
+  type KeyPattern,
+  keyPatternOf,
+  NO_ATTACH_RULE,
+  type Selector,
+} from "./rules.ts";
 import type { User } from "./user.ts";
 
 export interface Denial {
@@ -55,9 +63,11 @@ export class Permissions {
    */
   readonly dependsOnArguments: boolean;
   readonly #selectors: readonly CompiledSelector[];
+  readonly #forbidsAttach: boolean;
 
   constructor(user: User) {
     this.user = user;
+    this.#forbidsAttach = user.selectors.some(({ commands }) => commands.includes(NO_ATTACH_RULE));
     this.#selectors = user.selectors.map((selector) => new CompiledSelector(selector));
     this.dependsOnArguments = this.#selectors.some((selector) => selector.dependsOnArguments);
   }
@@ -79,6 +89,7 @@ export class Permissions {
         if (progress === undefined) return undefined;
         if (furthest === undefined || progress.at > furthest.at) furthest = progress;
       }
+      if (command.name === "SESSION.ATTACH" && !this.#forbidsAttach) return undefined;
     }
     return furthest ?? { reason: "command", object: nameOf(command, words) };
   }

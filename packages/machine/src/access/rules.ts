@@ -29,6 +29,12 @@ export const RULE_STEPS = 15;
 export const ALL_KEYS_RULE = "~*";
 export const ALL_CHANNELS_RULE = "&*";
 
+/**
+ * The only rule that forbids SESSION.ATTACH. The proxy needs that command for each write, and rules that come from Redis never
+ * name it.
+ */
+export const NO_ATTACH_RULE = "-session.attach";
+
 export const NOTHING: Selector = { commands: ["-@all"], keys: [], channels: [] };
 export const EVERYTHING: Selector = { commands: ["+@all"], keys: [ALL_KEYS_RULE], channels: [ALL_CHANNELS_RULE] };
 
@@ -116,7 +122,7 @@ function withChannels(rules: readonly ByteString[], rule: ByteString, shown: Byt
 function withCommands(rules: readonly ByteString[], rule: ByteString): readonly ByteString[] {
   const name = rule.slice(1);
   if (name === "@all") return [rule];
-  if (rules.length === 1 && rules[0] === `${rule[0]}@all`) return rules;
+  if (rules.length === 1 && rules[0] === `${rule[0]}@all` && rule !== NO_ATTACH_RULE) return rules;
   return [...rules.filter((each) => each.slice(1) !== name && !each.startsWith(`${name}|`, 1)), rule];
 }
 

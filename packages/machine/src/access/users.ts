@@ -11,7 +11,7 @@ import { packList, Unpacker, varint } from "../base/packing.ts";
 import type { Batch } from "../store/batch.ts";
 import { Permissions } from "./permissions.ts";
 import { DROPPED, OPERATOR } from "./principals.ts";
-import { NOTHING, rulesOf, selectorOf } from "./rules.ts";
+import { NO_ATTACH_RULE, NOTHING, rulesOf, selectorOf } from "./rules.ts";
 import type { User } from "./user.ts";
 import { memoryOf, USERS_BYTES_MAX, UserCache } from "./user-cache.ts";
 import { CLOSED, DEFAULT_USER } from "./user-rules.ts";
@@ -49,7 +49,7 @@ export const OPERATOR_USER: User = {
   ...CLOSED,
   name: OPERATOR,
   enabled: true,
-  selectors: [{ ...NOTHING, commands: ["-@all", ...OPERATOR_COMMANDS.map((name) => `+${name}`)] }],
+  selectors: [{ ...NOTHING, commands: ["-@all", NO_ATTACH_RULE, ...OPERATOR_COMMANDS.map((name) => `+${name}`)] }],
   stepsMax: 0,
   tenant: 0,
 };

@@ -350,7 +350,7 @@ describe("the proxy", () => {
     ["the proxy stops", (_, { proxy }) => proxy.close()],
   ])("ends a session when %s", async (_, end) => {
     const test = await openTestProxy();
-    await ask(test.direct, "ACL SETUSER ann on >secret ~* +incr +session.attach");
+    await ask(test.direct, "ACL SETUSER ann on >secret ~* +incr");
     const client = await test.connect();
     await ask(client, "AUTH ann secret; INCR n");
     expect(await sessionsOf(test.direct)).toHaveLength(1);
@@ -369,9 +369,26 @@ describe("the proxy", () => {
     expect(await ask(clients[0]!, "INCR n")).toMatch(/^-TRYAGAIN /);
   });
 
+  it("runs what narrow rules permit directly, unless they say -session.attach", async () => {
+    const { connect, direct } = await openTestProxy();
+    for (const [rules, line, expected] of [
+      ["+get +set", "SET k 1", /OK$/],
+      ["+@list", "LPUSH l 1", /:1$/],
+      ["+@pubsub", "PUBLISH c 1", /:0$/],
+      ["+@all -@write", "PUBLISH c 1", /:0$/],
+      ["+@read +@scripting", "EVAL return(redis.call('get','k')) 0", /"1"$/],
+      ["+get", "SET k 1", /NOPERM .*'set'/],
+      ["-session.attach +set", "SET k 1", /NOPERM .*session.attach/],
+      ["+set -session.attach (+get ~a)", "SET k 1", /NOPERM .*session.attach/],
+    ] as const) {
+      await ask(direct, `ACL SETUSER ann reset on nopass ~* &* ${rules}`);
+      expect(await ask(await connect(), `AUTH ann any; ${line}`), rules).toMatch(expected);
+    }
+  });
+
   it("serves reads if the user may not open a session, and says why writes then fail", async () => {
     const { connect, direct } = await openTestProxy();
-    await ask(direct, "ACL SETUSER ann on >secret ~* +@read +@transaction +set");
+    await ask(direct, "ACL SETUSER ann on >secret ~* +@read +@transaction +set -session.attach");
     const client = await connect();
     expect(await ask(client, "AUTH ann secret; MULTI; GET a; EXEC")).toBe("OK; OK; QUEUED; [nil]");
     expect(await ask(client, "SET a 1")).toMatch(/^-NOPERM .*needs the rule \+session\.attach/);
