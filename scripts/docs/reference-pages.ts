@@ -126,8 +126,16 @@ function limits(): readonly string[] {
     "## Users",
     table(head, [
       ["users", count(machine.usersMax), "`ERR`; remove one with `USER.DROP`"],
-      ["sessions", count(machine.sessionsMax), "`ERR`; see `SESSION.LIST` and `SESSION.END`"],
-      ["sessions of a user", count(machine.sessionsPerUserMax), "the same"],
+      [
+        "sessions of a user, or all sessions without users",
+        count(machine.sessionsPerUserMax),
+        "`ERR`; see `SESSION.LIST` and `SESSION.END`",
+      ],
+      [
+        "sessions of a user of a tenant",
+        `${count(machine.sessionsPerUserMax)}, divided by the number of its users`,
+        "the same; open sessions stay when a user is added",
+      ],
       [
         "replies that the sessions of a user keep, or all sessions without users",
         size(machine.recordBytesPerUserMax),

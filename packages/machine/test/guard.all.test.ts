@@ -242,7 +242,7 @@ describe("an operator", () => {
    */
   function open() {
     const operators = { keys: [OPERATOR, hex(OPERATOR_KEY)], threshold: 1 };
-    const members = new Members({ ...SIGNED, operators }, { config: { sessionsMax: 1 } });
+    const members = new Members({ ...SIGNED, operators }, { config: { sessionsPerUserMax: 1 } });
     const run = (line: string, key = OPERATOR_KEY): string =>
       members.log(R1, encodeCommand(members.signed(OPERATORS, key, line)));
     const vote = (line: string): string => {

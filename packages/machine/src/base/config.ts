@@ -91,9 +91,10 @@ export interface MachineConfig {
   readonly usersMax: number;
   /** The maximum total size of the records of one kind that a user owns, such as its timers or its ids of `ONCE`. */
   readonly recordBytesPerUserMax: number;
-  /** The maximum number of open sessions in the cluster. */
-  readonly sessionsMax: number;
-  /** The maximum number of open sessions of one signed-in user. */
+  /**
+   * The maximum number of open sessions of one user, or of all clients without a user. It exceeds the connections that 13 replicas
+   * accept by default. The users of a tenant get equal shares of it.
+   */
   readonly sessionsPerUserMax: number;
   readonly timersPerUserMax: number;
   readonly panelsPerUserMax: number;
@@ -147,8 +148,7 @@ export const DEFAULT_CONFIG: MachineConfig = {
   auditTrailBytesMax: 16 * 1024 * 1024,
   usersMax: 1000,
   recordBytesPerUserMax: 256 * 1024 * 1024,
-  sessionsMax: 65_536,
-  sessionsPerUserMax: 8192,
+  sessionsPerUserMax: 131_072,
   timersPerUserMax: 100_000,
   panelsPerUserMax: 1000,
   openVotesPerUserMax: 10_000,

@@ -74,8 +74,8 @@ const WORDS = {
   sequenceRange: "ERR a sequence number must be from 1 to 2^48 - 1",
   outcomeTooDeep: "ERR the reply is nested too deeply; send the numbered command again to get it",
   sessionTimeoutRange: "ERR a session's time-out must be a whole number of milliseconds, from 1 ms to 30 days",
-  tooManySessions: "ERR the maximum of {0} sessions is reached; close one first",
-  tooManyUserSessions: "ERR a user may have {0} sessions; close one first",
+  tooManyUserSessions:
+    "ERR this user has reached its limit of {0} sessions; close a session, or a connection that writes through the proxy",
   commandResolved: "REJECTED the command was resolved and will never be applied",
   clientKey: "ERR give the public key of a session as its 32 bytes",
   weakKey: "ERR anyone can sign for this Ed25519 key, because it has small order; create a new key",

@@ -229,10 +229,10 @@ describe("a kind of work", () => {
   });
 
   it("is retried although its suspension has left no session free", () => {
-    const driver = new Driver({ config: { sessionsMax: 3 } });
+    const driver = new Driver({ config: { sessionsPerUserMax: 3 } });
     for (const _ of [1, 2, 3]) driver.cli("SESSION.OPEN TIMEOUT 5");
     skipKind(driver, "replies.idle", () => driver.passDeadlines(1000));
-    expect(driver.cli("SESSION.OPEN")).toMatch(/maximum of 3 sessions/);
+    expect(driver.cli("SESSION.OPEN")).toMatch(/limit of 3 sessions/);
     expect(driver.cli("WORK.RETRY 1 2 3")).toBe("(integer) 3");
     driver.passDeadlines(1000);
     expect(driver.machine.stats.sessions).toBe(0);

@@ -2,7 +2,6 @@
 import type { ClientMemory, Logger } from "@quorate/server";
 import type { Cluster } from "./cluster.ts";
 import type { OpenSession } from "./requests.ts";
-import type { Shortages } from "./shortages.ts";
 
 /** A client or an abandoned session. */
 export interface ProxyTask {
@@ -20,7 +19,6 @@ export interface ProxyCounts {
 
 export interface ProxyHost {
   readonly cluster: Cluster;
-  readonly shortages: Shortages;
   readonly memory: ClientMemory;
   readonly counts: ProxyCounts;
   readonly logger: Logger;

@@ -67,7 +67,7 @@ export class ProxyClient implements LinkUser, ProxyTask {
     this.#socket = socket;
     this.#host = host;
     this.#parser = new RequestParser(host.cluster.requestLimits);
-    this.#requests = new Requests(host.cluster, host.shortages);
+    this.#requests = new Requests(host.cluster);
     this.#switcher = new Switcher(host.cluster, this);
     onInput(socket, (bytes) => {
       if (this.#phase !== "open") return;
@@ -135,9 +135,6 @@ export class ProxyClient implements LinkUser, ProxyTask {
         break;
       case FRAME.attached:
         if (!this.#requests.attached(content)) this.#giveUp(LOST_SESSION);
-        break;
-      case FRAME.shortage:
-        if (!this.#requests.awaitSession()) this.#giveUp(LOST_SESSION);
         break;
       case FRAME.members:
         this.#host.cluster.learn(content.split(" "));
@@ -209,8 +206,7 @@ export class ProxyClient implements LinkUser, ProxyTask {
   #wait(): void {
     const { cluster } = this.#host;
     this.#waitedMs += cluster.limits.checkMs;
-    if (this.#waitedMs < cluster.limits.waitMs && !cluster.isIncompatible) return;
-    this.#giveUp(this.#requests.lacksSession ? "the proxy has found no free session" : cluster.whyUnserved);
+    if (this.#waitedMs >= cluster.limits.waitMs || cluster.isIncompatible) this.#giveUp(cluster.whyUnserved);
   }
 
   /** Leaves a link if another one would be better. Returns whether the link serves the requests. */

@@ -8,7 +8,6 @@ import { DEFAULT_PROXY_LIMITS, type ProxyLimits } from "./limits.ts";
 import { ProxyClient } from "./proxy-client.ts";
 import type { Replica } from "./replica.ts";
 import type { OpenSession } from "./requests.ts";
-import { Shortages } from "./shortages.ts";
 
 const KEEP_ALIVE_MS = 300_000;
 
@@ -18,7 +17,6 @@ export interface ProxyOptions extends ClusterOptions {
 
 export class RedisProxy implements ProxyHost {
   readonly cluster: Cluster;
-  readonly shortages: Shortages;
   readonly memory: ClientMemory;
   readonly counts: ProxyCounts = { replies: 0, switches: 0, givenUp: 0 };
   readonly logger: Logger;
@@ -32,7 +30,6 @@ export class RedisProxy implements ProxyHost {
   constructor(options: ProxyOptions) {
     const limits = { ...DEFAULT_PROXY_LIMITS, ...options.limits };
     this.cluster = new Cluster(options, limits, () => this.#disconnectAll());
-    this.shortages = new Shortages(limits);
     this.memory = new ClientMemory(limits.heldBytesMax);
     this.logger = options.logger;
     const sockets = { allowHalfOpen: true, noDelay: true, keepAlive: true, keepAliveInitialDelay: KEEP_ALIVE_MS };
@@ -124,7 +121,6 @@ export class RedisProxy implements ProxyHost {
 
   #check(): void {
     this.cluster.check();
-    this.shortages.check();
     for (const task of this.#tasks) task.check();
   }
 }

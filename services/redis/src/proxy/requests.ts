@@ -14,7 +14,6 @@ import type { Cluster } from "./cluster.ts";
 import { KeptState } from "./kept-state.ts";
 import { instruction } from "./link.ts";
 import type { Replica } from "./replica.ts";
-import type { Shortages } from "./shortages.ts";
 import { Suspicion } from "./suspicion.ts";
 
 /** The limits above which the proxy reads no more requests. The count stays below the window of a session. */
@@ -61,21 +60,17 @@ export class Requests {
   readonly state: KeptState = new KeptState();
   /** The time since the session was last needed. */
   #idleMs = 0;
-  /** The time until the next attempt to open a session; undefined unless the cluster has refused one at a limit. */
-  #retryMs: number | undefined;
   /** The time that the last failed replica has left to answer again. Until then, a suspect read waits. */
   #blameInMs = 0;
   readonly #cluster: Cluster;
-  readonly #shortages: Shortages;
   readonly #queue: Request[] = [];
   #bytes = 0;
   #session: Session | undefined;
   #hasOpenNumbers = false;
   #link = newLink();
 
-  constructor(cluster: Cluster, shortages: Shortages) {
+  constructor(cluster: Cluster) {
     this.#cluster = cluster;
-    this.#shortages = shortages;
   }
 
   get count(): number {
@@ -92,10 +87,6 @@ export class Requests {
 
   get isAttaching(): boolean {
     return this.#link.session === "attaching";
-  }
-
-  get lacksSession(): boolean {
-    return this.#retryMs !== undefined;
   }
 
   get openSession(): OpenSession | undefined {
@@ -151,18 +142,10 @@ export class Requests {
     if (id === "" && this.#hasOpenNumbers) return false;
     this.#hasOpenNumbers = false;
     this.#idleMs = 0;
-    this.#retryMs = undefined;
     // Without a session, the replica refuses each write with the reason.
     this.#link.session = id === "" ? "refused" : "attached";
     if (id === "") this.#session = undefined;
     else session.id = copyOf(id);
-    return true;
-  }
-
-  /** Waits for a free session. Returns false if there are open numbers, because their session has ended. */
-  awaitSession(): boolean {
-    if (this.#hasNumbers) return false;
-    this.#retryMs = this.#shortages.note(this.state.get(PART.signIn));
     return true;
   }
 
@@ -177,8 +160,7 @@ export class Requests {
       this.#session!.deliveredBytes += replyBytes;
       this.#idleMs = 0;
     }
-    if (this.state.get(PART.signIn) !== signIn || (this.count === 0 && this.#shortages.has(signIn)))
-      this.#session = undefined;
+    if (this.state.get(PART.signIn) !== signIn) this.#session = undefined;
     if (this.#link.session === "refused" && this.#link.sent === 0) this.#link.session = "none";
   }
 
@@ -191,7 +173,6 @@ export class Requests {
         this.#blameInMs = this.#cluster.limits.blameMs;
       }
     this.#link = newLink();
-    this.#retryMs = undefined;
   }
 
   /** A replica that closes a link on purpose ends the session of that link itself. */
@@ -232,20 +213,14 @@ export class Requests {
     return this.#checkSession() || mayHoldSuspect;
   }
 
-  /** Ends an idle session, or the pause after a refused one. Returns whether it has done so. */
+  /** Ends an idle session. Returns whether it has done so. */
   #checkSession(): boolean {
     const { checkMs, sessionIdleMs } = this.#cluster.limits;
-    if (this.#retryMs !== undefined && (this.#retryMs -= checkMs) <= 0) {
-      this.#retryMs = Infinity;
-      this.#link.session = "none";
-      return true;
-    }
     if (this.#session === undefined || this.#hasOpenNumbers || this.isAttaching) return false;
     this.#idleMs += checkMs;
     const share = Math.min(1, STORED_BYTES / this.#session.deliveredBytes);
     // The first check can directly follow a reply, so it does not show that the client is idle.
-    const isDue =
-      this.#idleMs >= Math.max(2 * checkMs, share * sessionIdleMs) || this.#shortages.has(this.state.get(PART.signIn));
+    const isDue = this.#idleMs >= Math.max(2 * checkMs, share * sessionIdleMs);
     if (isDue && !this.#hasNumbers) this.#session = undefined;
     return this.#session === undefined;
   }

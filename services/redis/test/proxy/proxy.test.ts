@@ -3,6 +3,7 @@ import { createConnection } from "node:net";
 import { array, bulk, byteString, integer, kernelErrors, type Reply } from "@quorate/machine";
 import { atEnd, encode, type RespClient, waitUntil } from "@quorate/test-kit";
 import { createTestAccess } from "@quorate/test-kit/access";
+import { encoded } from "@quorate/test-kit/driver";
 import { describe, expect, it, vi } from "vitest";
 import { LINK_VERSION, SESSION_MS } from "../../src/server/links/proxy-protocol.ts";
 import { openTestServer } from "../server/open-server.ts";
@@ -358,15 +359,36 @@ describe("the proxy", () => {
     await until(test.direct, "SESSION.LIST", "[]");
   });
 
-  it("lets writers take turns at the limit of sessions, and gives up if none becomes free", async () => {
-    const { connect, direct, limit } = await openTestProxy({ server: { solo: { config: { sessionsMax: 1 } } } });
-    const clients = await Promise.all(Array.from({ length: 4 }, connect));
-    const replies = await Promise.all(clients.map((client) => ask(client, "INCR n")));
-    expect(replies.sort()).toEqual([":1", ":2", ":3", ":4"]);
-    limit({ sessionIdleMs: 1 });
-    await until(direct, "SESSION.OPEN", '"');
-    limit({ waitMs: 200 });
-    expect(await ask(clients[0]!, "INCR n")).toMatch(/^-TRYAGAIN /);
+  it("tells a user at its limit of sessions why it cannot write, and serves its reads and other users", async () => {
+    const { connect, direct } = await openTestProxy({ server: { solo: { config: { sessionsPerUserMax: 1 } } } });
+    await ask(direct, "ACL SETUSER ann on nopass ~* +@all");
+    const [first, second, other] = [await connect(), await connect(), await connect()];
+    await ask(first, "INCR n");
+    expect(await ask(second, "INCR n; GET n")).toMatch(/^-ERR this user has reached its limit of 1 sessions.*; "1"$/);
+    expect(await ask(other, "AUTH ann any; INCR n")).toBe("OK; :2");
+    first.close();
+    await until(second, "INCR n", ":3");
+  });
+
+  it("serves a producer beside the sessions of 8,200 workers", async () => {
+    const { connect, direct, replica } = await openTestProxy({ server: { solo: { grouped: true } } });
+    await ask(direct, "ACL SETUSER default on");
+    await ask(direct, Array(8200).fill("SESSION.OPEN").join("; "));
+    expect([await ask(await connect(), "LPUSH jobs a"), replica.machine.stats.sessions]).toEqual([":1", 8201]);
+  });
+
+  it("lets a suspended administrator end its suspension", async () => {
+    const { connect, direct, replica } = await openTestProxy();
+    await ask(direct, "ACL SETUSER default on");
+    const client = await connect();
+    for (const key of "ab") {
+      const { index, time } = replica.machine;
+      const commit = { index: index + 1, time, chainDigest: "", skips: [{ place: 1, isRest: false }] };
+      replica.machine.apply(commit, [
+        { author: 0, timestamp: time, payload: [encoded(["INCR", key], { user: "default" })] },
+      ]);
+    }
+    expect(await ask(client, "INCR n; WORK.RETRY 3; INCR n")).toMatch(/^-ERR this user is suspended.*; :1; :1$/);
   });
 
   it("runs what narrow rules permit directly, unless they say -session.attach", async () => {

@@ -1,7 +1,7 @@
 // Session commands. Numbered commands of a session are applied at most once.
 
 import { isWeakKey, PUBLIC_KEY_BYTES } from "@quorate/core";
-import { OPERATOR, SYSTEM, userNameOf } from "../../access/principals.ts";
+import { SYSTEM, userNameOf } from "../../access/principals.ts";
 import { afterArgument, LISTED_MAX, rangedInteger, word } from "../../base/arguments.ts";
 import { type ByteString, bytesOf, utf8 } from "../../base/byte-string.ts";
 import { NO_KEYS } from "../../base/command.ts";
@@ -24,18 +24,13 @@ function ownSession(context: KernelContext, id: ByteString): Session {
 
 /** Opens a session for the running user, and returns its name. */
 function openSession(context: KernelContext, timeoutMs: number, clientKey: ByteString): ByteString {
-  const { index, start, config, user, random } = context;
-  // The operators are exempt, because a thief of an administrator's key could otherwise block them by opening all sessions.
-  if (user !== OPERATOR && context.meta.sessionCount >= config.sessionsMax)
-    throw errors.tooManySessions(config.sessionsMax);
-  if (
-    user !== SYSTEM &&
-    context.records(SESSIONS).usageOf(context.owners.idOf(user)).count >= config.sessionsPerUserMax
-  )
-    throw errors.tooManyUserSessions(config.sessionsPerUserMax);
+  const { index, start, config, user, users, random } = context;
+  const [owner, tenant] = [context.owners.of(user), user === SYSTEM ? 0 : tenantOf(context.meta.database)];
+  // From a common pool, one user could take the sessions of the others.
+  const sessionsMax = Math.ceil(config.sessionsPerUserMax / Math.max(1, users.countIn(tenant)));
+  if (context.records(SESSIONS).usageOf(owner.id).count >= sessionsMax) throw errors.tooManyUserSessions(sessionsMax);
   // The random part makes the name secret: it gives access to a session without a user.
   const id = `${index}.${++context.meta.sequence}.${random.below(2 ** 48).toString(36)}`;
-  const [owner, tenant] = [context.owners.of(user), user === SYSTEM ? 0 : tenantOf(context.meta.database)];
   new Sessions(context).open(id, { timeoutMs, owner, tenant, clientKey }, start);
   return id;
 }

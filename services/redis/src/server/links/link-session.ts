@@ -35,10 +35,6 @@ export const needsRepeat = (reply: Reply): boolean =>
 /** Whether a reply that needs a repeat only reports a limit of the session, and no failure. */
 export const isAtLimit = (reply: Reply): boolean => reply.kind === "error" && reply.text.startsWith("WINDOW ");
 
-const SHORTAGE_IDS = [kernelErrors.tooManySessions.reply(0).id, kernelErrors.tooManyUserSessions.reply(0).id];
-
-export const isShortage = (reply: Reply): boolean => reply.kind === "error" && SHORTAGE_IDS.includes(reply.id);
-
 export class LinkSession {
   id: ByteString;
   acknowledged = 0;

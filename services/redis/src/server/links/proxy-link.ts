@@ -16,7 +16,7 @@ import type { TransactionCommands } from "../../connection/transactions.ts";
 import { OK, wholeNumber } from "../replies.ts";
 import type { Route } from "../router.ts";
 import type { ClientView, ServerView } from "../server-command.ts";
-import { isAtLimit, isShortage, LinkSession, needsRepeat } from "./link-session.ts";
+import { isAtLimit, LinkSession, needsRepeat } from "./link-session.ts";
 import { LinkState, type TransactionFacts } from "./link-state.ts";
 import { traitsOf } from "./proxies.ts";
 import { encodeFrame, FRAME, type FrameType, TRAIT } from "./proxy-protocol.ts";
@@ -242,7 +242,6 @@ export class ProxyLink {
       (reply) => {
         if (this.#needsRepeat(reply) || isPassingRefusal(reply) || (generation > 1 && isQuota(reply)))
           return this.leave();
-        if (isShortage(reply)) return this.#send(FRAME.shortage);
         this.#session = reply.kind === "error" ? undefined : session;
         this.#writeRefusal = reply.kind === "error" ? reply.text : NO_NUMBER;
         this.#send(FRAME.attached, this.#session?.id);

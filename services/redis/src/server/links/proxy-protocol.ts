@@ -31,8 +31,6 @@ export const FRAME = {
   restored: "O",
   /** The name of the attached session; empty if the client can get none. */
   attached: "A",
-  /** In the place of `attached`: the client can get a session only after another one has ended. */
-  shortage: "S",
   /** The addresses of the other members, separated by spaces. */
   members: "M",
   /** A sign of life, once a second while a request waits. */
