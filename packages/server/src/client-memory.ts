@@ -48,6 +48,11 @@ export class ClientMemory {
     this.bytesMax = bytesMax;
   }
 
+  /** The number of remembered clients, including those that hold nothing. */
+  get userCount(): number {
+    return this.#users.size;
+  }
+
   /** The used fraction of the memory limit, from 0 to 1. */
   get fill(): number {
     return this.bytes / this.bytesMax;

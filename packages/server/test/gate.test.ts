@@ -24,6 +24,8 @@ const tlsServer = (): Server => createTlsServer({ ciphers, pskCallback: () => ps
 async function openGate({ hasUsers = false, server = createServer() as Server, bytesMax = 1_000_000 } = {}) {
   const measured = { isShort: (): boolean => false, collectGarbage: vi.fn() };
   const gate = new Gate(measured);
+  // This runs last, when all sockets are closed.
+  atEnd(() => waitUntil(() => gate.isEmpty, "an empty gate"));
   const [reasons, lines]: [unknown[], object[]] = [[], []];
   const counter = () => ({ inc: ({ reason }: Labels) => reasons.push(reason) });
   gate.limitMemory(bytesMax);
@@ -171,7 +173,9 @@ describe("the account", () => {
     const { address, gate, pair } = await openGate({ server: tlsServer() });
     const disconnect = vi.fn();
     gate.tlsMemory.bytesMax = 2_400_000;
-    gate.tlsMemory.reserve({ owner: "user ann", disconnect }, 2_000_000);
+    const user = { owner: "user ann", disconnect };
+    gate.tlsMemory.reserve(user, 2_000_000);
+    atEnd(() => gate.tlsMemory.reserve(user, 0));
     const [{ client }] = [await pair(), await pair(connectTls({ ...address, ...TLS }), "secureConnection")];
     expect([client.isClosed, disconnect.mock.calls]).toEqual([true, []]);
   });

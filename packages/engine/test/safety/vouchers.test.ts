@@ -1,5 +1,6 @@
 // Rules 31 and 32 of docs/safety.md: when a member applies a commit that it cannot count, and when it skips the counters.
 import { COUNTERS, COUNTERS_OFF, COUNTERS_ONCE, createCommittee, NOTHING, printSkip, type Skip } from "@quorate/core";
+import fc from "fast-check";
 import { expect, it, vi } from "vitest";
 import { type CounterReport, Vouchers } from "../../src/apply/vouchers.ts";
 import { decodeFrame, encodeFrame, type Frame } from "../../src/epochs/frames.ts";
@@ -139,6 +140,52 @@ it.each([
   ["waits", REBOOTED],
 ])("a member without the counts %s if all others wait, and its mark is %j", (conduct, mark) => {
   expect(conductOf("waiting waiting waiting", mark)).toBe(conduct);
+});
+
+it("a member asks for a snapshot exactly if an honest member has been past its commit for 1 s, and none vouches", () => {
+  const name = fc.constantFrom("down", "waiting", "applied", "stopped", "stopped");
+  const event = fc.constantFrom("none", "none", "none", "snapshot", "counts");
+  const step = fc.record({ others: fc.tuple(name, name, name), ms: fc.constantFrom(1, 499, 500, 1000), event });
+  let requests = 0;
+  const property = fc.property(fc.array(step, { minLength: 20 }), (steps) => {
+    const machine = { index: NEXT - 1, lacksCounts: true };
+    const vouchers = new Vouchers(committee, 0, machine as StateMachine, nothing);
+    let now = 0;
+    let passedSince: number | undefined;
+    for (const { event, ms, others } of steps) {
+      now += ms;
+      machine.lacksCounts = event !== "counts";
+      // The other members can be past the snapshot too.
+      if (event === "snapshot") {
+        vouchers.replaced();
+        passedSince = undefined;
+        expect(vouchers.needsState).toBe(false);
+      }
+      for (const [at, other] of others.entries()) vouchers.reported(at + 1, REPORTS[other]);
+      vouchers.run(now);
+      const hasHonest = (...names: string[]): boolean => others.filter((other) => names.includes(other)).length > 1;
+      const mayApply = !machine.lacksCounts || hasHonest("applied");
+      passedSince = !mayApply && hasHonest("applied", "stopped") ? (passedSince ?? now) : undefined;
+      expect([vouchers.mayApply(now), vouchers.needsState]).toEqual([mayApply, now - (passedSince ?? now) >= 1000]);
+      requests += Number(vouchers.needsState);
+    }
+  });
+  fc.assert(property);
+  expect(requests).toBeGreaterThan(0);
+});
+
+it("a member that has waited long refuses clients until a snapshot takes it past the commit", () => {
+  const machine = { index: NEXT - 1, lacksCounts: true };
+  const vouchers = new Vouchers(committee, 0, machine as StateMachine, nothing);
+  const isBlockedAt = (now: number): boolean => {
+    vouchers.mayApply(now);
+    vouchers.run(now);
+    return vouchers.isBlocked;
+  };
+  expect([0, 4999, 5000].map(isBlockedAt)).toEqual([false, false, true]);
+  machine.index = NEXT;
+  vouchers.replaced();
+  expect([6000, 10_999, 11_000].map(isBlockedAt)).toEqual([false, false, true]);
 });
 
 it("a mark does not vouch for the commits of a state that it has found", () => {

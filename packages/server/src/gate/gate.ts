@@ -81,6 +81,13 @@ export class Gate {
     return this.#last && { ...this.#last, agoMs: performance.now() - this.#last.at };
   }
 
+  /** Whether the gate remembers no client and counts no memory. That must hold when all connections have closed. */
+  get isEmpty(): boolean {
+    const accounts = [this.memory, this.tlsMemory, this.#strangersMemory];
+    const hasClients = this.#clients.size > 0 || this.#strangers.size > 0;
+    return !hasClients && accounts.every(({ bytes, userCount }) => bytes === 0 && userCount === 0);
+  }
+
   /** Sets the size of the account. Call it before the servers start. */
   limitMemory(bytes: number = HELD_BYTES_MAX): void {
     this.memory.bytesMax = bytes;
