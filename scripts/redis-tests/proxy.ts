@@ -9,10 +9,6 @@ import type { RunUnit } from "./tenant.ts";
 const REASONS: readonly (readonly [titles: RegExp, reason: string])[] = [
   [/CLIENT KILL SKIPME/, "The replica also counts the proxy's own connection."],
   [
-    /correct passwords work|hashes validate input|not able to access any|allow .* a subset of|resetchannels flag|Script ACL check/,
-    "The user of this test, or of an earlier one, writes without the permission for SESSION.ATTACH.",
-  ],
-  [
     /^Blocking XREAD|WATCH while still blocked|Circular BRPOPLPUSH/,
     "The test does not wait until its new connection is blocked, and that connection must first open a session.",
   ],
