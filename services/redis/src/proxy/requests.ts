@@ -53,7 +53,7 @@ interface Request {
 }
 
 const has = ({ traits }: Request, trait: number): boolean => (traits & trait) !== 0;
-const isSuspect = ({ suspicion }: Request): boolean => suspicion !== undefined && suspicion.attemptsLeft <= 0;
+const isSuspect = ({ suspicion }: Request): boolean => suspicion?.forbidsRepeat === true;
 const isPlainRead = (request: Request): boolean => has(request, TRAIT.reads) && request.sequence === 0;
 
 export class Requests {
@@ -94,9 +94,9 @@ export class Requests {
     return { ...this.#session, signIn: this.state.get(PART.signIn) };
   }
 
-  /** Whether the failure of one more replica would make a read fail. */
+  /** Whether a replica has failed while it had one of the reads. A further switch could make that read fail, or stall another replica. */
   get hasSuspect(): boolean {
-    return this.#queue.some(({ suspicion }) => suspicion?.attemptsLeft === 1);
+    return this.#queue.some(({ suspicion }) => suspicion !== undefined);
   }
 
   add(words: Words): void {

@@ -15,9 +15,8 @@ const stands = ({ replica, runId }: Failure): boolean => replica.hasFailed || re
 export class Suspicion {
   #failures: readonly Failure[] = [];
 
-  /** The number of further replicas that the read may end. */
-  get attemptsLeft(): number {
-    return FAILURES_MAX - this.#failures.filter(stands).length;
+  get forbidsRepeat(): boolean {
+    return this.#failures.filter(stands).length >= FAILURES_MAX;
   }
 
   add(replica: Replica): void {
