@@ -1,7 +1,7 @@
 // What a proxy knows about its cluster: the id, the commands and the replicas. It assigns each new link to a replica.
 import { type Address, type Logger, listOf, NameTable, parseAddress, printAddress } from "@quorate/server";
 import { z } from "zod";
-import { TRAIT } from "../server/proxy-protocol.ts";
+import { TRAIT } from "../server/links/proxy-protocol.ts";
 import { DEFAULT_REQUEST_LIMITS } from "../server/request-parser.ts";
 import type { ProxyLimits } from "./limits.ts";
 import { Replica, type ReplicaHost } from "./replica.ts";
@@ -34,23 +34,25 @@ export class Cluster implements ReplicaHost {
   readonly limits: ProxyLimits;
   readonly tls: boolean;
   readonly replicas: Map<string, Replica> = new Map();
-  /** The id of the first cluster that has served. A restored cluster has another id, because it has another history. */
+  /** The id of the first cluster that has served, or of the last one that has replaced it by a restore. */
   id: string | undefined;
   /** The limits of the clients' parsers. They become those of the replicas. */
   readonly requestLimits: { wordsMax: number; requestBytesMax: number; inlineBytesMax: number } = {
     ...DEFAULT_REQUEST_LIMITS,
   };
   readonly #logger: Logger;
+  readonly #disconnectClients: () => void;
   readonly #given: readonly string[];
   readonly #waiting = new Map<Opener, Failures>();
   #traits: NameTable<number> | undefined;
   #membersAgeMs = Infinity;
   #isPacing = false;
 
-  constructor({ addresses, logger, tls }: ClusterOptions, limits: ProxyLimits) {
+  constructor({ addresses, logger, tls }: ClusterOptions, limits: ProxyLimits, disconnectClients: () => void) {
     this.limits = limits;
     this.tls = tls;
     this.#logger = logger;
+    this.#disconnectClients = disconnectClients;
     this.#given = addresses.map(printAddress);
     for (const address of addresses) this.#add(address);
   }
@@ -59,9 +61,24 @@ export class Cluster implements ReplicaHost {
     return this.#withState("ready").length > 0;
   }
 
-  /** Whether the proxy knows that no replica is ready. */
+  get hasQuorum(): boolean {
+    return [...this.replicas.values()].some((replica) => replica.hasQuorum);
+  }
+
+  /** Whether the proxy knows that no replica has a quorum. */
   get hasOutage(): boolean {
-    return !this.isReady && this.#withState("unknown").length === 0;
+    return !this.hasQuorum && this.#withState("unknown").length === 0;
+  }
+
+  /** The reason for giving up requests that have waited for too long. */
+  get whyUnserved(): string {
+    const mismatch = [...this.replicas.values()].find((replica) => replica.mismatch !== undefined)?.mismatch;
+    return mismatch ?? `the proxy has found no replica with a quorum for ${this.limits.waitMs} ms`;
+  }
+
+  /** Whether all replicas have another version of the link, so that waiting for them is useless. */
+  get isIncompatible(): boolean {
+    return [...this.replicas.values()].every(({ mismatch }) => mismatch !== undefined);
   }
 
   /** Returns the traits of a command. An unknown command may come from an upgrade, so it gets the safest ones. */
@@ -69,10 +86,9 @@ export class Cluster implements ReplicaHost {
     return this.#traits?.find(name) ?? TRAIT.writes | TRAIT.isAlone;
   }
 
-  async admit(replica: Replica, clusterId: string): Promise<void> {
-    this.id ??= clusterId;
-    if (clusterId !== this.id)
-      throw new Error(`it belongs to the cluster ${clusterId}, not ${this.id}; after a restore, restart the proxy`);
+  async admit(replica: Replica, restoredFrom: string): Promise<void> {
+    this.id ??= replica.clusterId;
+    if (replica.clusterId !== this.id) this.#adopt(replica, restoredFrom);
     if (this.#traits !== undefined) return;
     const [requestBytesMax, commands] = commandsSchema.parse(await replica.ask("COMMANDS"));
     this.requestLimits.requestBytesMax = requestBytesMax;
@@ -107,7 +123,7 @@ export class Cluster implements ReplicaHost {
   /** Gives each waiting client the replica with the fewest links. Failures count first, because a refusing replica has no links. */
   assign(): void {
     for (const [open, failures] of this.#waiting) {
-      const free = this.#withState(this.isReady ? "ready" : "slow").filter(({ opening }) => opening < OPENING_MAX);
+      const free = this.#candidates(failures).filter(({ opening }) => opening < OPENING_MAX);
       if (free.length === 0) return;
       const promising = withFewest(free, (replica) => failures.get(replica) ?? 0);
       const best = withFewest(promising, ({ links }) => links);
@@ -137,7 +153,7 @@ export class Cluster implements ReplicaHost {
     this.#membersAgeMs += this.limits.checkMs;
     const isAnyHeard = this.#withState("ready").some(({ wasHeard }) => wasHeard);
     for (const replica of this.replicas.values()) replica.check(isAnyHeard);
-    this.#isPacing = this.isReady;
+    this.#isPacing = this.hasQuorum;
     this.assign();
   }
 
@@ -145,9 +161,34 @@ export class Cluster implements ReplicaHost {
     for (const replica of this.replicas.values()) replica.close();
   }
 
+  /**
+   * Moves to the cluster of a replica, or throws the reason against that. A restore has a new random id, so no earlier cluster can
+   * name the current one. The other conditions keep the proxy from a copy that was restored only as a drill.
+   */
+  #adopt({ clusterId, name }: Replica, restoredFrom: string): void {
+    const other = `it belongs to the cluster ${clusterId}, not ${this.id}`;
+    if (restoredFrom !== this.id || !this.#given.includes(name))
+      throw new Error(`${other}; to use that cluster, restart the proxy with its addresses`);
+    if ([...this.replicas.values()].some((each) => each.clusterId === this.id && !each.hasFailed))
+      throw new Error(`${other}; to use the restored cluster, stop all replicas of the old one`);
+    this.#logger.warn({ cluster: clusterId, restoredFrom }, "adopted a restored cluster, and closed all clients");
+    // The requests, watches and caches of the clients belong to another history.
+    this.#disconnectClients();
+    this.id = clusterId;
+    this.#traits = undefined;
+  }
+
   #add(address: Address): void {
     const replica = new Replica(address, this);
     if (!this.replicas.has(replica.name) && this.replicas.size < REPLICAS_MAX) this.replicas.set(replica.name, replica);
+  }
+
+  /** Returns the replicas that have caught up, unless all of them have failed this client; then the ready ones, or else the slow ones. */
+  #candidates(failures: Failures): readonly Replica[] {
+    const ready = this.#withState("ready");
+    const current = ready.filter(({ hasCaughtUp }) => hasCaughtUp);
+    if (current.some((replica) => !failures.has(replica))) return current;
+    return ready.length > 0 ? ready : this.#withState("slow");
   }
 
   /** Returns the replicas in a state, with only the first address of each member. */

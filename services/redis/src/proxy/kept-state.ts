@@ -1,6 +1,6 @@
 // The state of a client's connection after its last answered request, as the replicas have described it.
 import { ByteMap, type ByteString, copyOf, Unpacker } from "@quorate/machine";
-import { FRAME, type FrameType, PART } from "../server/proxy-protocol.ts";
+import { FRAME, type FrameType, PART } from "../server/links/proxy-protocol.ts";
 
 /** The estimated memory overhead of a part. */
 const PART_BYTES = 100;
@@ -12,8 +12,11 @@ export class KeptState {
 
   /** Whether the client waits for messages or invalidations. */
   get isListening(): boolean {
-    for (const part of this.#parts.keys())
-      if (part === PART.farewell || part.startsWith(PART.subscription)) return true;
+    return this.#parts.has(PART.farewell) || this.isSubscribed;
+  }
+
+  get isSubscribed(): boolean {
+    for (const part of this.#parts.keys()) if (part.startsWith(PART.subscription)) return true;
     return false;
   }
 

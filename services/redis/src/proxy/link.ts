@@ -5,7 +5,7 @@ import { type ByteString, byteString } from "@quorate/machine";
 import { onInput } from "@quorate/server";
 import { dial } from "../client/resp-client.ts";
 import { encodeCommand } from "../module/resp.ts";
-import { FRAME, FRAME_HEAD_BYTES, type FrameType, frameBytes } from "../server/proxy-protocol.ts";
+import { FRAME, FRAME_HEAD_BYTES, type FrameType, frameBytes, LINK_VERSION } from "../server/links/proxy-protocol.ts";
 import type { Cluster } from "./cluster.ts";
 import type { Replica } from "./replica.ts";
 
@@ -14,7 +14,7 @@ const KEEP_ALIVE_MS = 15_000;
 export interface LinkListener {
   frame(type: FrameType, content: ByteString): void;
   /** Called after the frames of each piece of input. */
-  received(): void;
+  received?(): void;
   /** Called if the replica answers with an error instead of frames, for example because it has too many clients. */
   refused(error: ByteString): void;
   /** Called if `frame` has thrown. */
@@ -49,7 +49,7 @@ export class Link {
     socket.once(cluster.tls ? "secureConnect" : "connect", () => {
       socket.setNoDelay().setKeepAlive(true, KEEP_ALIVE_MS);
       onInput(socket, (bytes) => this.#receive(byteString(bytes)), { borrows: true });
-      this.write(instruction("LINK", name, cluster.id!) + restoring + instruction("RESTORED"));
+      this.write(instruction("LINK", name, cluster.id!, LINK_VERSION) + restoring + instruction("RESTORED"));
     });
     // `close` follows every error.
     socket.on("error", () => {});
@@ -89,7 +89,7 @@ export class Link {
     } catch (cause) {
       this.#listener.failed(cause);
     }
-    this.#listener.received();
+    this.#listener.received?.();
   }
 
   #parse(input: ByteString): void {

@@ -2,16 +2,23 @@
 import { type Address, printAddress } from "@quorate/server";
 import { z } from "zod";
 import { RespClient, type RespReply } from "../client/resp-client.ts";
-import type { Readiness } from "../server/proxy-protocol.ts";
+import { LINK_VERSION, type Readiness, type Status, VERSION_MISMATCH } from "../server/links/proxy-protocol.ts";
 import type { ProxyLimits } from "./limits.ts";
 
-const statusSchema = z.tuple([z.string(), z.string(), z.enum(["ready", "slow", "unready"])]);
+const statusSchema: z.ZodType<Status> = z.tuple([
+  z.string(),
+  z.string(),
+  z.enum(["ready", "slow", "unready"]),
+  z.enum(["current", "behind"]),
+  z.string(),
+  z.string(),
+]);
 
 export interface ReplicaHost {
   readonly limits: ProxyLimits;
   readonly tls: boolean;
-  /** Rejects if the proxy must not use a replica of this cluster. */
-  admit(replica: Replica, clusterId: string): Promise<void>;
+  /** Rejects if the proxy must not use the cluster of this replica. */
+  admit(replica: Replica, restoredFrom: string): Promise<void>;
   changed(replica: Replica, why: string | undefined): void;
 }
 
@@ -26,6 +33,10 @@ export class Replica {
   state: Readiness | "unknown" | "silent" | "down" = "unknown";
   /** The name of the member or observer. Two addresses may lead to the same one. */
   member = "";
+  runId = "";
+  clusterId = "";
+  /** Only new links depend on this. Under overload each replica is behind at times, and switches would add to the load. */
+  hasCaughtUp = false;
   /** Whether any input has come from the replica since the last check. */
   wasHeard = false;
   /** The time since the replica was last ready. */
@@ -50,8 +61,17 @@ export class Replica {
     this.#host = host;
   }
 
+  get hasQuorum(): boolean {
+    return this.state === "ready" || this.state === "slow";
+  }
+
   get hasFailed(): boolean {
     return this.state === "silent" || this.state === "down";
+  }
+
+  /** The explanation of a replica that has another version of the link. */
+  get mismatch(): string | undefined {
+    return this.#why?.startsWith(VERSION_MISMATCH) === true ? this.#why.slice(VERSION_MISMATCH.length) : undefined;
   }
 
   /** Whether clients should leave. A burst or a large command makes all replicas silent, so only silence beside another counts. */
@@ -121,9 +141,14 @@ export class Replica {
   async #askStatus(): Promise<void> {
     this.#askedMs = 0;
     try {
-      const [clusterId, member, readiness] = statusSchema.parse(await this.ask("STATUS"));
-      if (readiness !== "unready") await this.#host.admit(this, clusterId);
+      const [clusterId, member, readiness, lag, runId, restoredFrom] = statusSchema.parse(
+        await this.ask("STATUS", LINK_VERSION),
+      );
+      this.clusterId = clusterId;
+      if (readiness !== "unready") await this.#host.admit(this, restoredFrom);
       this.member = member;
+      this.runId = runId;
+      this.hasCaughtUp = lag === "current";
       this.hear();
       this.#enter(readiness);
     } catch (error) {

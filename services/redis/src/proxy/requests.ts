@@ -9,20 +9,21 @@ import { randomUUID } from "node:crypto";
 import { type ByteString, byteString, bytesOf, copyOf, joined } from "@quorate/machine";
 import type { Words } from "@quorate/server";
 import { encodeCommand } from "../module/resp.ts";
-import { PART, TRAIT } from "../server/proxy-protocol.ts";
+import { PART, TRAIT } from "../server/links/proxy-protocol.ts";
 import type { Cluster } from "./cluster.ts";
 import { KeptState } from "./kept-state.ts";
 import { instruction } from "./link.ts";
-import type { Shortages } from "./shortages.ts";
+import type { Replica } from "./replica.ts";
+import { Suspicion } from "./suspicion.ts";
 
 /** The limits above which the proxy reads no more requests. The count stays below the window of a session. */
 const REQUESTS_MAX = 1000;
 const BYTES_MAX = 1024 * 1024;
 /** The estimated memory overhead of a request. */
 const REQUEST_BYTES = 256;
-/** The number of failed replicas after which a read is not repeated, because it may have caused the failures. */
-const FAILURES_MAX = 2;
 const NAME_BYTES_MAX = 64;
+/** An idle session that stores more than this ends sooner, in proportion, because its replies count against quotas. */
+const STORED_BYTES = 2048;
 
 interface Session {
   /** The name in the cluster; empty until the session is opened. */
@@ -31,6 +32,13 @@ interface Session {
   /** The last number that a request has got. */
   sequence: number;
   acknowledged: number;
+  /** The size of the delivered replies that the cluster stores, because only the next numbered request acknowledges them. */
+  deliveredBytes: number;
+}
+
+/** A session in which an attempt can still be applied, and the command that signs its user in. */
+export interface OpenSession extends Readonly<Pick<Session, "id" | "generation">> {
+  readonly signIn: ByteString;
 }
 
 interface Request {
@@ -41,29 +49,28 @@ interface Request {
   traits: number;
   /** The number in the session; 0 if the request has none. */
   sequence: number;
-  failures: number;
+  suspicion: Suspicion | undefined;
 }
 
 const has = ({ traits }: Request, trait: number): boolean => (traits & trait) !== 0;
+const isSuspect = ({ suspicion }: Request): boolean => suspicion?.forbidsRepeat === true;
 const isPlainRead = (request: Request): boolean => has(request, TRAIT.reads) && request.sequence === 0;
 
 export class Requests {
   readonly state: KeptState = new KeptState();
   /** The time since the session was last needed. */
   #idleMs = 0;
-  /** The time until the next attempt to open a session; undefined unless the cluster has refused one at a limit. */
-  #retryMs: number | undefined;
+  /** The time that the last failed replica has left to answer again. Until then, a suspect read waits. */
+  #blameInMs = 0;
   readonly #cluster: Cluster;
-  readonly #shortages: Shortages;
   readonly #queue: Request[] = [];
   #bytes = 0;
   #session: Session | undefined;
   #hasOpenNumbers = false;
   #link = newLink();
 
-  constructor(cluster: Cluster, shortages: Shortages) {
+  constructor(cluster: Cluster) {
     this.#cluster = cluster;
-    this.#shortages = shortages;
   }
 
   get count(): number {
@@ -82,13 +89,14 @@ export class Requests {
     return this.#link.session === "attaching";
   }
 
-  get lacksSession(): boolean {
-    return this.#retryMs !== undefined;
+  get openSession(): OpenSession | undefined {
+    if (this.#session === undefined || !(this.#hasOpenNumbers || this.#hasNumbers)) return undefined;
+    return { ...this.#session, signIn: this.state.get(PART.signIn) };
   }
 
-  /** Whether the failure of one more replica would make a read fail. */
+  /** Whether a replica has failed while it had one of the reads. A further switch could make that read fail, or stall another replica. */
   get hasSuspect(): boolean {
-    return this.#queue.some(({ failures }) => failures === FAILURES_MAX - 1);
+    return this.#queue.some(({ suspicion }) => suspicion !== undefined);
   }
 
   add(words: Words): void {
@@ -97,7 +105,7 @@ export class Requests {
     // A client must not give instructions to the link. Without arguments, the replica refuses the command.
     const bytes = name.toLowerCase() === "proxy" ? instruction() : joined(encodeCommand(texts));
     const heldBytes = REQUEST_BYTES + bytes.length;
-    this.#queue.push({ name: bytesOf(name), bytes, heldBytes, traits: 0, sequence: 0, failures: 0 });
+    this.#queue.push({ name: bytesOf(name), bytes, heldBytes, traits: 0, sequence: 0, suspicion: undefined });
     this.#bytes += heldBytes;
   }
 
@@ -109,12 +117,17 @@ export class Requests {
       const request = this.#queue[link.sent]!;
       request.traits = this.#cluster.traitsOf(request.name);
       if (this.#mustWait(request)) break;
+      if (isSuspect(request)) {
+        if (this.#blameInMs > 0) break;
+        request.bytes = instruction("FAIL");
+      }
       const needsNumber = has(request, TRAIT.writes) || request.sequence > 0 || link.writes > 0;
       if (link.session === "none" && (needsNumber || this.#hasOpenNumbers)) return output + this.#attach();
       if (needsNumber && link.session === "attached") request.sequence ||= ++this.#session!.sequence;
       if (request.sequence !== next)
         output += instruction("NUMBER", request.sequence, this.#session?.acknowledged ?? 0);
       link.isNumbering = request.sequence > 0;
+      if (link.isNumbering) this.#session!.deliveredBytes = 0;
       next = link.isNumbering ? request.sequence + 1 : 0;
       output += request.bytes;
       this.#count(request, 1);
@@ -129,7 +142,6 @@ export class Requests {
     if (id === "" && this.#hasOpenNumbers) return false;
     this.#hasOpenNumbers = false;
     this.#idleMs = 0;
-    this.#retryMs = undefined;
     // Without a session, the replica refuses each write with the reason.
     this.#link.session = id === "" ? "refused" : "attached";
     if (id === "") this.#session = undefined;
@@ -137,39 +149,41 @@ export class Requests {
     return true;
   }
 
-  /** Waits for a free session. Returns false if there are open numbers, because their session has ended. */
-  awaitSession(): boolean {
-    if (this.#hasNumbers) return false;
-    this.#retryMs = this.#shortages.note(this.state.get(PART.signIn));
-    return true;
-  }
-
   /** Removes the oldest request, which has got its reply. */
-  answered(): void {
+  answered(replyBytes: number): void {
     const [request, signIn] = [this.#queue.shift()!, this.state.get(PART.signIn)];
     this.#bytes -= request.heldBytes;
     this.#count(request, -1);
     this.state.commit(request.bytes);
     if (request.sequence > 0) {
       this.#session!.acknowledged = request.sequence;
+      this.#session!.deliveredBytes += replyBytes;
       this.#idleMs = 0;
     }
-    if (this.state.get(PART.signIn) !== signIn || (this.count === 0 && this.#shortages.has(signIn)))
-      this.#session = undefined;
+    if (this.state.get(PART.signIn) !== signIn) this.#session = undefined;
     if (this.#link.session === "refused" && this.#link.sent === 0) this.#link.session = "none";
   }
 
-  /** Prepares to send all requests again on the next link. */
-  linkEnded(hasReplicaFailed: boolean): void {
-    for (const request of hasReplicaFailed ? this.#queue.slice(0, this.#link.sent) : [])
-      if (isPlainRead(request) && ++request.failures === FAILURES_MAX) request.bytes = instruction("FAIL");
+  /** Prepares to send all requests again on the next link. `failed` is the replica of the last one, if it is silent or down. */
+  linkEnded(failed: Replica | undefined): void {
+    if (failed !== undefined)
+      for (const request of this.#queue.slice(0, this.#link.sent).filter(isPlainRead)) {
+        request.suspicion ??= new Suspicion();
+        request.suspicion.add(failed);
+        this.#blameInMs = this.#cluster.limits.blameMs;
+      }
     this.#link = newLink();
-    this.#retryMs = undefined;
   }
 
-  /** Forgets the failures of earlier replicas, because the current one has survived the requests. */
+  /** A replica that closes a link on purpose ends the session of that link itself. */
+  noteClosedOnPurpose(): void {
+    if (this.#link.session === "attached") this.#session = undefined;
+  }
+
+  /** Forgets the failures of earlier replicas, because the current one has survived the oldest request. */
   acquit(): void {
-    for (const request of this.#queue) request.failures = 0;
+    const [oldest] = this.#queue;
+    if (oldest !== undefined) oldest.suspicion = undefined;
   }
 
   /**
@@ -192,17 +206,21 @@ export class Requests {
     return { errors, mayContinue: mayAllFail && this.state.get(PART.transaction) === "" };
   }
 
-  /** Ends an idle session, or the pause after a refused one. Returns whether the link may now get more. */
+  /** Counts the time of one check. Returns whether the link may now get more. */
   check(): boolean {
+    const mayHoldSuspect = this.#blameInMs > 0;
+    if (mayHoldSuspect) this.#blameInMs -= this.#cluster.limits.checkMs;
+    return this.#checkSession() || mayHoldSuspect;
+  }
+
+  /** Ends an idle session. Returns whether it has done so. */
+  #checkSession(): boolean {
     const { checkMs, sessionIdleMs } = this.#cluster.limits;
-    if (this.#retryMs !== undefined && (this.#retryMs -= checkMs) <= 0) {
-      this.#retryMs = Infinity;
-      this.#link.session = "none";
-      return true;
-    }
     if (this.#session === undefined || this.#hasOpenNumbers || this.isAttaching) return false;
     this.#idleMs += checkMs;
-    const isDue = this.#idleMs >= sessionIdleMs || this.#shortages.has(this.state.get(PART.signIn));
+    const share = Math.min(1, STORED_BYTES / this.#session.deliveredBytes);
+    // The first check can directly follow a reply, so it does not show that the client is idle.
+    const isDue = this.#idleMs >= Math.max(2 * checkMs, share * sessionIdleMs);
     if (isDue && !this.#hasNumbers) this.#session = undefined;
     return this.#session === undefined;
   }
@@ -219,15 +237,17 @@ export class Requests {
   }
 
   #mustWait(request: Request): boolean {
-    const { reads, sent } = this.#link;
+    const { reads, sent, writes } = this.#link;
     if (sent === 0) return false;
+    // With one stored reply at a time, a session never reaches its limit. That would cost a switch, which closes a subscriber.
+    if (writes > 0 && this.state.isSubscribed) return true;
     return (
       has(request, TRAIT.isAlone) || has(this.#queue[0]!, TRAIT.isAlone) || (reads > 0 && has(request, TRAIT.writes))
     );
   }
 
   #attach(): ByteString {
-    this.#session ??= { id: "", generation: 0, sequence: 0, acknowledged: 0 };
+    this.#session ??= { id: "", generation: 0, sequence: 0, acknowledged: 0, deliveredBytes: 0 };
     this.#link.session = "attaching";
     // An unknown name opens a session. It is random, because the cluster refuses a command that equals a skipped one.
     return instruction("ATTACH", this.#session.id || randomUUID(), ++this.#session.generation);

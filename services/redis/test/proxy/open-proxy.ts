@@ -2,11 +2,13 @@
 // relay that works, because all lead to the same member.
 import { once } from "node:events";
 import { type AddressInfo, connect, createServer, type Socket } from "node:net";
-import { SILENT } from "@quorate/server";
+import { type Logger, SILENT } from "@quorate/server";
 import { atEnd, RespClient, waitUntil } from "@quorate/test-kit";
 import { createTestAccess } from "@quorate/test-kit/access";
+import { vi } from "vitest";
 import type { ProxyLimits } from "../../src/proxy/limits.ts";
 import { RedisProxy } from "../../src/proxy/proxy.ts";
+import type { Replica } from "../../src/proxy/replica.ts";
 import { openTestServer, type TestServer, type TestServerOptions } from "../server/open-server.ts";
 
 const HOST = "127.0.0.1";
@@ -74,6 +76,8 @@ export interface Relay {
   target: number;
   /** Ends all connections, and accepts no more. */
   kill(): void;
+  /** Accepts connections again. */
+  revive(): void;
 }
 
 async function openRelay(target: number, onLink: (wire: Wire) => void): Promise<Relay> {
@@ -88,9 +92,10 @@ async function openRelay(target: number, onLink: (wire: Wire) => void): Promise<
     isDead = true;
     for (const wire of wires) wire.destroy();
   };
+  const revive = (): void => void (isDead = false);
   atEnd(() => void server.close());
   atEnd(kill);
-  const relay: Relay = { port: (server.address() as AddressInfo).port, wires, target, kill };
+  const relay: Relay = { port: (server.address() as AddressInfo).port, wires, target, kill, revive };
   return relay;
 }
 
@@ -99,11 +104,12 @@ interface TestProxyOptions {
   /** The host name of the relays. */
   readonly host?: string;
   readonly limits?: Partial<ProxyLimits>;
+  readonly logger?: Logger;
   readonly server?: TestServerOptions;
   readonly onLink?: (wire: Wire) => void;
 }
 
-export interface TestProxy extends Pick<TestServer, "replica" | "connect" | "refusals"> {
+export interface TestProxy extends Pick<TestServer, "replica" | "server" | "connect" | "refusals"> {
   readonly proxy: RedisProxy;
   readonly relays: readonly Relay[];
   /** All links so far, oldest first. */
@@ -123,17 +129,17 @@ export async function openTestProxy(options: TestProxyOptions = {}): Promise<Tes
     options.onLink?.(wire);
   };
   const relays = await Promise.all(Array.from({ length: options.relays ?? 1 }, () => openRelay(server.port, onLink)));
-  const times = { silenceMs: NEVER, patienceMs: NEVER, waitMs: NEVER, sessionIdleMs: NEVER };
+  const times = { silenceMs: NEVER, patienceMs: NEVER, waitMs: NEVER, blameMs: NEVER, sessionIdleMs: NEVER };
   const proxy = new RedisProxy({
     addresses: relays.map(({ port }) => ({ host: options.host ?? HOST, port })),
     tls: false,
-    logger: SILENT,
+    logger: options.logger ?? SILENT,
     limits: { checkMs: 20, backoffMs: 1, drainMs: 0, ...times, ...options.limits },
   });
   const port = await proxy.listen({ host: HOST, port: 0 });
   proxy.watch();
   atEnd(() => proxy.close());
-  await waitUntil(() => [...proxy.cluster.replicas.values()].every(({ state }) => state === "ready"));
+  await waitUntil(() => [...proxy.cluster.replicas.values()].every(({ hasCaughtUp }) => hasCaughtUp));
   const limit = (limits: Partial<ProxyLimits>): void => void Object.assign(proxy.cluster.limits, limits);
   return { ...server, proxy, relays, links, direct, limit, connect: () => RespClient.connect(port) };
 }
@@ -147,3 +153,42 @@ export function send(client: RespClient, line: string): number {
 
 export const ask = async (client: RespClient, line: string): Promise<string> =>
   (await client.replies(send(client, line))).join("; ");
+
+export const until = (client: RespClient, line: string, text: string): Promise<void> =>
+  waitUntil(async () => (await ask(client, line)).includes(text), `${text} from ${line}`);
+export const blocked = (direct: RespClient, count: number): Promise<void> =>
+  until(direct, "INFO clients", `blocked_clients:${count}`);
+export const sessionsOf = async (direct: RespClient): Promise<readonly string[]> =>
+  (await ask(direct, "SESSION.LIST")).match(/\d+\.\d+\.\w+/g) ?? [];
+
+/** Makes the proxy take its first relay for another member than the other relays. */
+export const nameApart = (proxy: RedisProxy): void => pretend(proxy, 0, { member: "other" });
+
+/** Returns a client whose second INCR is unanswered. If the link holds only the replies, that INCR is applied. */
+export async function withOpenWrite(
+  { connect, direct, links }: TestProxy,
+  holds: "requests" | "replies",
+  firstLine = "INCR n",
+): Promise<RespClient> {
+  const client = await connect();
+  await ask(client, firstLine);
+  links[0]!.holds = holds;
+  send(client, "INCRBY n 1");
+  await waitUntil(() => links[0]!.sent.includes("INCRBY"));
+  if (holds === "replies") await until(direct, "GET n", "2");
+  return client;
+}
+
+/** Makes the proxy see these fields in the status of the replica behind a relay. */
+export function pretend({ cluster }: RedisProxy, relay: number, fields: Partial<Replica>): void {
+  const replica = [...cluster.replicas.values()][relay]!;
+  for (const [name, value] of Object.entries(fields))
+    Object.defineProperty(replica, name, { get: () => value, set: () => {} });
+}
+
+/** Resolves when the proxy has checked its replicas and clients this many times. */
+export async function afterChecks({ cluster }: RedisProxy, count: number): Promise<void> {
+  const check = vi.spyOn(cluster, "check");
+  await waitUntil(() => check.mock.calls.length >= count);
+  check.mockRestore();
+}

@@ -3,36 +3,21 @@ import { createConnection } from "node:net";
 import { array, bulk, byteString, integer, kernelErrors, type Reply } from "@quorate/machine";
 import { atEnd, encode, type RespClient, waitUntil } from "@quorate/test-kit";
 import { createTestAccess } from "@quorate/test-kit/access";
+import { encoded } from "@quorate/test-kit/driver";
 import { describe, expect, it, vi } from "vitest";
-import { SESSION_MS } from "../../src/server/proxy-protocol.ts";
+import { LINK_VERSION, SESSION_MS } from "../../src/server/links/proxy-protocol.ts";
 import { openTestServer } from "../server/open-server.ts";
-import { ask, openTestProxy, send, type TestProxy } from "./open-proxy.ts";
-
-const until = (client: RespClient, line: string, text: string): Promise<void> =>
-  waitUntil(async () => (await ask(client, line)).includes(text), `${text} from ${line}`);
-const blocked = (direct: RespClient, count: number) => until(direct, "INFO clients", `blocked_clients:${count}`);
-const sessionsOf = async (direct: RespClient): Promise<readonly string[]> =>
-  (await ask(direct, "SESSION.LIST")).match(/\d+\.\d+\.\w+/g) ?? [];
-
-/** Makes the proxy take its first relay for another member than the other relays. */
-function nameApart({ cluster }: TestProxy["proxy"]): void {
-  const [first] = cluster.replicas.values();
-  Object.defineProperty(first, "member", { get: () => "other", set: () => {} });
-}
-
-/** Returns a client whose second INCR is unanswered. If the link holds only the replies, that INCR is applied. */
-async function withOpenWrite(
-  { connect, direct, links }: TestProxy,
-  holds: "requests" | "replies",
-): Promise<RespClient> {
-  const client = await connect();
-  await ask(client, "INCR n");
-  links[0]!.holds = holds;
-  send(client, "INCRBY n 1");
-  await waitUntil(() => links[0]!.sent.includes("INCRBY"));
-  if (holds === "replies") await until(direct, "GET n", "2");
-  return client;
-}
+import {
+  ask,
+  blocked,
+  nameApart,
+  openTestProxy,
+  send,
+  sessionsOf,
+  type TestProxy,
+  until,
+  withOpenWrite,
+} from "./open-proxy.ts";
 
 describe("after a switch", () => {
   it("a waiting pop takes one element, although it still waits at the old replica", async () => {
@@ -58,15 +43,14 @@ describe("after a switch", () => {
     expect(await client.reply()).toBe('["jobs" "a"]');
   });
 
-  it("a client discards its cache, and gets further invalidations and messages", async () => {
+  it("a client discards its cache, and gets further invalidations", async () => {
     const { connect, direct, links } = await openTestProxy();
     const client = await connect();
-    await ask(client, "HELLO 3; SUBSCRIBE news; CLIENT TRACKING ON OPTIN; CLIENT CACHING YES");
+    await ask(client, "HELLO 3; CLIENT TRACKING ON OPTIN; CLIENT CACHING YES");
     links[0]!.break();
     expect([await client.reply(), await ask(client, "GET a")]).toEqual(['>["invalidate" nil]', "nil"]);
     await ask(direct, "SET a 1");
-    await ask(direct, "PUBLISH news hello");
-    expect(await client.replies(2)).toEqual(['>["invalidate" ["a"]]', '>["message" "news" "hello"]']);
+    expect(await client.reply()).toBe('>["invalidate" ["a"]]');
   });
 
   it("a write gets its stored reply, even if the new replica would refuse it", async () => {
@@ -242,6 +226,37 @@ describe("the proxy", () => {
     expect(await ask(direct, "GET n")).toBe('"1"');
   });
 
+  it.each<[string, (client: RespClient, test: TestProxy) => Promise<void>]>([
+    [
+      "closes before its link fails",
+      async (client, { links }) => {
+        client.close();
+        await waitUntil(() => links[0]!.sent.includes("END"));
+        links[0]!.break();
+      },
+    ],
+    [
+      "closes after an INDETERMINATE",
+      async (client, { limit, replica }) => {
+        replica.refuse("no-quorum");
+        limit({ waitMs: 1 });
+        expect(await client.reply()).toMatch(/^-INDETERMINATE/);
+        client.socket.end();
+        await client.end();
+        replica.refuse(undefined);
+      },
+    ],
+  ])("prevents the late write of a client that %s", async (_, leave) => {
+    const test = await openTestProxy();
+    await ask(test.direct, "ACL SETUSER ann on >secret ~* +@all");
+    await leave(await withOpenWrite(test, "requests", "AUTH ann secret; INCR n"), test);
+    await until(test.direct, "SESSION.LIST", "[]");
+    test.links[0]!.deliverLate();
+    await waitUntil(() => test.replica.submissions.some(({ words }) => String(words[0]) === "INCRBY"));
+    expect(await ask(test.direct, "INCR n")).toBe(":2");
+    await waitUntil(() => test.proxy.memory.bytes === 0);
+  });
+
   it("keeps the session of a pop that waits for longer than the time-out of a session", async () => {
     const { connect, direct, replica } = await openTestProxy();
     const client = await connect();
@@ -336,7 +351,7 @@ describe("the proxy", () => {
     ["the proxy stops", (_, { proxy }) => proxy.close()],
   ])("ends a session when %s", async (_, end) => {
     const test = await openTestProxy();
-    await ask(test.direct, "ACL SETUSER ann on >secret ~* +incr +session.attach");
+    await ask(test.direct, "ACL SETUSER ann on >secret ~* +incr");
     const client = await test.connect();
     await ask(client, "AUTH ann secret; INCR n");
     expect(await sessionsOf(test.direct)).toHaveLength(1);
@@ -344,20 +359,58 @@ describe("the proxy", () => {
     await until(test.direct, "SESSION.LIST", "[]");
   });
 
-  it("lets writers take turns at the limit of sessions, and gives up if none becomes free", async () => {
-    const { connect, direct, limit } = await openTestProxy({ server: { solo: { config: { sessionsMax: 1 } } } });
-    const clients = await Promise.all(Array.from({ length: 4 }, connect));
-    const replies = await Promise.all(clients.map((client) => ask(client, "INCR n")));
-    expect(replies.sort()).toEqual([":1", ":2", ":3", ":4"]);
-    limit({ sessionIdleMs: 1 });
-    await until(direct, "SESSION.OPEN", '"');
-    limit({ waitMs: 200 });
-    expect(await ask(clients[0]!, "INCR n")).toMatch(/^-TRYAGAIN /);
+  it("tells a user at its limit of sessions why it cannot write, and serves its reads and other users", async () => {
+    const { connect, direct } = await openTestProxy({ server: { solo: { config: { sessionsPerUserMax: 1 } } } });
+    await ask(direct, "ACL SETUSER ann on nopass ~* +@all");
+    const [first, second, other] = [await connect(), await connect(), await connect()];
+    await ask(first, "INCR n");
+    expect(await ask(second, "INCR n; GET n")).toMatch(/^-ERR this user has reached its limit of 1 sessions.*; "1"$/);
+    expect(await ask(other, "AUTH ann any; INCR n")).toBe("OK; :2");
+    first.close();
+    await until(second, "INCR n", ":3");
+  });
+
+  it("serves a producer beside the sessions of 8,200 workers", async () => {
+    const { connect, direct, replica } = await openTestProxy({ server: { solo: { grouped: true } } });
+    await ask(direct, "ACL SETUSER default on");
+    await ask(direct, Array(8200).fill("SESSION.OPEN").join("; "));
+    expect([await ask(await connect(), "LPUSH jobs a"), replica.machine.stats.sessions]).toEqual([":1", 8201]);
+  });
+
+  it("lets a suspended administrator end its suspension", async () => {
+    const { connect, direct, replica } = await openTestProxy();
+    await ask(direct, "ACL SETUSER default on");
+    const client = await connect();
+    for (const key of "ab") {
+      const { index, time } = replica.machine;
+      const commit = { index: index + 1, time, chainDigest: "", skips: [{ place: 1, isRest: false }] };
+      replica.machine.apply(commit, [
+        { author: 0, timestamp: time, payload: [encoded(["INCR", key], { user: "default" })] },
+      ]);
+    }
+    expect(await ask(client, "INCR n; WORK.RETRY 3; INCR n")).toMatch(/^-ERR this user is suspended.*; :1; :1$/);
+  });
+
+  it("runs what narrow rules permit directly, unless they say -session.attach", async () => {
+    const { connect, direct } = await openTestProxy();
+    for (const [rules, line, expected] of [
+      ["+get +set", "SET k 1", /OK$/],
+      ["+@list", "LPUSH l 1", /:1$/],
+      ["+@pubsub", "PUBLISH c 1", /:0$/],
+      ["+@all -@write", "PUBLISH c 1", /:0$/],
+      ["+@read +@scripting", "EVAL return(redis.call('get','k')) 0", /"1"$/],
+      ["+get", "SET k 1", /NOPERM .*'set'/],
+      ["-session.attach +set", "SET k 1", /NOPERM .*session.attach/],
+      ["+set -session.attach (+get ~a)", "SET k 1", /NOPERM .*session.attach/],
+    ] as const) {
+      await ask(direct, `ACL SETUSER ann reset on nopass ~* &* ${rules}`);
+      expect(await ask(await connect(), `AUTH ann any; ${line}`), rules).toMatch(expected);
+    }
   });
 
   it("serves reads if the user may not open a session, and says why writes then fail", async () => {
     const { connect, direct } = await openTestProxy();
-    await ask(direct, "ACL SETUSER ann on >secret ~* +@read +@transaction +set");
+    await ask(direct, "ACL SETUSER ann on >secret ~* +@read +@transaction +set -session.attach");
     const client = await connect();
     expect(await ask(client, "AUTH ann secret; MULTI; GET a; EXEC")).toBe("OK; OK; QUEUED; [nil]");
     expect(await ask(client, "SET a 1")).toMatch(/^-NOPERM .*needs the rule \+session\.attach/);
@@ -413,13 +466,23 @@ describe("a tenant behind the proxy", () => {
     expect(replies).not.toMatch(/OOM|ERR/);
   });
 
-  it("loses a subscriber's connection that no replica takes", async () => {
+  it("soon gets back the quota that a large delivered reply takes", async () => {
+    const test = await openTestProxy({ limits: { sessionIdleMs: 300_000 } });
+    const [large, small] = [await signIn(test, "BYTES 15000000"), await test.connect()];
+    await ask(small, "INCR n");
+    await ask(large, "SETRANGE page 4000000 x; GETEX page");
+    await waitUntil(async () => (await sessionsOf(test.direct)).length === 1);
+    expect(await ask(test.direct, "SESSION.LIST")).toContain("default");
+    await waitUntil(async () => /"bytes" :4\d{6}\b/.test(await ask(test.direct, "TENANT.GET t")));
+  });
+
+  it("loses the connection of a client with a cache if no replica takes it", async () => {
     const test = await openTestProxy({ limits: { backoffMs: 100 } });
     const client = await signIn(test, "CONNECTIONS 1");
-    await ask(client, "SUBSCRIBE news");
+    await ask(client, "HELLO 3; CLIENT TRACKING ON");
     test.limit({ waitMs: 200 });
     test.links[0]!.break();
-    expect(await client.end()).toBe("");
+    expect(await client.end()).toContain("invalidate");
   });
 
   it("waits for a free connection in a switch", async () => {
@@ -466,7 +529,9 @@ describe("a replica", () => {
       await waitUntil(() => frames.includes("THE-END"));
       return frames;
     };
-    await run(`PROXY LINK name ${replica.genesis.clusterId}; AUTH ann secret; PROXY RESTORED; PROXY ATTACH none 1`);
+    await run(
+      `PROXY LINK name ${replica.genesis.clusterId} ${LINK_VERSION}; AUTH ann secret; PROXY RESTORED; PROXY ATTACH none 1`,
+    );
     await run(`PROXY NUMBER 1 0; GET a; PROXY ATTACH ${(await sessionsOf(direct))[0]} 2`);
     await ask(direct, `ACL SETUSER ann ${rule}`);
     const replies = await run(`${line}; PROXY NUMBER 1 0; UNKNOWN`);
@@ -484,16 +549,6 @@ describe("a replica", () => {
 });
 
 describe("the proxy spreads no harm:", () => {
-  it("a read that was unanswered at two failed replicas gets an error", async () => {
-    const { connect, relays, replica } = await openTestProxy({ relays: 3 });
-    const read = replica.read.bind(replica);
-    let attempts = 0;
-    replica.read = (words, ...rest) =>
-      String(words[1]) === "fatal" ? relays[attempts++]!.kill() : read(words, ...rest);
-    expect(await ask(await connect(), "GET fatal; INCR n")).toMatch(/^-ERR two replicas failed .*; :1$/);
-    expect(attempts).toBe(2);
-  });
-
   it("CLIENT KILL closes the client, even if it also ends the proxy's own connection", async () => {
     const { connect, direct, links } = await openTestProxy();
     const client = await connect();

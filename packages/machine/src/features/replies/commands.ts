@@ -1,7 +1,7 @@
 // Session commands. Numbered commands of a session are applied at most once.
 
 import { isWeakKey, PUBLIC_KEY_BYTES } from "@quorate/core";
-import { OPERATOR, SYSTEM, userNameOf } from "../../access/principals.ts";
+import { SYSTEM, userNameOf } from "../../access/principals.ts";
 import { afterArgument, LISTED_MAX, rangedInteger, word } from "../../base/arguments.ts";
 import { type ByteString, bytesOf, utf8 } from "../../base/byte-string.ts";
 import { NO_KEYS } from "../../base/command.ts";
@@ -24,18 +24,13 @@ function ownSession(context: KernelContext, id: ByteString): Session {
 
 /** Opens a session for the running user, and returns its name. */
 function openSession(context: KernelContext, timeoutMs: number, clientKey: ByteString): ByteString {
-  const { index, start, config, user, random } = context;
-  // The operators are exempt, because a thief of an administrator's key could otherwise block them by opening all sessions.
-  if (user !== OPERATOR && context.meta.sessionCount >= config.sessionsMax)
-    throw errors.tooManySessions(config.sessionsMax);
-  if (
-    user !== SYSTEM &&
-    context.records(SESSIONS).usageOf(context.owners.idOf(user)).count >= config.sessionsPerUserMax
-  )
-    throw errors.tooManyUserSessions(config.sessionsPerUserMax);
+  const { index, start, config, user, users, random } = context;
+  const [owner, tenant] = [context.owners.of(user), user === SYSTEM ? 0 : tenantOf(context.meta.database)];
+  // From a common pool, one user could take the sessions of the others.
+  const sessionsMax = Math.ceil(config.sessionsPerUserMax / Math.max(1, users.countIn(tenant)));
+  if (context.records(SESSIONS).usageOf(owner.id).count >= sessionsMax) throw errors.tooManyUserSessions(sessionsMax);
   // The random part makes the name secret: it gives access to a session without a user.
   const id = `${index}.${++context.meta.sequence}.${random.below(2 ** 48).toString(36)}`;
-  const [owner, tenant] = [context.owners.of(user), user === SYSTEM ? 0 : tenantOf(context.meta.database)];
   new Sessions(context).open(id, { timeoutMs, owner, tenant, clientKey }, start);
   return id;
 }
@@ -80,7 +75,7 @@ export const sessionCommands: BuiltInFamily = {
       name: "SESSION.ATTACH",
       arity: 4,
       // It lacks the flag `grows`, because its client needs a session to delete data. The number of sessions has its own limits.
-      flags: ["write", "fast", "no-multi", "changes-no-keys"],
+      flags: ["write", "fast", "no-multi", "changes-no-keys", "when-suspended"],
       keys: NO_KEYS,
       summary:
         "Raises the generation of a session, so that no ordered command of an earlier generation is applied any more. If the user has no such session, it opens a new one with this time-out. Returns the name of the session, and the number of its last ordered command that has run. The time-out 0 ends the session instead, and returns null.",
@@ -115,7 +110,7 @@ export const sessionCommands: BuiltInFamily = {
     {
       name: "SESSION.CLOSE",
       arity: 2,
-      flags: ["write", "fast"],
+      flags: ["write", "fast", "when-suspended"],
       keys: NO_KEYS,
       summary: "Ends a session and removes its replies. Returns 0 if the session does not exist.",
       syntax: "SESSION.CLOSE session",
@@ -152,7 +147,7 @@ export const sessionCommands: BuiltInFamily = {
     {
       name: "SESSION.KEEP",
       arity: 2,
-      flags: ["write", "fast"],
+      flags: ["write", "fast", "when-suspended"],
       keys: NO_KEYS,
       summary: "Restarts the time-out of a session.",
       syntax: "SESSION.KEEP session",
@@ -222,7 +217,7 @@ export const sessionCommands: BuiltInFamily = {
     {
       name: "SESSION.OPEN",
       arity: -1,
-      flags: ["write", "grows", "fast", "no-multi"],
+      flags: ["write", "grows", "fast", "no-multi", "when-suspended"],
       keys: NO_KEYS,
       summary: "Opens a session and returns its name. Each numbered command of a session is applied at most once.",
       syntax: "SESSION.OPEN [TIMEOUT milliseconds] [KEY public-key]",
@@ -265,7 +260,7 @@ export const sessionCommands: BuiltInFamily = {
     {
       name: "SESSION.RESOLVE",
       arity: 3,
-      flags: ["write", "fast"],
+      flags: ["write", "fast", "when-suspended"],
       keys: NO_KEYS,
       summary:
         "Rejects a number of a session permanently, unless it was applied. Returns its outcome. The number must be within the window of the session.",

@@ -11,15 +11,15 @@ import {
   type RunOptions,
   type Words,
 } from "@quorate/server";
-import { RedisHandler } from "../connection/handler.ts";
-import type { TransactionCommands } from "../connection/transactions.ts";
-import { isAtLimit, isShortage, LinkSession, needsRepeat } from "./link-session.ts";
+import { RedisHandler } from "../../connection/handler.ts";
+import type { TransactionCommands } from "../../connection/transactions.ts";
+import { OK, wholeNumber } from "../replies.ts";
+import type { Route } from "../router.ts";
+import type { ClientView, ServerView } from "../server-command.ts";
+import { isAtLimit, LinkSession, needsRepeat } from "./link-session.ts";
 import { LinkState, type TransactionFacts } from "./link-state.ts";
 import { traitsOf } from "./proxies.ts";
 import { encodeFrame, FRAME, type FrameType, TRAIT } from "./proxy-protocol.ts";
-import { OK, wholeNumber } from "./replies.ts";
-import type { Route } from "./router.ts";
-import type { ClientView, ServerView } from "./server-command.ts";
 
 export interface LinkOutput {
   write(bytes: ByteString): void;
@@ -72,6 +72,7 @@ export class ProxyLink {
     this.#output = output;
     this.#transactions = RedisHandler.of(client.connection).transactions;
     this.state = new LinkState(client, server, this.#transactions);
+    client.blocking.onWait = () => this.#send(FRAME.waiting);
   }
 
   /** Follows a PROXY command if it is an instruction, which gets no reply. Returns whether it is one. */
@@ -161,7 +162,7 @@ export class ProxyLink {
 
   /** Called every second. `isBusy` says that a request waits, or has arrived in part. */
   check(now: number, isBusy: boolean): void {
-    if (isBusy) this.#send(FRAME.beat);
+    if (isBusy) this.#send(this.#client.blocking.isWaiting ? FRAME.waiting : FRAME.beat);
     this.#session?.keep(now);
   }
 
@@ -241,7 +242,6 @@ export class ProxyLink {
       (reply) => {
         if (this.#needsRepeat(reply) || isPassingRefusal(reply) || (generation > 1 && isQuota(reply)))
           return this.leave();
-        if (isShortage(reply)) return this.#send(FRAME.shortage);
         this.#session = reply.kind === "error" ? undefined : session;
         this.#writeRefusal = reply.kind === "error" ? reply.text : NO_NUMBER;
         this.#send(FRAME.attached, this.#session?.id);

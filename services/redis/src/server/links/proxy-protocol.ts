@@ -6,6 +6,14 @@
 // The replica answers with frames: a byte for the type, four bytes for the length, and the content.
 import type { ByteString } from "@quorate/machine";
 
+/**
+ * The version of this protocol, which `PROXY STATUS` and `PROXY LINK` name. Sidecars are not upgraded together with the replicas, so
+ * raise it with each change that the other side would misread.
+ */
+export const LINK_VERSION = "1";
+/** The code of the error with which a replica refuses another version. It must be the same in all versions. */
+export const VERSION_MISMATCH = "NOPROTO ";
+
 export const FRAME = {
   /** The bytes that answer the oldest request. They may be empty, or be several messages. */
   reply: "R",
@@ -23,12 +31,12 @@ export const FRAME = {
   restored: "O",
   /** The name of the attached session; empty if the client can get none. */
   attached: "A",
-  /** In the place of `attached`: the client can get a session only after another one has ended. */
-  shortage: "S",
   /** The addresses of the other members, separated by spaces. */
   members: "M",
   /** A sign of life, once a second while a request waits. */
   beat: "B",
+  /** The oldest request has found nothing, and waits for a key. From then on, this frame replaces `beat`. */
+  waiting: "W",
   /**
    * The last frame of a link whose unanswered requests the proxy must repeat on another link. `1` if the link has only reached a
    * limit of the session, and otherwise `0`.
@@ -82,6 +90,19 @@ export const TRAIT = {
 
 /** The answer of a replica about itself. A `slow` replica believes that it has a quorum, but its reads or writes wait. */
 export type Readiness = "ready" | "slow" | "unready";
+
+/** The answer to `PROXY STATUS`. */
+export type Status = readonly [
+  clusterId: string,
+  member: string,
+  readiness: Readiness,
+  /** A replica that applies a backlog is ready, but `behind`. */
+  lag: "current" | "behind",
+  /** A random id that changes with each start of the replica. */
+  runId: string,
+  /** The id of the cluster from which this one was restored or recovered; empty if there is none. */
+  restoredFrom: string,
+];
 
 /** The time-out of a proxy's session. It exceeds the longest wait for large commands. */
 export const SESSION_MS = 120_000;
