@@ -19,7 +19,7 @@ describe("on Windows", () => {
     },
   );
 
-  it.each(["plan", "local --help"])("quorate %s works", async (words) => {
+  it.each(["plan --members 3", "local --help"])("quorate %s works", async (words) => {
     usePlatform("win32");
     expect(await run(...words.split(" "))).toMatchObject({ code: EXIT.ok, stderr: "" });
   });
