@@ -1,10 +1,13 @@
-import { mkdirSync, readdirSync } from "node:fs";
+import { mkdirSync, readdirSync, renameSync } from "node:fs";
 import { join, relative } from "node:path";
+import { setImmediate as nextTurn } from "node:timers/promises";
 import { temporaryDirectory, usePlatform } from "@quorate/test-kit";
 import { expect, it } from "vitest";
 import { lockDirectory } from "./directory-lock.ts";
 
-it.each([...new Set([process.platform, "darwin" as const])])(
+const PLATFORMS = [...new Set([process.platform, "darwin" as const])];
+
+it.each(PLATFORMS)(
   "a directory with a long path has one owner at a time on %s, and its lock leaves no file behind",
   async (platform) => {
     const directory = join(temporaryDirectory("lock"), "a long name 名字 ".repeat(12));
@@ -19,3 +22,25 @@ it.each([...new Set([process.platform, "darwin" as const])])(
     }
   },
 );
+
+it.each(PLATFORMS)("only one of several contenders takes over a stale lock on %s", async (platform) => {
+  const directory = temporaryDirectory("lock");
+  const [lock, kept] = [join(directory, "lock"), join(directory, "kept")];
+  usePlatform(platform);
+  const lockAfter = async (turns: number): Promise<() => Promise<void>> => {
+    for (let turn = 0; turn < turns; turn++) await nextTurn();
+    return await lockDirectory(directory);
+  };
+  let unlock = await lockDirectory(directory);
+  for (let round = 0; round < 50; round++) {
+    // The socket closes and its file stays, as after a crash.
+    renameSync(lock, kept);
+    await unlock();
+    renameSync(kept, lock);
+    const results = await Promise.allSettled(Array.from({ length: 8 }, (_, nth) => lockAfter(nth * (round % 4))));
+    const owners = results.filter((result) => result.status === "fulfilled");
+    expect(owners).toHaveLength(1);
+    unlock = owners[0]!.value;
+  }
+  await unlock();
+});
