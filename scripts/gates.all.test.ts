@@ -1,6 +1,6 @@
 // `.ci/run` or `.ci/run rest` starts every test file, and the nightly workflow every campaign.
 import { execFile, spawnSync } from "node:child_process";
-import { readFileSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
 import { join, posix, relative } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
@@ -45,6 +45,11 @@ it(".ci/run has the files that notice the mutations, the README's commands and t
     "scripts/pack.all.test.ts",
   ];
   expect(kept.filter((path) => !TESTS.includes(path) || partOf(ROOT, path) === "rest")).toEqual([]);
+});
+
+it(".ci/run names only paths that exist, because Vitest ignores a filter without a match", () => {
+  const paths = read(".ci/run").match(/\b(packages|scripts)\/[\w./-]+/g)!;
+  expect(paths.filter((path) => !existsSync(join(ROOT, path)))).toEqual([]);
 });
 
 it("npm test has the tests of the servers and the cluster with each protocol", () => {

@@ -48,7 +48,6 @@ export const FIRST_CHECK = [
 export const REST = [
   // Examples, and the tests of benchmarks.
   "bench/cluster/background.",
-  "bench/cluster/failover.",
   "bench/cluster/size.",
   "bench/compare/",
   "bench/latency.",
@@ -69,7 +68,7 @@ export const REST = [
   "packages/console/test/browser/stake.",
   "packages/console/test/browser/votes.",
   // Third-party programs.
-  "packages/node/test/deploy/",
+  "packages/node/test/deploy/proxies.",
   "scripts/pack-lint.",
   "scripts/prometheus.",
   "services/ledger/test/programs/tools.",
@@ -86,15 +85,10 @@ export const REST = [
   "packages/node/test/cli/etcd-pages.",
   "packages/node/test/cli/guides.",
   "packages/node/test/cli/one-cluster.",
-  "packages/node/test/cli/stake-page.",
   "packages/node/test/embedding/docs.",
   "packages/node/test/levels/compare-builds.",
-  "packages/node/test/members/transfer.",
   "packages/node/test/members/verbs.",
   "packages/sim/src/cli/main.",
-  "services/ledger/test/cli.",
-  "services/ledger/test/ledger-migration.",
-  "services/ledger/test/stake-cli.",
 ];
 
 /** The folders whose tests check all commands or all rules, of which the size `small` takes only a sample. */
@@ -105,7 +99,7 @@ const COUNTS = "bench/counts/counts.all.test.ts";
 const isIn = (list, path) => list.some((start) => path.startsWith(start));
 const isQuick = (path) => !path.endsWith(".all.test.ts");
 
-/** Returns the files that `npm test` runs if its arguments select none. */
+/** Returns the files that `npm test` runs without arguments. */
 export function firstCheckOf(root) {
   return testsIn(root, "").filter((path) => isQuick(path) && (path.includes("/src/") || isIn(FIRST_CHECK, path)));
 }

@@ -5,7 +5,7 @@ import { performance } from "node:perf_hooks";
 import { Duplex } from "node:stream";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { connect as connectTls, createServer as createTlsServer, type TLSSocket } from "node:tls";
-import { atEnd, atScale, waitUntil } from "@quorate/test-kit";
+import { atEnd, waitUntil } from "@quorate/test-kit";
 import { describe, expect, it, vi } from "vitest";
 import { Gate, gatedClient } from "../src/gate/gate.ts";
 import { Turns } from "../src/gate/turns.ts";
@@ -96,7 +96,7 @@ describe("a parser behind the gate", () => {
   });
 
   // A test for the size `all` makes the CI run this file on the newest Node.js. The tests of the servers cover the oldest.
-  it.runIf(atScale("all"))("cannot bypass it with HTTP/1.1 of Node.js", async () => {
+  it("cannot bypass it with HTTP/1.1 of Node.js", async () => {
     const { pair, reasons } = await openGate({
       hasUsers: true,
       server: createHttpServer((request) => request.resume()),

@@ -12,7 +12,7 @@ const VERBS_WITHOUT_FILES = [
   "member",
   "plan",
   "proxy",
-  "stake",
+
   "status",
   "vote",
 ];
@@ -23,7 +23,10 @@ export const TESTED_NODE_VERSIONS: readonly number[] = [20, 22, 24, 26];
 /** Throws on Windows if the verb may store data. Node.js can neither sync a directory there, nor lock one with a socket. */
 export function checkPlatform(verb: string): void {
   if (process.platform !== "win32" || VERBS_WITHOUT_FILES.includes(verb)) return;
-  throw new StorageError("configuration", `Quorate cannot store data on Windows; run quorate ${verb} inside WSL 2`);
+  throw new StorageError(
+    "configuration",
+    `quorate ${verb} may store data, so it does not run on Windows; run it inside WSL 2`,
+  );
 }
 
 /** Warns about an untested major version, because the servers replace methods of Node.js's sockets, which a version may bypass. */
