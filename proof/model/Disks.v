@@ -43,8 +43,9 @@ Inductive DiskRun : disk -> Prop :=
 | disk_start : DiskRun (Disk [] initial [])
 | disk_step d e : DiskRun d -> Writes d e -> DiskRun e.
 
-(* Member m has the disk d, and has cast on it all its votes for blocks that have w in their history. No such vote is
-   older than w. So this holds for each honest member that has lost no disk since w was made. *)
+(* Member m has the disk d, and has cast on it all its votes for blocks that have w in their history. In the engine, no
+   such vote is older than w (rule 3). So this holds for each honest member that has lost no disk since w was made. That
+   step is not proved: no theorem derives a `DiskRun` from a `CrashRun` or a `ByzantineRun`. *)
 Definition KeptDiskSince w m d := DiskRun d /\
   forall v z, G v -> author v = m -> G z -> VotesFor (round z) (author z) v -> Reaches G z w -> In v (votesCast d).
 End Disks.

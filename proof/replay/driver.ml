@@ -19,10 +19,11 @@ let replay_epoch () =
   let block () = blocks.(int ()) in
   for _ = 1 to int () do
     let m, replica = processes.(int ()) in
+    let own_block () = let b = block () in Replica.check_votes replica b; b in
     match word () with
     | "start" -> let found = int () in Members.start members m ~found ~recovers:(flag ())
-    | "make" -> Members.perform members m (Make (block ()))
-    | "ride" -> let rider = block () in Members.perform members m (Ride (rider, block ()))
+    | "make" -> Members.perform members m (Make (own_block ()))
+    | "ride" -> let rider = own_block () in Members.perform members m (Ride (rider, own_block ()))
     | "sync" -> Members.perform members m Sync
     | "sign" -> Members.sign members m (block ())
     | "answer" -> Members.answer members m (int ())

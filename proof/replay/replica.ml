@@ -32,6 +32,15 @@ let accept t b =
   t.highest <- Int.max t.highest b.round;
   if is_above_horizon t b.round && isUnordered t.state.log b then t.unordered <- b :: t.unordered
 
+(* Rule 3: the new block b votes only for accepted blocks, and for those of its own member. Agreement does not need
+   that, so Members.v allows any vote, but `cast_votes` of Disks.v relies on it. *)
+let check_votes t b =
+  let check round a =
+    if memberOf t.committee a <> memberOf t.committee b.author && not (By_name.mem t.dag (round, a)) then
+      refuse "%s votes for %s, which its member has not accepted" (print_block b) (print_name (round, a)) in
+  List.iter (check (b.round - 1)) b.strongParents;
+  List.iter (check b.round) b.sameRoundVotes
+
 let expire t = t.unordered <- List.filter (fun b -> is_above_horizon t b.round) t.unordered
 
 let restore t commits =
