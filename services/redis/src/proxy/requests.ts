@@ -112,6 +112,8 @@ export class Requests {
   /** Returns all that the link may get now. */
   takeOutput(): ByteString {
     const link = this.#link;
+    // This does not wait for a request, because the application may go on with another connection.
+    if (link.session === "none" && this.#hasOpenNumbers) return this.#attach();
     let output = this.#session === undefined ? this.release() : "";
     for (let next = link.isNumbering ? -1 : 0; link.sent < this.count && link.session !== "attaching"; ) {
       const request = this.#queue[link.sent]!;
@@ -122,7 +124,7 @@ export class Requests {
         request.bytes = instruction("FAIL");
       }
       const needsNumber = has(request, TRAIT.writes) || request.sequence > 0 || link.writes > 0;
-      if (link.session === "none" && (needsNumber || this.#hasOpenNumbers)) return output + this.#attach();
+      if (link.session === "none" && needsNumber) return output + this.#attach();
       if (needsNumber && link.session === "attached") request.sequence ||= ++this.#session!.sequence;
       if (request.sequence !== next)
         output += instruction("NUMBER", request.sequence, this.#session?.acknowledged ?? 0);

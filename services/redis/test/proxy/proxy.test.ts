@@ -211,6 +211,22 @@ describe("the proxy", () => {
     expect(await ask(client, "INCR n")).toBe(":2");
   });
 
+  it("resolves a write that it has given up, even if the client then stays idle", async () => {
+    const test = await openTestProxy();
+    const { direct, limit, links, replica } = test;
+    const client = await withOpenWrite(test, "requests");
+    replica.refuse("no-quorum");
+    limit({ waitMs: 1 });
+    expect(await client.reply()).toMatch(/^-INDETERMINATE/);
+    limit({ waitMs: Infinity });
+    const count = replica.submissions.length;
+    replica.refuse(undefined);
+    await waitUntil(() => replica.submissions.length > count);
+    links[0]!.deliverLate();
+    await waitUntil(() => replica.submissions.some(({ words }) => String(words[0]) === "INCRBY"));
+    expect([await ask(direct, "INCR n"), await ask(client, "INCR n")]).toEqual([":2", ":3"]);
+  });
+
   it("runs the commands of a client that has closed its side, but keeps none of them through an outage", async () => {
     const { connect, direct, proxy, replica } = await openTestProxy();
     const sendAndClose = async (): Promise<string> => {
