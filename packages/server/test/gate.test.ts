@@ -95,7 +95,6 @@ describe("a parser behind the gate", () => {
     expect([parse.mock.calls.length, client.hasWaitingInput]).toEqual([1, false]);
   });
 
-  // A test for the size `all` makes the CI run this file on the newest Node.js. The tests of the servers cover the oldest.
   it("cannot bypass it with HTTP/1.1 of Node.js", async () => {
     const { pair, reasons } = await openGate({
       hasUsers: true,

@@ -12,7 +12,6 @@ const VERBS_WITHOUT_FILES = [
   "member",
   "plan",
   "proxy",
-
   "status",
   "vote",
 ];

@@ -1,8 +1,10 @@
 import { mkdirSync, readdirSync, renameSync } from "node:fs";
+import { Socket } from "node:net";
 import { join, relative } from "node:path";
 import { setImmediate as nextTurn } from "node:timers/promises";
+import { inspect } from "node:util";
 import { temporaryDirectory, usePlatform } from "@quorate/test-kit";
-import { expect, it } from "vitest";
+import { expect, it, onTestFinished, vi } from "vitest";
 import { lockDirectory } from "./directory-lock.ts";
 
 const PLATFORMS = [...new Set([process.platform, "darwin" as const])];
@@ -43,4 +45,21 @@ it.each(PLATFORMS)("only one of several contenders takes over a stale lock on %s
     unlock = owners[0]!.value;
   }
   await unlock();
+});
+
+it("a contender does not remove a lock that another one takes just after the old owner has left", async () => {
+  const directory = temporaryDirectory("lock");
+  const [lock, hidden] = [join(directory, "lock"), join(directory, "hidden")];
+  onTestFinished(await lockDirectory(directory));
+  const { connect } = Socket.prototype;
+  let probes = 0;
+  // The lock is absent during both probes of the contender, and has a live owner before and after them.
+  const spy = vi.spyOn(Socket.prototype, "connect").mockImplementation(function (this: Socket, ...parameters) {
+    if (!inspect(parameters).includes("/lock")) return connect.apply(this, parameters);
+    if (++probes === 1) renameSync(lock, hidden);
+    if (probes === 2) this.once("error", () => renameSync(hidden, lock));
+    return connect.apply(this, parameters);
+  });
+  onTestFinished(() => spy.mockRestore());
+  await expect(lockDirectory(directory)).rejects.toMatchObject({ code: "data-directory-in-use" });
 });
