@@ -5,7 +5,7 @@ export interface RequestHead {
   readonly method: string;
   /** The path with the query. It is empty for CONNECT. */
   readonly target: string;
-  /** The headers as in HTTP/1.1: `host` has the authority, and the values of a repeated name are joined. */
+  /** The headers as in HTTP/1.1: `host` has the authority, and the values of a repeated name are joined. Numeric names are omitted. */
   readonly headers: Record<string, string>;
   /** The size of the decoded headers. */
   readonly bytes: number;
@@ -18,6 +18,8 @@ const PSEUDO_NAMES = [":method", ":scheme", ":path", ":authority"];
 const NAMES_OF_HTTP1 = new Set(["connection", "keep-alive", "proxy-connection", "transfer-encoding", "upgrade"]);
 const NAME = /^[!#$%&'*+.^_`|~\da-z-]+$/;
 const INVALID_IN_VALUE = /[\0\n\r]|^[ \t]|[ \t]$/;
+/** V8 stores such a name as an index of an array, so that two short headers can take 30 kB. */
+const NUMERIC_NAME = /^\d+$/;
 const LENGTH = /^\d{1,15}$/;
 
 /** Whether a field is valid, and is no pseudo-header. */
@@ -40,6 +42,7 @@ export function readRequestHead(fields: readonly Field[], bytes: number, hasBody
     } else {
       if (!isRegular(field)) return undefined;
       hasRegular = true;
+      if (NUMERIC_NAME.test(name)) continue;
       const earlier = headers[name];
       headers[name] = earlier === undefined ? value : `${earlier}${name === "cookie" ? ";" : ","} ${value}`;
     }

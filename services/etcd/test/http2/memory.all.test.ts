@@ -1,5 +1,6 @@
 // Compares the memory that connections report with the memory that they really keep.
-import { usedBytes } from "@quorate/test-kit";
+import { createRng } from "@quorate/sim";
+import { SEED, usedBytes } from "@quorate/test-kit";
 import { expect, it } from "vitest";
 import {
   data,
@@ -28,6 +29,9 @@ let names = 0;
 const newFields = (count: number, encode: typeof field): Buffer =>
   join(...Array.from({ length: count }, () => encode(`n${(names++).toString(36)}`, "ab")));
 
+const rng = createRng(SEED);
+const randomField = (): Buffer => field(rng.integer(2000).toString(rng.pick([10, 36])), "");
+
 /** Returns a connection whose server keeps all headers, reads no body, and answers with short views of large buffers. */
 function stalledHost(): TestHost {
   const host = new TestHost((head, stream) => {
@@ -51,6 +55,8 @@ it.each<[string, () => Buffer]>([
       ),
   ],
   ["many short headers", () => headers(1, POST, newFields(350, field))],
+  ["numbers as header names", () => headers(1, POST, field("1023", ""), field("2570", ""))],
+  ["random header names", () => streams(20, (id) => headers(id, POST, ...Array.from({ length: 6 }, randomField)))],
   ["a repeated header", () => headers(1, POST, tableField("a", "b"), repeat(NEWEST_ENTRY, 450))],
   ["a full table", () => join(headers(1, POST, newFields(120, tableField)), reset(1))],
   ["an unfinished frame", () => data(1, Buffer.alloc(16_000)).subarray(0, -1)],
