@@ -36,6 +36,13 @@ const OUTPUT_BYTES_MAX = 512 * STREAMS_MAX;
 const VISITS_PER_FRAME = 16;
 const VISITS_MAX = 16 * STREAMS_MAX;
 
+/**
+ * V8 hashes integers without a secret, so a client could choose stream IDs that all share one bucket of a map. A secret factor
+ * prevents that. The factor is odd, so different IDs have different keys.
+ */
+const KEY_FACTOR = crypto.getRandomValues(new Int32Array(1))[0]! | 1;
+const keyOf = (streamId: number): number => Math.imul(streamId, KEY_FACTOR);
+
 export interface ConnectionHost {
   readonly hold: Hold;
   /** Gets a new request. It may use the stream, but not the connection. */
@@ -80,7 +87,7 @@ export class Http2Connection {
     this.#sender = new Sender(hold, onOutput);
     this.#block = new GrowingBuffer(hold);
     const onClosed = (id: number): void => {
-      this.#streams.delete(id);
+      this.#streams.delete(keyOf(id));
       if (this.isOver) onOutput();
     };
     this.#parts = { sender: this.#sender, hold, initialWindow: DEFAULT_WINDOW, onClosed };
@@ -179,7 +186,7 @@ export class Http2Connection {
   #find(id: number): Stream | undefined {
     if (id % 2 === 0) throw violation(`the stream ID ${id} is even; a client must use odd IDs`);
     if (id > this.#highestId) throw violation(`stream ${id} is idle; send HEADERS first`);
-    return this.#streams.get(id);
+    return this.#streams.get(keyOf(id));
   }
 
   /**
@@ -251,7 +258,7 @@ export class Http2Connection {
     else if (this.#finalId !== undefined || this.#streams.size >= STREAMS_MAX) this.#sender.reset(id, "REFUSED_STREAM");
     else {
       const stream = new Stream(id, head, this.#parts);
-      this.#streams.set(id, stream);
+      this.#streams.set(keyOf(id), stream);
       this.#host.onRequest(head, stream);
     }
   }

@@ -33,6 +33,7 @@ import {
   uint32,
   windowUpdate,
 } from "../http2/raw-frames.ts";
+import { TestHost } from "../http2/test-host.ts";
 import { openServer, WITHOUT_TABLE } from "./open-server.ts";
 
 const MEMORY_BYTES = 16_000_000;
@@ -278,4 +279,32 @@ it("a client that keeps its socket open after an error is disconnected", async (
     return attacker.socket.destroyed;
   });
   expect([errorsIn(attacker.frames), attacker.overload]).toEqual([["GOAWAY PROTOCOL_ERROR"], undefined]);
+});
+
+/** The hash that a `Map` of V8 has for an integer. */
+function hashOf(integer: number): number {
+  const first = ~integer + (integer << 15);
+  const second = Math.imul(first ^ (first >>> 12), 5);
+  const third = Math.imul(second ^ (second >>> 4), 2057);
+  return third ^ (third >>> 16);
+}
+
+/** Opens 8,000 streams with chosen IDs, and returns the least CPU time of several floods on the first stream. */
+function costOfFlood(isChosen: (id: number) => boolean): number {
+  const ids: number[] = [];
+  for (let id = 1; ids.length < 8000; id += 2) if (isChosen(id)) ids.push(id);
+  const host = new TestHost();
+  host.send(HANDSHAKE, Buffer.concat(ids.map((id) => headers(id, POST))));
+  const costs = Array.from({ length: 4 }, () => {
+    const before = process.cpuUsage();
+    expect(errorsIn(host.exchange(repeat(data(ids[0]!), 40_000)))).toEqual([]);
+    const { system, user } = process.cpuUsage(before);
+    return system + user;
+  });
+  return Math.min(...costs);
+}
+
+it("stream IDs with the same hash do not multiply the work for a frame", () => {
+  const usual = costOfFlood(() => true);
+  expect(costOfFlood((id) => (hashOf(id) & 4095) === 0)).toBeLessThan(10 * usual);
 });
