@@ -126,6 +126,14 @@ export class GatedClient implements MemoryUser, WaitingInput {
     });
   }
 
+  /**
+   * Resolves in a turn of this client's owner, for work that no new input starts. The promises that then run count as time of
+   * that turn. It also resolves if the connection has closed.
+   */
+  nextTurn(): Promise<void> {
+    return new Promise((resolve) => this.#parts.turns.add({ takeTurn: () => resolve() }, `long ${this.owner}`));
+  }
+
   /** Adds to the memory that the server keeps for this client, or subtracts from it. This may close any client, also this one. */
   hold(bytes: number): void {
     this.#heldBytes += bytes;

@@ -133,7 +133,7 @@ export class Call implements StreamListener {
     return !this.isCongested && (this.hasRequest || this.#hasAllInput) && !this.isOver;
   }
 
-  /** Resolves when `next` can return without waiting. */
+  /** Resolves when `take` may be called. */
   async arrived(): Promise<void> {
     while (!this.#hasNext) await this.#changed();
   }
@@ -144,6 +144,8 @@ export class Call implements StreamListener {
    */
   async next<Request>(): Promise<Request | undefined> {
     while (!this.#hasNext) await this.#changed();
+    // One frame can release the backlogs of all calls of a connection.
+    if (this.#isPaused) await this.client.gated.nextTurn();
     return this.take();
   }
 

@@ -4,7 +4,7 @@ import { connect } from "node:net";
 import { atEnd, waitUntil } from "@quorate/test-kit";
 import { afterEach, beforeAll, expect, it, vi } from "vitest";
 import { encodeHeaders } from "../../src/http2/hpack.ts";
-import { CALL_BYTES } from "../../src/server/call.ts";
+import { CALL_BYTES, Call } from "../../src/server/call.ts";
 import { frameHead } from "../../src/wire/frames.ts";
 import { METHODS } from "../../src/wire/schema.ts";
 import { TestClient } from "../client.ts";
@@ -307,4 +307,44 @@ function costOfFlood(isChosen: (id: number) => boolean): number {
 it("stream IDs with the same hash do not multiply the work for a frame", () => {
   const usual = costOfFlood(() => true);
   expect(costOfFlood((id) => (hashOf(id) & 4095) === 0)).toBeLessThan(10 * usual);
+});
+
+/** Counts work, and remembers the most that one iteration of the event loop has had. */
+class WorkMeter {
+  total = 0;
+  mostAtOnce = 0;
+  #atOnce = 0;
+
+  add(amount: number): void {
+    if (this.#atOnce === 0) setImmediate(() => (this.#atOnce = 0));
+    this.total += amount;
+    this.#atOnce += amount;
+    this.mostAtOnce = Math.max(this.mostAtOnce, this.#atOnce);
+  }
+}
+
+it("requests that wait behind unread responses take turns when one frame releases them all", async () => {
+  const [calls, requests] = [30, 3000];
+  const attacker = await new Attacker().signIn();
+  const { path, request } = METHODS.get("Watch")!;
+  const create = request.encode({ createRequest: { key: join("watched") } }).finish();
+  const watch = (id: number): Buffer =>
+    join(headers(id, grpc(path), token), data(id, frameHead(create.length), create));
+  await attacker.send(OPEN_WINDOWS, initialWindow(0), streams(calls, watch, 3));
+  await waitUntil(async () => (await opened.metric("watchers")) === calls);
+  await other.put("watched", "x".repeat(66_000));
+  await waitUntil(
+    async () => (await opened.metric("watch_lag_revisions")) === 0 && gate().memory.bytes > calls * 66_000,
+  );
+  await attacker.send(streams(calls, (id) => data(id, repeat(frameHead(0), requests)), 3));
+  const meter = new WorkMeter();
+  const { take } = Call.prototype;
+  atEnd(() => void (Call.prototype.take = take));
+  Call.prototype.take = function <Request>(this: Call) {
+    meter.add(1);
+    return take.call(this) as Request;
+  };
+  await attacker.send(initialWindow(1_000_000));
+  await waitUntil(() => meter.total === calls * requests);
+  expect(meter.mostAtOnce).toBeLessThan(meter.total / 2);
 });
