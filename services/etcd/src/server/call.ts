@@ -80,11 +80,10 @@ export class Call implements StreamListener {
   readonly needsLeader: boolean;
   /** The monotonic time at which the client stops waiting. */
   readonly dueAt: number;
-  /** Whether the call has ended, because the server has finished it with a gRPC status, or because the client has disconnected. */
-  isOver = false;
   readonly #protocol: Protocol;
   #waiting: Buffer[] = [];
   #listeners: (() => void)[] = [];
+  #isStopped = false;
   #hasAllInput = false;
   #isPaused = false;
   /** Wakes the method's handler while it waits for something to happen in this call, such as a new request or a drained output. */
@@ -110,6 +109,14 @@ export class Call implements StreamListener {
     client.begin(method.name);
     this.hold(CALL_BYTES);
     protocol.stream.listen(this);
+  }
+
+  /**
+   * Whether the call has ended, because the server has finished it with a gRPC status, or because the client has disconnected.
+   * A closed socket ends the call before its stream closes, because the client's memory no longer counts.
+   */
+  get isOver(): boolean {
+    return this.#isStopped || this.client.socket.destroyed;
   }
 
   get format(): string {
@@ -328,8 +335,8 @@ export class Call implements StreamListener {
   }
 
   #stop(): void {
-    if (this.isOver) return;
-    this.isOver = true;
+    if (this.#isStopped) return;
+    this.#isStopped = true;
     this.#waiting = [];
     // The rest of the input is discarded.
     if (this.#isPaused) this.#pause(false);

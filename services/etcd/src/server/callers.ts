@@ -68,7 +68,7 @@ class CallOrigin implements ReadOrigin {
   }
 }
 
-/** A call can end several turns of the event loop after its socket. */
+/** A request for metrics has no `Call`, so only its socket tells that it has ended. */
 const isAbandoned = (call: Waiter): boolean => call.isOver || call.client.socket.destroyed;
 
 interface Token {

@@ -5,6 +5,7 @@ import { atEnd, waitUntil } from "@quorate/test-kit";
 import { afterEach, beforeAll, expect, it, vi } from "vitest";
 import { encodeHeaders } from "../../src/http2/hpack.ts";
 import { CALL_BYTES, Call } from "../../src/server/call.ts";
+import { Grpc } from "../../src/server/grpc.ts";
 import { frameHead } from "../../src/wire/frames.ts";
 import { METHODS } from "../../src/wire/schema.ts";
 import { TestClient } from "../client.ts";
@@ -347,4 +348,21 @@ it("requests that wait behind unread responses take turns when one frame release
   await attacker.send(initialWindow(1_000_000));
   await waitUntil(() => meter.total === calls * requests);
   expect(meter.mostAtOnce).toBeLessThan(meter.total / 2);
+});
+
+it("the server encodes no further response for a client that the gate has closed", async () => {
+  const attacker = await new Attacker().signIn();
+  await other.put("kept", "x".repeat(LARGE_BYTES));
+  opened.replica.hold();
+  const put = { key: join("kept"), ignoreValue: true, prevKv: true };
+  await attacker.send(
+    initialWindow(0),
+    streams(60, (id) => call(id, "Put", put), 3),
+  );
+  const encode = vi.spyOn(Grpc.prototype, "encode");
+  atEnd(() => encode.mockRestore());
+  opened.replica.release();
+  await waitUntil(async () => (await opened.metric("calls")) === 0);
+  expect(attacker.overload).toBe("memory");
+  expect(encode.mock.calls.length).toBeLessThanOrEqual(MEMORY_BYTES / LARGE_BYTES);
 });
