@@ -7,6 +7,8 @@ import type { Client } from "./clients.ts";
 
 /** The time for which a client may keep its socket after the connection is over, to read the last frames. */
 const LINGER_MS = 2000;
+/** The output after which a connection waits for a turn. Writes to a fast reader finish without an iteration of the event loop. */
+const TURN_BYTES = 4 * 1024 * 1024;
 
 export interface Http2SocketHost extends Pick<ConnectionHost, "onRequest"> {
   /** Called for an unexpected exception, which has closed the socket. */
@@ -18,6 +20,7 @@ export class Http2Socket {
   readonly #host: Http2SocketHost;
   readonly #connection: Http2Connection;
   #output: "idle" | "scheduled" | "writing" = "idle";
+  #bytesInTurn = 0;
   #lingering: NodeJS.Timeout | undefined;
 
   constructor(client: Client, host: Http2SocketHost) {
@@ -52,6 +55,8 @@ export class Http2Socket {
     this.#output = bytes.length === 0 ? "idle" : "writing";
     if (bytes.length > 0) {
       const { byteLength } = bytes.buffer;
+      this.#bytesInTurn += bytes.length;
+      if (this.#bytesInTurn > TURN_BYTES) this.#waitForTurn();
       socket.write(bytes, () => {
         gated.hold(-byteLength);
         this.#run(() => this.#write());
@@ -62,6 +67,14 @@ export class Http2Socket {
       this.#connection.close();
       socket.end();
     }
+  }
+
+  /** Holds back the next write. It waits in the socket, so that the client does not look idle. */
+  #waitForTurn(): void {
+    const { gated, socket } = this.#client;
+    this.#bytesInTurn = 0;
+    socket.cork();
+    void gated.nextTurn().then(() => socket.uncork());
   }
 
   #run(step: () => void): void {

@@ -1,6 +1,6 @@
 // The attacks that have harmed other servers of HTTP/2. Another user writes and reads during each attack and after it, and no
 // memory stays in the account.
-import { connect } from "node:net";
+import { connect, Socket } from "node:net";
 import { atEnd, waitUntil } from "@quorate/test-kit";
 import { afterEach, beforeAll, expect, it, vi } from "vitest";
 import { encodeHeaders } from "../../src/http2/hpack.ts";
@@ -365,4 +365,25 @@ it("the server encodes no further response for a client that the gate has closed
   await waitUntil(async () => (await opened.metric("calls")) === 0);
   expect(attacker.overload).toBe("memory");
   expect(encode.mock.calls.length).toBeLessThanOrEqual(MEMORY_BYTES / LARGE_BYTES);
+});
+
+it("responses take turns even if the socket never fills", async () => {
+  const attacker = await new Attacker().signIn();
+  await attacker.send(
+    initialWindow(0),
+    streams(28, (id) => call(id, "Range", { key: join("large") }), 3),
+  );
+  await waitUntil(() => gate().memory.bytes > 28 * LARGE_BYTES);
+  const meter = new WorkMeter();
+  const { _write } = Socket.prototype;
+  // A reader in this process cannot read while the server writes.
+  const write = vi.spyOn(Socket.prototype, "_write").mockImplementation(function (this: Socket, bytes, encoding, done) {
+    if (this.remotePort !== attacker.socket.localPort) return _write.call(this, bytes, encoding, done);
+    meter.add(bytes.length);
+    done();
+  });
+  atEnd(() => write.mockRestore());
+  attacker.socket.write(OPEN_WINDOWS);
+  await waitUntil(() => meter.total > 28 * LARGE_BYTES);
+  expect(meter.mostAtOnce).toBeLessThan(20 * LARGE_BYTES);
 });
