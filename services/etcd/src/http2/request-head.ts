@@ -53,6 +53,7 @@ export function readRequestHead(fields: readonly Field[], bytes: number, hasBody
   if (!method || !hasTarget || (length !== undefined && !LENGTH.test(length))) return undefined;
   const contentLength = length === undefined ? undefined : Number(length);
   if (contentLength && !hasBody) return undefined;
-  if (authority !== undefined) headers["host"] = authority;
+  // As in HTTP/1.1, a request without an authority has an empty host. Only HTTP/1.0 may omit that header.
+  headers["host"] = authority ?? headers["host"] ?? "";
   return { method, target: path ?? "", headers, bytes, hasBody, contentLength };
 }

@@ -154,7 +154,7 @@ describe.each<[string, Record<string, Buffer>]>([
     // The client may have sent these frames before it got the reset. They still change the table.
     const late = join(data(1, "a"), windowUpdate(1, 1), lastHeaders(1, tableField("late", "1")), reset(1));
     expect(host.exchange(late, headers(3, POST, NEWEST_ENTRY))).toEqual([]);
-    expect(heads.at(-1)!.headers).toEqual({ late: "1" });
+    expect(heads.at(-1)!.headers).toEqual({ host: "", late: "1" });
   });
 });
 

@@ -387,3 +387,10 @@ it("responses take turns even if the socket never fills", async () => {
   await waitUntil(() => meter.total > 28 * LARGE_BYTES);
   expect(meter.mostAtOnce).toBeLessThan(20 * LARGE_BYTES);
 });
+
+it("a request without an authority does not skip the check of its site", async () => {
+  const attacker = new Attacker();
+  await attacker.send(headers(1, get("/metrics"), token, field("origin", "http://example.com")));
+  await waitUntil(() => bodyIn(attacker.frames).length > 0);
+  expect(String(bodyIn(attacker.frames))).toContain("is not a name of this replica");
+});
