@@ -104,6 +104,23 @@ describe("a parser behind the gate", () => {
   });
 });
 
+it("quick steps of work do not each wait for a slice of their owner's input", async () => {
+  const { client, far, near } = await (await openGate()).pair();
+  client.readAhead(true);
+  far.write(BYTES);
+  await waitUntil(() => client.bytes > BYTES.length / 2);
+  let slices = 0;
+  // Each slice takes a millisecond, and nothing else takes time.
+  const clock = vi.spyOn(performance, "now").mockImplementation(() => slices);
+  atEnd(() => clock.mockRestore());
+  near.on("data", () => slices++);
+  await once(near, "data");
+  await client.nextTurn();
+  const before = slices;
+  for (let step = 0; step < 100; step++) await client.nextTurn();
+  expect([slices, client.hasWaitingInput]).toEqual([before, true]);
+});
+
 it.each(["a broken record", "a second handshake"])("a TLS connection is closed after %s", async (fault) => {
   const { address, pair } = await openGate({ server: tlsServer() });
   const tcp = connect(address).on("error", ignore);

@@ -131,7 +131,8 @@ export class GatedClient implements MemoryUser, WaitingInput {
    * that turn. It also resolves if the connection has closed.
    */
   nextTurn(): Promise<void> {
-    return new Promise((resolve) => this.#parts.turns.add({ takeTurn: () => resolve() }, `long ${this.owner}`));
+    // In a lane of input, each small step would wait for a slice of every busy connection of the owner.
+    return new Promise((resolve) => this.#parts.turns.add({ takeTurn: () => resolve() }, `work ${this.owner}`));
   }
 
   /** Adds to the memory that the server keeps for this client, or subtracts from it. This may close any client, also this one. */
