@@ -1,10 +1,11 @@
 // The attacks that have harmed other servers of HTTP/2. Another user writes and reads during each attack and after it, and no
 // memory stays in the account.
-import { connect } from "node:net";
+import { connect, Socket } from "node:net";
 import { atEnd, waitUntil } from "@quorate/test-kit";
 import { afterEach, beforeAll, expect, it, vi } from "vitest";
 import { encodeHeaders } from "../../src/http2/hpack.ts";
-import { CALL_BYTES } from "../../src/server/call.ts";
+import { CALL_BYTES, Call } from "../../src/server/call.ts";
+import { Grpc } from "../../src/server/grpc.ts";
 import { frameHead } from "../../src/wire/frames.ts";
 import { METHODS } from "../../src/wire/schema.ts";
 import { TestClient } from "../client.ts";
@@ -33,6 +34,7 @@ import {
   uint32,
   windowUpdate,
 } from "../http2/raw-frames.ts";
+import { TestHost } from "../http2/test-host.ts";
 import { openServer, WITHOUT_TABLE } from "./open-server.ts";
 
 const MEMORY_BYTES = 16_000_000;
@@ -278,4 +280,117 @@ it("a client that keeps its socket open after an error is disconnected", async (
     return attacker.socket.destroyed;
   });
   expect([errorsIn(attacker.frames), attacker.overload]).toEqual([["GOAWAY PROTOCOL_ERROR"], undefined]);
+});
+
+/** The hash that a `Map` of V8 has for an integer. */
+function hashOf(integer: number): number {
+  const first = ~integer + (integer << 15);
+  const second = Math.imul(first ^ (first >>> 12), 5);
+  const third = Math.imul(second ^ (second >>> 4), 2057);
+  return third ^ (third >>> 16);
+}
+
+/** Opens 8,000 streams with chosen IDs, and returns the least CPU time of several floods on the first stream. */
+function costOfFlood(isChosen: (id: number) => boolean): number {
+  const ids: number[] = [];
+  for (let id = 1; ids.length < 8000; id += 2) if (isChosen(id)) ids.push(id);
+  const host = new TestHost();
+  host.send(HANDSHAKE, Buffer.concat(ids.map((id) => headers(id, POST))));
+  const costs = Array.from({ length: 4 }, () => {
+    const before = process.cpuUsage();
+    expect(errorsIn(host.exchange(repeat(data(ids[0]!), 40_000)))).toEqual([]);
+    const { system, user } = process.cpuUsage(before);
+    return system + user;
+  });
+  return Math.min(...costs);
+}
+
+it("stream IDs with the same hash do not multiply the work for a frame", () => {
+  const usual = costOfFlood(() => true);
+  expect(costOfFlood((id) => (hashOf(id) & 4095) === 0)).toBeLessThan(10 * usual);
+});
+
+/** Counts work, and remembers the most that one iteration of the event loop has had. */
+class WorkMeter {
+  total = 0;
+  mostAtOnce = 0;
+  #atOnce = 0;
+
+  add(amount: number): void {
+    if (this.#atOnce === 0) setImmediate(() => (this.#atOnce = 0));
+    this.total += amount;
+    this.#atOnce += amount;
+    this.mostAtOnce = Math.max(this.mostAtOnce, this.#atOnce);
+  }
+}
+
+it("requests that wait behind unread responses take turns when one frame releases them all", async () => {
+  const [calls, requests] = [30, 3000];
+  const attacker = await new Attacker().signIn();
+  const { path, request } = METHODS.get("Watch")!;
+  const create = request.encode({ createRequest: { key: join("watched") } }).finish();
+  const watch = (id: number): Buffer =>
+    join(headers(id, grpc(path), token), data(id, frameHead(create.length), create));
+  await attacker.send(OPEN_WINDOWS, initialWindow(0), streams(calls, watch, 3));
+  await waitUntil(async () => (await opened.metric("watchers")) === calls);
+  await other.put("watched", "x".repeat(66_000));
+  await waitUntil(
+    async () => (await opened.metric("watch_lag_revisions")) === 0 && gate().memory.bytes > calls * 66_000,
+  );
+  await attacker.send(streams(calls, (id) => data(id, repeat(frameHead(0), requests)), 3));
+  const meter = new WorkMeter();
+  const { take } = Call.prototype;
+  atEnd(() => void (Call.prototype.take = take));
+  Call.prototype.take = function <Request>(this: Call) {
+    meter.add(1);
+    return take.call(this) as Request;
+  };
+  await attacker.send(initialWindow(1_000_000));
+  await waitUntil(() => meter.total === calls * requests);
+  expect(meter.mostAtOnce).toBeLessThan(meter.total / 2);
+});
+
+it("the server encodes no further response for a client that the gate has closed", async () => {
+  const attacker = await new Attacker().signIn();
+  await other.put("kept", "x".repeat(LARGE_BYTES));
+  opened.replica.hold();
+  const put = { key: join("kept"), ignoreValue: true, prevKv: true };
+  await attacker.send(
+    initialWindow(0),
+    streams(60, (id) => call(id, "Put", put), 3),
+  );
+  const encode = vi.spyOn(Grpc.prototype, "encode");
+  atEnd(() => encode.mockRestore());
+  opened.replica.release();
+  await waitUntil(async () => (await opened.metric("calls")) === 0);
+  expect(attacker.overload).toBe("memory");
+  expect(encode.mock.calls.length).toBeLessThanOrEqual(MEMORY_BYTES / LARGE_BYTES);
+});
+
+it("responses take turns even if the socket never fills", async () => {
+  const attacker = await new Attacker().signIn();
+  await attacker.send(
+    initialWindow(0),
+    streams(28, (id) => call(id, "Range", { key: join("large") }), 3),
+  );
+  await waitUntil(() => gate().memory.bytes > 28 * LARGE_BYTES);
+  const meter = new WorkMeter();
+  const { _write } = Socket.prototype;
+  // A reader in this process cannot read while the server writes.
+  const write = vi.spyOn(Socket.prototype, "_write").mockImplementation(function (this: Socket, bytes, encoding, done) {
+    if (this.remotePort !== attacker.socket.localPort) return _write.call(this, bytes, encoding, done);
+    meter.add(bytes.length);
+    done();
+  });
+  atEnd(() => write.mockRestore());
+  attacker.socket.write(OPEN_WINDOWS);
+  await waitUntil(() => meter.total > 28 * LARGE_BYTES);
+  expect(meter.mostAtOnce).toBeLessThan(20 * LARGE_BYTES);
+});
+
+it("a request without an authority does not skip the check of its site", async () => {
+  const attacker = new Attacker();
+  await attacker.send(headers(1, get("/metrics"), token, field("origin", "http://example.com")));
+  await waitUntil(() => bodyIn(attacker.frames).length > 0);
+  expect(String(bodyIn(attacker.frames))).toContain("is not a name of this replica");
 });
