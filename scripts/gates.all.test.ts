@@ -52,8 +52,9 @@ it(".ci/run names only paths that exist, because Vitest ignores a filter without
   expect(paths.filter((path) => !existsSync(join(ROOT, path)))).toEqual([]);
 });
 
-it("npm test has the tests of the servers and the cluster with each protocol", () => {
+it("the tests of the servers and the cluster with each protocol run on the oldest Node.js, and in npm test", () => {
   const files = TESTS.filter((path) => /^packages\/server\/|cluster\/protocols/.test(path));
+  expect(files.filter((path) => partOf(ROOT, path) !== "small")).toEqual([]);
   expect(firstCheckOf(ROOT)).toEqual(expect.arrayContaining(files));
 });
 

@@ -42,12 +42,14 @@ export const FIRST_CHECK = [
 ];
 
 /**
- * The expensive files that only `.ci/run rest` runs. A file does not belong here if it guards agreement, durability, exactly-once,
- * permissions or metering, attacks an open port, or runs the commands of the README.
+ * The expensive files that only `.ci/run rest` runs. A file does not belong here if its purpose is to guard agreement,
+ * durability, exactly-once, permissions or metering, or if no other file guards such a property. Nor does a file that attacks an
+ * open port, or runs the commands of the README.
  */
 export const REST = [
   // Examples, and the tests of benchmarks.
   "bench/cluster/background.",
+  "bench/cluster/failover.",
   "bench/cluster/size.",
   "bench/compare/",
   "bench/latency.",
