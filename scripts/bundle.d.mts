@@ -10,7 +10,7 @@ export interface Bundle {
 export function bundleCommand(root: string, name?: string): Promise<string>;
 
 /** A copy, which nobody replaces while replicas load from it; `root` is the workspace. */
-export function copyCommand(root: string): Promise<Bundle>;
+export function copyCommand(root: string, options?: { readonly isPublished?: boolean }): Promise<Bundle>;
 
 /** Bundles `entry`, a path in the workspace. */
 export function inOnePiece(root: string, entry: string, output: object): Promise<void>;

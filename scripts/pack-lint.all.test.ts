@@ -16,8 +16,8 @@ const BUILD_MS = 900_000;
 
 describe("the published packages", () => {
   let packages: readonly BuiltPackage[];
-  beforeAll(() => {
-    packages = buildPackages(temporaryDirectory("packages"));
+  beforeAll(async () => {
+    packages = await buildPackages(temporaryDirectory("packages"));
   }, BUILD_MS);
 
   it("are accepted by publint", async () => {

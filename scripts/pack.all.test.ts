@@ -39,7 +39,7 @@ describe("the published packages", () => {
   const options = () => ({ cwd: home, env, timeout: 240_000 });
 
   beforeAll(async () => {
-    packages = buildPackages(temporaryDirectory("packages"));
+    packages = await buildPackages(temporaryDirectory("packages"));
     home = temporaryDirectory("project");
     program = join(home, "program");
     mkdirSync(program);
@@ -77,6 +77,50 @@ describe("the published packages", () => {
     needsInstallation(context);
     const { stdout } = await run("npx", ["--no-install", "quorate", "--version"], options());
     expect(stdout.trim()).toBe(JSON.parse(readFileSync(join(root, "packages/node/package.json"), "utf8")).version);
+  });
+
+  it("have a bundled command that declares its imports, and has one copy of the counters", () => {
+    const { folder } = packages.find(({ name }) => name === "quorate")!;
+    const { dependencies } = JSON.parse(readFileSync(join(folder, "package.json"), "utf8"));
+    const texts = (ending: string): string[] =>
+      readdirSync(join(folder, "dist/command"))
+        .filter((name) => name.endsWith(ending))
+        .map((name) => readFileSync(join(folder, "dist/command", name), "utf8"));
+    const imported = texts(".mjs").flatMap(
+      (code) => code.match(/(?<=^(?:import .*|\}) from ")(?!node:|\.)(@[^/]+\/)?[^/"]+/gm) ?? [],
+    );
+    expect(imported).toContain("lmdb");
+    expect(imported.filter((name) => name.startsWith("@quorate/") || !(name in dependencies))).toEqual([]);
+    const sources: string[] = texts(".map").flatMap((map) => JSON.parse(map).sources);
+    expect(sources.filter((path) => path.endsWith("counters/src/prices.ts"))).toHaveLength(1);
+    expect(sources.filter((path) => !existsSync(join(root, "packages/node/dist/command", path)))).toEqual([]);
+  });
+
+  it("name the source files in a stack trace of the command", async (context) => {
+    needsInstallation(context);
+    const defect = "data:text/javascript,process.stdout.write = () => { throw new Error('defect') }";
+    const args = ["--import", defect, join(home, "node_modules/.bin/quorate"), "plan", "--members", "3"];
+    await expect(run(process.execPath, args, options())).rejects.toThrow(
+      /internal error.*src\/cli\/plan\/[\w-]+\.ts:\d+/s,
+    );
+  });
+
+  it("stop a command at the same count in the bundled command and in an embedded replica", async (context) => {
+    needsInstallation(context);
+    const [quorate, dir] = [join(home, "node_modules/.bin/quorate"), temporaryDirectory("mixed")];
+    const [a, b, http] = await freePorts(3);
+    await run(quorate, ["init", "--members", `a=127.0.0.1:${a},b=127.0.0.1:${b}`, "--dir", dir], options());
+    cpSync(join(root, "scripts/testing/embedded-member.ts"), join(program, "member.ts"));
+    await compile("tsconfig.member.json", { outDir: "out", types: ["node"], noCheck: true }, ["member.ts"]);
+    const listen = ["--http-listen", `127.0.0.1:${http}`, "--redis-listen", "127.0.0.1:0"];
+    startProcess([quorate, "start", "--config", join(dir, "a/quorate.yaml"), ...listen], { env });
+    const member = [process.execPath, join(program, "out/member.js"), join(dir, "b"), String(a), String(b)];
+    const embedded = startProcess(member, { env, stdio: ["ignore", "pipe", "inherit"] });
+    const [line] = await Promise.race([once(embedded.stdout!, "data"), once(embedded, "exit")]);
+    const { longest, refusal } = JSON.parse(String(line));
+    expect(refusal).toContain("allocates more than");
+    const { stdout } = await run(quorate, ["call", "--url", `http://127.0.0.1:${http}`, "GET", "longest"], options());
+    expect(stdout).toBe(`"${longest}"\n`);
   });
 
   /**
@@ -188,6 +232,9 @@ describe("the published packages", () => {
     checkJobRunner(await start("job-runner/main.js"));
     checkAuction(await start("auction/main.js"));
     expect((await start(`block-${withClient}.js`, "--conditions=@quorate/source")).trim()).toBe("hello");
+    // The loop would never end if the module and the replica had different copies of the counters.
+    const withEndlessLoop = blocks.findIndex((code) => code.includes("for (;;);"));
+    expect((await start(`block-${withEndlessLoop}.js`)).trim()).toBe("true");
   });
 
   it("compile without the types of Node.js, and the client with those of browsers", async (context) => {

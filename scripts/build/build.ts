@@ -6,6 +6,7 @@ import { spawnSync } from "node:child_process";
 import { cpSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
+import { copyCommand } from "../bundle.mjs";
 import { COPY, countedCode, isCounted } from "./counted.mjs";
 import { writeStandalone } from "./standalone.ts";
 import { workspacesOf } from "./workspaces.mjs";
@@ -27,10 +28,11 @@ export interface BuiltPackage {
   readonly unpackedBytes: number;
 }
 
-export function buildPackages(destination: string): readonly BuiltPackage[] {
+export async function buildPackages(destination: string): Promise<readonly BuiltPackage[]> {
   run(process.execPath, [join(ROOT, "scripts/build/console.mjs")]);
   run(process.execPath, [join(ROOT, "services/ledger/contracts/compile.mjs")]);
-  return PUBLISHED.map((workspace) => {
+  const packages: BuiltPackage[] = [];
+  for (const workspace of PUBLISHED) {
     const source = join(ROOT, workspace.folder);
     const folder = join(destination, basename(source));
     rmSync(folder, { recursive: true, force: true });
@@ -43,14 +45,41 @@ export function buildPackages(destination: string): readonly BuiltPackage[] {
       ...publishedManifest(JSON.parse(readFileSync(join(source, "package.json"), "utf8"))),
       ...repositoryOf(workspace.folder),
     };
+    if (manifest.name === "quorate") {
+      await writeCommand(join(folder, "dist"));
+      Object.assign(manifest, dependenciesOfBundle(manifest));
+    }
     writeFileSync(join(folder, "package.json"), `${JSON.stringify(manifest, undefined, 2)}\n`);
     // Files that the compiler does not make.
     for (const extra of manifest.files.filter((path) => path !== "dist"))
       cpSync(join(source, extra), join(folder, extra), { recursive: true, filter: isPublished });
     cpSync(join(source, "README.md"), join(folder, "README.md"));
     cpSync(join(ROOT, "LICENSE"), join(folder, "LICENSE"));
-    return { name: manifest.name, folder, ...pack(folder, destination) };
-  });
+    packages.push({ name: manifest.name, folder, ...pack(folder, destination) });
+  }
+  return packages;
+}
+
+/** Replaces the compiled entry of the `quorate` command by its bundle, which imports no code of the libraries. */
+async function writeCommand(destination: string): Promise<void> {
+  // The bundle is built inside the workspace, so that its source maps have only paths that are relative to the repository.
+  const { entry, remove } = await copyCommand(ROOT, { isPublished: true });
+  cpSync(dirname(entry), join(destination, "command"), { recursive: true });
+  remove();
+  for (const name of ["bin.js", "bin.d.ts"]) rmSync(join(destination, name));
+}
+
+/**
+ * Returns the dependencies of a package, together with those of all packages of the workspace that it needs. Its bundle imports
+ * them directly, and strict package managers allow that only for declared dependencies.
+ */
+function dependenciesOfBundle(manifest: Dependencies): Dependencies {
+  const inner = PUBLISHED.filter((each) => each.manifest.name in (manifest.dependencies ?? {}));
+  const all = [manifest, ...inner.map((each) => dependenciesOfBundle(each.manifest as Dependencies))];
+  return {
+    dependencies: Object.assign({}, ...all.map((each) => each.dependencies)),
+    optionalDependencies: Object.assign({}, ...all.map((each) => each.optionalDependencies)),
+  };
 }
 
 /**
@@ -76,7 +105,12 @@ export function buildStandalone(packages: readonly BuiltPackage[], destination: 
   return { name: "quorate, standalone", folder, ...pack(folder, dirname(folder)) };
 }
 
-interface Manifest {
+interface Dependencies {
+  readonly dependencies?: object;
+  readonly optionalDependencies?: object;
+}
+
+interface Manifest extends Dependencies {
   readonly name: string;
   readonly files: readonly string[];
   readonly exports: Exports;
@@ -142,7 +176,7 @@ if (process.argv[1] === fileURLToPath(import.meta.url)) {
   rmSync(destination, { recursive: true, force: true });
   const kilobytes = (bytes: number): string => `${(bytes / 1000).toFixed(1)} kB`.padStart(12);
   console.log(`${"package".padEnd(20)}${"files".padStart(6)}${"packed".padStart(12)}${"unpacked".padStart(12)}`);
-  const packages = buildPackages(destination);
+  const packages = await buildPackages(destination);
   const server = buildStandalone(packages, destination);
   for (const { name, files, packedBytes, unpackedBytes } of [...packages, server])
     console.log(`${name.padEnd(20)}${String(files).padStart(6)}${kilobytes(packedBytes)}${kilobytes(unpackedBytes)}`);

@@ -5,11 +5,10 @@ import { workspacesOf } from "./workspaces.mjs";
 
 /** Returns the latest modification time, in ms, of the sources, the build scripts and the lock file of the installed packages. */
 export function newestSource(root) {
-  let newest = Math.max(
-    ...["package-lock.json", "scripts/bundle.mjs", "scripts/build/console.mjs", "scripts/build/counted.mjs"].map(
-      (path) => statSync(join(root, path)).mtimeMs,
-    ),
+  const scripts = ["bundle", "build/console", "build/counted", "build/scoped-chunks"].map(
+    (name) => `scripts/${name}.mjs`,
   );
+  let newest = Math.max(...["package-lock.json", ...scripts].map((path) => statSync(join(root, path)).mtimeMs));
   for (const workspace of workspacesOf(root)) {
     const folder = join(root, workspace.folder);
     for (const path of [join(folder, "package.json"), ...sourcesIn(join(folder, "src"))])

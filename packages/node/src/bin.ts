@@ -2,7 +2,10 @@
 // The `quorate` command: connects `cli/` to the process.
 import { fileURLToPath } from "node:url";
 import type { HostEvent } from "./cli/base/io.ts";
-import { runCommand } from "./cli/program.ts";
+
+// The command runs as a bundle. Node.js reads a file's source map only if this setting is on when it loads the file.
+process.setSourceMapsEnabled(true);
+const { runCommand } = await import("./cli/program.ts");
 
 // A reader may close the pipe early, as in `quorate plan | head -1`.
 for (const stream of [process.stdout, process.stderr]) {

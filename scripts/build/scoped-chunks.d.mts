@@ -1,0 +1,1 @@
+export function scoped(code: string): string;
