@@ -6,10 +6,12 @@ import { checkTree } from "../../test/check-tree.ts";
 import { byteString } from "../base/byte-string.ts";
 import { Batch } from "../store/batch.ts";
 import { MemoryStore } from "../store/memory-store.ts";
-import { CountedIndex, type NodeStore, nodeKey } from "./counted-index.ts";
+import { CountedIndex, type NodeStore } from "./counted-index.ts";
+import { firstTreeOf, nodeKey, prefixOfTree } from "./node-keys.ts";
 import { ENTRIES_MAX, packEntry, packInner, packLeaf } from "./tree-node.ts";
 
-const PREFIX = "n/";
+const TREE = firstTreeOf(1);
+const PREFIX = prefixOfTree(TREE);
 
 function nodesOver(batch: Batch): NodeStore {
   return {
@@ -29,7 +31,7 @@ function nodesOver(batch: Batch): NodeStore {
 
 const newTree = (): { tree: CountedIndex; batch: Batch } => {
   const batch = new Batch(new MemoryStore());
-  return { tree: new CountedIndex(nodesOver(batch), PREFIX), batch };
+  return { tree: new CountedIndex(nodesOver(batch), TREE), batch };
 };
 
 const check = (tree: CountedIndex, batch: Batch): void => {
@@ -117,7 +119,7 @@ describe("a counted index that starts unsorted", () => {
     fc.assert(
       fc.property(fc.array(step, { maxLength: 80 }), (steps) => {
         const batch = new Batch(new MemoryStore());
-        const tree = new CountedIndex(nodesOver(batch), PREFIX, undefined, true);
+        const tree = new CountedIndex(nodesOver(batch), TREE, undefined, true);
         let model: (readonly [string, string])[] = [];
         const put = (key: string, value: string): void => {
           const at = model.findIndex(([each]) => each === key);
@@ -186,7 +188,7 @@ describe("a counted index of keys with a long common prefix", () => {
       record: batch.get(rootKey)!,
     };
     batch.delete(rootKey);
-    const tree = new CountedIndex(nodesOver(batch), PREFIX, state);
+    const tree = new CountedIndex(nodesOver(batch), TREE, state);
     expect(tree.at(0)).toEqual([middle, ""]);
     for (let n = 0; n < count; n++) tree.put(longKey(n));
     check(tree, batch);

@@ -12,7 +12,7 @@ import { endOf, GARBAGE_PAUSE_KEY, garbageKey, HEADER } from "../base/layout.ts"
 import { readU48, sized, Unpacker, u48, varint } from "../base/packing.ts";
 import type { Batch } from "../store/batch.ts";
 import { isFullPage } from "../store/store.ts";
-import { nodeKey } from "./counted-index.ts";
+import { nodeKey } from "./node-keys.ts";
 import { unpackInner } from "./tree-node.ts";
 
 interface PrefixItem {
