@@ -16,7 +16,7 @@ import { errors } from "../base/errors.ts";
 import { allowGlobals } from "../base/forbidden-globals.ts";
 import type { ErrorReply } from "../base/reply.ts";
 import { POSTPONED } from "./postponed.ts";
-import { COMPILED_MAX, SCRIPT_BYTES_MAX, scriptSize } from "./script-size.ts";
+import { COMPILED_MAX, SCRIPT_BYTES_MAX, type ScriptHandle } from "./script-handles.ts";
 
 /**
  * The steps, written bytes and read bytes that a command may use even if earlier commands have spent the commit budget. Plain
@@ -802,11 +802,10 @@ export class Budget implements Meter {
    * Charges the size of a script against the commit's limit for scripts, once per commit and script. It charges for compiling the
    * script even if this replica has it cached, so that all replicas charge the same.
    */
-  useScript(source: ByteString): void {
+  useScript({ size: bytes, source }: ScriptHandle): void {
     const meter = this.#meter;
     const scripts = (meter.commitBudget.scripts ??= new ByteSet());
     if (scripts.has(source)) return;
-    const bytes = scriptSize(source);
     if (bytes > meter.scriptBytes) {
       const mayFitLater = meter.scriptBytesGranted < SCRIPT_BYTES_MAX && bytes <= SCRIPT_BYTES_MAX;
       throw new OverBudget(mayFitLater ? POSTPONED : errors.commandScriptBytes.reply(SCRIPT_BYTES_MAX));

@@ -9,7 +9,7 @@ import type { Composition, MemberNumber, Millis } from "@quorate/core";
 import { afterTaking, hasTokensAt, SAVED_MS } from "../accounts/bucket.ts";
 import type { Meta } from "../accounts/meta.ts";
 import { RESUME } from "../accounts/postponed.ts";
-import { COMPILED_BYTES_MAX, COMPILED_MAX } from "../accounts/script-size.ts";
+import { COMPILED_BYTES_MAX, COMPILED_MAX } from "../accounts/script-handles.ts";
 import type { ByteString } from "../base/byte-string.ts";
 import type { MachineConfig } from "../base/config.ts";
 import { BYTE_RATE_KEY, PAID_SCRIPTS_KEY, USED_BYTES_KEY, USED_STEPS_KEY } from "../base/layout.ts";

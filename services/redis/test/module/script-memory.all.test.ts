@@ -1,7 +1,7 @@
 // No limit of a command counts the scripts that a replica keeps compiled. So the limit of that cache must bound its memory.
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
-import { printReply, scriptSize } from "@quorate/machine";
+import { handleOfScript, printReply } from "@quorate/machine";
 import { Driver } from "@quorate/test-kit/driver";
 import { expect, it } from "vitest";
 
@@ -36,5 +36,5 @@ it.for([
   driver.run("EVAL", "return 0", "0");
   const before = liveBytes();
   expect(printReply(driver.run("EVAL", source, "0"))).toBe("(integer) 1");
-  expect((liveBytes() - before) / scriptSize(source)).toBeLessThan(HEAP_PER_BYTE_MAX);
+  expect((liveBytes() - before) / handleOfScript(source).size).toBeLessThan(HEAP_PER_BYTE_MAX);
 });

@@ -26,7 +26,7 @@ import {
   type ErrorReply,
   OverBudget,
   type Reply,
-  scriptSize,
+  type ScriptHandle,
   sha1,
   verbatimReply,
   withoutLineBreaks,
@@ -97,12 +97,13 @@ const { engine } = interpreter;
 const redis = createRedisLibrary(
   engine.runtime,
   () => interpreter.running!,
-  (run) => {
-    const { context } = interpreter.running!;
+  (work, words = []) => {
+    const running = interpreter.running!;
+    const { context } = running;
     context.meter.step(CALL_STEPS);
     context.meter.step(interpreter.usedSteps);
     try {
-      return run();
+      return work(running, words);
     } finally {
       interpreter.grant(context);
     }
@@ -124,7 +125,7 @@ const COMPILED_LIMITS = { entries: COMPILED_MAX, keyBytes: COMPILED_BYTES_MAX };
  * Compiles a Lua script or a function library. A first line that begins with `#!` is not compiled. If that line has the option
  * `name=`, with or without quotation marks, the source is compiled as a library.
  */
-function compile(source: ByteString): Script {
+function compile({ source }: ScriptHandle): Script {
   const first = source.startsWith("#!") ? source.slice(0, source.indexOf("\n") >>> 0) : "";
   // The line numbers must not change.
   return engine.compile(
@@ -137,10 +138,7 @@ function compile(source: ByteString): Script {
  * Compiles the text of a script or of a function library, and caches the result. Throws a `LuaSyntaxError` if the text is not
  * valid Lua.
  */
-export const compileScript: (source: ByteString) => Script = cached(compile, {
-  ...COMPILED_LIMITS,
-  sizeOf: scriptSize,
-});
+export const compileScript: (handle: ScriptHandle) => Script = cached(compile);
 
 /**
  * Returns the SHA-1 of a script. The result is cached, because clients send the whole text on each new connection, and some with
@@ -149,10 +147,10 @@ export const compileScript: (source: ByteString) => Script = cached(compile, {
 export const shaOfScript: (source: ByteString) => string = cached(sha1, COMPILED_LIMITS);
 
 export function runScript(context: CommandContext, source: ByteString, call: Call): Reply {
-  context.scripts.use(source, shaOfScript);
+  const handle = context.scripts.use(source, shaOfScript);
   let script: Script;
   try {
-    script = compileScript(source);
+    script = compileScript(handle);
   } catch (error) {
     if (!(error instanceof LuaSyntaxError)) throw error;
     throw errors.scriptSyntax(error.message);
@@ -169,8 +167,7 @@ export interface RegisteredFunction {
 
 /** Runs a function of a library. */
 export function runFunction(context: CommandContext, library: ByteString, call: Call): Reply {
-  context.scripts.use(library, shaOfScript);
-  const script = compileScript(library);
+  const script = compileScript(context.scripts.use(library, shaOfScript));
   const registration = new Registration();
   const begin = (): LuaValue => {
     script.main();
@@ -192,11 +189,11 @@ const nameOf = (name: ByteString): ByteString => name.toLowerCase();
  * `redis`, as in Redis.
  */
 export function functionsOf(context: CommandContext, library: ByteString, isNew = false): ByteMap<RegisteredFunction> {
-  context.scripts.use(library, shaOfScript);
+  const handle = context.scripts.use(library, shaOfScript);
   const { functions, library: redis } = new Registration();
   let script: Script;
   try {
-    script = compileScript(library);
+    script = compileScript(handle);
   } catch (error) {
     if (!(error instanceof LuaSyntaxError)) throw error;
     throw errors.functionSyntax(error.message);

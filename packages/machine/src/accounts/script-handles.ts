@@ -1,9 +1,10 @@
-// The size of a script, for the limits of a commit and of the cache of compiled scripts.
+// The handles by which compiled scripts are found, and the size with which a script counts in a commit and in the cache.
 //
 // A compiled script keeps up to 140 bytes for each token (a word or a punctuation character) of its source. Usual code has one
 // token in four bytes, but `a+a+a` has one in each byte. So the length alone would let the cache fill the heap.
-import type { ByteString } from "../base/byte-string.ts";
-import { cached } from "../base/cached.ts";
+
+import { ByteMap } from "../base/byte-map.ts";
+import { type ByteString, copyOf } from "../base/byte-string.ts";
 
 /**
  * The maximum total size of the distinct scripts that a commit or a query may run. It is limited because a replica may have to
@@ -36,11 +37,33 @@ function measure(source: ByteString): number {
   return Math.max(SCRIPT_BYTES_MIN, source.length, TOKEN_BYTES * tokens);
 }
 
-const measured = cached(measure, { entries: COMPILED_MAX, keyBytes: COMPILED_BYTES_MAX });
-
 /**
- * Returns the size that a script counts as: the length of its source, or four bytes for each word and punctuation character if
- * that is more.
+ * Stands for the text of a script. An interpreter uses it as the key of `cached`, and so keeps a compiled script as long as the
+ * kernel keeps its handle. No result may depend on whether two handles are the same object, because that differs between replicas.
  */
-export const scriptSize = (source: ByteString): number =>
-  source.length > SCRIPT_BYTES_MAX ? source.length : measured(source);
+export interface ScriptHandle {
+  readonly source: ByteString;
+  /** The length of the source, or four bytes for each word and punctuation character if that is more. */
+  readonly size: number;
+}
+
+const handles = new ByteMap<ScriptHandle>();
+let keptBytes = 0;
+
+/** Returns the handle of a script. The caller pays for reading the whole source. */
+export function handleOfScript(source: ByteString): ScriptHandle {
+  const known = handles.get(source);
+  if (known !== undefined) return known;
+  const size = source.length > SCRIPT_BYTES_MAX ? source.length : measure(source);
+  // Such a script never runs, so it must not displace others.
+  if (size > SCRIPT_BYTES_MAX) return { source, size };
+  if (handles.size >= COMPILED_MAX || keptBytes + size > COMPILED_BYTES_MAX) {
+    handles.clear();
+    keptBytes = 0;
+  }
+  // The source can be a part of a longer string.
+  const handle = { source: copyOf(source), size };
+  handles.set(handle.source, handle);
+  keptBytes += size;
+  return handle;
+}
