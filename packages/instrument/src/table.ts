@@ -132,6 +132,7 @@ export const BYTES = {
   /** The bytes of an array that may grow later. They include room for 17 elements, which V8 reserves at the first `push`. */
   growingArray: 176,
   element: 8,
+  string: 32,
   object: 24,
   property: 8,
   instance: 96,
