@@ -78,7 +78,7 @@ function beginRead({ committer, dag }: RandomView, process: Process, writer: Ran
   recordReads(reads, own, process);
   reads.add({ ready: () => undefined, fail: () => undefined });
   run();
-  for (const member of committee.members.keys()) reads.answered(member, 1, writer.dag.headRound(member));
+  for (const member of committee.members.keys()) reads.answered(member, 1, writer.dag.headRound(member), 0);
   return run;
 }
 

@@ -93,7 +93,10 @@ export interface Links {
    * and recoveries rely on this: they assume that each answer that a process receives belongs to one of its own requests.
    */
   send(to: AuthorIndex, channel: Channel, frame: Uint8Array): void;
-  /** Writes all queued frames, with one write for each connection. Called at the end of an iteration. */
+  /**
+   * Writes all queued frames now, with one write for each connection. Without this call, the links must write them when the event
+   * loop has read all available input. The answer to a read barrier relies on that.
+   */
   flush(): void;
 }
 
@@ -298,6 +301,8 @@ export interface Ports<T extends Ticket = Ticket> {
   readonly accepted?: ((payload: Uint8Array) => void) | undefined;
   /** Replaces the pacemaker's choice whether to send a rider. The simulator draws it at random, because any choice must be safe. */
   readonly wantsRider?: (() => boolean) | undefined;
+  /** Replaces the choice whether a read barrier asks a member only if it is late. The simulator draws it at random too. */
+  readonly sparesMember?: (() => boolean) | undefined;
   /** Called when the runtime begins or ceases to need a snapshot (`Runtime.needsState`), and when it has recovered. */
   needChanged?(): void;
   /** Called each time that the engine takes a rare path. */

@@ -180,6 +180,8 @@ export interface SupervisorPorts<T extends Ticket = Ticket> {
   readonly accepted?: (payload: Uint8Array) => void;
   /** See `Ports.wantsRider`. */
   readonly wantsRider?: (() => boolean) | undefined;
+  /** See `Ports.sparesMember`. */
+  readonly sparesMember?: (() => boolean) | undefined;
   /** Called when `epoch`, `self`, `role` or `peers` may have changed. */
   changed?(): void;
   readonly trace?: Tracer;

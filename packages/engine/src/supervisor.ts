@@ -1270,6 +1270,7 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
         }),
         accepted: this.#ports.accepted,
         wantsRider: this.#ports.wantsRider,
+        sparesMember: this.#ports.sparesMember,
         needChanged: () => this.#schedule(),
         crypto: cryptoOf(epoch, self, keys),
         counters: this.counters,

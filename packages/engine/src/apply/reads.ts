@@ -15,14 +15,15 @@
 // question. When its state includes that commit, it answers from that state.
 //
 // A Byzantine member can name a block that does not exist, or that no commit will order. So each answer is checked separately, and
-// any answers of a read quorum pass the barrier.
+// any answers of a read quorum pass the barrier. For the same reason, a barrier need not ask all members (`quickest-quorum.ts`).
 import { type AuthorIndex, type CommitIndex, invariant, type Millis, type Round } from "@quorate/core";
 import type { EpochCore } from "../core.ts";
 import type { Block } from "../dag/block.ts";
 import { hasMember } from "../dag/mask.ts";
 import { FRONTIER_REQUEST } from "../frame-kinds.ts";
 import type { Message } from "../messages.ts";
-import type { Loop, Read } from "../ports.ts";
+import type { Loop, Ports, Read } from "../ports.ts";
+import { NO_MEMBERS, QuickestQuorum } from "./quickest-quorum.ts";
 
 interface Barrier {
   readonly id: number;
@@ -40,6 +41,10 @@ interface Barrier {
    * and the blocks on which their answers depend are committed.
    */
   commit: CommitIndex | undefined;
+  /** The members that the barrier has not asked at its start. */
+  readonly spared: readonly AuthorIndex[];
+  /** When to ask the spared members; `Infinity` if none is left to ask. */
+  lateAt: Millis;
   resendAt: Millis;
   /**
    * Whether the read barrier already had answers from enough members at its last retry, but could not complete, because the
@@ -58,6 +63,7 @@ const ANSWER_MS_MAX = 10;
 export class Reads {
   readonly #core: EpochCore;
   readonly #send: (to: AuthorIndex, message: Message) => void;
+  readonly #quickest: QuickestQuorum;
   #reads: Read[] = [];
   #barriers: Barrier[] = [];
   /**
@@ -70,9 +76,14 @@ export class Reads {
   /** The highest commit that a completed read barrier has required. Reads may be answered only from a state that includes it. */
   #passedCommit: CommitIndex = 0;
 
-  constructor(core: EpochCore, send: (to: AuthorIndex, message: Message) => void) {
+  constructor(
+    core: EpochCore,
+    send: (to: AuthorIndex, message: Message) => void,
+    sparesMember?: Ports["sparesMember"],
+  ) {
     this.#core = core;
     this.#send = send;
+    this.#quickest = new QuickestQuorum(core, sparesMember);
   }
 
   /** Whether any reads have completed their read barrier and are ready to be answered by the event loop. */
@@ -91,16 +102,21 @@ export class Reads {
   }
 
   get wakeAt(): Millis {
-    return this.#barriers.reduce((least, { resendAt }) => Math.min(least, resendAt), Number.POSITIVE_INFINITY);
+    return this.#barriers.reduce(
+      (least, { lateAt, resendAt }) => Math.min(least, lateAt, resendAt),
+      Number.POSITIVE_INFINITY,
+    );
   }
 
   add(read: Read): void {
     this.#reads.push(read);
   }
 
-  answered(from: AuthorIndex, id: number, round: Round): void {
+  answered(from: AuthorIndex, id: number, round: Round, now: Millis): void {
     const barrier = this.#barriers.find((other) => other.id === id);
-    if (barrier !== undefined) barrier.rounds[from] = round;
+    if (barrier === undefined) return;
+    barrier.rounds[from] = round;
+    if (barrier.spared.length === 0) this.#quickest.answered(barrier.rounds, now);
   }
 
   /**
@@ -120,7 +136,10 @@ export class Reads {
         this.#passedCommit = Math.max(this.#passedCommit, commit!);
         for (const read of reads) this.#passed.push(read);
       }
-      for (const barrier of this.#barriers) if (barrier.resendAt <= now) this.#ask(barrier, now);
+      for (const barrier of this.#barriers) {
+        if (barrier.lateAt <= now) this.#askSpared(barrier);
+        if (barrier.resendAt <= now) this.#ask(barrier, now, NO_MEMBERS);
+      }
     }
     if (applied === undefined || this.#passed.length === 0) return;
     invariant(applied >= this.#passedCommit, "rule 21: a read is answered from a state before its barrier");
@@ -143,31 +162,47 @@ export class Reads {
 
   #begin(now: Millis): void {
     const { members } = this.#core.committee;
-    const [rounds, unordered] = [members.map(() => undefined), members.map(() => undefined)];
+    const spared = this.#quickest.spared(now);
     const barrier = {
       id: ++this.#lastId,
       reads: this.#reads,
-      rounds,
-      unordered,
+      rounds: members.map(() => undefined),
+      unordered: members.map(() => undefined),
       commit: undefined,
+      spared,
+      lateAt: spared.length === 0 ? Number.POSITIVE_INFINITY : now + this.#quickest.patienceMs,
       resendAt: 0,
       isStalled: false,
     };
     this.#reads = [];
     this.#barriers.push(barrier);
-    this.#ask(barrier, now);
+    this.#ask(barrier, now, spared);
+    // The stake of this member alone can be a read quorum.
+    if (spared.length === 0) this.#quickest.answered(barrier.rounds, now);
   }
 
-  #ask(barrier: Barrier, now: Millis): void {
-    const { committee, own, pacemaker, self } = this.#core;
+  #ask(barrier: Barrier, now: Millis, spared: readonly AuthorIndex[]): void {
+    const { committee, own, self } = this.#core;
     const answered = committee.stakes.reduce((sum, stake, member) => sum + (barrier.unordered[member] ? stake : 0), 0);
     barrier.isStalled = answered >= committee.thresholds.readQuorum;
     barrier.resendAt = now + RESEND_MS;
     // A member that recovers has no barriers: the runtime fails all reads when a recovery or a restore begins.
     barrier.rounds[self] = own.durableRound;
-    for (const [member, unordered] of barrier.unordered.entries())
-      if (pacemaker.linked[member] && unordered === undefined)
-        this.#send(member, { kind: FRONTIER_REQUEST, id: barrier.id });
+    for (let member = 0; member < committee.members.length; member++)
+      if (!spared.includes(member)) this.#request(barrier, member);
+  }
+
+  #askSpared(barrier: Barrier): void {
+    barrier.lateAt = Number.POSITIVE_INFINITY;
+    // Further answers do not help a barrier that only waits for the state machine.
+    if (barrier.commit !== undefined) return;
+    this.#quickest.forget();
+    for (const member of barrier.spared) this.#request(barrier, member);
+  }
+
+  #request({ id, unordered }: Barrier, member: AuthorIndex): void {
+    if (this.#core.pacemaker.linked[member] && unordered[member] === undefined)
+      this.#send(member, { kind: FRONTIER_REQUEST, id });
   }
 
   /**
@@ -182,10 +217,11 @@ export class Reads {
     if (barrier.commit !== undefined) return true;
     const { committee, dag, committer } = this.#core;
     let stake = 0;
-    for (const [member, round] of barrier.rounds.entries()) {
+    for (let member = 0; member < barrier.rounds.length; member++) {
+      const round = barrier.rounds[member];
       if (barrier.unordered[member] === undefined && round !== undefined && this.#isHere(member, round)) {
         const block = dag.get(round, member);
-        barrier.unordered[member] = block === undefined ? [] : this.#unorderedIn([block, ...this.#votedFor(block)]);
+        barrier.unordered[member] = block === undefined ? [] : this.#unorderedIn(block);
       }
       if (barrier.unordered[member]?.every((block) => block.inCommittedHistory || block.round <= committer.horizon))
         stake += committee.stakes[member]!;
@@ -195,15 +231,16 @@ export class Reads {
   }
 
   /**
-   * Returns the blocks that are in the histories of `blocks` and still wait for a commit. A linearizable read waits only for
-   * these. It does not wait for uncommitted blocks outside of these histories, because those may have arrived too late ever to be
-   * committed.
+   * Returns the blocks that still wait for a commit in the histories of `block` and of the blocks for which it votes. A
+   * linearizable read waits only for these. It does not wait for uncommitted blocks outside of these histories, because those may
+   * have arrived too late ever to be committed.
    */
-  #unorderedIn(blocks: readonly Block[]): readonly Block[] {
+  #unorderedIn(block: Block): readonly Block[] {
     const { dag, committer } = this.#core;
     if (committer.unordered.length === 0) return [];
+    const blocks = [block, ...this.#votedFor(block)];
     dag.search(blocks, Math.min(...committer.unordered.map(({ round }) => round)));
-    return committer.unordered.filter((block) => dag.isReached(block));
+    return committer.unordered.filter((each) => dag.isReached(each));
   }
 
   /**

@@ -31,7 +31,7 @@ function readAfterWrite(seed: number): number {
   let seen: number | undefined;
   reads.add({ ready: () => void (seen = reader.commits.length), fail: () => undefined });
   run();
-  for (const member of others) reads.answered(member, 1, newest(member));
+  for (const member of others) reads.answered(member, 1, newest(member), 0);
   for (run(); seen === undefined && !reader.isComplete; run()) reader.receive();
   if (seen === undefined) return 0;
   expect(seen, `seed ${seed}`).toBeGreaterThanOrEqual(writer.commits.length);

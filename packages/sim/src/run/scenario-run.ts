@@ -92,6 +92,7 @@ export class ScenarioRun implements WorkloadHost {
       adversaries,
       survivesFatalWork: scenario.survivesFatalWork,
       riderShare: scenario.riderShare,
+      sparedShare: scenario.sparedShare,
       createMachine: (...args) => uses.createMachine(...args),
       observer: this.recorder,
       ...(sink === undefined ? {} : { sink }),

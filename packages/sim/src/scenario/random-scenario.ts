@@ -98,6 +98,7 @@ export function randomScenario(seed: number | string, options: RandomOptions = {
     noticeMs: [50 * pace, 400 * pace],
     disk,
     riderShare: rng.fork("riders").pick([undefined, 0.5, 1]),
+    sparedShare: rng.fork("reads").pick([undefined, 0.3, 0.6]),
     rules: {
       gcDepth,
       weakDepth: rng.pick([4, gcDepth / 2]),

@@ -44,6 +44,8 @@ export interface Scenario {
   readonly survivesFatalWork?: boolean;
   /** See `WorldOptions.riderShare`. */
   readonly riderShare?: number | undefined;
+  /** See `WorldOptions.sparedShare`. */
+  readonly sparedShare?: number | undefined;
   readonly faults: readonly TimedFault[];
   readonly ending: Ending;
   readonly adversaries: Adversaries;

@@ -104,6 +104,8 @@ export interface ReplicaOptions {
   readonly survivesFatalWork?: boolean | undefined;
   /** See `WorldOptions.riderShare`. */
   readonly riderShare?: number | undefined;
+  /** See `WorldOptions.sparedShare`. */
+  readonly sparedShare?: number | undefined;
   readonly observer: Partial<ReplicaObserver>;
 }
 
@@ -452,11 +454,12 @@ export class Replica implements Endpoint {
   }
 
   #ports(skips: SkipPorts | undefined): SupervisorPorts<CommandTicket> {
-    const { clock, disk, events, observer, riderShare, rng, self, trace, wire } = this.#options;
+    const { clock, disk, events, observer, riderShare, rng, self, sparedShare, trace, wire } = this.#options;
     const later = this.#later;
     return {
       keys: toyKeys(this.publicKeys),
       wantsRider: riderShare === undefined ? undefined : () => rng.chance(riderShare),
+      sparesMember: sparedShare === undefined ? undefined : () => rng.chance(sparedShare),
       skips,
       keepCertificate: (certificate) => {
         this.#act();

@@ -51,6 +51,8 @@ export interface WorldOptions {
   readonly survivesFatalWork?: boolean | undefined;
   /** The probability that a member sends a rider when the rules allow one. By default, its pacemaker chooses. */
   readonly riderShare?: number | undefined;
+  /** The probability that a read barrier asks a member only if it is late. By default, it asks the quickest quorum first. */
+  readonly sparedShare?: number | undefined;
   readonly createMachine?: (cluster: Cluster, build: Build, rng?: Rng) => Machine;
   /** Callbacks that receive the actions of the honest replicas. */
   readonly observer?: Partial<ReplicaObserver>;
@@ -142,6 +144,7 @@ export class World {
       operators,
       riderShare,
       rules,
+      sparedShare,
       survivesFatalWork,
       tuning,
     }: WorldOptions,
@@ -163,6 +166,7 @@ export class World {
       createMachine,
       survivesFatalWork,
       riderShare,
+      sparedShare,
       observer,
     });
   }
