@@ -9,6 +9,8 @@ Extract Inlined Constant Nat.ltb => "(fun (a : int) b -> a < b)".
 Extract Inlined Constant Nat.max => "Int.max".
 Extract Inlined Constant Nat.div => "(/)".
 Extract Inlined Constant Nat.modulo => "(mod)".
+Extract Inlined Constant fst => "fst".
+Extract Inlined Constant snd => "snd".
 
 Extraction "model.ml"
   soundThresholds brokenLaws hasParents

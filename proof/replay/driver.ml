@@ -13,9 +13,9 @@ let replay_epoch () =
   if stakeOf c bad > c.byzantine then refuse "more stake is Byzantine than the committee tolerates";
   if is_given && brokenLaws c (Array.to_list blocks) <> [] then refuse "the given graph breaks a law";
   let members = Members.create c bad in
-  let points = Hashtbl.create 64 in
+  let points = Hashtbl.create 64 and ordered = By_name.create 64 in
   Hashtbl.add points 0 (initial c);
-  let processes = Array.of_list (list (fun () -> (int (), Replica.create c points))) in
+  let processes = Array.of_list (list (fun () -> (int (), Replica.create c points ordered))) in
   let block () = blocks.(int ()) in
   for _ = 1 to int () do
     let m, replica = processes.(int ()) in
@@ -25,7 +25,8 @@ let replay_epoch () =
     | "make" -> Members.perform members m (Make (own_block ()))
     | "ride" -> let rider = own_block () in Members.perform members m (Ride (rider, own_block ()))
     | "sync" -> Members.perform members m Sync
-    | "sign" -> Members.sign members m (block ())
+    | "propose" -> Replica.check_votes replica (block ()); note "proposals"
+    | "sign" -> let b = block () in Members.sign members m b ~is_durable:(flag ())
     | "answer" -> Members.answer members m (int ())
     | "hear" -> let from = int () in Members.perform members m (Hear (from, int ()))
     | "rejoin" -> Members.perform members m (Rejoin (int ()))
@@ -33,7 +34,8 @@ let replay_epoch () =
       let b = block () in
       if is_given then Members.add members b;
       if not (Members.counts members b) then refuse "member %d accepts %s, which does not count" m (print_block b);
-      Replica.accept replica b
+      Replica.accept replica b;
+      note "blocks accepted"
     | "advance" -> let round = int () in Replica.advance replica round (list word)
     | "expire" -> Replica.expire replica
     | "restore" -> Replica.restore replica (int ())
@@ -49,6 +51,8 @@ let replay_epoch () =
   if not is_given then note (if c.byzantine > 0 then "epochs in Byzantine mode" else "epochs in crash mode")
 
 let () =
+  (* Each commit builds the history of its anchor. With the default size, those lists would reach the major heap. *)
+  Gc.set { (Gc.get ()) with minor_heap_size = 2 * 1024 * 1024; space_overhead = 200 };
   for _ = 1 to int () do replay_epoch () done;
   if word () <> "" then failwith "the trace continues after its last epoch";
   Hashtbl.iter (fun what count -> Printf.printf "%d %s\n" count what) counts

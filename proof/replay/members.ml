@@ -49,8 +49,11 @@ let perform t m action =
   else apply t.authors (add t) (act c lookup (Array.get t.authors) m action);
   note (kind ^ if is_byzantine t then " in Byzantine mode" else " in crash mode")
 
-(* A member may repeat a signature at any time. *)
-let sign t m b = if not (has_signed t m b) then perform t m (Sign b)
+(* A signer of Signers.v forgets nothing in a crash, so the record must be durable (rule 16). A member may repeat a
+   signature at any time. *)
+let sign t m b ~is_durable =
+  if not is_durable then refuse "member %d signs %s before its record is durable" m (print_block b);
+  if not (has_signed t m b) then perform t m (Sign b)
 
 (* A process has read its block log, whose last own block lies in the round `found`. *)
 let start t m ~found ~recovers =

@@ -11,16 +11,18 @@ type read = {
 type t = {
   committee : committee;
   points : (int, state) Hashtbl.t; (* The state after each number of commits. All replicas share this table. *)
+  ordered : unit By_name.t; (* The blocks in the log of any replica. All replicas share this table too. *)
   dag : block By_name.t;
   reads : (int, read) Hashtbl.t;
   mutable highest : int;
   mutable unordered : block list; (* It keeps the property `ListsUnordered` of Ordering.v. *)
   mutable state : state;
+  mutable length : int; (* The number of commits in the log of `state`. *)
 }
 
-let create c points =
-  { committee = c; points; dag = By_name.create 64; reads = Hashtbl.create 8;
-    highest = 0; unordered = []; state = initial c }
+let create c points ordered =
+  { committee = c; points; ordered; dag = By_name.create 64; reads = Hashtbl.create 8;
+    highest = 0; unordered = []; state = initial c; length = 0 }
 
 let view t = { get = By_name.find_opt t.dag; top = t.highest }
 let is_above_horizon t round = round > horizon t.committee t.state
@@ -30,7 +32,9 @@ let accept t b =
     refuse "the engine accepts %s before one of its parents" (print_block b);
   By_name.replace t.dag (nameOf b) b;
   t.highest <- Int.max t.highest b.round;
-  if is_above_horizon t b.round && isUnordered t.state.log b then t.unordered <- b :: t.unordered
+  (* Most blocks are in no log yet, which spares a search of the whole log. *)
+  let log = if By_name.mem t.ordered (nameOf b) then t.state.log else [] in
+  if is_above_horizon t b.round && isUnordered log b then t.unordered <- b :: t.unordered
 
 (* Rule 3: the new block b votes only for accepted blocks, and for those of its own member. Agreement does not need
    that, so Members.v allows any vote, but `cast_votes` of Disks.v relies on it. *)
@@ -51,7 +55,8 @@ let restore t commits =
     By_name.reset t.dag;
     t.highest <- 0;
     t.unordered <- [];
-    t.state <- state
+    t.state <- state;
+    t.length <- commits
 
 (* The engine makes no commit after a restore, because it waits for the covering. *)
 let await_covering t =
@@ -81,7 +86,9 @@ let match_commit t next commits =
     if text <> print_commit commit then refuse "the model commits %s, and the engine %s" (print_commit commit) text;
     note "commits";
     if next.current > t.state.current then note "changes of the owners";
-    Hashtbl.replace t.points (List.length next.log) next;
+    t.length <- t.length + 1;
+    Hashtbl.replace t.points t.length next;
+    List.iter (fun b -> By_name.replace t.ordered (nameOf b) ()) commit.blocks;
     t.unordered <- List.filter (isUnordered [ commit ]) t.unordered;
     rest
 

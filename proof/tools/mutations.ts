@@ -24,10 +24,16 @@ const NOTICED_IN: Readonly<Record<string, readonly string[]>> = {
     "read-ignores-votes-within-a-round",
     "read-with-fewer-answers",
     "read-waits-for-one-block",
+    "search-stops-at-first-block",
     "rider-not-awaited-by-read",
   ],
-  "lost-disk-of-three": ["one-round-too-early", "two-rounds-too-early", "recovery-with-fewer-answers"],
-  "lost-disk-byzantine": ["lost-signatures-ignored"],
+  "lost-disk-of-three": [
+    "one-round-too-early",
+    "two-rounds-too-early",
+    "recovery-with-fewer-answers",
+    "vote-for-missing-block",
+  ],
+  "lost-disk-byzantine": ["lost-signatures-ignored", "signature-before-its-sync", "vote-for-missing-block"],
   "rider-forgotten": ["rider-restart-not-flagged"],
   "writers:1..40": ["rider-is-no-parent", "barrier-answered-during-recovery", "recovery-answered-during-recovery"],
   "forgeries:1..40": [
@@ -38,6 +44,8 @@ const NOTICED_IN: Readonly<Record<string, readonly string[]>> = {
     "own-proposal-not-awaited",
   ],
   "borrowed-certificates": ["certificate-not-verified"],
+  "short-certificate": ["certificate-with-fewer-signatures"],
+  "retracted-vote": ["votes-not-repeated"],
 };
 
 /** The assertion of a rule would stop the engine before the replay sees the broken rule. */

@@ -3,7 +3,8 @@ import { type CommitIndex, Reader, toHex } from "@quorate/core";
 import type { Block, Committer, OwnBlocks, Signer } from "@quorate/engine/internals";
 import type { Reads } from "../../packages/engine/src/apply/reads.ts";
 import type { Signatures } from "../../packages/engine/src/byzantine/signatures.ts";
-import type { Read } from "../../packages/engine/src/ports.ts";
+import type { BlockLog, Read } from "../../packages/engine/src/ports.ts";
+import { SIGNED_RECORD } from "../../packages/engine/src/record-kinds.ts";
 import { list, type Process, printCommit } from "./trace.ts";
 
 /** Makes each call of a method of this object call `listener` first. */
@@ -60,22 +61,53 @@ export function recordAuthor(own: OwnBlocks, process: Process): void {
   };
 }
 
-/** Records the blocks that a member proposes or signs in Byzantine mode. */
-export function recordSigner(signer: Signer, signatures: Signatures, process: Process): void {
+/** Returns the digest of the signed block that a record of the block log names, or an empty text. */
+function signedDigestIn(record: Uint8Array): string {
+  if (record[0] !== SIGNED_RECORD) return "";
+  const reader = new Reader(record.subarray(2));
+  reader.round();
+  return toHex(reader.take(reader.remaining));
+}
+
+/** Returns a set that gets the digest of each signed block when a sync has covered its record. */
+function durableDigestsOf(blockLog: BlockLog): Set<string> {
+  const durable = new Set<string>();
+  const appended: string[] = [];
+  before(blockLog, "append", (_round, record) => appended.push(signedDigestIn(record)));
+  const sync = blockLog.sync.bind(blockLog);
+  blockLog.sync = (done) => {
+    const covered = appended.splice(0);
+    sync(() => {
+      for (const digest of covered) durable.add(digest);
+      done();
+    });
+  };
+  return durable;
+}
+
+/** Records the blocks that a member signs in Byzantine mode, and whether their records are durable by then. */
+export function recordSigner(signer: Signer, signatures: Signatures, blockLog: BlockLog, process: Process): void {
   const { trace } = process;
+  const durable = durableDigestsOf(blockLog);
   const remember = (block: Block) => trace.proposals.set(toHex(block.digest), trace.idOf(block));
-  const sign = (digest: Uint8Array) => process.emit("sign", trace.proposals.get(toHex(digest))!);
+  const sign = (digest: string) => process.emit("sign", trace.proposals.get(digest)!, durable.has(digest));
+  const signDurable = (digest: string): void => {
+    durable.add(digest);
+    sign(digest);
+  };
   before(signer, "proposed", remember);
+  // The record of an own proposal is the block itself, whose sync the engine has reported.
   before(signer, "signOwn", (block) => {
     remember(block);
-    sign(block.digest);
+    signDurable(toHex(block.digest));
   });
-  before(signatures, "sign", (digests) => digests.forEach(sign));
+  before(signatures, "sign", (digests) => {
+    for (const digest of digests) sign(toHex(digest));
+  });
   // A crash can leave a record whose signature was never sent. The next process may send it.
   before(signer, "found", (record) => {
-    const reader = new Reader(record.subarray(2));
-    reader.round();
-    if (reader.remaining > 0) sign(reader.take(reader.remaining));
+    const digest = signedDigestIn(record);
+    if (digest !== "") signDurable(digest);
   });
 }
 

@@ -36,6 +36,7 @@ export class EpochCore extends PlainCore {
     this.process = new Process(trace, self);
     recordCommitter(committer, this.process);
     if (committee.fault.byzantine === 0) recordAuthor(own, this.process);
+    else before(own, "made", (block) => this.process.emit("propose", trace.idOf(block)));
     // The runtime passes all its ports.
     before((ports as Ports).links, "send", (to, _channel, frame) => {
       if (frame[0] !== FRONTIER && frame[0] !== RECOVERY) return;
@@ -84,6 +85,6 @@ export class Recovery extends PlainRecovery {
 export class Signer extends PlainSigner {
   constructor(...[core, clock, ports, send]: ConstructorParameters<typeof PlainSigner>) {
     super(core, clock, ports, send);
-    recordSigner(this, ports.signatures, processOf(core));
+    recordSigner(this, ports.signatures, ports.blockLog, processOf(core));
   }
 }

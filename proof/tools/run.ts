@@ -23,6 +23,7 @@ const SAMPLE = [
 const SAMPLED = [
   "changes of the owners",
   "forgotten riders",
+  "proposals",
   "reads in random graphs",
   "reads in simulations",
   "recoveries answered in Byzantine mode",
@@ -111,6 +112,18 @@ if (isSample)
     const missing = SAMPLED.filter((what) => !counts.has(what));
     if (missing.length > 0) throw new Error(`it has no ${missing.join(", no ")}`);
     return "it has each required kind of event";
+  });
+if (isSample)
+  await test("incomplete traces", () => {
+    const whole = sources.record("graphs", 1);
+    const [empty, short] = [
+      { ...whole, commits: 0, text: "0" },
+      { ...whole, commits: 1_000_000 },
+    ];
+    for (const recording of [empty, short])
+      if (replay({ record: () => recording }, driver, { seed: 1, source: "graphs" }).kind !== "not replayed")
+        throw new Error("a trace that lacks blocks or commits counts as replayed");
+    return "they do not count as replayed";
   });
 for (const mutation of mutations) await test(mutation.name, () => checkMutation(mutation, sources, driver));
 for (const weakening of weakenings) await test(weakening.name, () => checkWeakening(weakening));

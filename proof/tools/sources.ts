@@ -11,6 +11,8 @@ export interface Recording {
   readonly text: string;
   /** The error with which the engine has stopped, if it has. The trace has the events before it. */
   readonly failure: unknown;
+  /** The length of the longest log, counted without the recorder. */
+  readonly commits: number;
 }
 
 /** The length of a random scenario, if its campaign lets the caller choose. */
@@ -56,7 +58,9 @@ function recordGraph(seed: number): Recording {
   const failure = failureOf(() => {
     start(writer);
     writer.receive(rng.integer(blocks.length));
-    finish(reader, 1, beginRead(reader, start(reader), writer));
+    const read = readsOf(reader, start(reader), writer);
+    read();
+    finish(reader, 1, read);
     finish(writer, 1 + rng.integer(10));
     for (const { point } of writer.commits) {
       const restored = new RandomView(rng, graph);
@@ -65,21 +69,30 @@ function recordGraph(seed: number): Recording {
       finish(restored, 1);
     }
   });
-  return { text: list([trace.print({ isGiven: true })], "\n"), failure };
+  return { text: list([trace.print({ isGiven: true })], "\n"), failure, commits: writer.commits.length };
 }
 
-/** Begins a read, which each member answers with its newest block at the writer. Returns a function that continues the read. */
-function beginRead({ committer, dag }: RandomView, process: Process, writer: RandomView): () => void {
+/**
+ * Returns a function that begins a read, and continues the earlier ones. Each member answers with its newest block that the
+ * reader or the writer has.
+ */
+function readsOf({ committer, dag }: RandomView, process: Process, writer: RandomView): () => void {
   const { committee } = process.trace;
-  const own = { durableRound: writer.dag.headRound(process.member) };
-  const core = { committee, committer, dag, self: process.member, own, pacemaker: { linked: [] } };
+  const newest = (member: number) => Math.max(dag.headRound(member), writer.dag.headRound(member));
+  const own = { durableRound: 0 };
+  const core = { committee, committer, dag, self: process.member, own, pacemaker: { linked: [], messageMs: 1 } };
   const reads = new Reads(core as never, () => undefined);
   const run = () => reads.run({ now: () => 0 } as never, committer.point.index);
   recordReads(reads, own, process);
-  reads.add({ ready: () => undefined, fail: () => undefined });
-  run();
-  for (const member of committee.members.keys()) reads.answered(member, 1, writer.dag.headRound(member), 0);
-  return run;
+  let barrier = 0;
+  return () => {
+    barrier += 1;
+    own.durableRound = newest(process.member);
+    reads.add({ ready: () => undefined, fail: () => undefined });
+    run();
+    for (const member of committee.members.keys()) reads.answered(member, barrier, newest(member), 0);
+    run();
+  };
 }
 
 function recordSimulation(name: string, seed: number): Recording {
@@ -90,5 +103,5 @@ function recordSimulation(name: string, seed: number): Recording {
   for (const { disk } of run.world.replicas) disk.truncate = () => false;
   const failure = failureOf(() => run.run()) ?? run.recorder.failures[0]?.error;
   const epochs = [...traces.values()].map((trace) => trace.print({ isGiven: false }));
-  return { text: list(epochs, "\n"), failure };
+  return { text: list(epochs, "\n"), failure, commits: run.recorder.highest };
 }

@@ -47,6 +47,14 @@ export const MUTATIONS: readonly Mutation[] = [
   },
   {
     rule: 3,
+    name: "vote-for-missing-block",
+    file: `${ENGINE}/core.ts`,
+    from: "if (same?.[author] !== undefined) addMember",
+    to: "if (same?.[author] !== undefined || author < dag.members) addMember",
+    test: `${SAFETY}/graph.test.ts`,
+  },
+  {
+    rule: 3,
     name: "weak-parent-not-awaited",
     file: `${ENGINE}/dag/block-manager.ts`,
     from: "block.forEachWeakParent(this.#dag.members, reach);",

@@ -34,6 +34,13 @@ describe("a member", () => {
     expect(cluster.head(1)).toBe(3);
   });
 
+  it("votes only for blocks that it has accepted", () => {
+    const cluster = new ScriptedCluster();
+    cluster.sendRounds(1, 1);
+    cluster.sendBlock(1, 2);
+    expect(cluster.membersIn(cluster.ownBlocks[1]!.sameRoundVotes)).toEqual([0, 1]);
+  });
+
   it("accepts a block only after its own lost block, if that is a parent", () => {
     const cluster = new ScriptedCluster();
     cluster.restart("lost-disk");
