@@ -161,8 +161,7 @@ it("a member that has lost its disk applies no commit before a read quorum has a
 it("a member whose stake is a quorum returns to its event loop while it makes rounds for a recovery", () => {
   const cluster = new ScriptedCluster({ stakes: [3, 1, 1] });
   cluster.instantSyncs = 1000;
-  cluster.post(1, { kind: RECOVERY_REQUEST, round: 1_000_000 });
-  for (let frames = 0; frames < 10; frames++) cluster.send(1, { kind: FRONTIER_REQUEST, id: 1 });
+  for (let frames = 0; frames < 10; frames++) cluster.send(1, { kind: RECOVERY_REQUEST, round: 1_000_000 });
   expect(cluster.head(0)).toBeGreaterThan(4);
   expect(cluster.instantSyncs).toBeGreaterThan(0);
 });
