@@ -17,3 +17,6 @@ export function inOnePiece(root: string, entry: string, output: object): Promise
 
 /** Options of esbuild that join all code of the workspace; installed packages stay where they are. */
 export function bundleOptions(): import("esbuild").BuildOptions;
+
+/** The flags of Node.js with which replicas run. */
+export const NODE_FLAGS: readonly string[];

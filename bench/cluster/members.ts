@@ -1,5 +1,6 @@
 // The member processes of a run: replicas of Quorate, or members of etcd. A member that restarts keeps its addresses and
 // its disk. All processes and files are removed when this process ends.
+
 import type { ChildProcess } from "node:child_process";
 import { closeSync, cpSync, mkdirSync, mkdtempSync, openSync, readFileSync, rmSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -7,6 +8,7 @@ import { join } from "node:path";
 import { defaultCrash, type Genesis } from "@quorate/core";
 import { endProcess, startProcess } from "@quorate/test-kit";
 import { CONFIG_FILE, makeCluster } from "../../packages/node/src/config/new-cluster.ts";
+import { NODE_FLAGS } from "../../scripts/bundle.mjs";
 import type { Bundle } from "./bundle.ts";
 import { now, pause } from "./load/clock.ts";
 import type { Network } from "./network.ts";
@@ -146,7 +148,7 @@ export async function startReplicas(
   const replicas = new Members(network, {
     name: "quorate",
     command: (_, folder) => [
-      ...[process.execPath, bundle.entry, "start", "--config", join(folder, CONFIG_FILE)],
+      ...[process.execPath, ...NODE_FLAGS, bundle.entry, "start", "--config", join(folder, CONFIG_FILE)],
       ...network.flags,
     ],
     ready: "message",

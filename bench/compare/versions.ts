@@ -1,7 +1,9 @@
 // Compares this version with another one by the CPU time of a command, as the median of seven alternating pairs.
+
 import { execFileSync } from "node:child_process";
 import { join } from "node:path";
 import { printAddress } from "@quorate/server";
+import { NODE_FLAGS } from "../../scripts/bundle.mjs";
 import { copyBundle } from "../cluster/bundle.ts";
 import { medianOf } from "../cluster/median.ts";
 import { Members } from "../cluster/members.ts";
@@ -70,6 +72,7 @@ export async function start(entry: string, flags: readonly string[] = []): Promi
     name: "quorate",
     command: (index, folder) => [
       process.execPath,
+      ...NODE_FLAGS,
       entry,
       "start",
       "--config",

@@ -20,5 +20,6 @@ WORKDIR /data
 ENV TMPDIR=/data
 # The etcd server is off unless QUORATE_ETCD_LISTEN is set.
 EXPOSE 2379 7001 8001 9001
-ENTRYPOINT ["quorate"]
+# Without the flag, V8 would discard the optimized code of an idle replica.
+ENTRYPOINT ["node", "--no-memory-reducer", "/usr/local/bin/quorate"]
 CMD ["start"]

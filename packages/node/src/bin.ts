@@ -23,7 +23,8 @@ process.exitCode = await runCommand(process.argv.slice(2), {
   stderr: (text) => void process.stderr.write(text),
   env: process.env,
   host: {
-    self: [process.execPath, ...process.execArgv, fileURLToPath(import.meta.url)],
+    // Without the flag, V8 would discard the optimized code of an idle replica.
+    self: [process.execPath, "--no-memory-reducer", ...process.execArgv, fileURLToPath(import.meta.url)],
     interactive: process.stdin.isTTY === true,
     isOwnProcess: true,
     on(event, listener) {
