@@ -42,7 +42,7 @@ function errors(): readonly string[] {
 function modules(): readonly string[] {
   return [
     "# The interface of modules",
-    `${GENERATED} [Add a service](../architecture.md#add-a-service) has the steps and the rules.`,
+    `${GENERATED} [Add a service](../add-a-service.md) has the steps and the rules.`,
     "This page lists what the module of [your own service](../embedding.md#your-own-service) can use. It is a [preview](../stability.md). **All other members of the interface are internal:** they exist for the built-in services, and any version may change them. For commands without a server or deadlines, [`defineModule`](../embedding.md#your-own-commands) is simpler, and stable.",
     "A module keeps its state in records, and reaches keys by running commands with `call`. Each function charges for its own work, so a module calls the [meter](#meter) only for its own loops and objects. A module must not change an object that it gets, such as the reply of `call`: other commands may share the object, so the replicas would diverge.",
     "`@quorate/machine` exports the types. Its published helpers are `OK`, `NULL`, `integer`, `bulk` and `array` for replies, `declareErrors` for errors, `rangedInteger` for arguments, and `NO_KEYS` and `FIRST_KEY` for the field `keys`. A `ByteString` has one character for each byte; `utf8` and `textOf` convert text.",

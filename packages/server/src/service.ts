@@ -1,4 +1,4 @@
-// A service is one protocol for clients. It has a server and, if it has state, a module. docs/architecture.md shows how to add one.
+// A service is one protocol for clients. It has a server and, if it has state, a module. docs/add-a-service.md has the steps.
 import type { Module } from "@quorate/machine";
 import type { Access } from "./access/access.ts";
 import type { ServerTls } from "./certificates.ts";
