@@ -50,20 +50,30 @@ export interface ScriptHandle {
 const handles = new ByteMap<ScriptHandle>();
 let keptBytes = 0;
 
-/** Returns the handle of a script. The caller pays for reading the whole source. */
-export function handleOfScript(source: ByteString): ScriptHandle {
+/**
+ * Returns the handle of a script. The caller pays for reading the whole source. If `charge` throws, a new handle is not kept,
+ * because a script that has not paid must not displace those that have.
+ */
+export function handleOfScript(source: ByteString, charge?: (script: ScriptHandle) => void): ScriptHandle {
   const known = handles.get(source);
-  if (known !== undefined) return known;
-  const size = source.length > SCRIPT_BYTES_MAX ? source.length : measure(source);
-  // Such a script never runs, so it must not displace others.
-  if (size > SCRIPT_BYTES_MAX) return { source, size };
-  if (handles.size >= COMPILED_MAX || keptBytes + size > COMPILED_BYTES_MAX) {
+  const handle = known ?? newHandle(source);
+  charge?.(handle);
+  // A larger script never runs.
+  if (known === undefined && handle.size <= SCRIPT_BYTES_MAX) keep(handle);
+  return handle;
+}
+
+function newHandle(source: ByteString): ScriptHandle {
+  if (source.length > SCRIPT_BYTES_MAX) return { source, size: source.length };
+  // The source can be a part of a longer string.
+  return { source: copyOf(source), size: measure(source) };
+}
+
+function keep(handle: ScriptHandle): void {
+  if (handles.size >= COMPILED_MAX || keptBytes + handle.size > COMPILED_BYTES_MAX) {
     handles.clear();
     keptBytes = 0;
   }
-  // The source can be a part of a longer string.
-  const handle = { source: copyOf(source), size };
   handles.set(handle.source, handle);
-  keptBytes += size;
-  return handle;
+  keptBytes += handle.size;
 }

@@ -6,6 +6,7 @@ import {
   databasePrefix,
   defineModule,
   guardModules,
+  handleOfScript,
   MemoryStore,
   type Module,
   printReply,
@@ -172,6 +173,18 @@ it("a script counts again after so many others that a replica has forgotten it",
   const lastOf = (...commands: Words[]) => printReply(driver.run("TXN.EXEC", "0", ...commands.flat()));
   expect(lastOf(long, long)).not.toContain("error");
   expect(lastOf(long, others, long)).toContain(`${SCRIPT_BYTES_MAX} bytes`);
+});
+
+it("a script that is refused, and so has not paid, displaces no compiled script", () => {
+  const driver = new Driver();
+  // Each of these scripts counts as 0.6 of the limit.
+  const [paid, ...refused] = [0, 1, 2, 3].map((at) => `--${at}${"+".repeat(0.15 * SCRIPT_BYTES_MAX)}`);
+  const handle = handleOfScript(paid!);
+  for (const source of refused) {
+    const reply = driver.run("TXN.EXEC", "0", "3", "EVAL", paid!, "0", "3", "EVAL", source, "0");
+    expect(reply).toMatchObject({ id: "ERR kernel.commandScriptBytes" });
+  }
+  expect(handleOfScript(paid!) === handle).toBe(true);
 });
 
 it("a short script counts as large if its compiled form is large", () => {
