@@ -3,7 +3,7 @@ import { expect, it } from "vitest";
 import { LuaTable } from "../src/table.ts";
 import type { LuaValue } from "../src/value.ts";
 
-const NAMES = [..."abcdefghijklmnop", "", "1", "x".repeat(32)];
+const NAMES = [..."abcdefghijklmnop", "", "1", "x".repeat(32), "y".repeat(32)];
 /** Most keys fit into the list of a small table, so that it also fills up. */
 const key = fc.oneof(
   { weight: 20, arbitrary: fc.constantFrom<LuaValue>(...NAMES) },
@@ -39,4 +39,18 @@ it("a table that begins as a list has the values, order and size of one that is 
     }),
     { numRuns: 60 },
   );
+});
+
+it.each([
+  { length: 4, most: 8 },
+  { length: 13, most: 2 },
+  { length: 32, most: 1 },
+])("a free search compares at most $most names of $length characters", ({ length, most }) => {
+  const table = new LuaTable();
+  const names = Array.from({ length: most + 1 }, (_, at) => String(at).padStart(length, "x"));
+  for (const name of names) table.set(name, true);
+  // Only a map counts the keys that it passes.
+  let passed = 0;
+  table.next(names.at(-1), () => passed++);
+  expect(passed).toBe(most);
 });
