@@ -26,18 +26,19 @@ beforeAll(() => {
   collect = runInNewContext("gc") as () => void;
 });
 
+function largeBytes(): number {
+  // V8 keeps the subject of the last match.
+  /./.test(".");
+  collect();
+  const spaces = getHeapSpaceStatistics().filter(({ space_name }) => /^(new_)?large_object/.test(space_name));
+  return spaces.reduce((sum, space) => sum + space.space_used_size, 0);
+}
+
 /**
  * Calls each function of `runs` on a new state machine, and returns the number of large strings that are still in memory
  * afterwards. The functions pass only short substrings of these strings to commands, so each string that remains is a leak.
  */
 function wholesKeptBy(runs: readonly ((world: World) => void)[]): number {
-  const largeBytes = (): number => {
-    // V8 keeps the subject of the last match.
-    /./.test(".");
-    collect();
-    const spaces = getHeapSpaceStatistics().filter(({ space_name }) => /^(new_)?large_object/.test(space_name));
-    return spaces.reduce((sum, space) => sum + space.space_used_size, 0);
-  };
   const worlds = runs.map(() => new World());
   const before = largeBytes();
   for (const [at, run] of runs.entries()) run(worlds[at]!);
@@ -81,6 +82,25 @@ it.each(FAMILIES)("no command of %s keeps the string of which its word is a part
   const kept = wholesKeptBy(examples.map(runOf));
   const culprits = kept === 0 ? [] : examples.filter((example) => wholesKeptBy([runOf(example)]) > 0);
   expect(kept, culprits.map(({ lines }) => lines.at(-1)!.join(" ")).join("\n")).toBe(0);
+});
+
+it.each(FAMILIES)("no command of %s keeps a string of its script for the rest of the commit", (family) => {
+  const script = `for at, word in ipairs(ARGV) do
+      if #word >= 13 then ARGV[at] = (word .. ('-'):rep(${WHOLE_BYTES})):sub(1, #word) end
+    end
+    redis.pcall(unpack(ARGV))`;
+  const world = new World({ stepsPerCommit: 1e9 });
+  const measured: number[] = [];
+  world.machine.observeScripts(([, word]) => {
+    if (word === "measure") measured.push(largeBytes());
+  });
+  const measure = ["EVAL", "redis.call('PING', 'measure')", "0"];
+  const calls = EXAMPLES.filter(({ command }) => command.family === family)
+    .flatMap(({ lines }) => copiesOf(lines, 1, () => world.newName().padEnd(PART_BYTES[0]!, "x")))
+    .map((words) => ["EVAL", script, "0", ...words]);
+  world.user = "root";
+  world.commit([measure, ...calls, measure]);
+  expect(measured[1]! - measured[0]!).toBeLessThan(WHOLE_BYTES / 2);
 });
 
 it("a script that reads short parts of long strings leaves none of them in memory", () => {

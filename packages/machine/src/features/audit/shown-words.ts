@@ -1,5 +1,5 @@
 // Turns the words of a command into text of limited size.
-import { type ByteString, textOf } from "../../base/byte-string.ts";
+import { type ByteString, copyOf, textOf } from "../../base/byte-string.ts";
 import type { Arguments } from "../../base/command.ts";
 
 const WORD_BYTES_MAX = 1024;
@@ -24,6 +24,7 @@ export function shownWords(words: Arguments): readonly string[] {
 export function shownWord(word: ByteString): string {
   if (word.length > WORD_BYTES_MAX) return `${shownWord(word.slice(0, WORD_BYTES_MAX))}…`;
   const escaped = (byte: string): string => `\\x${byte.charCodeAt(0).toString(16).padStart(2, "0")}`;
-  const printable = word.replace(/[^ -[\]-~\x80-\xff]/g, escaped);
+  // The word can be a part of a script's long string, and a refusal stays in memory until the commit ends.
+  const printable = copyOf(word).replace(/[^ -[\]-~\x80-\xff]/g, escaped);
   return textOf(printable) ?? printable.replace(/[\x80-\xff]/g, escaped);
 }
