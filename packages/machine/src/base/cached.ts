@@ -4,7 +4,7 @@
 // A unit pays no ops for a miss. So the caller declares the steps of a miss, whether or not this replica has the value. The
 // caller also declares the steps of a hit with a long key, which compares the whole key. The limits of a cache do not bound the
 // values that a unit still holds. A caller that holds many of them counts their memory itself.
-import { type Filled, fill, reuse, uncounted } from "@quorate/counters";
+import { type Filled, fill, reuse } from "@quorate/counters";
 import { ByteMap } from "./byte-map.ts";
 import { type ByteString, copyOf } from "./byte-string.ts";
 
@@ -12,11 +12,6 @@ export interface CacheLimits {
   readonly entries: number;
   /** The maximum size of all keys in the cache together. */
   readonly keyBytes: number;
-  /**
-   * Returns the size with which a key counts against `keyBytes`. Set it if a key's length does not bound the memory of its cached
-   * value. Default: the length.
-   */
-  readonly sizeOf?: (key: ByteString) => number;
 }
 
 /**
@@ -59,8 +54,7 @@ function byString<Value>(compute: (key: ByteString) => Value, limits: CacheLimit
   return (key) => {
     const known = entries.get(key);
     if (known !== undefined) return reuse(known);
-    const size = limits.sizeOf === undefined ? key.length : uncounted(() => limits.sizeOf!(key));
-    if (entries.size >= limits.entries || keyBytes + size > limits.keyBytes) {
+    if (entries.size >= limits.entries || keyBytes + key.length > limits.keyBytes) {
       entries.clear();
       keyBytes = 0;
     }
@@ -69,7 +63,7 @@ function byString<Value>(compute: (key: ByteString) => Value, limits: CacheLimit
     const filled = fill(() => compute(own));
     if (filled.isWithinLimits) {
       entries.set(own, filled);
-      keyBytes += size;
+      keyBytes += key.length;
     }
     return filled.value;
   };
