@@ -169,8 +169,11 @@ export class Cluster implements ReplicaHost {
     const other = `it belongs to the cluster ${clusterId}, not ${this.id}`;
     if (restoredFrom !== this.id || !this.#given.includes(name))
       throw new Error(`${other}; to use that cluster, restart the proxy with its addresses`);
-    if ([...this.replicas.values()].some((each) => each.clusterId === this.id && !each.hasFailed))
-      throw new Error(`${other}; to use the restored cluster, stop all replicas of the old one`);
+    const { waitMs } = this.limits;
+    // An address that has never answered may lead to the old cluster too.
+    const old = [...this.replicas.values()].filter((each) => each.clusterId === this.id || each.clusterId === "");
+    if (old.some(({ failedMs }) => failedMs < waitMs))
+      throw new Error(`${other}; to use the restored cluster, stop all replicas of the old one, and wait ${waitMs} ms`);
     this.#logger.warn({ cluster: clusterId, restoredFrom }, "adopted a restored cluster, and closed all clients");
     // The requests, watches and caches of the clients belong to another history.
     this.#disconnectClients();

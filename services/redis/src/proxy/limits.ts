@@ -8,7 +8,7 @@ export interface ProxyLimits {
   readonly silenceMs: number;
   /** The time after which a silent link is given up, even if its replica answers, or if a switch would cause an error. */
   readonly patienceMs: number;
-  /** The time for which requests wait for a replica with a quorum. */
+  /** The time for which requests wait for a replica with a quorum, and the proxy for its cluster before it adopts another. */
   readonly waitMs: number;
   /** The time that a failed replica has to answer again, before a read is blamed for the failure. */
   readonly blameMs: number;

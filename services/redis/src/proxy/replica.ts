@@ -41,6 +41,8 @@ export class Replica {
   wasHeard = false;
   /** The time since the replica was last ready. */
   unreadyMs = 0;
+  /** The time for which the replica has been silent or down. */
+  failedMs = 0;
   links = 0;
   /** The number of links that are not restored yet. */
   opening = 0;
@@ -82,6 +84,7 @@ export class Replica {
   /** Notes input on any connection. In a burst, the question about the status waits behind the work of the clients. */
   hear(): void {
     this.wasHeard = true;
+    this.failedMs = 0;
     this.#silentMs = 0;
     this.#lagMs = 0;
   }
@@ -89,6 +92,7 @@ export class Replica {
   check(isAnyHeard: boolean): void {
     const { checkMs, patienceMs, silenceMs } = this.#host.limits;
     this.unreadyMs = this.state === "ready" ? 0 : this.unreadyMs + checkMs;
+    if (this.hasFailed) this.failedMs += checkMs;
     if (isAnyHeard && !this.wasHeard) this.#lagMs += checkMs;
     this.wasHeard = false;
     if (this.#askedMs === undefined) {

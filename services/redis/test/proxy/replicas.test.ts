@@ -93,6 +93,7 @@ it("the proxy adopts only a cluster that has replaced its own, and sends it no o
   await logged("restart the proxy");
   first.kill();
   await waitUntil(() => !test.proxy.isReady);
+  pretend(test.proxy, 0, { failedMs: Infinity });
   await afterChecks(test.proxy, 3);
   expect(test.proxy.cluster.id).toBe(oldId);
 
@@ -103,4 +104,27 @@ it("the proxy adopts only a cluster that has replaced its own, and sends it no o
   for (const relay of test.relays) move(relay, oldPort);
   await logged(`${oldId}, not ${newId}; to use that cluster, restart the proxy`);
   expect(test.proxy.cluster.id).toBe(newId);
+});
+
+it("the proxy moves to a restored copy only after a long failure of its own cluster", async () => {
+  const [{ connect, direct, limit, proxy, relays }, copy] = [
+    await openTestProxy({ relays: 2 }),
+    await openTestServer(),
+  ];
+  const [live, drill] = relays as [Relay, Relay];
+  const [replica] = proxy.cluster.replicas.values();
+  await ask(direct, "SET k live");
+  Object.assign(copy.replica.genesis, { clusterId: "11".repeat(16), restoredFrom: proxy.cluster.id });
+  drill.kill();
+  drill.target = copy.port;
+  drill.revive();
+
+  live.kill();
+  await waitUntil(() => replica!.failedMs >= 100);
+  live.revive();
+  expect([await ask(await connect(), "GET k"), replica!.failedMs]).toEqual(['"live"', 0]);
+
+  limit({ waitMs: 100 });
+  live.kill();
+  await waitUntil(() => proxy.cluster.id === copy.replica.genesis.clusterId);
 });
