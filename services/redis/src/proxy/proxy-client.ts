@@ -102,7 +102,7 @@ export class ProxyClient implements LinkUser, ProxyTask {
   prefersToStay({ state }: Replica): boolean {
     const requests = this.#requests;
     // Thousands of idle clients that switch at once would make the next replica slow too.
-    const isIdle = requests.count === 0 && !requests.state.isListening;
+    const isIdle = !requests.awaitsAnswer && !requests.state.isListening;
     const causesError = this.#isPinned || requests.hasSuspect;
     // A slow replica only delays messages, and a switch would lose some.
     return isIdle || causesError || (state === "slow" && requests.state.isSubscribed);
@@ -213,7 +213,7 @@ export class ProxyClient implements LinkUser, ProxyTask {
   #checkLink(link: Link): boolean {
     const requests = this.#requests;
     const leaves = this.#switcher.check({
-      hasRequests: requests.count > 0,
+      hasRequests: requests.awaitsAnswer,
       isReading: !this.#socket.writableNeedDrain,
       survivesSwitch: this.#phase !== "half-closed",
     });

@@ -85,6 +85,11 @@ export class Requests {
     return this.count >= REQUESTS_MAX || this.#bytes >= BYTES_MAX;
   }
 
+  /** Whether a request is unanswered, or the session must be attached to end the attempts that the proxy has given up. */
+  get awaitsAnswer(): boolean {
+    return this.count > 0 || this.#hasOpenNumbers;
+  }
+
   get isAttaching(): boolean {
     return this.#link.session === "attaching";
   }

@@ -227,6 +227,23 @@ describe("the proxy", () => {
     expect([await ask(direct, "INCR n"), await ask(client, "INCR n")]).toEqual([":2", ":3"]);
   });
 
+  it("leaves a link that does not resolve a given-up write, even if the client stays idle", async () => {
+    const test = await openTestProxy();
+    const { limit, replica } = test;
+    const client = await withOpenWrite(test, "requests");
+    replica.refuse("no-quorum");
+    limit({ waitMs: 1 });
+    expect(await client.reply()).toMatch(/^-INDETERMINATE/);
+    limit({ waitMs: Infinity });
+    const submit = vi.spyOn(replica, "submit").mockImplementationOnce(() => {
+      test.links.at(-1)!.holds = "replies";
+      limit({ patienceMs: 200 });
+    });
+    replica.refuse(undefined);
+    await waitUntil(() => submit.mock.calls.length > 1);
+    expect(Buffer.from(submit.mock.calls[1]![0].words[0]!).toString()).toBe("SESSION.ATTACH");
+  });
+
   it("runs the commands of a client that has closed its side, but keeps none of them through an outage", async () => {
     const { connect, direct, proxy, replica } = await openTestProxy();
     const sendAndClose = async (): Promise<string> => {
