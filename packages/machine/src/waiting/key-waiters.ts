@@ -155,6 +155,11 @@ export class KeyWaiter {
     return this.#command.command.waitsForEvent !== undefined;
   }
 
+  /** The words of the next attempt. They can differ from those of the client: see `repeatedArguments`. */
+  get words(): readonly ByteString[] {
+    return this.#words;
+  }
+
   get isAsleep(): boolean {
     return this.#state === "asleep";
   }

@@ -27,6 +27,8 @@ const TOO_MANY_WAITING = "ERR the clients of this replica wait for too many keys
 export class BlockingCommands {
   /** Called when an attempt of a command has found nothing, so that the command waits. */
   onWait: (() => void) | undefined;
+  /** Called with the words for all further attempts of an unanswered command, such as XREAD with an id instead of `$`. */
+  onRewrite: ((words: readonly ByteString[]) => void) | undefined;
   readonly #replica: RunningReplica;
   readonly #waiters: KeyWaiters;
   readonly #context: HandlerContext;
@@ -122,7 +124,9 @@ export class BlockingCommands {
     pending.onReply = (reply) => {
       // Suspend first, because `receive` may resume the command.
       pipeline.suspend(pending);
+      const before = waiter.words;
       const last = waiter.receive(reply);
+      if (this.#waiter === waiter && waiter.words !== before) this.onRewrite?.(waiter.words);
       if (last !== undefined) pipeline.answer(pending, last);
       else if (waiter.isBlocked) this.onWait?.();
     };

@@ -146,6 +146,9 @@ export class ProxyClient implements LinkUser, ProxyTask {
         this.#requests.acquit();
         if (this.#switcher.link!.replica.hasQuorum) this.#noteProgress();
         break;
+      case FRAME.rewritten:
+        this.#requests.rewriteOldest(content);
+        break;
       case FRAME.beat:
         break;
       default:

@@ -43,7 +43,7 @@ export interface OpenSession extends Readonly<Pick<Session, "id" | "generation">
 
 interface Request {
   readonly name: Uint8Array;
-  readonly heldBytes: number;
+  heldBytes: number;
   bytes: ByteString;
   /** The traits of the command, as of the last time that it was sent. */
   traits: number;
@@ -185,6 +185,14 @@ export class Requests {
   /** A replica that closes a link on purpose ends the session of that link itself. */
   noteClosedOnPurpose(): void {
     if (this.#link.session === "attached") this.#session = undefined;
+  }
+
+  rewriteOldest(bytes: ByteString): void {
+    const oldest = this.#queue[0]!;
+    const growth = bytes.length - oldest.bytes.length;
+    oldest.bytes = copyOf(bytes);
+    oldest.heldBytes += growth;
+    this.#bytes += growth;
   }
 
   /** Forgets the failures of earlier replicas, because the current one has survived the oldest request. */

@@ -33,6 +33,29 @@ describe("a read", () => {
     expect([await reply, kills.count]).toEqual([expect.stringMatching(BLAMED), 1]);
   });
 
+  it("with $ gets the entry that was added during a switch, and so ends only two replicas if that is fatal", async () => {
+    const test = await openTestProxy({ relays: 4, limits: { blameMs: 0 } });
+    const [client, { direct, links, proxy, relays, replica }] = [await test.connect(), test];
+    const addDuringSwitch = async (relay: number, value: string): Promise<string> => {
+      send(client, "XREAD BLOCK 0 STREAMS events $");
+      await blocked(direct, 1);
+      await afterChecks(proxy, 3);
+      links.at(-1)!.holds = "replies";
+      await ask(direct, `XADD events * f ${value}`);
+      relays[relay]!.kill();
+      return await client.reply();
+    };
+    const read = replica.read.bind(replica);
+    replica.read = (words, answer, ...rest) =>
+      read(
+        words,
+        (outcome) => (JSON.stringify(outcome).includes("fatal") ? relays[2]!.kill() : answer(outcome)),
+        ...rest,
+      );
+    expect(await addDuringSwitch(0, "harmless")).toContain("harmless");
+    expect(await addDuringSwitch(1, "fatal")).toMatch(BLAMED);
+  });
+
   it("that only waits survives any number of failed replicas", async () => {
     const { connect, direct, links, proxy, relays } = await openTestProxy({ relays: 4, limits: { blameMs: 0 } });
     const reply = ask(await connect(), WAIT);

@@ -13,6 +13,7 @@ import {
 } from "@quorate/server";
 import { RedisHandler } from "../../connection/handler.ts";
 import type { TransactionCommands } from "../../connection/transactions.ts";
+import { encodeCommand } from "../../module/resp.ts";
 import { OK, wholeNumber } from "../replies.ts";
 import type { Route } from "../router.ts";
 import type { ClientView, ServerView } from "../server-command.ts";
@@ -73,6 +74,7 @@ export class ProxyLink {
     this.#transactions = RedisHandler.of(client.connection).transactions;
     this.state = new LinkState(client, server, this.#transactions);
     client.blocking.onWait = () => this.#send(FRAME.waiting);
+    client.blocking.onRewrite = (words) => this.#send(FRAME.rewritten, encodeCommand(words));
   }
 
   /** Follows a PROXY command if it is an instruction, which gets no reply. Returns whether it is one. */

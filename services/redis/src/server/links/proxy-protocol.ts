@@ -38,6 +38,11 @@ export const FRAME = {
   /** The oldest request has found nothing, and waits for a key. From then on, this frame replaces `beat`. */
   waiting: "W",
   /**
+   * The command that replaces the oldest request on later links. With `$`, a repeated XREAD would miss the entries that were added
+   * meanwhile. If they are fatal, it would also wait at each replica before it ends that one, and so never be blamed.
+   */
+  rewritten: "C",
+  /**
    * The last frame of a link whose unanswered requests the proxy must repeat on another link. `1` if the link has only reached a
    * limit of the session, and otherwise `0`.
    */
