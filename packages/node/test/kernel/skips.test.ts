@@ -122,6 +122,37 @@ describe("a suspended user", () => {
     expect(world.machine.stats.suspended).toBe(0);
   });
 
+  it.each([
+    ["", "yes", /approved/, "then"],
+    ["", "no", /rejected/, "else"],
+    ["AGREE ", "blue", /approved.*blue/s, "then"],
+    ["MEDIAN 0 ", "7", /approved.*7/s, "then"],
+  ])("keeps the verdict of its %svote with the ballot %s until the retry", (rule, ballot, result, branch) => {
+    for (const waitMs of [0, DAY_MS]) {
+      const world = new World();
+      world.must("mallory", "PANEL.SET board VOTERS root");
+      world.must("mallory", `VOTE.OPEN board subject 5000 ${rule}THEN 3 APPEND ran then ELSE 3 APPEND ran else`);
+      expect(suspend(world, "mallory").as("root", `VOTE.CAST 1 root ${ballot}`)).toBe("open");
+      world.passDeadlines(waitMs);
+      expect(world.as("root", "GET ran")).toBe("(nil)");
+      retryAll(world);
+      for (const ms of [1000, 9000]) {
+        world.passDeadlines(ms);
+        expect(world.read("root", "VOTE.RESULT", "1")).toMatch(result);
+        expect(world.read("root", "GET", "ran")).toBe(`"${branch}"`);
+      }
+    }
+  });
+
+  it("gets no further ballot for a decided vote", () => {
+    const world = new World();
+    world.must("root", "USER.SET bob +@all");
+    world.must("mallory", "PANEL.SET board VOTERS root bob");
+    world.must("mallory", "VOTE.OPEN board subject 5000 THRESHOLD 1 AGREE");
+    suspend(world, "mallory").must("root", "VOTE.CAST 1 root blue");
+    expect(world.as("bob", "VOTE.CAST 1 bob red")).toMatch(/CLOSED vote 1 is decided/);
+  });
+
   it("does not stop log time before the deadline of its vote in an idle cluster", () => {
     const world = new World();
     for (const line of ["PANEL.SET board VOTERS root", "VOTE.OPEN board subject 5000"]) world.must("mallory", line);
@@ -145,15 +176,29 @@ it("each acknowledged timer and vote has run once after the retry, whichever wor
   const users = ["root", "ann", "eve", "mallory"];
   for (let run = 0; run < scaled({ small: 5, all: 20, long: 1000 }); run++) {
     const [world, rng] = [new World(), createRng(1000 * SEED + run)];
-    for (const user of users) world.must(user, `PANEL.SET of-${user} VOTERS ${user}`);
+    for (const user of users) {
+      world.must("root", `USER.SET for-${user} +@all${{ ann: " TENANT shop", eve: " TENANT noisy" }[user] ?? ""}`);
+      world.must(user, `PANEL.SET of-${user} VOTERS for-${user}`);
+    }
+    const votes: { user: string; key: string; id: string }[] = [];
+    const cast = (): void => {
+      const { id, key, user } = rng.pick(votes.slice(-8));
+      const [mustWait, before] = [isSuspended(world, user), world.read(user, "GET", key)];
+      world.as(`for-${user}`, `VOTE.CAST ${id} for-${user} ${rng.pick(["yes", "no"])}`);
+      if (mustWait) expect(world.read(user, "GET", key), `${key} of the suspended ${user}`).toBe(before);
+    };
     const sent: { user: string; key: string; isAcknowledged: boolean }[] = [];
     const act = (): void => {
       const [user, key, ms] = [rng.pick(users), world.newName(), 1 + rng.integer(20_000)];
       const line = rng.pick([
         `TIMER.SET ${key} ${ms} INCR ${key}`,
-        `VOTE.OPEN of-${user} ${key} ${ms} ELSE 2 INCR ${key}`,
+        `VOTE.OPEN of-${user} ${key} ${ms} THEN 2 INCR ${key} ELSE 2 INCR ${key}`,
       ]);
-      sent.push({ user, key, isAcknowledged: !world.as(user, line).startsWith("(error)") });
+      const reply = world.as(user, line);
+      const isAcknowledged = !reply.startsWith("(error)");
+      sent.push({ user, key, isAcknowledged });
+      if (isAcknowledged && line.startsWith("VOTE")) votes.push({ user, key, id: reply.split(" ")[1]! });
+      if (votes.length > 0 && rng.chance(0.2)) cast();
       world.passDeadlines(rng.chance(0.02) ? DAY_MS : rng.integer(1000));
     };
     for (let step = 0; step < 80; step++) {

@@ -9,7 +9,7 @@ import { pollErrors } from "./errors.ts";
 import { addTo, agreementKey } from "./layout.ts";
 import { checkVector } from "./median.ts";
 import { isSystemPanel, weightIn } from "./panels.ts";
-import { type Poll, readBallot, writeBallot, writePoll } from "./polls.ts";
+import { deferEnd, isSuspended, type Poll, readBallot, verdictOf, writeBallot, writePoll } from "./polls.ts";
 import { authenticate, hashOf } from "./signature.ts";
 
 /** The maximum size of a ballot's value in a vote in which the voters agree on a value (the option `AGREE`). */
@@ -47,15 +47,19 @@ export function castBallot(
     return "open";
   }
   const agreed = poll.rule === "agree" && verdict === "approved" ? value : undefined;
-  return decide(context, counted, verdict, agreed);
+  if (!isSuspended(context, poll)) return decide(context, counted, verdict, agreed);
+  deferEnd(context, counted, agreed);
+  return "open";
 }
 
 /**
- * Throws if a vote has ended or its deadline has passed. The deadline needs its own test: if many deadlines are due at once, a
+ * Throws if a vote is decided or its deadline has passed. The deadline needs its own test: if many deadlines are due at once, a
  * vote can remain in the state `open` until a later commit processes its deadline.
  */
-export function checkOpen({ time }: KernelContext, { id, state, deadline }: Poll): void {
+export function checkOpen({ time }: KernelContext, poll: Poll): void {
+  const { id, state, deadline } = poll;
   if (state !== "open") throw pollErrors.voteClosed(id, state);
+  if (verdictOf(poll) !== undefined) throw pollErrors.voteDeferred(id);
   if (time >= deadline) throw pollErrors.voteOverdue(id);
 }
 
@@ -74,10 +78,4 @@ function supportAfter(context: KernelContext, { id, rule, support }: Poll, choic
   if (rule !== "agree") return rule === "median" || choice === "yes" ? support + weight : support;
   const key = agreementKey(id, choice.length < HASH_DIGITS ? choice : hashOf(context, choice));
   return Math.max(support, addTo(context, key, weight));
-}
-
-function verdictOf({ rule, cast, support, threshold, total }: Poll): "approved" | "rejected" | undefined {
-  if (rule === "median") return cast === total ? "approved" : undefined;
-  if (support >= threshold) return "approved";
-  return support + (total - cast) < threshold ? "rejected" : undefined;
 }

@@ -21,9 +21,11 @@ import {
   type Poll,
   readBallots,
   readMotion,
+  readOutcome,
   readPoll,
   removePoll,
   VOTE_END,
+  verdictOf,
   writeOutcome,
   writePoll,
 } from "./polls.ts";
@@ -112,7 +114,9 @@ export const voteEnds: BuiltInDeadline = {
   runsCommands: true,
   run(context, { id }) {
     const poll = readPoll(context, readU48(id, 0))!;
+    const deferred = verdictOf(poll);
     if (poll.state !== "open") removePoll(context, poll);
+    else if (deferred !== undefined) decide(context, poll, deferred, readOutcome(context, poll.id).result);
     else decide(context, poll, poll.rule === "median" && poll.cast >= poll.threshold ? "approved" : "expired");
   },
   discard: (context, { id }) => discardPoll(context, readPoll(context, readU48(id, 0))!),

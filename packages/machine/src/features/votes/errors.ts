@@ -41,6 +41,7 @@ const WORDS = {
   foreignVote: "NOPERM only the user that opened a vote can cancel it",
   systemVoteCancelled: "NOPERM a vote of a panel of the cluster cannot be cancelled; vote no, or let it expire",
   voteClosed: "CLOSED vote {0} is {1}; nothing was changed",
+  voteDeferred: "CLOSED vote {0} is decided, and ends when its opener is no longer suspended; nothing was changed",
   voteOverdue: "CLOSED the deadline of vote {0} has passed; nothing was changed",
   waitTimeout: "ERR the timeout must be a number of seconds from 0",
   voteSteps: "ERR the commands of a vote exceed the limit of {0} steps; attach less work",

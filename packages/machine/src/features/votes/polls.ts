@@ -120,6 +120,24 @@ export function addPoll(context: KernelContext, poll: Poll, motion: Motion, dige
   context.log.record("vote_opened", tenantPrefix(context.meta.database) + changeName(id), "changed");
 }
 
+/** Returns the verdict that the ballots so far have reached, if any. */
+export function verdictOf({ rule, cast, support, threshold, total }: Poll): "approved" | "rejected" | undefined {
+  if (rule === "median") return cast === total ? "approved" : undefined;
+  if (support >= threshold) return "approved";
+  return support + (total - cast) < threshold ? "rejected" : undefined;
+}
+
+/** Whether the user that owns a vote is suspended, so that the vote's commands must not run. */
+export const isSuspended = ({ suspensions }: KernelContext, poll: Poll): boolean => suspensions.hasUser(payerOf(poll));
+
+/** Leaves the end of a decided vote to a deadline that is due at once. Like a timer, it waits while its user is suspended. */
+export function deferEnd(context: KernelContext, poll: Poll, agreed: ByteString | undefined): void {
+  writePoll(context, poll);
+  writeOutcome(context, poll.id, { result: agreed, failure: undefined });
+  clearDeadline(context, poll, poll.deadline);
+  setDeadline(context, poll, context.time);
+}
+
 /** Ends an open vote, and schedules its removal after `keepMs`. */
 export function closePoll(context: KernelContext, poll: Poll, ending: Ending, start: Millis): void {
   const { id, deadline, keepMs } = poll;
