@@ -50,7 +50,7 @@ const WORDS = {
   commandSuspended:
     "ERR the cluster has skipped this work before, because it ended the replicas; it was not applied. It is refused for a day, or until an administrator runs WORK.RETRY",
   userSuspended:
-    "ERR this user is suspended, because its work has ended the replicas twice; the command was not applied. An administrator must run WORK.LIST and WORK.RETRY",
+    "ERR this user is suspended, because its work has ended the replicas twice; the command was not applied. An administrator must run WORK.LIST and WORK.RETRY. After that, ONCE needs a new id",
   moduleSuspended:
     "ERR the module '{0}' is suspended, because its hook has failed; an administrator must run WORK.LIST and WORK.RETRY",
   workNotDroppable:

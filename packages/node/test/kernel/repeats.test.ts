@@ -4,7 +4,7 @@ import { Driver, encoded } from "@quorate/test-kit/driver";
 import { describe, expect, it, vi } from "vitest";
 import { BACKGROUND_LOADS, DEADLINE_LOADS, hostileUserOf } from "./loads.ts";
 import { retryAll, skipKind, skipping } from "./skipping.ts";
-import { DUE_MS, World } from "./world.ts";
+import { DUE_MS, MODULES, World } from "./world.ts";
 
 const SKIPPED = /the cluster has skipped this work,/;
 const REFUSED = /the cluster has skipped this work before/;
@@ -52,8 +52,19 @@ describe("a skipped command", () => {
     ["EVAL return 1 queue token1", `EVALSHA ${"0".repeat(40)} 1 queue token2`, "EVAL return 1 other token1"],
     ["LMPOP 1 k LEFT", "LMPOP 1 k RIGHT", "LMPOP 2 k other LEFT"],
     ["EVAL return 0 a", "eval return 0 a", "EVAL return 0 b"],
+    ["PUBLISH news 1", "PUBLISH news 2", "PUBLISH other 1"],
+    ["TIMER.SET job 5 INCR n", "TIMER.SET job 6 INCR m", "TIMER.SET other 5 INCR n"],
+    ["TIMER.AT job 5 INCR n", "TIMER.AT job 6 INCR m", "TIMER.AT other 5 INCR n"],
+    ["ETCD.PUT k 1", "ETCD.PUT k 2", "ETCD.PUT other 1"],
+    ["ETCD.DELETE k", "ETCD.DELETE k PREVIOUS", "ETCD.DELETE other"],
+    ["ETH.SEND signed", "ETH.SEND signed PARK", "PING"],
+    [
+      "ETCD.TXN IF 4 txn MOD = 1 THEN 6 TXN ELSE 3 PUT k 1",
+      "ETCD.TXN OPERATIONS 9 IF 4 txn MOD = 2 THEN 6 TXN ELSE 3 PUT k 2",
+      "ETCD.TXN IF 4 txn MOD = 1 THEN 6 TXN ELSE 3 PUT other 1",
+    ],
   ])("%s has the repeat %s, but not %s", (...lines) => {
-    const [, repeat, other] = skipFirst(new Driver(), ...lines);
+    const [, repeat, other] = skipFirst(new Driver({ modules: MODULES }), ...lines);
     expect(repeat).toMatch(REFUSED);
     expect(other).not.toMatch(/error/);
   });

@@ -1,5 +1,5 @@
 // The commands for keys. A key in a reply is a list: see `keyValue`.
-import { type CommandDefinition, NO_KEYS, word } from "@quorate/machine";
+import { type CommandDefinition, FIRST_KEY, NO_KEYS, word } from "@quorate/machine";
 import { errors } from "./errors.ts";
 import { runRequest } from "./kv.ts";
 import { allOf, parseDelete, parsePut, parseRange, parseTxn } from "./requests.ts";
@@ -19,12 +19,28 @@ export function printedColor(start: string, value: string, modRevision: number):
 
 const CLAUSES = "[OPERATIONS count] [IF count key [END end] VERSION|CREATE|MOD|VALUE|LEASE =|!=|<|> operand] ...";
 
+/** Returns the position of the key in each clause of a transaction, at any depth. Unlike `parseTxn`, it accepts any words. */
+function keysOfClauses(words: readonly string[]): readonly number[] {
+  const positions: number[] = [];
+  let at = word(words[1]) === "operations" ? 3 : 1;
+  while (/^[0-9]{1,7}$/.test(words[at + 1] ?? "")) {
+    const isComparison = word(words[at]) === "if";
+    if (!isComparison && word(words[at + 2]) === "txn") at += 3;
+    else {
+      positions.push(at + (isComparison ? 2 : 3));
+      at += 2 + Number(words[at + 1]);
+    }
+  }
+  return positions;
+}
+
 export const kvCommands: readonly CommandDefinition[] = [
   {
     name: "ETCD.DELETE",
     arity: -2,
     flags: ["write", "changes-no-keys"],
     keys: NO_KEYS,
+    targets: FIRST_KEY,
     summary:
       "Deletes a key, or the keys from it to before `end`. The end `\\x00` means all further keys. Returns the revision, the number of deleted keys, and with PREVIOUS those keys. With LAZY, the command does little work for any number of keys: they are gone at once, but later commits write their events. The number is then null, and `ETCD.DELETED` returns it.",
     syntax: "ETCD.DELETE key [END end] [PREVIOUS | LAZY]",
@@ -37,6 +53,7 @@ export const kvCommands: readonly CommandDefinition[] = [
     arity: -3,
     flags: ["write", "grows", "fast", "changes-no-keys"],
     keys: NO_KEYS,
+    targets: FIRST_KEY,
     summary:
       "Writes a key in a new revision. Returns the revision, and with PREVIOUS the key as it was: its name, value, revision of creation, revision of the last change, version and lease. KEEPVALUE needs an empty value.",
     syntax: "ETCD.PUT key value [LEASE lease | KEEPLEASE] [KEEPVALUE] [PREVIOUS]",
@@ -70,6 +87,7 @@ export const kvCommands: readonly CommandDefinition[] = [
     arity: -1,
     flags: ["write", "grows", "changes-no-keys"],
     keys: NO_KEYS,
+    targets: keysOfClauses,
     summary:
       "Runs the operations of THEN if all comparisons hold, and otherwise those of ELSE, in one revision. Each clause begins with the number of its words. An operation is RANGE, PUT, DELETE or TXN with the arguments of that command. OPERATIONS changes the limit of 128 clauses of each kind, up to 10,000. Returns the revision, 1 if the comparisons hold, and the replies.",
     syntax: `ETCD.TXN ${CLAUSES} [THEN count operation] ... [ELSE count operation] ...`,

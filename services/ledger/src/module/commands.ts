@@ -4,6 +4,7 @@ import {
   type Arguments,
   type CommandContext,
   type CommandDefinition,
+  FIRST_KEY,
   type Module,
   NO_KEYS,
   type Reply,
@@ -62,6 +63,7 @@ const DEFINITIONS: Readonly<Record<Verb, Omit<CommandDefinition, "run">>> = {
     // Any member can set `maxmemory`, and no member may stop the ledger.
     ignoresMemoryLimit: () => true,
     keys: NO_KEYS,
+    targets: FIRST_KEY,
     // The steps beyond the execution pay for the records.
     stepsMax: EXECUTION_STEPS_MAX + 500_000,
     summary:

@@ -5,7 +5,7 @@ import { userNameOf } from "../../access/principals.ts";
 import { DEADLINE_MAX } from "../../accounts/records.ts";
 import { afterArgument, LISTED_MAX, rangedInteger } from "../../base/arguments.ts";
 import { type ByteString, utf8 } from "../../base/byte-string.ts";
-import { NO_KEYS } from "../../base/command.ts";
+import { FIRST_KEY, NO_KEYS } from "../../base/command.ts";
 import { locatedWords, withoutLocation } from "../../base/database-names.ts";
 import { errors } from "../../base/errors.ts";
 import { array, bulk, integer, NULL, OK, type Reply } from "../../base/reply.ts";
@@ -52,6 +52,7 @@ export const timerCommands: BuiltInFamily = {
       arity: -4,
       flags: ["write", "grows"],
       keys: NO_KEYS,
+      targets: FIRST_KEY,
       summary:
         "Runs a command once, at a Unix time. A time in the past counts as now. Replaces a timer with the same name.",
       syntax: "TIMER.AT name unix-time-milliseconds command [argument ...]",
@@ -134,6 +135,7 @@ export const timerCommands: BuiltInFamily = {
       arity: -4,
       flags: ["write", "grows"],
       keys: NO_KEYS,
+      targets: FIRST_KEY,
       summary: "Runs a command once, after a delay in log time. Replaces a timer with the same name.",
       syntax: "TIMER.SET name milliseconds command [argument ...]",
       examples: [

@@ -54,7 +54,7 @@ function repeatedWords(context: KernelContext, words: Arguments): Arguments {
   // Clients alternate between EVAL and EVALSHA for one script.
   const name = entry?.runsScript === true ? "EVAL" : (entry?.name ?? "");
   // Parsing each wrapper inside a transaction would take far longer than decoding it.
-  const keys = entry === undefined || WRAPPERS.has(name) ? [] : keysOf(entry.keys, words);
+  const keys = entry === undefined || WRAPPERS.has(name) ? [] : keysOf(entry.targets ?? entry.keys, words);
   return [name].concat(keys.length > 0 ? keys : words.slice(1));
 }
 

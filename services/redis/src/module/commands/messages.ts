@@ -12,6 +12,7 @@ export const messageCommands: CommandFamily = {
       arity: 3,
       flags: ["write", "fast", "changes-no-keys"],
       keys: NO_KEYS,
+      targets: FIRST_KEY,
       summary:
         "Sends a message to the subscribers of a channel on all replicas. Returns their number; 0 in scripts and `TXN`.",
       syntax: "PUBLISH channel message",
