@@ -121,6 +121,7 @@ function withChannels(rules: readonly ByteString[], rule: ByteString, shown: Byt
  */
 function withCommands(rules: readonly ByteString[], rule: ByteString): readonly ByteString[] {
   const name = rule.slice(1);
+  if (rule === "-@all" && rules.includes(NO_ATTACH_RULE)) return [rule, NO_ATTACH_RULE];
   if (name === "@all") return [rule];
   if (rules.length === 1 && rules[0] === `${rule[0]}@all` && rule !== NO_ATTACH_RULE) return rules;
   return [...rules.filter((each) => each.slice(1) !== name && !each.startsWith(`${name}|`, 1)), rule];

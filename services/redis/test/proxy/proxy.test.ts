@@ -434,6 +434,7 @@ describe("the proxy", () => {
       ["+@read +@scripting", "EVAL return(redis.call('get','k')) 0", /"1"$/],
       ["+get", "SET k 1", /NOPERM .*'set'/],
       ["-session.attach +set", "SET k 1", /NOPERM .*session.attach/],
+      ["-session.attach -@all +set", "SET k 1", /NOPERM .*session.attach/],
       ["+set -session.attach (+get ~a)", "SET k 1", /NOPERM .*session.attach/],
     ] as const) {
       await ask(direct, `ACL SETUSER ann reset on nopass ~* &* ${rules}`);
