@@ -132,14 +132,14 @@ function limits(): readonly string[] {
         "`ERR`; see `SESSION.LIST` and `SESSION.END`",
       ],
       [
-        "sessions of a user of a tenant",
-        `${count(machine.sessionsPerUserMax)}, divided by the number of its users`,
-        "the same; open sessions stay when a user is added",
-      ],
-      [
         "replies that the sessions of a user keep, or all sessions without users",
         size(machine.recordBytesPerUserMax),
         "each session runs one command at a time; a command with a reply above 1 KiB fails. End idle sessions with `SESSION.END`",
+      ],
+      [
+        "sessions and their replies for a user of a tenant",
+        "[less, while its other users hold some](../tenants.md#sessions)",
+        "as in the two rows above",
       ],
       ["timers of a user", count(machine.timersPerUserMax), "`ERR`; see `TIMER.LIST` and `TIMER.CANCEL`"],
     ]),

@@ -131,7 +131,7 @@ it("a dropped user leaves no timer, vote, session, kept reply or deadline", () =
   expect([kinds(), driver.nextDeadline]).toEqual([before, undefined]);
 });
 
-it("the replies that sessions keep count for the quota of their tenant", () => {
+it("the replies that sessions keep are limited by the quota of their tenant, but take no room from its data", () => {
   const driver = new VoteDriver();
   for (const line of [ROOT, "TENANT.SET shop BYTES 100000", "USER.SET ann +@all TENANT shop"]) driver.cli(line);
   const bytes = () => driver.machine.stats.tenants[0]!.bytes;
@@ -144,10 +144,9 @@ it("the replies that sessions keep count for the quota of their tenant", () => {
     "(err",
     "(err",
   ]);
-  expect(bytes()).toBeGreaterThan(160_000);
-  expect(bytes()).toBeLessThan(200_000);
-  for (const id of ids) expect(inSession(driver, "ann", id, 2, ["DEL", "a"], 1)).toBe("(integer) 0");
   expect(bytes()).toBeLessThan(1000);
+  for (const id of ids) expect(inSession(driver, "ann", id, 2, ["DEL", "a"], 1)).toBe("(integer) 0");
+  expect(inSession(driver, "ann", ids[4], 3, large, 2)).toMatch(/^"xxx/);
 });
 
 describe("a function that an administrator calls", () => {

@@ -1,6 +1,6 @@
 import { type CommandGroup, encodeCommand, type Numbering } from "@quorate/core";
 import { scaled } from "@quorate/test-kit";
-import { clusterOf, type DriveOptions, Driver, encoded } from "@quorate/test-kit/driver";
+import { clusterOf, type DriveOptions, Driver } from "@quorate/test-kit/driver";
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { bytesOf } from "../src/base/byte-string.ts";
@@ -268,20 +268,6 @@ describe("a session", () => {
     driver.time = 2000;
     driver.commit([]);
     expect(open()).toMatch(/^\d/);
-  });
-
-  it("cannot be taken by another user, and the users of a tenant have equal shares of one limit", () => {
-    const driver = new Driver({ config: { sessionsPerUserMax: 6 } });
-    const fill = (user: string): number => {
-      const replies = driver.apply(Array.from({ length: 10 }, () => encoded(["SESSION.OPEN"], { user })));
-      return replies.filter(({ kind }) => kind !== "error").length;
-    };
-    for (const line of ["USER.RULES free on +@all", "TENANT.SET shop", "TENANT.SET other"]) driver.cli(line);
-    for (const user of "aabc") driver.cli(`USER.SET ${user} +@all TENANT shop`);
-    driver.cli("USER.SET d +@all TENANT other");
-    expect(["a", "b", "c", "d", "free", "default"].map(fill)).toEqual([2, 2, 2, 6, 6, 6]);
-    driver.cli("USER.DROP c");
-    expect(["a", "b"].map(fill)).toEqual([1, 1]);
   });
 
   it("without a user can be used by every client that knows its name", () => {

@@ -31,7 +31,6 @@ const TOKENS = "at";
 const REVISION = "ar";
 const REVOKED = "av";
 const MEMORY = "az";
-const TENANT_COUNTS = "ac";
 const NAMES_END = endOf(NAMES);
 
 const NO_PERMISSIONS = new Permissions({ ...CLOSED, name: DROPPED, stepsMax: 0, tenant: 0 });
@@ -145,12 +144,6 @@ export class Users {
     return this.#peek(name)?.tenant ?? 0;
   }
 
-  /** Returns the number of users of a tenant. Users without a tenant are not counted. */
-  countIn(tenant: number): number {
-    const record = tenant === 0 ? undefined : this.#batch.peek(TENANT_COUNTS + varint(tenant));
-    return record === undefined ? 0 : new Unpacker(record).varint();
-  }
-
   #peek(name: string): StoredUser | undefined {
     return this.#decode(name)?.user;
   }
@@ -186,10 +179,6 @@ export class Users {
     const before = this.#peek(user.name);
     this.#addMemory(memoryOf(user) - (before === undefined ? 0 : memoryOf(before)));
     if (before !== undefined && hasLostSecret(before, user)) this.revoke(user.name);
-    if (before?.tenant !== user.tenant) {
-      this.#count(before?.tenant ?? 0, -1);
-      this.#count(user.tenant, 1);
-    }
     this.#forgetTokens(user.name);
     for (const hash of user.tokens) this.#batch.put(TOKENS + hash, user.name);
     this.#batch.put(NAMES + user.name, packUser(user));
@@ -198,18 +187,10 @@ export class Users {
 
   remove(name: ByteString): void {
     this.#addMemory(-memoryOf(this.#peek(name)));
-    this.#count(this.tenantOf(name), -1);
     this.#forgetTokens(name);
     this.#batch.delete(NAMES + name);
     if (this.revokedAt(name) > 0) this.#batch.delete(REVOKED + name);
     this.#changed();
-  }
-
-  #count(tenant: number, change: 1 | -1): void {
-    if (tenant === 0) return;
-    const [key, count] = [TENANT_COUNTS + varint(tenant), this.countIn(tenant) + change];
-    if (count === 0) this.#batch.delete(key);
-    else this.#batch.put(key, varint(count));
   }
 
   #addMemory(bytes: number): void {

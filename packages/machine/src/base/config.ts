@@ -93,7 +93,7 @@ export interface MachineConfig {
   readonly recordBytesPerUserMax: number;
   /**
    * The maximum number of open sessions of one user, or of all clients without a user. It exceeds the connections that 13 replicas
-   * accept by default. The users of a tenant get equal shares of it.
+   * accept by default. A user of a tenant gets fewer while others have sessions (features/replies/pools.ts).
    */
   readonly sessionsPerUserMax: number;
   readonly timersPerUserMax: number;

@@ -13,7 +13,6 @@
 //   a n name                       user
 //   a t hash                       user of a token
 //   a r                            number of changes of users
-//   a c tenant                     number of users of a tenant
 //   a k name                       keys of a user, or the members to which it is bound (guard.ts)
 //   a s member cluster             seat of a member that has replaced one of its name
 //   b                              the feature level, and the levels of members and observers (levels.ts)

@@ -43,7 +43,7 @@ export interface KernelParts {
   readonly deadlines: Deadlines;
   readonly suspensions: Suspensions;
   readonly tenants: Tenants;
-  readonly usage: Pick<UsageTable, "ofKind" | "ofTenant" | "totalBytes">;
+  readonly usage: Pick<UsageTable, "ofKind" | "ofPool" | "ofTenant" | "totalBytes">;
 
   readonly members: Members;
   readonly levels: Levels;

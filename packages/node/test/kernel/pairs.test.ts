@@ -50,7 +50,7 @@ const pairsOf = (round: number) =>
  * 17. Some tests drop this tenant and create a new one with the same name.
  */
 const isOfTenant = (key: string): boolean =>
-  ["u", "o", "x", "qn", "qt"].some((kind) => key.startsWith(kind + varint(17)));
+  ["u", "o", "x", "qn", "qs", "qt"].some((kind) => key.startsWith(kind + varint(17)));
 /**
  * Whether a store key holds a usage count of the test users `eve` or `mallory` as they were first created. Some tests drop these
  * users and create new ones with the same names. Ids are assigned in order of creation and `ann` has 2, so the original `eve` and

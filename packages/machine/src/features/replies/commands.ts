@@ -11,6 +11,7 @@ import { errors, syntaxError } from "../../base/errors.ts";
 import { array, bulk, integer, NULL, OK, type Reply } from "../../base/reply.ts";
 import type { BuiltInFamily, KernelContext } from "../../run/kernel-context.ts";
 import { onceCommand } from "./once.ts";
+import { partOfPool } from "./pools.ts";
 import { SESSIONS, type Session, type SessionOutcome, Sessions } from "./sessions.ts";
 
 /** Returns the session with this id. Throws if it does not exist, or belongs to another user. */
@@ -24,11 +25,10 @@ function ownSession(context: KernelContext, id: ByteString): Session {
 
 /** Opens a session for the running user, and returns its name. */
 function openSession(context: KernelContext, timeoutMs: number, clientKey: ByteString): ByteString {
-  const { index, start, config, user, users, random } = context;
+  const { index, start, config, user, random } = context;
   const [owner, tenant] = [context.owners.of(user), user === SYSTEM ? 0 : tenantOf(context.meta.database)];
-  // From a common pool, one user could take the sessions of the others.
-  const sessionsMax = Math.ceil(config.sessionsPerUserMax / Math.max(1, users.countIn(tenant)));
-  if (context.records(SESSIONS).usageOf(owner.id).count >= sessionsMax) throw errors.tooManyUserSessions(sessionsMax);
+  const { held, limit } = partOfPool(context, SESSIONS, "count", { owner, tenant }, config.sessionsPerUserMax);
+  if (held >= limit) throw errors.tooManyUserSessions(limit);
   // The random part makes the name secret: it gives access to a session without a user.
   const id = `${index}.${++context.meta.sequence}.${random.below(2 ** 48).toString(36)}`;
   new Sessions(context).open(id, { timeoutMs, owner, tenant, clientKey }, start);
@@ -78,7 +78,7 @@ export const sessionCommands: BuiltInFamily = {
       flags: ["write", "fast", "no-multi", "changes-no-keys", "when-suspended"],
       keys: NO_KEYS,
       summary:
-        "Raises the generation of a session, so that no ordered command of an earlier generation is applied any more. If the user has no such session, it opens a new one with this time-out. Returns the name of the session, and the number of its last ordered command that has run. The time-out 0 ends the session instead, and returns null.",
+        "Raises the generation of a session, so that no ordered command of an earlier generation is applied any more. If the user has no such session, it opens a new one with this time-out, but at most ten minutes. Returns the name of the session, and the number of its last ordered command that has run. The time-out 0 ends the session instead, and returns null.",
       isInternal: true,
       syntax: "SESSION.ATTACH session generation milliseconds",
       examples: [
@@ -91,7 +91,8 @@ export const sessionCommands: BuiltInFamily = {
       ],
       run(context, [name, number, timeout]) {
         const generation = rangedInteger(number!, 1, 2 ** 48 - 1, errors.generationRange);
-        const timeoutMs = timeout === "0" ? 0 : timeoutArgument(timeout!);
+        // This command needs no permission, so its sessions must not outlast their clients for long.
+        const timeoutMs = timeout === "0" ? 0 : Math.min(timeoutArgument(timeout!), context.config.sessionTimeoutMs);
         const sessions = new Sessions(context);
         const named = sessions.read(name!);
         const isOwn = named !== undefined && !sessions.isForeign(named, context.user);
@@ -278,8 +279,8 @@ export const sessionCommands: BuiltInFamily = {
         const session = ownSession(context, id!);
         const known = readOutcome(context, id!, session, sequence);
         if (known !== undefined || sequence <= session.acknowledged) return outcomeReply(session, sequence, known);
-        const beyond = sessions.windowError(session, sequence);
-        if (beyond !== undefined) throw new DeclaredError(beyond);
+        const refusal = sessions.rejectionError(session, sequence);
+        if (refusal !== undefined) throw new DeclaredError(refusal);
         const reply = errors.commandResolved.reply();
         sessions.reject(id!, session, sequence, reply, context.start);
         return outcomeReply(session, sequence, { kind: "rejected", reply });

@@ -17,6 +17,8 @@ import { SYSTEM } from "../../access/principals.ts";
 import type { Deadline } from "../../accounts/deadlines.ts";
 import { POSTPONED } from "../../accounts/postponed.ts";
 import type { Records } from "../../accounts/records.ts";
+import { BYTES_TOLERANCE } from "../../accounts/tenants.ts";
+import { poolOf } from "../../accounts/usage.ts";
 import { type ByteString, utf8 } from "../../base/byte-string.ts";
 import { errors } from "../../base/errors.ts";
 import { packReply, unpackReply, type VisitValue } from "../../base/pack-reply.ts";
@@ -24,6 +26,7 @@ import { sized, U48_MAX, Unpacker, u48, varint } from "../../base/packing.ts";
 import type { ErrorReply, Reply } from "../../base/reply.ts";
 import type { BuiltInDeadline, KernelContext } from "../../run/kernel-context.ts";
 import type { RecordKind } from "../../run/module.ts";
+import { partOfPool } from "./pools.ts";
 
 /** A decoded copy of a session's record. The methods of `Sessions` change the copy, and then write it. */
 export interface Session {
@@ -49,10 +52,7 @@ export interface Session {
    * client may use it.
    */
   readonly owner: Owner;
-  /**
-   * The number of the database of the user's tenant; 0 if the user has no tenant. The session's stored replies count against that
-   * tenant's quota.
-   */
+  /** The number of the database of the user's tenant; 0 if the user has no tenant. */
   readonly tenant: number;
   /** The log time of the session's registered deadline, at which the machine checks whether it has timed out. */
   readonly checkAt: Millis;
@@ -65,8 +65,8 @@ export type SessionOutcome = { readonly kind: "applied" | "rejected"; readonly r
 
 /**
  * The kind of the records that store sessions. `OUTCOMES` is the kind of the records that store the replies to their commands.
- * All tenants share these two kinds of records, because a session is looked up before its tenant is known. Only the records of
- * replies count against a tenant's quota.
+ * All tenants share these two kinds of records, because a session is looked up before its tenant is known. They count in the
+ * pools of that tenant (pools.ts).
  */
 export const SESSIONS: RecordKind = { name: "replies.session", hasOwners: true };
 export const OUTCOMES: RecordKind = { name: "replies.outcome", hasOwners: true };
@@ -172,15 +172,21 @@ export class Sessions {
    * Returns an error if a sequence number is more than `sessionWindow` above the last number that the client has acknowledged.
    * Otherwise returns undefined.
    */
-  windowError({ acknowledged }: Session, sequence: number): ErrorReply | undefined {
+  #windowError({ acknowledged }: Session, sequence: number): ErrorReply | undefined {
     const { sessionWindow } = this.#context.config;
     if (sequence <= Math.min(acknowledged + sessionWindow, U48_MAX)) return undefined;
     return errors.beyondWindow.reply(sequence, sessionWindow);
   }
 
+  /** Returns an error if the session has no room to store the rejection of a number. */
+  rejectionError(session: Session, sequence: number): ErrorReply | undefined {
+    const isAtLimit = this.#spareBytes(session) <= 0;
+    return this.#windowError(session, sequence) ?? (isAtLimit ? this.#roomError(session, sequence) : undefined);
+  }
+
   /**
    * Marks a sequence number of a session as rejected, so that a command with this number is never applied, and stores `reply` for
-   * it. The caller must have checked that no command with this number has been applied, and that `windowError` returns no error
+   * it. The caller must have checked that no command with this number has been applied, and that `rejectionError` returns no error
    * for the number.
    */
   reject(id: ByteString, session: Session, sequence: number, reply: Reply, start: Millis): void {
@@ -211,7 +217,7 @@ export class Sessions {
     }
     const deletedBytes = this.#acknowledge(id, session, acknowledgedBy(attempt.numbering));
     const refused =
-      orderError(session, attempt) ?? this.windowError(session, sequence) ?? this.#roomError(session, sequence);
+      orderError(session, attempt) ?? this.#windowError(session, sequence) ?? this.#roomError(session, sequence);
     if (refused !== undefined) this.#write(id, session);
     const reply = refused ?? this.#runNew(id, session, attempt);
     // Charge for the acknowledged replies only afterwards: a command in parts needs its full limits, because it must not be
@@ -220,10 +226,13 @@ export class Sessions {
     return reply;
   }
 
-  /** Returns how many more bytes of replies the quotas of the session's user and tenant allow. */
-  #spareBytes({ owner, tenant }: Session): number {
+  /** Returns how many more bytes of replies the session's user may store. */
+  #spareBytes(session: Session): number {
     const { config, tenants } = this.#context;
-    return Math.min(config.recordBytesPerUserMax - this.#outcomes.usageOf(owner.id).bytes, tenants.spareBytes(tenant));
+    const quota = tenants.at(session.tenant)?.bytes || Infinity;
+    const singleMax = Math.min(config.recordBytesPerUserMax, BYTES_TOLERANCE * quota);
+    const { held, limit } = partOfPool(this.#context, OUTCOMES, "bytes", session, singleMax);
+    return limit - held;
   }
 
   #roomError(session: Session, sequence: number): ErrorReply | undefined {
@@ -261,7 +270,11 @@ export class Sessions {
     if (tag === APPLIED && session.inline === "" && record.length <= INLINE_BYTES_MAX) {
       session.inline = record;
       session.inlineSequence = sequence;
-    } else this.#outcomes.put(outcomeKey(id, sequence), record, session.owner.id, session.tenant);
+    } else {
+      // A user at its limit still gets short replies, two for each session. They must take no room from the other users.
+      const isPooled = session.tenant !== 0 && this.#spareBytes(session) > 0;
+      this.#outcomes.put(outcomeKey(id, sequence), record, session.owner.id, isPooled ? poolOf(session.tenant) : 0);
+    }
     session.replyBytes += record.length;
     this.keep(id, session, start);
   }
@@ -298,7 +311,7 @@ export class Sessions {
 
   #write(id: ByteString, session: Session): void {
     this.#record = packSession(session);
-    this.#sessions.put(id, this.#record, session.owner.id);
+    this.#sessions.put(id, this.#record, session.owner.id, poolOf(session.tenant));
   }
 }
 
