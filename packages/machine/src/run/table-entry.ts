@@ -22,6 +22,7 @@ export function tableEntryOf(command: Omit<TableEntry, keyof Traits>): TableEntr
     arity: command.arity,
     flags: command.flags,
     keys: command.keys,
+    targets: command.targets,
     summary: command.summary,
     syntax: command.syntax,
     examples: command.examples,

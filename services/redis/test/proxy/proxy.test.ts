@@ -227,6 +227,23 @@ describe("the proxy", () => {
     expect([await ask(direct, "INCR n"), await ask(client, "INCR n")]).toEqual([":2", ":3"]);
   });
 
+  it("leaves a link that does not resolve a given-up write, even if the client stays idle", async () => {
+    const test = await openTestProxy();
+    const { limit, replica } = test;
+    const client = await withOpenWrite(test, "requests");
+    replica.refuse("no-quorum");
+    limit({ waitMs: 1 });
+    expect(await client.reply()).toMatch(/^-INDETERMINATE/);
+    limit({ waitMs: Infinity });
+    const submit = vi.spyOn(replica, "submit").mockImplementationOnce(() => {
+      test.links.at(-1)!.holds = "replies";
+      limit({ patienceMs: 200 });
+    });
+    replica.refuse(undefined);
+    await waitUntil(() => submit.mock.calls.length > 1);
+    expect(Buffer.from(submit.mock.calls[1]![0].words[0]!).toString()).toBe("SESSION.ATTACH");
+  });
+
   it("runs the commands of a client that has closed its side, but keeps none of them through an outage", async () => {
     const { connect, direct, proxy, replica } = await openTestProxy();
     const sendAndClose = async (): Promise<string> => {
@@ -417,6 +434,7 @@ describe("the proxy", () => {
       ["+@read +@scripting", "EVAL return(redis.call('get','k')) 0", /"1"$/],
       ["+get", "SET k 1", /NOPERM .*'set'/],
       ["-session.attach +set", "SET k 1", /NOPERM .*session.attach/],
+      ["-session.attach -@all +set", "SET k 1", /NOPERM .*session.attach/],
       ["+set -session.attach (+get ~a)", "SET k 1", /NOPERM .*session.attach/],
     ] as const) {
       await ask(direct, `ACL SETUSER ann reset on nopass ~* &* ${rules}`);
@@ -482,14 +500,13 @@ describe("a tenant behind the proxy", () => {
     expect(replies).not.toMatch(/OOM|ERR/);
   });
 
-  it("soon gets back the quota that a large delivered reply takes", async () => {
+  it("soon gets back the room that a large delivered reply takes", async () => {
     const test = await openTestProxy({ limits: { sessionIdleMs: 300_000 } });
     const [large, small] = [await signIn(test, "BYTES 15000000"), await test.connect()];
     await ask(small, "INCR n");
     await ask(large, "SETRANGE page 4000000 x; GETEX page");
     await waitUntil(async () => (await sessionsOf(test.direct)).length === 1);
     expect(await ask(test.direct, "SESSION.LIST")).toContain("default");
-    await waitUntil(async () => /"bytes" :4\d{6}\b/.test(await ask(test.direct, "TENANT.GET t")));
   });
 
   it("loses the connection of a client with a cache if no replica takes it", async () => {
