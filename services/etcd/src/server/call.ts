@@ -169,6 +169,12 @@ export class Call implements StreamListener {
     return request as Request;
   }
 
+  /** Like `take`, but discards all later input. An error about that input would tell the client that its write was not applied. */
+  takeLast<Request>(): Request | undefined {
+    this.#hasAllInput = true;
+    return this.take();
+  }
+
   /**
    * Resolves when the call's unsent responses are small enough that the handler may produce another one. Rejects if the call ends
    * first.
@@ -271,8 +277,8 @@ export class Call implements StreamListener {
   }
 
   onEnd(): void {
-    this.#hasAllInput = true;
     this.#receive(0, () => this.#protocol.splitter.end());
+    this.#hasAllInput = true;
   }
 
   onSent(): void {
@@ -305,7 +311,7 @@ export class Call implements StreamListener {
   }
 
   #receive(bytes: number, split: () => Buffer[]): void {
-    if (this.isOver) return;
+    if (this.isOver || this.#hasAllInput) return;
     try {
       for (const message of split()) {
         this.#waiting.push(message);

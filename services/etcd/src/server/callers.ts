@@ -4,7 +4,7 @@
 import { createHash, randomBytes } from "node:crypto";
 import type { IncomingHttpHeaders } from "node:http";
 import type { Millis } from "@quorate/core";
-import { CommandError, OK, type Reply } from "@quorate/machine";
+import { CommandError, OK, type Reply, replyBytes } from "@quorate/machine";
 import {
   type Access,
   auditTo,
@@ -16,7 +16,6 @@ import {
   type Outcome,
   type ReadOrigin,
   type RunningReplica,
-  type RunOptions,
   refusalText,
   repeatRefused,
   type SignIn,
@@ -180,7 +179,7 @@ export class Callers {
         this.#patiently(call, (isFirst) => {
           if (!signIn.isValid) throw etcdError("invalidToken");
           const stale = consistency === "stale" || (consistency === "newest" && !isFirst);
-          return this.#attempt(signIn, words, { stale, origin: new CallOrigin(call) });
+          return this.#attempt(call, signIn, words, stale);
         }),
     };
   }
@@ -204,11 +203,23 @@ export class Callers {
     throw call.needsLeader && /^(NOQUORUM|LOADING) /.test(reply.text) ? etcdError("noQuorum") : statusOf(reply.text);
   }
 
-  async #attempt(signIn: SignIn, words: readonly Word[], options?: RunOptions): Promise<Reply> {
+  /**
+   * Runs a command once. Its reply counts as memory of the client while it waits for the handler, because the replica can answer
+   * many commands before any promise continues.
+   */
+  async #attempt(call: Waiter, signIn: SignIn, words: readonly Word[], stale = false): Promise<Reply> {
     const connection = this.#idle.pop() ?? this.#connect();
     connection.signedIn = signIn;
     const { tenant } = connection;
-    const reply = await new Promise<Reply>((resolve) => connection.run(words.map(bytesOfWord), resolve, options));
+    const reserve = call.client.gated.reservation();
+    const reply = await new Promise<Reply>((resolve) => {
+      const answer = (given: Reply): void => {
+        reserve(replyBytes(given, Infinity));
+        resolve(given);
+      };
+      connection.run(words.map(bytesOfWord), answer, { stale, origin: new CallOrigin(call) });
+    });
+    reserve(0);
     // The connection of a tenant counts for its quota until it closes.
     if (tenant !== 0 || connection.isClosed || this.#idle.length >= IDLE_CONNECTIONS_MAX) connection.close();
     else this.#idle.push(connection);
@@ -238,7 +249,7 @@ export class Callers {
       token.isExtending = true;
       const forget = (): boolean => this.#tokens.delete(text);
       const extension = ["ETCD.SIGNIN", hashOf(text), token.mark];
-      this.#attempt(this.#access.signedIn(token.user, false), extension).then(forget, forget);
+      this.#attempt(call, this.#access.signedIn(token.user, false), extension).then(forget, forget);
     }
     return token.user;
   }

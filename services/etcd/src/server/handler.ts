@@ -44,7 +44,7 @@ export type Handler = (context: Context) => Promise<object | undefined>;
 export const withRequest =
   <Request>(handle: (request: Request, context: Context) => Promise<object | undefined>): Handler =>
   (context) => {
-    const request = context.call.take<Request>();
+    const request = context.call.takeLast<Request>();
     if (request === undefined) throw new Status("INVALID", "the call has no request; send one");
     return handle(request, context);
   };

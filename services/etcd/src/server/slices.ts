@@ -47,8 +47,8 @@ export async function readInSlices(
   const { countOnly, key, keysOnly, order, rangeEnd, serializable } = request;
   const [limit, wanted] = [numberOf(request.limit), numberOf(request.revision)];
   let left = countOnly ? 0 : limit > 0 ? Math.min(limit, Number.MAX_SAFE_INTEGER) : Infinity;
-  // No limit counts the memory of a slice. So its keys must not outlive this function, because the call then waits for the next
-  // iteration of the event loop.
+  // No limit counts a slice that has arrived here. So its keys must not outlive this function, because the call then waits for the
+  // next iteration of the event loop.
   const read = async (from: Word, revision: Word, consistency: Consistency): Promise<Omit<Slice, "keyValues">> => {
     const options = left === 0 ? ["COUNTONLY"] : left === Infinity ? [] : ["LIMIT", left];
     if (keysOnly) options.push("KEYSONLY");

@@ -394,3 +394,37 @@ it("a request without an authority does not skip the check of its site", async (
   await waitUntil(() => bodyIn(attacker.frames).length > 0);
   expect(String(bodyIn(attacker.frames))).toContain("is not a name of this replica");
 });
+
+it("the reply of a serializable read counts before the next read runs", async () => {
+  const attacker = await new Attacker().signIn();
+  const waiting: Iterator<undefined, void>[] = [];
+  const add = vi.spyOn(opened.replica.connections.work, "add").mockImplementation((task) => void waiting.push(task));
+  atEnd(() => vi.restoreAllMocks());
+  await attacker.send(streams(60, (id) => call(id, "Range", { key: join("large"), serializable: true }), 3));
+  await waitUntil(() => waiting.length === 60);
+  add.mockRestore();
+  const read = vi.spyOn(opened.replica, "readStale");
+  // A fast machine runs all of them in one turn of the queue.
+  for (const task of waiting) task.next();
+  expect(read.mock.calls.length).toBeLessThanOrEqual(MEMORY_BYTES / LARGE_BYTES);
+  expect(attacker.overload).toBe("memory");
+});
+
+it.each([
+  ["an unfinished message", join(0, 0)],
+  ["a compressed message", join(1, uint32(0))],
+  ["a message above the size limit", frameHead(2 ** 30)],
+])("a submitted write gets its response even if %s follows it", async (key, garbage) => {
+  const attacker = await new Attacker().signIn();
+  const { path, request } = METHODS.get("Put")!;
+  const put = request.encode({ key: join(key) }).finish();
+  opened.replica.hold();
+  await attacker.send(headers(3, grpc(path), token), data(3, frameHead(put.length), put));
+  await attacker.send(lastData(3, garbage));
+  opened.replica.release();
+  expect((await other.call("Range", { key })).kvs).toHaveLength(1);
+  await attacker.send();
+  expect(attacker.frames.findLast(({ type }) => type === "HEADERS")?.payload).toEqual(
+    encodeHeaders({ "grpc-status": "0" }),
+  );
+});
