@@ -428,3 +428,16 @@ it.each([
     encodeHeaders({ "grpc-status": "0" }),
   );
 });
+
+it("renewals that arrive together wait only once for the other backlogs of their user", async () => {
+  const attacker = await new Attacker().signIn();
+  const next = vi.spyOn(Call.prototype, "next");
+  atEnd(() => next.mockRestore());
+  await attacker.send(headers(3, grpc(METHODS.get("LeaseKeepAlive")!.path), token), data(3, frameHead(0)));
+  await waitUntil(() => bodyIn(attacker.frames).length > 0);
+  const responseBytes = bodyIn(attacker.frames).length;
+  const nextTurn = vi.spyOn((next.mock.contexts[0] as Call).client.gated, "nextTurn");
+  await attacker.send(lastData(3, repeat(frameHead(0), 250)));
+  await waitUntil(() => bodyIn(attacker.frames).length === 251 * responseBytes);
+  expect(nextTurn).toHaveBeenCalledTimes(1);
+});
