@@ -39,6 +39,7 @@ let replay_epoch () =
     | "advance" -> let round = int () in Replica.advance replica round (list word)
     | "expire" -> Replica.expire replica
     | "restore" -> Replica.restore replica (int ())
+    | "deceived" -> note "members left out of an epoch, after a forged state in crash mode"
     | "await-covering" -> Replica.await_covering replica
     | "begin-read" -> Replica.begin_read replica (int ()) members.heads
     | "hear-barrier" -> let from = int () in Replica.hear replica from (int ())

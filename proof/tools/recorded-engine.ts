@@ -7,6 +7,7 @@ import { EpochCore as PlainCore } from "../../packages/engine/src/core.ts";
 import { FRONTIER, RECOVERY } from "../../packages/engine/src/frame-kinds.ts";
 import { decodeMessage } from "../../packages/engine/src/messages.ts";
 import { Recovery as PlainRecovery } from "../../packages/engine/src/sync/recovery.ts";
+import { isForgedPoint } from "../../packages/sim/src/scenario/named/false-states.ts";
 import { before, recordAuthor, recordCommitter, recordReads, recordSigner } from "./record.ts";
 import { Process, Trace } from "./trace.ts";
 
@@ -35,6 +36,12 @@ export class EpochCore extends PlainCore {
     traces.set(committee.epoch, trace);
     this.process = new Process(trace, self);
     recordCommitter(committer, this.process);
+    // A member that lies in crash mode breaks the assumption of the proof. The next epoch discards such a state, and is replayed.
+    before(committer, "restore", (point) => {
+      if (committee.fault.byzantine > 0 || !isForgedPoint(point)) return;
+      this.process.emit("deceived");
+      trace.deceived.add(self);
+    });
     if (committee.fault.byzantine === 0) recordAuthor(own, this.process);
     else before(own, "made", (block) => this.process.emit("propose", trace.idOf(block)));
     // The runtime passes all its ports.

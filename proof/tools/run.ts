@@ -17,6 +17,7 @@ const SAMPLE = [
   "riders:1..2",
   "writers:1..3",
   "members:3",
+  "transfers:110",
   "forgeries:1..2",
 ];
 /** What the sample must contain. Otherwise it would also pass if the recorder missed a kind of event. */

@@ -34,12 +34,16 @@ export class Process {
 
   /** Appends an event to the trace, and returns its position. */
   emit(...words: readonly Word[]): number {
-    return this.trace.moments.push([{ process: this, words }]) - 1;
+    return this.trace.moments.push(this.#eventsOf(words)) - 1;
   }
 
   /** Inserts an event directly after the one at this position. */
   emitAfter(position: number, ...words: readonly Word[]): void {
-    this.trace.moments[position]!.push({ process: this, words });
+    this.trace.moments[position]!.push(...this.#eventsOf(words));
+  }
+
+  #eventsOf(words: readonly Word[]): Trace["moments"][number] {
+    return this.trace.deceived.has(this.member) ? [] : [{ process: this, words }];
   }
 }
 
@@ -50,6 +54,8 @@ export class Trace {
   readonly origin: CommitPoint;
   /** The Byzantine members. Their events are not printed. */
   readonly bad: readonly AuthorIndex[];
+  /** The members to which a scenario has given a forged state in crash mode. Their later events are not printed. */
+  readonly deceived = new Set<AuthorIndex>();
   readonly moments: { readonly process: Process; readonly words: readonly Word[] }[][] = [];
   /** The position at which each answer to a recovery was last sent, by its sender, its receiver and its round. */
   readonly answers = new Map<`${AuthorIndex} ${AuthorIndex} ${Round}`, number>();

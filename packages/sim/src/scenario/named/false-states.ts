@@ -6,6 +6,7 @@ import type { Channel } from "@quorate/engine";
 import {
   ATTEST,
   ATTESTATION,
+  type CommitPoint,
   decodeCommits,
   decodeFrame,
   decodeMessage,
@@ -43,6 +44,10 @@ export const FAR_ROUND = 5_000;
  */
 const REFLECT_MS = 5;
 const CHANGE_MODEL: TimedFault = { at: 300, fault: { verb: "change", change: "model", member: 0 } };
+
+/** Whether a commit point is one that `forgeState` makes. */
+export const isForgedPoint = ({ digestHigh, digestLow, round }: CommitPoint): boolean =>
+  round === FAR_ROUND && digestHigh === 0 && digestLow === 0;
 
 export function forgeState({ world }: ScenarioRun, index: CommitIndex, epoch = 0): OfferedState {
   const machine = BASIC_WORKLOAD.createMachine({ id: CLUSTER, first: world.first, verify: () => false });
