@@ -249,10 +249,11 @@ export class MachineAdapter<Reply> implements SupervisedMachine<ReplyTicket<Repl
     if (!wasUpgrading && this.#machine.isUpgrading) this.upgradeBeganAt = commit.index;
     this.nextDeadline = nextDeadline ?? Number.POSITIVE_INFINITY;
     this.#hooks.applied?.(commit, replies);
-    for (const [place, { author, round, tickets }] of commit.blocks.entries()) {
+    for (let place = 0; place < commit.blocks.length; place++) {
+      const { author, round, tickets } = commit.blocks[place]!;
       if (tickets === undefined) continue;
       const block = { round, author };
-      for (const [position, ticket] of tickets.entries()) ticket.reply(replies[place]![position]!, commit.index, block);
+      for (let at = 0; at < tickets.length; at++) tickets[at]!.reply(replies[place]![at]!, commit.index, block);
     }
     this.#hooks.answered?.(commit, tookMs);
   }

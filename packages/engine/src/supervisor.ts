@@ -41,11 +41,11 @@ import {
   blockLogOf,
   commitOf,
   cryptoOf,
+  EpochMachine,
   firstRoundOf,
   hasRunAfter,
   linksOf,
   loopOf,
-  machineOf,
   recordsAfter,
   recordsOf,
 } from "./epochs/epoch-ports.ts";
@@ -1265,7 +1265,7 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
         loop: loopOf(loop, (time, run) => isCurrent() && this.#timer.wakeRuntimeAt(time, run)),
         blockLog: blockLogOf(epoch, blockLog, (bytes) => void (this.#stateSource.logBytes += bytes)),
         links: linksOf(epoch, links, isCurrent),
-        machine: machineOf(epoch, machine, this.#history, this.#skips, isDurable, (timeBefore, at) => {
+        machine: new EpochMachine(epoch, machine, this.#history, this.#skips, isDurable, (timeBefore, at) => {
           if (this.#stateSource.isWaiting) this.#stateSource.applied(timeBefore, at, loop.now());
         }),
         accepted: this.#ports.accepted,

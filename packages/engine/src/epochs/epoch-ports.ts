@@ -2,6 +2,7 @@
 
 import {
   type CommitIndex,
+  type Digest,
   type Epoch,
   type EpochMember,
   type Millis,
@@ -9,8 +10,20 @@ import {
   type Skips,
   skipsCounters,
 } from "@quorate/core";
+import type { CommitWait } from "../apply/waits.ts";
 import type { EngineCommit } from "../order/commit.ts";
-import type { Agreement, BlockLog, Commit, Crypto, Links, LogRecord, Loop, StateMachine, Ticket } from "../ports.ts";
+import type {
+  Agreement,
+  BlockLog,
+  Commit,
+  Crypto,
+  Links,
+  LogRecord,
+  Loop,
+  Progress,
+  StateMachine,
+  Ticket,
+} from "../ports.ts";
 import { FOREIGN_RECORD } from "../record-kinds.ts";
 import type { Keys, SupervisedMachine } from "../supervisor-interface.ts";
 import type { EpochCommit, EpochPoint, History } from "./history.ts";
@@ -123,51 +136,79 @@ export function commitOf<T extends Ticket>(
 /**
  * Wraps the state machine in the interface that the runtime of one epoch uses. `applied` is called after each commit, with the
  * log time from before that commit. `isDurable` says whether the state on the disk includes a commit, and otherwise requests a flush.
+ *
+ * It is a class, because V8 inlines no getter of an object literal, and each iteration reads several.
  */
-export function machineOf<T extends Ticket>(
-  epoch: Epoch,
-  machine: SupervisedMachine<T>,
-  history: History<T>,
-  skips: SkipGate,
-  isDurable: (index: CommitIndex) => boolean,
-  applied: (timeBefore: Millis, at: EpochPoint) => void,
-): StateMachine<T> {
-  return {
-    get index() {
-      return history.index;
-    },
-    get nextDeadline(): Millis {
-      return machine.nextDeadline;
-    },
-    get lacksCounts() {
-      return machine.lacksCounts === true && !skipsCounters(skips.skipsOf(history.index + 1));
-    },
-    get isUpgraded() {
-      return machine.isUpgraded === true;
-    },
-    get counterDecidedAt() {
-      return machine.counterDecidedAt ?? 0;
-    },
-    get bytesPerSecond() {
-      return machine.bytesPerSecond;
-    },
-    get isSealed() {
-      return history.membership.epoch > epoch.epoch;
-    },
-    agreement: skips,
-    waitOf(commit) {
-      if (machine.isLevelTooOld) return "old-level";
-      // A restart must not need the earlier build for one commit and the later build for another, because neither could get through.
-      if (!isDurable(machine.upgradeBeganAt)) return "upgrade-flush";
-      return skips.mayApply(commit, skips.skipsOf(commit.index)) ? undefined : skips.wait;
-    },
-    apply(commit) {
-      const made = commit as unknown as EngineCommit;
-      const { time } = history;
-      const progress = history.apply(history.partial ?? commitOf(epoch, made, skips.skipsOf(made.index)));
-      if (progress === "done") applied(time, { epoch: epoch.epoch, point: made.point });
-      return progress;
-    },
-    digest: () => history.digest(),
-  };
+export class EpochMachine<T extends Ticket> implements StateMachine<T> {
+  readonly #epoch: Epoch;
+  readonly #machine: SupervisedMachine<T>;
+  readonly #history: History<T>;
+  readonly agreement: SkipGate;
+  readonly #isDurable: (index: CommitIndex) => boolean;
+  readonly #applied: (timeBefore: Millis, at: EpochPoint) => void;
+
+  constructor(
+    epoch: Epoch,
+    machine: SupervisedMachine<T>,
+    history: History<T>,
+    agreement: SkipGate,
+    isDurable: (index: CommitIndex) => boolean,
+    applied: (timeBefore: Millis, at: EpochPoint) => void,
+  ) {
+    this.#epoch = epoch;
+    this.#machine = machine;
+    this.#history = history;
+    this.agreement = agreement;
+    this.#isDurable = isDurable;
+    this.#applied = applied;
+  }
+
+  get index(): CommitIndex {
+    return this.#history.index;
+  }
+
+  get nextDeadline(): Millis {
+    return this.#machine.nextDeadline;
+  }
+
+  get lacksCounts(): boolean {
+    return this.#machine.lacksCounts === true && !skipsCounters(this.agreement.skipsOf(this.#history.index + 1));
+  }
+
+  get isUpgraded(): boolean {
+    return this.#machine.isUpgraded === true;
+  }
+
+  get counterDecidedAt(): CommitIndex {
+    return this.#machine.counterDecidedAt ?? 0;
+  }
+
+  get bytesPerSecond(): number | undefined {
+    return this.#machine.bytesPerSecond;
+  }
+
+  get isSealed(): boolean {
+    return this.#history.membership.epoch > this.#epoch.epoch;
+  }
+
+  waitOf(commit: Commit<T>): CommitWait | undefined {
+    if (this.#machine.isLevelTooOld) return "old-level";
+    // A restart must not need the earlier build for one commit and the later build for another, because neither could get through.
+    if (!this.#isDurable(this.#machine.upgradeBeganAt)) return "upgrade-flush";
+    return this.agreement.mayApply(commit, this.agreement.skipsOf(commit.index)) ? undefined : this.agreement.wait;
+  }
+
+  apply(commit: Commit<T>): Progress {
+    const made = commit as unknown as EngineCommit;
+    const { time } = this.#history;
+    const progress = this.#history.apply(
+      this.#history.partial ?? commitOf(this.#epoch, made, this.agreement.skipsOf(made.index)),
+    );
+    if (progress === "done") this.#applied(time, { epoch: this.#epoch.epoch, point: made.point });
+    return progress;
+  }
+
+  digest(): Digest {
+    return this.#history.digest();
+  }
 }

@@ -137,6 +137,7 @@ class Links implements TlsTransport {
   }
 
   flush(): void {
+    if (this.#flushing === undefined) return;
     clearImmediate(this.#flushing);
     this.#flushing = undefined;
     for (const link of this.#unflushed) link.flush();
