@@ -1,10 +1,11 @@
 import { execFileSync, spawnSync } from "node:child_process";
 import { readdirSync, readFileSync } from "node:fs";
+import { findSourceMap } from "node:module";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { atScale, scaled, temporaryDirectory } from "@quorate/test-kit";
 import fc from "fast-check";
-import { describe, expect, it } from "vitest";
+import { describe, expect, it, onTestFinished } from "vitest";
 import { compile } from "../src/compiler.ts";
 import { LuaEngine, type LuaValue, listOf, tableOf } from "../src/index.ts";
 import { SHOW, SNIPPETS } from "./snippets.ts";
@@ -305,6 +306,20 @@ describe("isolation of scripts", () => {
     expect(run("return cjson.encode(1.23456)")).toBe("1.23456");
     const random = "return math.random(1e9)..':'..tostring({})";
     expect(run(random)).toBe(run(random));
+  });
+
+  it.each(["//", "/*", "\\//"])("keeps Node.js from loading a source map that a string names after %s", (start) => {
+    const wasEnabled = process.sourceMapsEnabled;
+    process.setSourceMapsEnabled(true);
+    onTestFinished(() => process.setSourceMapsEnabled(wasEnabled));
+    const map = `data:application/json;base64,${btoa('{"version":3,"sources":[],"mappings":""}')}`;
+    const commentsOf = (url: string): string => `${start}# sourceURL=${url} ${start}# sourceMappingURL=${map} `;
+    new Function(`return ${JSON.stringify(commentsOf("file:///control.js"))}`);
+    expect(findSourceMap("file:///control.js")).toBeDefined();
+    const text = commentsOf("file:///script.js");
+    expect(run(`return [[${text}]]`)).toBe(text);
+    expect(run(`return loadstring("return [[" .. text .. "]]")()`, { text })).toBe(text);
+    expect(findSourceMap("file:///script.js")).toBeUndefined();
   });
 
   it("passes values in and out", () => {
