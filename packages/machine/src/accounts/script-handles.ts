@@ -51,13 +51,14 @@ const handles = new ByteMap<ScriptHandle>();
 let keptBytes = 0;
 
 /**
- * Returns the handle of a script. The caller pays for reading the whole source. If `charge` throws, a new handle is not kept,
- * because a script that has not paid must not displace those that have.
+ * Returns the handle of a script. The caller pays for reading the whole source. A new handle is kept only after `charge` has
+ * returned, because a script that has not paid for a place in the cache must not displace those that have.
  */
 export function handleOfScript(source: ByteString, charge?: (script: ScriptHandle) => void): ScriptHandle {
   const known = handles.get(source);
   const handle = known ?? newHandle(source);
-  charge?.(handle);
+  if (charge === undefined) return handle;
+  charge(handle);
   // A larger script never runs.
   if (known === undefined && handle.size <= SCRIPT_BYTES_MAX) keep(handle);
   return handle;

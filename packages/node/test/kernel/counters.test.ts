@@ -179,12 +179,22 @@ it("a script that is refused, and so has not paid, displaces no compiled script"
   const driver = new Driver();
   // Each of these scripts counts as 0.6 of the limit.
   const [paid, ...refused] = [0, 1, 2, 3].map((at) => `--${at}${"+".repeat(0.15 * SCRIPT_BYTES_MAX)}`);
+  driver.run("EVAL", paid!, "0");
   const handle = handleOfScript(paid!);
   for (const source of refused) {
     const reply = driver.run("TXN.EXEC", "0", "3", "EVAL", paid!, "0", "3", "EVAL", source, "0");
     expect(reply).toMatchObject({ id: "ERR kernel.commandScriptBytes" });
   }
   expect(handleOfScript(paid!) === handle).toBe(true);
+});
+
+it("a script that is only loaded displaces no compiled script", () => {
+  const driver = new Driver();
+  const paid = "return 'paid'";
+  driver.run("EVAL", paid, "0");
+  const handle = handleOfScript(paid);
+  for (let at = 0; at < COMPILED_MAX; at++) expect(driver.run("SCRIPT", "LOAD", `return ${at}`).kind).toBe("bulk");
+  expect(handleOfScript(paid) === handle).toBe(true);
 });
 
 it("a short script counts as large if its compiled form is large", () => {
