@@ -174,4 +174,12 @@ describe("a large command", () => {
     const script = "for i = 1, 5000 do redis.call('HSET', 'h', i % 200, i .. ('x'):rep(50)) end return 1";
     expect(driver.run("EVAL", script, "0")).toEqual(integer(1));
   });
+
+  it("pays memory for the key of each change, because the change log keeps it", () => {
+    const driver = new Driver({ config: { recordBytesPerCommand: 3_000_000 } });
+    const script = "for i = 1, 5000 do redis.call('SET', KEYS[1], ARGV[1]) end return 1";
+    const long = "x".repeat(1000);
+    expect(driver.run("EVAL", script, "1", "short", long)).toEqual(integer(1));
+    expect(printReply(driver.run("EVAL", script, "1", long, "short"))).toContain("3000000 bytes of records");
+  });
 });
