@@ -46,6 +46,11 @@ Definition cannotOrderAnything unordered b :=
   isEmpty b && negb (existsb (fun x => round x <? round b) unordered) &&
   negb (hasRider b && contains unordered (round b, members + author b)).
 
+(* The blocks of b's history `reached` that wait for a commit. A replica that catches up has thousands of waiting blocks
+   in later rounds, so these are left out before each block of the history is looked up. *)
+Definition waitingIn unordered b reached :=
+  let early := filter (fun x => round x <=? round b) unordered in filter (fun x => contains early (nameOf x)) reached.
+
 (* Passes one slot, or returns None if the replica must wait. *)
 Definition step V unordered s :=
   match todo s with
@@ -55,7 +60,7 @@ Definition step V unordered s :=
     else match decide V (ownersAt s) (current s) a, get V (current s, a) with
       | Skip, _ => Some (pass s (log s))
       | Commit, Some b => let reached := history V b (horizon s) in
-        Some (commitSlot s b reached (filter (fun x => contains unordered (nameOf x)) reached))
+        Some (commitSlot s b reached (waitingIn unordered b reached))
       | _, _ => None
       end
   end.
@@ -116,8 +121,13 @@ Definition ListsUnordered V s unordered :=
   forall b, Has V b -> horizon s < round b -> contains unordered (nameOf b) = isUnordered (log s) b.
 
 Lemma new_blocks_listed {V s unordered} b : View G (horizon s) V -> ListsUnordered V s unordered ->
-  filter (fun x => contains unordered (nameOf x)) (history V b (horizon s)) = newBlocks V s b.
-Proof. intros W U. apply filter_ext_in. intros x (X & [[N _] _]%names_in & _)%(search_sound _ W). now apply U. Qed.
+  waitingIn unordered b (history V b (horizon s)) = newBlocks V s b.
+Proof.
+  intros W U. apply filter_ext_in. intros x (X & [[Low High] _]%names_in & _)%(search_sound _ W). simpl in Low, High.
+  rewrite <- (U x X Low). apply eq_true_iff_eq. unfold contains. rewrite !existsb_exists.
+  split; intros (y & Y & E); exists y; split; auto; [now apply filter_In in Y|].
+  apply filter_In. split; auto. apply same_eq in E as [= ? ?]. lia.
+Qed.
 
 Lemma passing_orders_nothing {V s unordered b} : Lawful G -> View G (horizon s) V -> ListsUnordered V s unordered ->
   Has V b -> cannotOrderAnything unordered b = true -> newBlocks V s b = [].
