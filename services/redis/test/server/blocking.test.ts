@@ -34,6 +34,25 @@ describe("a command that waits for a key", () => {
     for (const reply of entries) expect(reply).toMatch(/^\[\["s" \[\["2-\d+" \["n" "2"\]\]/);
   });
 
+  it("reads no entry and runs one query to find the position of $, however many streams it names", async () => {
+    const { connect, replica } = await openTestServer();
+    const [reader, writer] = [await connect(), await connect()];
+    await writer.run("XADD", "s", "1-1", "n", "old");
+    const [readStale, unpaid] = [replica.readStale.bind(replica), [] as unknown[]];
+    replica.readStale = (...args) => {
+      const outcome = readStale(...args);
+      unpaid.push(outcome);
+      return outcome;
+    };
+    const others = Array.from({ length: 50 }, (_, at) => `missing${at}`);
+    const read = reader.run("XREAD", "BLOCK", "0", "STREAMS", ...others, "s", ...others.map(() => "$"), "$");
+    await untilBlocked(writer, 1);
+    expect(JSON.stringify(unpaid)).not.toContain("old");
+    expect(unpaid.length).toBeLessThan(10);
+    await writer.run("XADD", "s", "2-1", "n", "new");
+    expect(await read).toBe('[["s" [["2-1" ["n" "new"]]]]]');
+  });
+
   it("needs no commit of its own to return new entries of a stream, and lets later commands run", async () => {
     const { clients, cluster } = await openClusterClients(4);
     const [reader, writer, , admin] = clients as [RespClient, RespClient, RespClient, RespClient];

@@ -3,6 +3,7 @@
 // With BLOCK, the server repeats the command while the reply is null.
 import type { Millis } from "@quorate/core";
 import {
+  ALL_KEYS,
   type Arguments,
   array,
   type ByteString,
@@ -28,7 +29,7 @@ import {
   type Stream,
   takeEntries,
 } from "./stream.ts";
-import { HIGHEST_ID, LOWEST_ID, nextId, parseId, previousId, type StreamId } from "./stream-id.ts";
+import { formatId, HIGHEST_ID, LOWEST_ID, nextId, parseId, previousId, type StreamId } from "./stream-id.ts";
 
 type Name = "XREAD" | "XREADGROUP";
 
@@ -87,17 +88,20 @@ function timeout(arg: ByteString): Millis {
  */
 function fixLastIds(args: Arguments, query: (words: Arguments) => Reply): Arguments {
   const { ids, keys } = readOptions("XREAD", args);
+  if (!ids.includes("$")) return args;
+  // No client pays for this query, so it must not cost more than the first attempt. XINFO would read two entries for each key.
+  const reply = query(["STREAM.LASTIDS", ...keys]);
   const fixed = ids.map((id, at) => {
-    if (id !== "$") return id;
-    const info = query(["XINFO", "STREAM", keys[at]!]);
-    const last =
-      info.kind === "map" ? info.entries.find(([name]) => isText(name, "last-generated-id"))?.[1] : undefined;
-    return last?.kind === "bulk" ? last.value : "0-0";
+    const last = reply.kind === "array" ? reply.items[at] : undefined;
+    return id === "$" && last?.kind === "bulk" ? last.value : id;
   });
   return [...args.slice(0, args.length - ids.length), ...fixed];
 }
 
-const isText = (reply: Reply, text: string): boolean => reply.kind === "bulk" && reply.value === text;
+function lastIdOf(context: CommandContext, key: ByteString): Reply {
+  const stream = context.keys.read(key)?.type === "stream" ? readStream(context, key) : undefined;
+  return bulk(formatId(stream?.lastId ?? LOWEST_ID));
+}
 
 const STREAM_KEYS: KeySpec = (words) => {
   const first = words.findIndex((each, at) => at > 0 && word(each) === "streams") + 1;
@@ -214,6 +218,21 @@ function readAsGroup(context: CommandContext, args: Arguments): Reply {
 }
 
 export const readCommands: readonly CommandDefinition[] = [
+  {
+    name: "STREAM.LASTIDS",
+    arity: -2,
+    flags: ["readonly", "no-touch"],
+    keys: ALL_KEYS,
+    summary:
+      "Returns the last ID of each stream, and `0-0` for any other key. Replicas use it to replace `$` in an XREAD that waits.",
+    isInternal: true,
+    syntax: "STREAM.LASTIDS key [key ...]",
+    examples: [
+      { run: "XADD trips 5-1 to Utrecht", reply: '"5-1"' },
+      { run: "STREAM.LASTIDS trips missing", reply: '1) "5-1"\n2) "0-0"' },
+    ],
+    run: (context, keys) => array(keys.map((key) => lastIdOf(context, key))),
+  },
   {
     name: "XREAD",
     arity: -4,
