@@ -1,5 +1,8 @@
 // The Lock and Election services. They use the keys that the package `concurrency` of etcd's Go client uses, so both exclude each
 // other: each contender puts `NAME/LEASE`, and the key that was created first holds the lock or leads.
+//
+// A suspended function keeps its variables, and no limit counts them. So a function that waits for events has no value of a key in
+// a variable.
 import { afterPrefix, type ByteString, type Reply } from "@quorate/machine";
 import { type KeyRange, rangeOf } from "../module/key-range.ts";
 import { NO_LEASE } from "../module/store.ts";
@@ -24,6 +27,8 @@ interface Proclamation {
 
 /** The time to live, in seconds, of the lease that is created for a lock or election contender without one, as in etcd. */
 const DEFAULT_TTL = 60;
+/** The memory of an event, in addition to its key and its value. */
+const EVENT_BYTES = 256;
 
 function contendersOf(name: Uint8Array): KeyRange & { readonly to: ByteString } {
   // No limit counts the bounds that an observer keeps. A truncated name is still too long for any key.
@@ -36,6 +41,13 @@ const clause = (keyword: string, ...words: readonly Word[]): Word[] => [keyword,
 function firstIn(reply: Reply | undefined): { readonly revision: number; readonly found: KeyValue | undefined } {
   const [revision, , , keyValues] = itemsIn(reply);
   return { revision: numberIn(revision), found: keyValueIn(itemsIn(keyValues)[0]) };
+}
+
+/** Reads the reply of a put with the option PREVIOUS. Returns the revision that has created the key, and whether this put has. */
+function creationIn(reply: Reply): { readonly created: number; readonly isNew: boolean } {
+  const [revision, previous] = itemsIn(reply);
+  const before = keyValueIn(previous);
+  return { created: before?.createRevision ?? numberIn(revision), isNew: before === undefined };
 }
 
 async function findFirst({ caller }: Context, name: Uint8Array, ...order: readonly Word[]) {
@@ -51,25 +63,37 @@ async function nextEvents(context: Context, range: KeyRange, start: number): Pro
   const { call, caller, server } = context;
   const opening = await caller.run(openingWords(range, start), "stale");
   const events: WatchEvent[] = [];
+  const reserve = call.client.gated.reservation();
+  let heldBytes = 0;
   let close = (): void => {};
   const arrived = new Promise<WatchEvent[] | undefined>((resolve, reject) => {
     const stream = server.watches.open<readonly WatchEvent[]>({
       ...{ user: caller.user, tenant: caller.tenant, format: "events", isCongested: false },
       encode: (page) => page,
-      add: (page) => events.push(...page),
+      add(page) {
+        events.push(...page);
+        for (const { after } of page) heldBytes += EVENT_BYTES + after.key.length + after.value.length;
+        reserve(heldBytes);
+      },
       send() {
         if (events.length === 0) return;
         resolve(events.splice(0));
         stream.close();
       },
-      discard: () => events.splice(0),
+      discard() {
+        events.length = heldBytes = 0;
+        reserve(0);
+      },
       progress() {},
       ended: (_, reason) => ("error" in reason ? reject(statusOf(reason.error)) : resolve(undefined)),
     });
     close = stream.close;
     stream.add("0", { range, start }, opening);
   });
-  return await call.unlessOver(arrived).finally(() => close());
+  return await call.unlessOver(arrived).finally(() => {
+    close();
+    reserve(0);
+  });
 }
 
 /**
@@ -84,9 +108,7 @@ async function contend({ lease: given, name, value }: Contender, context: Contex
   const key = contendersOf(name).from + BigInt(lease).toString(16);
   // A client may repeat its call on another replica. The new write keeps the earlier call from removing the key.
   const put = ["ETCD.PUT", key, setsValue ? value : "", "LEASE", lease, "PREVIOUS"];
-  const [revision, previous] = itemsIn(await caller.run(put));
-  const before = keyValueIn(previous);
-  const created = before?.createRevision ?? numberIn(revision);
+  const { created, isNew } = await caller.run(put).then(creationIn);
   try {
     for (;;) {
       const { found, revision: at } = await findFirst(context, name, "DESCEND", "MAXCREATE", created - 1, "KEYSONLY");
@@ -100,7 +122,7 @@ async function contend({ lease: given, name, value }: Contender, context: Contex
   } catch (error) {
     // The key of an earlier call stays, because that call may hold the lock.
     const removal = ["ETCD.TXN", ...clause("IF", key, "MOD", "=", created), ...clause("THEN", "DELETE", key)];
-    if (before === undefined) await caller.run(removal).catch(() => {});
+    if (isNew) await caller.run(removal).catch(() => {});
     throw error;
   }
 }
@@ -118,28 +140,36 @@ async function asLeader({ leader }: Proclamation, { caller }: Context, operation
   return { revision: numberIn(revision), isLeader: numberIn(holds) === 1 };
 }
 
+/** The key of the leader that an observer has last sent, if any, and the first revision that it has not seen. */
+interface Observation {
+  readonly leader: ByteString | undefined;
+  readonly next: number;
+}
+
 /** Implements Observe: streams each leader of an election, and each value that the leader proclaims. */
 async function observe({ name }: Contender, context: Context): Promise<never> {
   const { call, server } = context;
-  const send = async (revision: number, leader: KeyValue): Promise<void> => {
+  const send = (revision: number, leader: KeyValue): void =>
     call.send({ header: server.header(revision), kv: messageOf(leader) });
-    await call.drained();
-  };
-  for (;;) {
+  const sendLeader = async (): Promise<Observation> => {
     const { found, revision } = await findFirst(context, name, "ASCEND");
-    if (found !== undefined) await send(revision, found);
-    let [leader, next] = [found, revision + 1];
-    for (let hasEnded = false; !hasEnded; ) {
-      const events = await nextEvents(context, leader === undefined ? contendersOf(name) : rangeOf(leader.key), next);
-      hasEnded = events === undefined;
-      for (const { after } of events ?? []) {
-        next = after.modRevision + 1;
-        if (hasEnded || after.key !== (leader ??= after).key) continue;
-        hasEnded = after.version === 0;
-        if (!hasEnded) await send(after.modRevision, after);
-      }
+    if (found !== undefined) send(revision, found);
+    return { leader: found?.key, next: revision + 1 };
+  };
+  /** Returns undefined if the leader must be read again. */
+  const sendChanges = async ({ leader, next }: Observation): Promise<Observation | undefined> => {
+    const events = await nextEvents(context, leader === undefined ? contendersOf(name) : rangeOf(leader), next);
+    if (events === undefined) return undefined;
+    for (const { after } of events) {
+      next = after.modRevision + 1;
+      if (after.key !== (leader ??= after.key)) continue;
+      if (after.version === 0) return undefined;
+      send(after.modRevision, after);
     }
-  }
+    return { leader, next };
+  };
+  for (let seen: Observation | undefined; ; await call.drained())
+    seen = await (seen === undefined ? sendLeader() : sendChanges(seen));
 }
 
 export const LOCKS: Readonly<Record<string, Handler>> = {

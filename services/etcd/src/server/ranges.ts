@@ -220,10 +220,13 @@ export async function rangeStream(request: RangeMessage, context: Context): Prom
     throw new Status("UNIMPLEMENTED", `RangeStream does not support ${what}`);
   }
   let kvs: readonly object[] = [];
-  const { count, more, revision } = await readInSlices(request, context, async (keyValues, isLast) => {
-    if (isLast) kvs = keyValuesIn(keyValues);
-    else call.send({ rangeResponse: { kvs: keyValuesIn(keyValues) } });
-    await call.drained();
+  const { count, more, revision } = await readInSlices(request, context, (keyValues, isLast) => {
+    if (isLast) {
+      kvs = keyValuesIn(keyValues);
+      return undefined;
+    }
+    call.send({ rangeResponse: { kvs: keyValuesIn(keyValues) } });
+    return call.drained();
   });
   return { rangeResponse: { header: server.header(revision), kvs, more, count } };
 }

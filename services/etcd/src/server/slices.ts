@@ -1,6 +1,6 @@
 // Reads a range in the order of its keys, in slices of one revision. The replica does other work between two slices.
 import { setImmediate } from "node:timers/promises";
-import type { ByteString, Reply } from "@quorate/machine";
+import { type ByteString, type Reply, replyBytes } from "@quorate/machine";
 import { errors } from "../module/errors.ts";
 import { shortBound } from "../module/words.ts";
 import { itemsIn, numberIn, textIn } from "../replies.ts";
@@ -37,18 +37,19 @@ interface Slice {
 
 /**
  * Reads a range with a series of short `ETCD.RANGE` commands, all at the same revision, so that the replica can do other work in
- * between. It calls `take` with the list of keys from each command that has returned any.
+ * between. It calls `take` with the list of keys from each command that has returned any. `take` must count the keys that it
+ * keeps, except those of its last call. It must not be an `async` function, because that keeps its arguments while it waits.
  */
 export async function readInSlices(
   request: SlicedRange,
   context: Context,
-  take: (keyValues: Reply, isLast: boolean) => Promise<void> | void,
+  take: (keyValues: Reply, isLast: boolean) => Promise<void> | undefined,
 ): Promise<RangeSummary> {
   const { countOnly, key, keysOnly, order, rangeEnd, serializable } = request;
   const [limit, wanted] = [numberOf(request.limit), numberOf(request.revision)];
   let left = countOnly ? 0 : limit > 0 ? Math.min(limit, Number.MAX_SAFE_INTEGER) : Infinity;
-  // No limit counts a slice that has arrived here. So its keys must not outlive this function, because the call then waits for the
-  // next iteration of the event loop.
+  let lastBytes = 0;
+  // No limit counts a slice that has arrived here. So this function must end before the call waits again.
   const read = async (from: Word, revision: Word, consistency: Consistency): Promise<Omit<Slice, "keyValues">> => {
     const options = left === 0 ? ["COUNTONLY"] : left === Infinity ? [] : ["LIMIT", left];
     if (keysOnly) options.push("KEYSONLY");
@@ -56,8 +57,9 @@ export async function readInSlices(
     const { keyValues, ...summary } = await readSlice(context, words, consistency);
     const taken = itemsIn(keyValues).length;
     if (order === undefined) left -= taken;
-    if (taken > 0) await take(keyValues, left === 0 || summary.next === undefined);
-    return summary;
+    if (taken === 0) return summary;
+    if (left === 0) lastBytes = replyBytes(keyValues, Infinity);
+    return take(keyValues, left === 0 || summary.next === undefined)?.then(() => summary) ?? summary;
   };
   let slice = await read(key, request.revision.toString(), serializable ? "stale" : "linearizable");
   const { revision } = slice;
@@ -68,7 +70,9 @@ export async function readInSlices(
     isCut ||= slice.more;
     if (slice.next === undefined) break;
     if (left === 0) {
-      count += await countRest(context, slice.next, shortBound(textOfBytes(rangeEnd)), at);
+      context.call.hold(lastBytes);
+      const counting = countRest(context, slice.next, shortBound(textOfBytes(rangeEnd)), at);
+      count += await counting.finally(() => context.call.hold(-lastBytes));
       break;
     }
     await nextTurn(context);
