@@ -126,6 +126,11 @@ export class GatedClient implements MemoryUser, WaitingInput {
     });
   }
 
+  /** Whether work may run now, without `nextTurn`. */
+  hasTime(): boolean {
+    return this.#parts.turns.hasTime(!this.isStranger);
+  }
+
   /**
    * Resolves in a turn of this client's owner, for work that no new input starts. The promises that then run count as time of
    * that turn. It also resolves if the connection has closed.

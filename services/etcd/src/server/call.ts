@@ -51,6 +51,8 @@ export const CALL_BYTES: number = 4 * 1024;
 const MESSAGE_BYTES = 128;
 /** The number of requests that may wait for the handler before the input is paused. */
 const WAITING_MAX = 16;
+/** The size above which decoding a request takes much longer than parsing the few bytes that can complete it. */
+const LONG_REQUEST_BYTES = 1024;
 /**
  * The number of unsent response bytes above which a streaming call waits for the client to read, before it produces another
  * response.
@@ -136,6 +138,11 @@ export class Call implements StreamListener {
     return this.#waiting.length > 0;
   }
 
+  /** Whether the next request is long and must wait for a turn at the gate. One slice of input can complete hundreds of them. */
+  get needsTurn(): boolean {
+    return (this.#waiting[0]?.length ?? 0) > LONG_REQUEST_BYTES && !this.client.gated.hasTime();
+  }
+
   get #hasNext(): boolean {
     return !this.isCongested && (this.hasRequest || this.#hasAllInput) && !this.isOver;
   }
@@ -152,7 +159,7 @@ export class Call implements StreamListener {
   async next<Request>(): Promise<Request | undefined> {
     while (!this.#hasNext) await this.#changed();
     // One frame can release the backlogs of all calls of a connection.
-    if (this.#isPaused) await this.client.gated.nextTurn();
+    if (this.#isPaused || this.needsTurn) await this.client.gated.nextTurn();
     return this.take();
   }
 

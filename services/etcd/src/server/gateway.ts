@@ -54,7 +54,9 @@ export class Gateway implements Protocol {
 
   decode(bytes: Buffer): readonly [unknown, number] {
     const { request } = this.#method;
-    const message = protojson.fromJson(request, parseExactly(bytes.toString()), { ignoreUnknownFields: true });
+    const message = protojson.fromJson(request, parseExactly(bytes.toString(), this.limits), {
+      ignoreUnknownFields: true,
+    });
     // The handlers then get the same types as from gRPC.
     const encoded = request.encode(message).finish();
     return [decodeRequest(request, encoded, this.limits), encoded.length];
@@ -97,15 +99,25 @@ export class Gateway implements Protocol {
  * the search would fail at the end of the text and start again at each escaped quote, which would take quadratic time.
  */
 const STRING_OR_NUMBER = /"[^"\\]*(?:\\.[^"\\]*)*"?|[-\d][\d.eE+-]*/gs;
+/** The number of JSON values that a request may have for each field that the limit `fieldsMax` allows. */
+const VALUES_PER_FIELD = 2;
 const LONG_INTEGER = /^-?[1-9]\d{15,}$/;
 
 /**
  * Parses JSON, and returns long integers as strings so that they stay exact. `JSON.parse` would round integers above 2^53, such
  * as lease IDs.
  */
-function parseExactly(text: string) {
-  const quoted = (token: string): string => (LONG_INTEGER.test(token) ? `"${token}"` : token);
-  return parseUntrustedJson(/\d{16}/.test(text) ? text.replace(STRING_OR_NUMBER, quoted) : text);
+function parseExactly(text: string, { fieldsMax }: RequestLimits) {
+  if (!/\d{16}/.test(text)) return parseUntrustedJson(text);
+  let [exact, end, tokens] = ["", 0, 0];
+  for (const { 0: token, index } of text.matchAll(STRING_OR_NUMBER)) {
+    // The splitter counts only the values that follow a separator. Each of them can have a name.
+    if (++tokens > 2 * VALUES_PER_FIELD * fieldsMax) throw tooManyFields(fieldsMax);
+    if (!LONG_INTEGER.test(token)) continue;
+    exact += `${text.slice(end, index)}"${token}"`;
+    end = index + token.length;
+  }
+  return parseUntrustedJson(exact + text.slice(end));
 }
 
 const COMMA = Buffer.from(",");
@@ -149,7 +161,8 @@ class ObjectSplitter implements Splitter {
   #endsObject(byte: number): boolean {
     // Each value but the outermost one follows one of these bytes.
     const precedesValue = this.#place === "structure" && (byte === OPEN || byte === LIST || byte === COMMA[0]);
-    if (precedesValue && ++this.#values > 2 * this.#limits.fieldsMax) throw tooManyFields(this.#limits.fieldsMax);
+    if (precedesValue && ++this.#values > VALUES_PER_FIELD * this.#limits.fieldsMax)
+      throw tooManyFields(this.#limits.fieldsMax);
     if (this.#place === "escape") this.#place = "string";
     else if (this.#place === "string")
       this.#place = byte === BACKSLASH ? "escape" : byte === QUOTE ? "structure" : "string";

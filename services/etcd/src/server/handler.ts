@@ -41,13 +41,17 @@ export interface Context {
 export type Handler = (context: Context) => Promise<object | undefined>;
 
 /** Builds the handler of a method that takes a single request. */
-export const withRequest =
-  <Request>(handle: (request: Request, context: Context) => Promise<object | undefined>): Handler =>
-  (context) => {
+export function withRequest<Request>(
+  handle: (request: Request, context: Context) => Promise<object | undefined>,
+): Handler {
+  const start: Handler = (context) => {
     const request = context.call.takeLast<Request>();
     if (request === undefined) throw new Status("INVALID", "the call has no request; send one");
     return handle(request, context);
   };
+  return (context) =>
+    context.call.needsTurn ? context.call.client.gated.nextTurn().then(() => start(context)) : start(context);
+}
 
 /** Throws a gRPC `Status` unless the caller's user has the level of access that the called etcd method requires. */
 export function checkNeed({ call, caller, server: { access } }: Context): void {

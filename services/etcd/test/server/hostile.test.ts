@@ -80,7 +80,8 @@ it("a request of many small fields is refused before it becomes objects", async 
   for (const method of METHODS.keys()) expect(await statusOf(session, method, unknown), method).toBe("3");
   const { responses } = opened.client.raw.open("Watch", { createRequest: { ...ALL, filters: Array(10_000).fill(0) } });
   await expect(responses.next()).rejects.toMatchObject({ message: refusal });
-  for (const body of [`{"compare":[${Array(20_000).fill("{}")}]}`, `{"a":${"[".repeat(20_000)}`]) {
+  const withoutCommas = `{"a":1234567890123456${" 1".repeat(40_000)}}`;
+  for (const body of [`{"compare":[${Array(20_000).fill("{}")}]}`, `{"a":${"[".repeat(20_000)}`, withoutCommas]) {
     const response = await fetch(`${opened.url}/v3/kv/txn`, { method: "POST", body });
     expect(await response.json()).toEqual({ code: 3, message: refusal });
   }

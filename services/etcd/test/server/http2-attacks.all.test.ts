@@ -441,3 +441,40 @@ it("renewals that arrive together wait only once for the other backlogs of their
   await waitUntil(() => bodyIn(attacker.frames).length === 251 * responseBytes);
   expect(nextTurn).toHaveBeenCalledTimes(1);
 });
+
+/** Makes each decoding of a request take 10 ms, and counts them. */
+function slowDecoding(): WorkMeter {
+  const [meter, { decode }] = [new WorkMeter(), Grpc.prototype];
+  atEnd(() => void (Grpc.prototype.decode = decode));
+  Grpc.prototype.decode = function (this: Grpc, bytes) {
+    meter.add(1);
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 10);
+    return decode.call(this, bytes);
+  };
+  return meter;
+}
+
+/** A request with only the field 15, which no method knows. */
+const LONG_REQUEST = join(frameHead(2051), 8 * 15 + 2, 0x80, 16, Buffer.alloc(2048));
+
+it.each(["Put", "Watch"])("long requests for %s take turns when one slice completes them all", async (method) => {
+  const attacker = await new Attacker().signIn();
+  const begin = (id: number): Buffer =>
+    join(headers(id, grpc(METHODS.get(method)!.path), token), data(id, LONG_REQUEST.subarray(0, -1)));
+  await attacker.send(streams(20, begin, 3));
+  const meter = slowDecoding();
+  await attacker.send(streams(20, (id) => lastData(id, 0), 3));
+  await waitUntil(() => meter.total === 20);
+  expect(meter.mostAtOnce).toBeLessThan(10);
+});
+
+it("long renewals take turns even if they wait together", async () => {
+  const attacker = await new Attacker().signIn();
+  opened.replica.hold();
+  await attacker.send(headers(3, grpc(METHODS.get("LeaseKeepAlive")!.path), token), data(3, frameHead(0)));
+  await attacker.send(repeat(data(3, LONG_REQUEST), 16));
+  const meter = slowDecoding();
+  opened.replica.release();
+  await waitUntil(() => meter.total === 16);
+  expect(meter.mostAtOnce).toBeLessThan(10);
+});
