@@ -1,7 +1,7 @@
 // Accepts HTTP/2 and HTTP/1.1 on one port, as etcd does. With TLS, the handshake can choose; otherwise the first bytes do.
 //
 // The handshake of HTTP/2 waits until the replica has been ready once. Until then, clients of gRPC use their other endpoints.
-import { createServer as createHttp1Server, type IncomingHttpHeaders } from "node:http";
+import { createServer as createHttp1Server, type IncomingHttpHeaders, STATUS_CODES } from "node:http";
 import { type AddressInfo, createServer, type Server, type Socket } from "node:net";
 import { createServer as createTlsServer, type TLSSocket } from "node:tls";
 import {
@@ -88,6 +88,13 @@ export class Listener {
     });
     this.#http1.maxHeadersCount = HEADERS_KEPT;
     this.#http1.on("connection", readThroughStream);
+    this.#http1.on("clientError", ({ code }: NodeJS.ErrnoException, socket) => {
+      const status = code === "HPE_HEADER_OVERFLOW" ? 431 : 400;
+      // During a call, the client would take the error for its response, although its write may apply.
+      if (socket.writable && clients.of(socket as Socket)?.isIdle === true)
+        socket.write(`HTTP/1.1 ${status} ${STATUS_CODES[status]}\r\nConnection: close\r\n\r\n`);
+      socket.destroy();
+    });
     this.#http1.on("request", (input, output) => {
       const client = clients.of(input.socket);
       // Node.js reads further requests of the connection without a limit, and holds their responses.

@@ -2,9 +2,10 @@
 import { once } from "node:events";
 import { type ClientHttp2Session, connect, constants } from "node:http2";
 import { connect as connectTcp, type Socket } from "node:net";
-import { atEnd, scaled, usedBytes } from "@quorate/test-kit";
+import { text } from "node:stream/consumers";
+import { atEnd, scaled, usedBytes, waitUntil } from "@quorate/test-kit";
 import fc from "fast-check";
-import { expect, it } from "vitest";
+import { expect, it, vi } from "vitest";
 import { FrameSplitter, frameHead } from "../../src/wire/frames.ts";
 import { METHODS } from "../../src/wire/schema.ts";
 import { EVERYTHING, TestClient } from "../client.ts";
@@ -278,4 +279,29 @@ it("DATA frames of one byte take little memory while their call is paused", asyn
   expect(usedBytes() - before).toBeLessThan(3e6);
   socket.destroy();
   await expectUnharmed(opened);
+});
+
+it.each([
+  ["a malformed chunk", "zz\r\n"],
+  ["a malformed request", "0\r\n\r\ngarbage\r\n\r\n"],
+  ["the end of the connection", ""],
+])("a submitted write of HTTP/1.1 gets no error if %s follows it", async (_, garbage) => {
+  const opened = await openServer();
+  const socket = socketOf(opened);
+  const submit = vi.spyOn(opened.replica, "submit");
+  opened.replica.hold();
+  socket.write(
+    'POST /v3/kv/put HTTP/1.1\r\nHost: localhost\r\nTransfer-Encoding: chunked\r\n\r\ne\r\n{"key":"YQ=="}\r\n',
+  );
+  await waitUntil(() => submit.mock.calls.length > 0);
+  expect(await text(socket.end(garbage))).toBe("");
+  opened.replica.release();
+  await expectUnharmed(opened);
+});
+
+it.each([
+  ["an invalid method", 400, "garbage"],
+  ["too large headers", 431, `GET /livez HTTP/1.1\r\nHost: ${"x".repeat(20_000)}`],
+])("a request of HTTP/1.1 with %s gets the status %i", async (_, status, request) => {
+  expect(await text(socketOf(await openServer()).end(`${request}\r\n\r\n`))).toContain(`HTTP/1.1 ${status} `);
 });
