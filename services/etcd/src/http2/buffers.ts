@@ -9,6 +9,8 @@ export const NO_BYTES: Buffer = Buffer.alloc(0);
 const CAPACITY_MIN = 512;
 /** The memory of a queued chunk, in addition to its bytes. */
 const CHUNK_BYTES = 256;
+/** Short parts share a chunk up to this length. Otherwise a few kilobytes of short responses would already congest their call. */
+const JOINED_BYTES_MAX = 4096;
 
 /** Copies pieces into one buffer. While it is empty, it keeps no memory. */
 export class GrowingBuffer {
@@ -49,7 +51,7 @@ export class GrowingBuffer {
 
 interface Chunk {
   rest: Uint8Array;
-  readonly heldBytes: number;
+  heldBytes: number;
   next: Chunk | undefined;
 }
 
@@ -69,6 +71,10 @@ export class SendQueue {
   }
 
   add(bytes: Uint8Array): void {
+    if (this.#tail !== undefined && this.#tail.rest.length + bytes.length <= JOINED_BYTES_MAX) {
+      this.#join(this.#tail, bytes);
+      return;
+    }
     const { byteLength } = bytes.buffer;
     const rest = byteLength > 2 * bytes.length ? new Uint8Array(bytes) : bytes;
     const chunk = { rest, heldBytes: CHUNK_BYTES + (rest === bytes ? byteLength : rest.length), next: undefined };
@@ -96,6 +102,15 @@ export class SendQueue {
     if (this.isEmpty) return;
     this.#head = this.#tail = undefined;
     this.#count(-this.heldBytes);
+  }
+
+  #join(chunk: Chunk, bytes: Uint8Array): void {
+    const { heldBytes, rest } = chunk;
+    chunk.rest = new Uint8Array(rest.length + bytes.length);
+    chunk.rest.set(rest);
+    chunk.rest.set(bytes, rest.length);
+    chunk.heldBytes = CHUNK_BYTES + chunk.rest.length;
+    this.#count(chunk.heldBytes - heldBytes);
   }
 
   #count(bytes: number): void {

@@ -103,6 +103,8 @@ export class Stream implements Http2Stream, WaitingStream {
 
   resume(): void {
     this.#isPaused = false;
+    // The listener may pause again at once. A proxy whose requests wait for this window may pass no other frame meanwhile.
+    this.#reopenWindow();
     this.#deliver(this.#unread.take());
   }
 
@@ -196,14 +198,17 @@ export class Stream implements Http2Stream, WaitingStream {
   #deliver(bytes: Buffer): void {
     if (bytes.length > 0) this.#listener.onData(bytes);
     if (this.#isPaused) return;
-    const expectsData = this.#state === "open" || this.#state === "half-closed-local";
     if (this.#isEndUnread) {
       this.#isEndUnread = false;
       this.#listener.onEnd();
-    } else if (expectsData && this.#receiveWindow < DEFAULT_WINDOW / 2) {
-      this.#parts.sender.windowUpdate(this.#id, DEFAULT_WINDOW - this.#receiveWindow);
-      this.#receiveWindow = DEFAULT_WINDOW;
-    }
+    } else this.#reopenWindow();
+  }
+
+  #reopenWindow(): void {
+    const expectsData = this.#state === "open" || this.#state === "half-closed-local";
+    if (!expectsData || this.#receiveWindow >= DEFAULT_WINDOW / 2) return;
+    this.#parts.sender.windowUpdate(this.#id, DEFAULT_WINDOW - this.#receiveWindow);
+    this.#receiveWindow = DEFAULT_WINDOW;
   }
 
   #waitForTurn(): void {

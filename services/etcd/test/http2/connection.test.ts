@@ -223,6 +223,15 @@ it("a paused stream gets no further window, and later delivers its body before i
   expect(events).toEqual([65_535, 1, "end"]);
 });
 
+it("a stream that resumes reopens its window even if its listener pauses again at once", () => {
+  const { host, opened } = connected(OPEN);
+  const stream = opened[0]!;
+  stream.listen({ ...IGNORE, onData: () => stream.pause() });
+  expect(host.exchange(repeat(data(1, FULL), 3))).toEqual([]);
+  stream.resume();
+  expect(host.takeOutput()).toEqual(windowUpdate(1, 3 * FULL.length));
+});
+
 it("padding, and DATA of a closed stream, return to the window of the connection", () => {
   const { host } = connected(OPEN, reset(1));
   const frames = host.exchange(repeat(frame("DATA", PADDED, 1, Buffer.alloc(16_384, 255)), 128));

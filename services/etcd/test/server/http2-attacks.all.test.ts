@@ -478,3 +478,13 @@ it("long renewals take turns even if they wait together", async () => {
   await waitUntil(() => meter.total === 16);
   expect(meter.mostAtOnce).toBeLessThan(10);
 });
+
+// HAProxy can have the client's window update behind these requests.
+it("a stream takes further requests until about 64 KiB of short responses are unsent", async () => {
+  const attacker = await new Attacker().signIn();
+  const { path, request } = METHODS.get("Watch")!;
+  const create = request.encode({ createRequest: { key: join("a") } }).finish();
+  const creates = repeat(join(frameHead(create.length), create), 1500);
+  await attacker.send(initialWindow(0), headers(3, grpc(path), token), data(3, creates));
+  await waitUntil(async () => (await opened.metric("watchers")) === 1500);
+});
