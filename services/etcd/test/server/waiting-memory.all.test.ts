@@ -73,7 +73,8 @@ it("a contender for a lock does not keep the value that its key had before", asy
     });
   open("Lock", { name: Buffer.from("lock"), lease: 1 });
   await waitUntil(async () => (await metric("watchers")) === 1);
-  replica.submissions.length = 0;
+  // The test replica remembers each request with its reply.
+  (replica.submissions as unknown[]).length = 0;
   await setImmediate();
   // This collects the garbage.
   usedBytes();
