@@ -78,6 +78,7 @@ export function randomScenario(seed: number | string, options: RandomOptions = {
   // Signatures make a long run several times as expensive.
   const fault = randomFault(stakes, isLong && rng.chance(0.5) ? { byzantine: 0, ...options } : options, rng);
   const delays = randomDelays(members, rng);
+  const hasLargeRounds = members >= 20 && fault.byzantine > 0;
   // Long delays make long rounds, so all durations of the scenario are scaled with the delays.
   const pace = delays === LAN ? 0.4 : delays.kind === "places" ? 8 : delays.kind === "tail" ? 3 : 1;
   const chaosMs = (members >= 10 ? 600 : 1_500) * pace * Math.min(1, rounds / ROUNDS);
@@ -110,10 +111,11 @@ export function randomScenario(seed: number | string, options: RandomOptions = {
     tuning: {
       blockBytesMax: rng.pick([0, 20_000, 64 * 1024 * 1024]),
       // A round of twenty certified blocks has 40 kB. With smaller answers, no member could catch up.
-      bulkBytesMax: rng.pick([members >= 20 && fault.byzantine > 0 ? 200_000 : 10_000, 1024 * 1024]),
+      bulkBytesMax: rng.pick([hasLargeRounds ? 200_000 : 10_000, 1024 * 1024]),
       keepAliveMs: rng.pick([200, 1_000]),
       answerBytesPerSecond: rng.pick([1, 1, 128]) * 1024 * 1024,
-      retainedBytesMax: rng.pick([200_000, 1024 ** 3]),
+      // An offered snapshot must outlast the receiver's wait for a silent member, which takes dozens of rounds.
+      retainedBytesMax: rng.pick([hasLargeRounds ? 4_000_000 : 200_000, 1024 ** 3]),
       chunkBytes: rng.fork("chunks").pick([256, 4096, 256 * 1024]),
     },
     workload: randomWorkload(pace, members >= 10, rng),
