@@ -223,7 +223,8 @@ export class KeyWaiter {
    */
   receive(reply: Reply): Reply | undefined {
     if (this.isNumbered || !this.#isNothing(reply)) return reply;
-    if (!this.#foundNothing) this.#words = this.#repeatedWords();
+    const failure = this.#foundNothing ? undefined : this.#rewriteWords();
+    if (failure !== undefined) return failure;
     this.#foundNothing = true;
     if (this.#last !== undefined) return this.#last;
     this.#hasWrongType = reply.kind === "error";
@@ -336,11 +337,21 @@ export class KeyWaiter {
     return reply.kind === "null" || reply.kind === "null-array";
   }
 
-  #repeatedWords(): readonly ByteString[] {
+  /**
+   * Sets the words of the further attempts. If a query for them fails, for example at the step limit, it returns that error. The
+   * command must then end, because with its first words it would miss the changes that it waits for.
+   */
+  #rewriteWords(): Reply | undefined {
     const { command, database, words } = this.#command;
     const [name, ...args] = words;
-    const repeated = command.repeatedArguments?.(args, (query) => this.#waiters.query(database, query) ?? NULL_ARRAY);
-    return repeated === undefined ? words : [name!, ...repeated];
+    let failure: Reply | undefined;
+    const repeated = command.repeatedArguments?.(args, (query) => {
+      const reply = this.#waiters.query(database, query) ?? NULL_ARRAY;
+      if (reply.kind === "error") failure = reply;
+      return reply;
+    });
+    if (repeated !== undefined && failure === undefined) this.#words = [name!, ...repeated];
+    return failure;
   }
 }
 

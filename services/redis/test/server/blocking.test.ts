@@ -53,6 +53,17 @@ describe("a command that waits for a key", () => {
     expect(await read).toBe('[["s" [["2-1" ["n" "new"]]]]]');
   });
 
+  it("fails instead of missing entries if the query for the position of $ exceeds the step limit", async () => {
+    const client = await (await openTestServer()).connect();
+    expect(await client.run("SETTING.SET", "step-limit", "20000")).toBe("OK");
+    await client.run("XADD", "s", "1700000000000-1", "n", "old");
+    const [keys, ids] = [Array<string>(4600).fill("s"), Array<string>(4600).fill("$")];
+    const exceeded = await client.run("STREAM.LASTIDS", ...keys);
+    expect(exceeded).toContain("20000 steps");
+    expect(await client.run("XREAD", "STREAMS", ...keys, ...ids)).not.toBe(exceeded);
+    expect(await client.run("XREAD", "BLOCK", "100", "STREAMS", ...keys, ...ids)).toBe(exceeded);
+  });
+
   it("needs no commit of its own to return new entries of a stream, and lets later commands run", async () => {
     const { clients, cluster } = await openClusterClients(4);
     const [reader, writer, , admin] = clients as [RespClient, RespClient, RespClient, RespClient];

@@ -89,7 +89,7 @@ function timeout(arg: ByteString): Millis {
 function fixLastIds(args: Arguments, query: (words: Arguments) => Reply): Arguments {
   const { ids, keys } = readOptions("XREAD", args);
   if (!ids.includes("$")) return args;
-  // No client pays for this query, so it must not cost more than the first attempt. XINFO would read two entries for each key.
+  // No client pays for this query, so it reads only what the first attempt has read. XINFO would read two entries for each key.
   const reply = query(["STREAM.LASTIDS", ...keys]);
   const fixed = ids.map((id, at) => {
     const last = reply.kind === "array" ? reply.items[at] : undefined;
