@@ -221,7 +221,11 @@ export class Exchange {
         this.#holdBody(chunk.length);
         if (length > limits.bodyBytesMax) refuse(tooLarge(limits.bodyBytesMax));
       });
-      request.once("end", () => resolve(body.subarray(0, length)));
+      request.once("end", () => {
+        // After a timeout, the client has been told that its request was not applied.
+        if (request.socket.writable) resolve(body.subarray(0, length));
+        else reject(new ClientGone("the connection was closed during the request"));
+      });
       request.once("error", (cause) => reject(new ClientGone("the client disconnected during its request", { cause })));
       request.once("close", () => reject(new ClientGone("the client disconnected during its request")));
     });

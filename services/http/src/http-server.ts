@@ -274,7 +274,8 @@ class HttpServer implements ClientServer {
     }
     await admitted.turn;
     if (response.socket === null && !socket.destroyed) await assignedOrClosed(response, socket);
-    if (!socket.destroyed) {
+    // Node.js still parses requests after `#refuseBytes` has told the client that they were not applied.
+    if (socket.writable) {
       const began = performance.now();
       const closed = new Promise((resolve) => response.once("close", resolve));
       await this.#route(exchange, match).catch((error: unknown) => this.#sendError(exchange, error));
@@ -389,8 +390,7 @@ class HttpServer implements ClientServer {
 
   async #upgrade(request: IncomingMessage, socket: Socket, head: Buffer): Promise<void> {
     socket.on("error", () => socket.destroy());
-    // If an earlier request of the connection has no answer yet, its response still owns the socket. Node has no public way to ask.
-    if ((socket as { _httpMessage?: unknown })._httpMessage) return void socket.destroy();
+    if (unfinishedResponse(socket) !== undefined) return void socket.destroy();
     // Clients may offer other protocols, such as h2c. Answer those in HTTP/1.1.
     const exchange = new Exchange(this.#context, request, responseOn(request, socket));
     const { path } = exchange;
@@ -457,7 +457,10 @@ class HttpServer implements ClientServer {
     };
   }
 
-  /** Sends an error response and closes the connection, after Node.js has failed to parse the received bytes as a request. */
+  /**
+   * Closes the connection after Node.js has failed to parse the received bytes as a request, or has waited too long for them. Sends
+   * an error response only if the client cannot take it for the response to a write that may apply.
+   */
   #refuseBytes(error: NodeJS.ErrnoException, socket: Duplex): void {
     if (error.code === "ECONNRESET" || !socket.writable) {
       socket.destroy();
@@ -470,6 +473,11 @@ class HttpServer implements ClientServer {
           ? problem("TIMEOUT", "the request did not arrive in time; send it again without pauses")
           : problem("BADREQUEST", "this is not an HTTP/1.1 request");
     this.#refusals.add(refused.problem.code, { remote: (socket as Socket).remoteAddress, error: error.code });
+    const response = unfinishedResponse(socket);
+    if (response !== undefined && !waitsForBody(response)) {
+      socket.destroy();
+      return;
+    }
     const body = JSON.stringify(refused.problem);
     const { status } = refused.problem;
     socket.end(
@@ -521,6 +529,16 @@ function assignedOrClosed(response: ServerResponse, socket: Socket): Promise<voi
     response.once("socket", end);
     socket.once("close", end);
   });
+}
+
+/** Returns the earliest response of a connection that is not completely sent. Node.js has no public way to ask for it. */
+function unfinishedResponse(socket: Duplex): ServerResponse | undefined {
+  return (socket as { _httpMessage?: ServerResponse | null })._httpMessage ?? undefined;
+}
+
+/** Whether a route waits in `Exchange.body`, and so has submitted nothing. A route that ignores the body does not wait for it. */
+function waitsForBody({ headersSent, req }: ServerResponse): boolean {
+  return !headersSent && !req.complete && req.readableFlowing === true;
 }
 
 function isHealthCheck(match: RouteMatch | undefined): boolean {

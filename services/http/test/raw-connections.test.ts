@@ -1,10 +1,10 @@
 // Clients that write raw bytes: pipelined requests of all kinds, tiny chunks, and WebSockets that ignore a close frame.
 import { once } from "node:events";
-import type { Socket } from "node:net";
+import { connect as connectTcp, type Socket } from "node:net";
 import { setImmediate as nextTurn } from "node:timers/promises";
-import { atScale, scaled, usedBytes } from "@quorate/test-kit";
+import { atScale, scaled, usedBytes, waitUntil } from "@quorate/test-kit";
 import fc from "fast-check";
-import { expect, it, onTestFinished } from "vitest";
+import { expect, it, onTestFinished, vi } from "vitest";
 import { WebSocket } from "ws";
 import { UnfinishedMessage } from "../src/unfinished-messages.ts";
 import { openServer, readToEnd } from "./open-server.ts";
@@ -54,6 +54,45 @@ it("no sequence of pipelined requests causes an error in the server, or keeps a 
   await expect.poll(async () => (await largest()).status).toBe(200);
   await expect.poll(() => replica.connections.gate.memory.bytes).toBe(0);
   expect(lines.filter((line) => line.includes('"level":"error"'))).toEqual([]);
+});
+
+const WRITE = JSON.stringify({ words: ["INCR", "n"] });
+const COMPLETE_WRITE = `${POST}Content-Length: ${WRITE.length}\r\n\r\n${WRITE}`;
+const CHUNKED = "Transfer-Encoding: chunked\r\n\r\n";
+
+it.each([
+  ["a malformed request", COMPLETE_WRITE, REQUESTS.garbage],
+  ["too large headers", COMPLETE_WRITE, `GET /livez HTTP/1.1\r\nHost: ${"x".repeat(20_000)}`],
+  ["a request whose headers arrive too slowly", COMPLETE_WRITE, "GET /livez"],
+  ["a request with a malformed chunk", COMPLETE_WRITE, `${POST}${CHUNKED}zz\r\n`],
+  ["a malformed chunk of a body that its route ignores", `DELETE /v1/kv/a HTTP/1.1\r\n${HOST}${CHUNKED}`, "zz\r\n"],
+])("a submitted write gets no refusal after %s", async (_, request, garbage) => {
+  const { connect, replica } = await openServer({ limits: { headTimeoutMs: 300 } });
+  const submit = vi.spyOn(replica, "submit");
+  const socket = connect();
+  const ended = readToEnd(socket);
+  replica.hold();
+  socket.write(request);
+  await waitUntil(() => submit.mock.calls.length > 0);
+  socket.write(garbage);
+  expect(await ended).toBe("");
+  replica.release();
+  await expect.poll(() => replica.connections.gate.memory.bytes).toBe(0);
+});
+
+it.each([
+  ["headers", `DELETE /v1/kv/a HTTP/1.1\r\n${HOST}\r\n`],
+  ["body", COMPLETE_WRITE],
+])("a write that got the status 408 does not run when the rest of its %s arrives", async (_, request) => {
+  const { fetch, port, replica } = await openServer({ limits: { headTimeoutMs: 100, requestTimeoutMs: 200 } });
+  const socket = connectTcp({ host: "127.0.0.1", port, allowHalfOpen: true }).on("error", () => {});
+  socket.write(request.slice(0, -2));
+  expect(String(await once(socket, "data"))).toMatch(/^HTTP\/1.1 408 /);
+  await write(socket, request.slice(-2));
+  await fetch("/livez");
+  socket.destroy();
+  expect(replica.submissions).toHaveLength(0);
+  await expect.poll(() => replica.connections.gate.memory.bytes).toBe(0);
 });
 
 it("a body in chunks of one byte takes little more memory than its size", async () => {
