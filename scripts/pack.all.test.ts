@@ -101,7 +101,7 @@ describe("the published packages", () => {
     const defect = "data:text/javascript,process.stdout.write = () => { throw new Error('defect') }";
     const args = ["--import", defect, join(home, "node_modules/.bin/quorate"), "plan", "--members", "3"];
     await expect(run(process.execPath, args, options())).rejects.toThrow(
-      /internal error.*src\/cli\/plan\/[\w-]+\.ts:\d+/s,
+      /internal error.*src\/cli\/plan\.ts:\d+/s,
     );
   });
 
@@ -109,7 +109,9 @@ describe("the published packages", () => {
     needsInstallation(context);
     const [quorate, dir] = [join(home, "node_modules/.bin/quorate"), temporaryDirectory("mixed")];
     const [a, b, http] = await freePorts(3);
-    await run(quorate, ["init", "--members", `a=127.0.0.1:${a},b=127.0.0.1:${b}`, "--dir", dir], options());
+    const members = `a=127.0.0.1:${a},b=127.0.0.1:${b}`;
+    // The smallest heap gives the lowest limit, which the loop reaches quickly.
+    await run(quorate, ["init", "--members", members, "--heap-mib", "512", "--dir", dir], options());
     cpSync(join(root, "scripts/testing/embedded-member.ts"), join(program, "member.ts"));
     await compile("tsconfig.member.json", { outDir: "out", types: ["node"], noCheck: true }, ["member.ts"]);
     const listen = ["--http-listen", `127.0.0.1:${http}`, "--redis-listen", "127.0.0.1:0"];
