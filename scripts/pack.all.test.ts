@@ -100,9 +100,7 @@ describe("the published packages", () => {
     needsInstallation(context);
     const defect = "data:text/javascript,process.stdout.write = () => { throw new Error('defect') }";
     const args = ["--import", defect, join(home, "node_modules/.bin/quorate"), "plan", "--members", "3"];
-    await expect(run(process.execPath, args, options())).rejects.toThrow(
-      /internal error.*src\/cli\/plan\.ts:\d+/s,
-    );
+    await expect(run(process.execPath, args, options())).rejects.toThrow(/internal error.*src\/cli\/plan\.ts:\d+/s);
   });
 
   it("stop a command at the same count in the bundled command and in an embedded replica", async (context) => {

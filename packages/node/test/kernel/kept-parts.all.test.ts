@@ -90,6 +90,8 @@ it.each(FAMILIES)("no command of %s keeps a string of its script for the rest of
     end
     redis.pcall(unpack(ARGV))`;
   const world = new World({ stepsPerCommit: 1e9 });
+  // The change records of a feed stay in memory until the commit ends.
+  world.must("root", 'FEED.CREATE everything PREFIX ""');
   const measured: number[] = [];
   world.machine.observeScripts(([, word]) => {
     if (word === "measure") measured.push(largeBytes());
