@@ -1,4 +1,4 @@
-// The two containers in which a connection keeps bytes. Both report the memory that they really keep. Neither keeps a small view
+// The containers in which a connection keeps bytes. They report the memory that they really keep. None keeps a small view
 // of a large buffer, such as the pool of Node.js, because a client could then keep kilobytes with each byte.
 
 /** Adds to the memory that a connection keeps, or subtracts from it. It must not call the connection. */
@@ -11,6 +11,8 @@ const CAPACITY_MIN = 512;
 const CHUNK_BYTES = 256;
 /** Short parts share a chunk up to this length. Otherwise a few kilobytes of short responses would already congest their call. */
 const JOINED_BYTES_MAX = 4096;
+/** The length from which a backlog begins a new piece. */
+const PIECE_BYTES = 16 * 1024;
 
 /** Copies pieces into one buffer. While it is empty, it keeps no memory. */
 export class GrowingBuffer {
@@ -55,8 +57,8 @@ interface Chunk {
   next: Chunk | undefined;
 }
 
-/** The parts of a response that wait for a window or for the socket. A chunk counts until its last byte is taken. */
-export class SendQueue {
+/** Parts that nobody changes while they wait, such as those of a response. A chunk counts until its last byte is taken. */
+export class ChunkList {
   heldBytes = 0;
   readonly #hold: Hold;
   #head: Chunk | undefined;
@@ -84,7 +86,7 @@ export class SendQueue {
     this.#count(chunk.heldBytes);
   }
 
-  /** Removes and returns at most `length` bytes of the first chunk. The queue must not be empty. */
+  /** Removes and returns at most `length` bytes of the first chunk. The list must not be empty. */
   take(length: number): Uint8Array {
     const head = this.#head!;
     const { rest } = head;
@@ -116,5 +118,37 @@ export class SendQueue {
   #count(bytes: number): void {
     this.heldBytes += bytes;
     this.#hold(bytes);
+  }
+}
+
+/** Copies of the unread parts of a request. It returns them in pieces, so that a reader can pause again after each piece. */
+export class Backlog {
+  readonly #full: ChunkList;
+  readonly #last: GrowingBuffer;
+
+  constructor(hold: Hold) {
+    this.#full = new ChunkList(hold);
+    this.#last = new GrowingBuffer(hold);
+  }
+
+  get isEmpty(): boolean {
+    return this.#full.isEmpty && this.#last.length === 0;
+  }
+
+  add(bytes: Uint8Array): void {
+    this.#last.add(bytes);
+    if (this.#last.length >= PIECE_BYTES) this.#full.add(this.#last.take());
+  }
+
+  /** Removes and returns the oldest piece. */
+  take(): Buffer {
+    if (this.#full.isEmpty) return this.#last.take();
+    const { buffer, byteOffset, length } = this.#full.take(Infinity);
+    return Buffer.from(buffer, byteOffset, length);
+  }
+
+  clear(): void {
+    this.#full.clear();
+    this.#last.take();
   }
 }

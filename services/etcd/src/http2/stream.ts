@@ -1,5 +1,5 @@
 // One request with its response: the states of a stream, and its flow control in both directions (RFC 9113, sections 5.1 and 5.2).
-import { GrowingBuffer, type Hold, NO_BYTES, SendQueue } from "./buffers.ts";
+import { Backlog, ChunkList, type Hold, NO_BYTES } from "./buffers.ts";
 import type { ErrorCode } from "./errors.ts";
 import { DEFAULT_WINDOW, FLAGS, WINDOW_MAX } from "./frames.ts";
 import type { RequestHead } from "./request-head.ts";
@@ -7,6 +7,8 @@ import type { Sender, WaitingStream } from "./sender.ts";
 
 /** The memory of an open stream, in addition to its headers and its data. */
 const STREAM_BYTES = 3 * 1024;
+/** The memory of unsent bytes above which a stream is congested: the server waits for the client before it produces more. */
+export const CONGESTED_BYTES: number = 64 * 1024;
 
 /** The callbacks may use the stream, and may run during a method of the stream. */
 export interface StreamListener {
@@ -27,7 +29,10 @@ export interface Http2Stream {
   readonly unsentBytes: number;
   /** Sets the listener. Call it during `onRequest`, before the response ends. Without a listener, the body is discarded. */
   listen(listener: StreamListener): void;
-  /** Holds back the body and its end. The client can send at most one further window. */
+  /**
+   * Holds back the body and its end. The client can send at most one further window, unless the stream is congested. Then only the
+   * limit on memory stops the client, because its window update may wait behind its requests, as it does in HAProxy.
+   */
   pause(): void;
   resume(): void;
   /** Sends the headers of the response, as encoded by `encodeHeaders`. */
@@ -58,11 +63,12 @@ export class Stream implements Http2Stream, WaitingStream {
   readonly headersBytes: number;
   readonly #id: number;
   readonly #parts: StreamParts;
-  readonly #unread: GrowingBuffer;
-  readonly #unsent: SendQueue;
+  readonly #unsent: ChunkList;
   readonly #sendsBody: boolean;
   #state: State;
   #listener = DISCARD;
+  /** The body that has arrived during pauses. Most streams never pause. */
+  #unread: Backlog | undefined;
   #heldBytes = 0;
   #sendWindow: number;
   #receiveWindow = DEFAULT_WINDOW;
@@ -78,8 +84,7 @@ export class Stream implements Http2Stream, WaitingStream {
     this.headersBytes = 3 * head.bytes;
     this.#id = id;
     this.#parts = parts;
-    this.#unread = new GrowingBuffer(parts.hold);
-    this.#unsent = new SendQueue(parts.hold);
+    this.#unsent = new ChunkList(parts.hold);
     this.#state = head.hasBody ? "open" : "half-closed-remote";
     this.#isEndUnread = !head.hasBody;
     this.#sendsBody = head.method !== "HEAD";
@@ -94,18 +99,17 @@ export class Stream implements Http2Stream, WaitingStream {
 
   listen(listener: StreamListener): void {
     this.#listener = listener;
-    this.#deliver(NO_BYTES);
+    this.#advanceInput();
   }
 
   pause(): void {
     this.#isPaused = true;
+    this.#reopenWindow();
   }
 
   resume(): void {
     this.#isPaused = false;
-    // The listener may pause again at once. A proxy whose requests wait for this window may pass no other frame meanwhile.
-    this.#reopenWindow();
-    this.#deliver(this.#unread.take());
+    this.#advanceInput();
   }
 
   respond(headers: Uint8Array): void {
@@ -119,6 +123,7 @@ export class Stream implements Http2Stream, WaitingStream {
     else {
       this.#unsent.add(bytes);
       this.#waitForTurn();
+      this.#reopenWindow();
     }
   }
 
@@ -153,8 +158,9 @@ export class Stream implements Http2Stream, WaitingStream {
     else {
       if (isLast) this.#state = "half-closed-remote";
       this.#isEndUnread = isLast;
-      if (this.#isPaused) this.#unread.add(bytes);
-      else this.#deliver(bytes);
+      if (this.#isPaused) (this.#unread ??= new Backlog(this.#parts.hold)).add(bytes);
+      else if (bytes.length > 0) this.#listener.onData(bytes);
+      this.#advanceInput();
     }
   }
 
@@ -179,7 +185,7 @@ export class Stream implements Http2Stream, WaitingStream {
     const listener = this.#listener;
     this.#state = "closed";
     this.#listener = DISCARD;
-    this.#unread.take();
+    this.#unread?.clear();
     this.#unsent.clear();
     this.#hold(-this.#heldBytes);
     this.#parts.sender.forget(this);
@@ -195,10 +201,10 @@ export class Stream implements Http2Stream, WaitingStream {
     return Math.min(this.#sendWindow, this.#parts.sender.room);
   }
 
-  #deliver(bytes: Buffer): void {
-    if (bytes.length > 0) this.#listener.onData(bytes);
-    if (this.#isPaused) return;
-    if (this.#isEndUnread) {
+  /** Delivers the waiting body and its end until the listener pauses, and lets the client send more. */
+  #advanceInput(): void {
+    while (!this.#isPaused && this.#unread?.isEmpty === false) this.#listener.onData(this.#unread.take());
+    if (this.#isEndUnread && !this.#isPaused) {
       this.#isEndUnread = false;
       this.#listener.onEnd();
     } else this.#reopenWindow();
@@ -207,6 +213,7 @@ export class Stream implements Http2Stream, WaitingStream {
   #reopenWindow(): void {
     const expectsData = this.#state === "open" || this.#state === "half-closed-local";
     if (!expectsData || this.#receiveWindow >= DEFAULT_WINDOW / 2) return;
+    if (this.#isPaused && this.unsentBytes <= CONGESTED_BYTES) return;
     this.#parts.sender.windowUpdate(this.#id, DEFAULT_WINDOW - this.#receiveWindow);
     this.#receiveWindow = DEFAULT_WINDOW;
   }

@@ -2,7 +2,7 @@
 import { describe, expect, it } from "vitest";
 import type { RequestHead } from "../../src/http2/request-head.ts";
 import { STREAMS_MAX } from "../../src/http2/settings.ts";
-import type { Http2Stream } from "../../src/http2/stream.ts";
+import { CONGESTED_BYTES, type Http2Stream } from "../../src/http2/stream.ts";
 import {
   bodyIn,
   data,
@@ -218,18 +218,54 @@ it("a paused stream gets no further window, and later delivers its body before i
   expect(host.takeOutput()).toEqual(windowUpdate(1, 65_535));
   stream.pause();
   host.send(lastData(1, "a"));
-  expect(events).toEqual([65_535]);
+  const pieces = [16_384, 16_384, 16_384, 16_383];
+  expect(events).toEqual(pieces);
   stream.resume();
-  expect(events).toEqual([65_535, 1, "end"]);
+  expect(events).toEqual([...pieces, 1, "end"]);
 });
 
-it("a stream that resumes reopens its window even if its listener pauses again at once", () => {
-  const { host, opened } = connected(OPEN);
-  const stream = opened[0]!;
-  stream.listen({ ...IGNORE, onData: () => stream.pause() });
-  expect(host.exchange(repeat(data(1, FULL), 3))).toEqual([]);
-  stream.resume();
-  expect(host.takeOutput()).toEqual(windowUpdate(1, 3 * FULL.length));
+describe("a paused stream that is congested reopens its window", () => {
+  const WINDOW_BYTES = 3 * FULL.length;
+  const steps = {
+    pause: (stream: Http2Stream) => stream.pause(),
+    response: (stream: Http2Stream) => stream.write(Buffer.alloc(CONGESTED_BYTES + 1)),
+    request: (_: Http2Stream, host: TestHost) => host.send(repeat(data(1, FULL), 3)),
+  };
+
+  it.each([
+    ["pause", "response", "request"],
+    ["pause", "request", "response"],
+    ["response", "pause", "request"],
+  ] as const)("after %s, %s and %s", (...order) => {
+    const { host, opened } = connected(initialWindow(0), OPEN);
+    for (const step of order) steps[step](opened[0]!, host);
+    const updates = host.exchange().filter(({ type }) => type === "WINDOW_UPDATE");
+    expect(updates.map(({ id }) => id)).toEqual([1]);
+    expect(updates[0]!.payload.readUInt32BE()).toBeGreaterThan(WINDOW_BYTES / 2);
+  });
+
+  it("and later delivers the body in pieces, without a further window for a slow listener", () => {
+    const { host, opened } = connected(initialWindow(0), OPEN);
+    const [stream, pieces]: [Http2Stream, Buffer[]] = [opened[0]!, []];
+    const onData = (bytes: Buffer): void => {
+      pieces.push(Buffer.from(bytes));
+      stream.pause();
+    };
+    stream.listen({ ...IGNORE, onData });
+    stream.pause();
+    steps.response(stream);
+    const sent = Array.from({ length: 40 }, (_, at) => Buffer.alloc(FULL.length, at));
+    expect(errorsIn(host.exchange(...sent.slice(0, -2).map((bytes) => data(1, bytes))))).toEqual([]);
+    host.exchange(initialWindow(WINDOW_MAX), windowUpdate(0, CONGESTED_BYTES));
+    host.send(...sent.slice(-2).map((bytes) => data(1, bytes)));
+    for (const at of sent.keys()) {
+      stream.resume();
+      expect([pieces.length, host.exchange()]).toEqual([at + 1, []]);
+    }
+    expect(Buffer.concat(pieces).equals(Buffer.concat(sent))).toBe(true);
+    stream.resume();
+    expect(host.takeOutput()).toEqual(windowUpdate(1, 2 * FULL.length));
+  });
 });
 
 it("padding, and DATA of a closed stream, return to the window of the connection", () => {

@@ -147,11 +147,11 @@ it("a flood of streams that are reset at once leaves nothing", async () => {
   await expectUnharmed(opened);
 });
 
-it("a client that sends renewals and reads no response is no longer read", async () => {
+it("the renewals of a client that reads no response wait as plain bytes", async () => {
   const opened = await openServer();
   const stream = streamOf(sessionOf(opened), "LeaseKeepAlive");
-  stream.write(Buffer.concat(Array(100_000).fill(encoded("LeaseKeepAlive", { ID: 7 }))));
-  await once(stream, "response");
+  const renewals = Buffer.concat(Array(100_000).fill(encoded("LeaseKeepAlive", { ID: 7 })));
+  await new Promise((resolve) => stream.write(renewals, resolve));
   for (let count = 0; count < 100; count++) await opened.client.put("a");
   const renewed = opened.replica.submissions.reduce((sum, { words }) => sum + words.length, 0);
   expect([renewed < 20_000, (await opened.metric("client_memory_bytes")) < 3_000_000]).toEqual([true, true]);

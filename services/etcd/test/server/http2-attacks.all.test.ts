@@ -2,7 +2,7 @@
 // memory stays in the account.
 import { connect, Socket } from "node:net";
 import { atEnd, waitUntil } from "@quorate/test-kit";
-import { afterEach, beforeAll, expect, it, vi } from "vitest";
+import { afterEach, beforeAll, describe, expect, it, vi } from "vitest";
 import { encodeHeaders } from "../../src/http2/hpack.ts";
 import { CALL_BYTES, Call } from "../../src/server/call.ts";
 import { Grpc } from "../../src/server/grpc.ts";
@@ -479,12 +479,34 @@ it("long renewals take turns even if they wait together", async () => {
   expect(meter.mostAtOnce).toBeLessThan(10);
 });
 
-// HAProxy can have the client's window update behind these requests.
-it("a stream takes further requests until about 64 KiB of short responses are unsent", async () => {
-  const attacker = await new Attacker().signIn();
+describe("a client that opens no window before it has sent all requests, as HAProxy can do,", () => {
   const { path, request } = METHODS.get("Watch")!;
   const create = request.encode({ createRequest: { key: join("a") } }).finish();
-  const creates = repeat(join(frameHead(create.length), create), 1500);
-  await attacker.send(initialWindow(0), headers(3, grpc(path), token), data(3, creates));
-  await waitUntil(async () => (await opened.metric("watchers")) === 1500);
+  const CREATES = 1000;
+  const creates = data(3, repeat(join(frameHead(create.length), create), CREATES));
+
+  /** Sends requests as far as the server's window allows, until `isDone` holds. */
+  async function pipeline(attacker: Attacker, isDone: (count: number) => boolean): Promise<void> {
+    const isOurs = ({ id, type }: RawFrame): boolean => id === 3 && type === "WINDOW_UPDATE";
+    const window = (): number =>
+      attacker.frames.filter(isOurs).reduce((sum, { payload }) => sum + payload.readUInt32BE(), 65_535);
+    await attacker.send(initialWindow(0), headers(3, grpc(path), token));
+    for (let count = 0; !isDone(count * CREATES); count++) {
+      await waitUntil(() => attacker.socket.destroyed || window() >= (count + 1) * creates.length, "a window");
+      await attacker.send(creates);
+    }
+  }
+
+  it("gets all responses afterwards", async () => {
+    const attacker = await new Attacker().signIn();
+    await pipeline(attacker, (count) => count === 12 * CREATES);
+    await attacker.send(OPEN_WINDOWS);
+    await waitUntil(async () => (await opened.metric("watchers")) === 12 * CREATES);
+  });
+
+  it("is disconnected if its requests fill the memory", async () => {
+    const attacker = await new Attacker().signIn();
+    await besideOther(pipeline(attacker, () => attacker.socket.destroyed));
+    expect(attacker.overload).toBe("memory");
+  });
 });
