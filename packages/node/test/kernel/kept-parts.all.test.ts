@@ -133,6 +133,22 @@ it("a command keeps one copy of a small record, even if the cache drops the reco
   expect(heapBytes[1]! - heapBytes[0]!).toBeLessThan((reads * recordBytes) / 4);
 });
 
+it.each(["TRIM", "REFUSE"])("a feed with WHENFULL %s keeps no record that a command has overwritten", (whenFull) => {
+  const [writes, recordBytes] = [10_000, 1800];
+  const driver = new Driver();
+  expect(driver.cli(`FEED.CREATE feed PREFIX hash WHENFULL ${whenFull}`)).toBe("OK");
+  driver.run("HSET", "hash", "neighbour", "x".repeat(recordBytes));
+  const heapBytes: number[] = [];
+  driver.machine.observeScripts(([name]) => {
+    if (name !== "PING") return;
+    collect();
+    heapBytes.push(process.memoryUsage().heapUsed);
+  });
+  const loop = `for i = 1, ${writes} do redis.call('HSET', 'hash', 'field', 1e13 + i) end`;
+  expect(driver.run("EVAL", `redis.call('PING') ${loop} redis.call('PING') return 1`, "0")).toMatchObject({ value: 1 });
+  expect(heapBytes[1]! - heapBytes[0]!).toBeLessThan((writes * recordBytes) / 2);
+});
+
 it.each(["return part", "return {ok = part}", "return {{err = part}}", "error({err = part})"])(
   "the reply of a script that ends with `%s` keeps only that part in memory",
   (end) => {
