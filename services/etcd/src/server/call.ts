@@ -51,6 +51,8 @@ export const CALL_BYTES: number = 4 * 1024;
 const MESSAGE_BYTES = 128;
 /** The number of requests that may wait for the handler before the input is paused. */
 const WAITING_MAX = 16;
+/** A waiting request above this size pauses the input too. Otherwise one step could split `WAITING_MAX` of them off a backlog. */
+const WAITING_REQUEST_BYTES_MAX = 64 * 1024;
 /** The size above which decoding a request takes much longer than parsing the few bytes that can complete it. */
 const LONG_REQUEST_BYTES = 1024;
 
@@ -140,6 +142,10 @@ export class Call implements StreamListener {
 
   get #hasNext(): boolean {
     return !this.isCongested && (this.hasRequest || this.#hasAllInput) && !this.isOver;
+  }
+
+  get #isFull(): boolean {
+    return this.#waiting.length > WAITING_MAX || this.#waiting.some(({ length }) => length > WAITING_REQUEST_BYTES_MAX);
   }
 
   /** Resolves when `take` may be called. */
@@ -324,7 +330,7 @@ export class Call implements StreamListener {
       return;
     }
     this.hold(bytes);
-    if (this.#waiting.length > WAITING_MAX && !this.#isPaused) this.#pause(true);
+    if (!this.#isPaused && this.#isFull) this.#pause(true);
     this.#wake?.();
   }
 

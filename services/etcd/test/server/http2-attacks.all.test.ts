@@ -479,6 +479,29 @@ it("long renewals take turns even if they wait together", async () => {
   expect(meter.mostAtOnce).toBeLessThan(10);
 });
 
+it("a backlog of large requests is split in turns", async () => {
+  const attacker = await new Attacker().signIn();
+  const { path, request } = METHODS.get("Watch")!;
+  const create = request.encode({ createRequest: { key: join("large"), startRevision: 1 } }).finish();
+  await attacker.send(initialWindow(0), headers(3, grpc(path), token), data(3, frameHead(create.length), create));
+  await waitUntil(() => gate().memory.bytes > LARGE_BYTES);
+  const size = 2 ** 19;
+  const large = join(
+    data(3, frameHead(size + 4), 8 * 15 + 2, 0x80, 0x80, 32),
+    repeat(data(3, Buffer.alloc(size / 32)), 32),
+  );
+  await attacker.send(data(3, repeat(frameHead(0), 20)), repeat(large, 12));
+  const [decoded, split, { onData }] = [slowDecoding(), new WorkMeter(), Call.prototype];
+  atEnd(() => void (Call.prototype.onData = onData));
+  Call.prototype.onData = function (this: Call, bytes) {
+    split.add(bytes.length);
+    onData.call(this, bytes);
+  };
+  await attacker.send(OPEN_WINDOWS);
+  await waitUntil(() => decoded.total === 20 + 12);
+  expect(split.mostAtOnce).toBeLessThan(4 * size);
+});
+
 describe("a client that opens no window before it has sent all requests, as HAProxy can do,", () => {
   const { path, request } = METHODS.get("Watch")!;
   const create = request.encode({ createRequest: { key: join("a") } }).finish();
