@@ -26,8 +26,8 @@ import { Sender } from "./sender.ts";
 import { HEADERS_BYTES_MAX, readSettings, SERVER_SETTINGS, STREAMS_MAX } from "./settings.ts";
 import { type Http2Stream, Stream, type StreamParts } from "./stream.ts";
 
-/** The receive window of the connection. It reopens as data arrives, so that a paused stream never blocks the others. */
-const RECEIVE_WINDOW = 4 * 1024 * 1024;
+/** The receive window of the connection. It never stops a client, even if a proxy holds the updates back. */
+const RECEIVE_WINDOW = WINDOW_MAX;
 /** The maximum size of all frames of a header block. Up to this size, headers that are too large end only their stream. */
 const BLOCK_BYTES_MAX = 2 * HEADERS_BYTES_MAX;
 /** The most output that a client may leave unread, apart from DATA. It has room for an error on every stream. */

@@ -7,8 +7,6 @@ import type { Sender, WaitingStream } from "./sender.ts";
 
 /** The memory of an open stream, in addition to its headers and its data. */
 const STREAM_BYTES = 3 * 1024;
-/** The memory of unsent bytes above which a stream is congested: the server waits for the client before it produces more. */
-export const CONGESTED_BYTES: number = 64 * 1024;
 
 /** The callbacks may use the stream, and may run during a method of the stream. */
 export interface StreamListener {
@@ -29,12 +27,14 @@ export interface Http2Stream {
   readonly unsentBytes: number;
   /** Sets the listener. Call it during `onRequest`, before the response ends. Without a listener, the body is discarded. */
   listen(listener: StreamListener): void;
-  /**
-   * Holds back the body and its end. The client can send at most one further window, unless the stream is congested. Then only the
-   * limit on memory stops the client, because its window update may wait behind its requests, as it does in HAProxy.
-   */
+  /** Holds back the body and its end. The client can send at most one further window, unless `readAhead` was called. */
   pause(): void;
   resume(): void;
+  /**
+   * Gives the client the largest window, and keeps it open during pauses. Only the limit on memory then stops the client. Call it
+   * before the response begins, if requests and responses overlap: HAProxy keeps window updates behind data in both directions.
+   */
+  readAhead(): void;
   /** Sends the headers of the response, as encoded by `encodeHeaders`. */
   respond(headers: Uint8Array): void;
   /** Sends a part of the response. The caller must not change the bytes afterwards. */
@@ -75,6 +75,7 @@ export class Stream implements Http2Stream, WaitingStream {
   /** The part of `content-length` that has not arrived. Undefined without that header. */
   #missingBytes: number | undefined;
   #isPaused = false;
+  #readsAhead = false;
   #isEndUnread: boolean;
   /** The trailers that follow the unsent bytes; empty if there are none. Undefined until the server ends the response. */
   #trailers: Uint8Array | undefined;
@@ -104,12 +105,16 @@ export class Stream implements Http2Stream, WaitingStream {
 
   pause(): void {
     this.#isPaused = true;
-    this.#reopenWindow();
   }
 
   resume(): void {
     this.#isPaused = false;
     this.#advanceInput();
+  }
+
+  readAhead(): void {
+    this.#readsAhead = true;
+    this.#reopenWindow();
   }
 
   respond(headers: Uint8Array): void {
@@ -123,7 +128,6 @@ export class Stream implements Http2Stream, WaitingStream {
     else {
       this.#unsent.add(bytes);
       this.#waitForTurn();
-      this.#reopenWindow();
     }
   }
 
@@ -212,10 +216,10 @@ export class Stream implements Http2Stream, WaitingStream {
 
   #reopenWindow(): void {
     const expectsData = this.#state === "open" || this.#state === "half-closed-local";
-    if (!expectsData || this.#receiveWindow >= DEFAULT_WINDOW / 2) return;
-    if (this.#isPaused && this.unsentBytes <= CONGESTED_BYTES) return;
-    this.#parts.sender.windowUpdate(this.#id, DEFAULT_WINDOW - this.#receiveWindow);
-    this.#receiveWindow = DEFAULT_WINDOW;
+    const size = this.#readsAhead ? WINDOW_MAX : DEFAULT_WINDOW;
+    if (!expectsData || this.#receiveWindow >= size / 2 || (this.#isPaused && !this.#readsAhead)) return;
+    this.#parts.sender.windowUpdate(this.#id, size - this.#receiveWindow);
+    this.#receiveWindow = size;
   }
 
   #waitForTurn(): void {

@@ -1,6 +1,6 @@
 // One call of a method, over gRPC or the gateway. It gives the handler the requests one by one, and counts its memory for its client.
 import type { IncomingHttpHeaders } from "node:http";
-import { CONGESTED_BYTES, type StreamListener } from "../http2/stream.ts";
+import type { StreamListener } from "../http2/stream.ts";
 import type { RequestLimits } from "../wire/decode.ts";
 import type { Splitter } from "../wire/frames.ts";
 import type { Method } from "../wire/schema.ts";
@@ -55,6 +55,11 @@ const WAITING_MAX = 16;
 const WAITING_REQUEST_BYTES_MAX = 64 * 1024;
 /** The size above which decoding a request takes much longer than parsing the few bytes that can complete it. */
 const LONG_REQUEST_BYTES = 1024;
+/**
+ * The number of unsent response bytes above which a streaming call waits for the client to read, before it produces another
+ * response.
+ */
+const CONGESTED_BYTES = 64 * 1024;
 
 /**
  * The maximum size of the list in one response, such as the keys of a range. It is etcd's size limit for a response, less some
@@ -146,6 +151,11 @@ export class Call implements StreamListener {
 
   get #isFull(): boolean {
     return this.#waiting.length > WAITING_MAX || this.#waiting.some(({ length }) => length > WAITING_REQUEST_BYTES_MAX);
+  }
+
+  /** Lets further requests wait in the account instead of in the client. A handler of many requests calls it before it responds. */
+  readAhead(): void {
+    this.#protocol.stream.readAhead();
   }
 
   /** Resolves when `take` may be called. */

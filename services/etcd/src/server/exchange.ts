@@ -57,6 +57,9 @@ class Http1Stream implements BodyStream {
     this.#input.resume();
   }
 
+  /** HTTP/1.1 has no window updates that could wait behind a body. */
+  readAhead(): void {}
+
   write(bytes: Uint8Array): void {
     const size = WRITE_BYTES + bytes.length;
     this.#output.write(bytes, () => {

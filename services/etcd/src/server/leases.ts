@@ -11,6 +11,7 @@ const RENEWALS_MAX = 256;
 
 /** Implements LeaseKeepAlive. Requests that have arrived together are renewed by one command. */
 async function keepAlive({ call, caller, server }: Context): Promise<undefined> {
+  call.readAhead();
   for (let request = await call.next<LeaseId>(); request !== undefined; request = await call.next<LeaseId>()) {
     const ids = [request.ID.toString()];
     // With `next`, each renewal would wait for a turn behind all other backlogs of its user.

@@ -30,6 +30,7 @@ const reasonOf = ({ code, message }: Status): string =>
 
 export async function watch(context: Context): Promise<never> {
   const { call } = context;
+  call.readAhead();
   const stream = new ClientStream(context);
   for (let request = await call.next<WatchMessage>(); request !== undefined; request = await call.next<WatchMessage>())
     await stream.handle(request);

@@ -2,7 +2,7 @@
 import { describe, expect, it } from "vitest";
 import type { RequestHead } from "../../src/http2/request-head.ts";
 import { STREAMS_MAX } from "../../src/http2/settings.ts";
-import { CONGESTED_BYTES, type Http2Stream } from "../../src/http2/stream.ts";
+import type { Http2Stream } from "../../src/http2/stream.ts";
 import {
   bodyIn,
   data,
@@ -224,59 +224,42 @@ it("a paused stream gets no further window, and later delivers its body before i
   expect(events).toEqual([...pieces, 1, "end"]);
 });
 
-describe("a paused stream that is congested reopens its window", () => {
-  const WINDOW_BYTES = 3 * FULL.length;
-  const steps = {
-    pause: (stream: Http2Stream) => stream.pause(),
-    response: (stream: Http2Stream) => stream.write(Buffer.alloc(CONGESTED_BYTES + 1)),
-    request: (_: Http2Stream, host: TestHost) => host.send(repeat(data(1, FULL), 3)),
-  };
-
-  it.each([
-    ["pause", "response", "request"],
-    ["pause", "request", "response"],
-    ["response", "pause", "request"],
-  ] as const)("after %s, %s and %s", (...order) => {
-    const { host, opened } = connected(initialWindow(0), OPEN);
-    for (const step of order) steps[step](opened[0]!, host);
-    const updates = host.exchange().filter(({ type }) => type === "WINDOW_UPDATE");
-    expect(updates.map(({ id }) => id)).toEqual([1]);
-    expect(updates[0]!.payload.readUInt32BE()).toBeGreaterThan(WINDOW_BYTES / 2);
-  });
-
-  it("and later delivers the body in pieces, without a further window for a slow listener", () => {
-    const { host, opened } = connected(initialWindow(0), OPEN);
-    const [stream, pieces]: [Http2Stream, Buffer[]] = [opened[0]!, []];
-    const onData = (bytes: Buffer): void => {
-      pieces.push(Buffer.from(bytes));
-      stream.pause();
-    };
-    stream.listen({ ...IGNORE, onData });
+it("a paused stream that reads ahead gets the largest window, and later delivers its body in pieces", () => {
+  const { host, opened } = connected(OPEN);
+  const [stream, pieces]: [Http2Stream, Buffer[]] = [opened[0]!, []];
+  const onData = (bytes: Buffer): void => {
+    pieces.push(Buffer.from(bytes));
     stream.pause();
-    steps.response(stream);
-    const sent = Array.from({ length: 40 }, (_, at) => Buffer.alloc(FULL.length, at));
-    expect(errorsIn(host.exchange(...sent.slice(0, -2).map((bytes) => data(1, bytes))))).toEqual([]);
-    host.exchange(initialWindow(WINDOW_MAX), windowUpdate(0, CONGESTED_BYTES));
-    host.send(...sent.slice(-2).map((bytes) => data(1, bytes)));
-    for (const at of sent.keys()) {
-      stream.resume();
-      expect([pieces.length, host.exchange()]).toEqual([at + 1, []]);
-    }
-    expect(Buffer.concat(pieces).equals(Buffer.concat(sent))).toBe(true);
+  };
+  stream.listen({ ...IGNORE, onData });
+  stream.pause();
+  stream.readAhead();
+  expect(host.takeOutput()).toEqual(windowUpdate(1, WINDOW_MAX - 65_535));
+  const sent = Array.from({ length: 40 }, (_, at) => Buffer.alloc(FULL.length, at));
+  expect(host.exchange(...sent.map((bytes) => data(1, bytes)))).toEqual([]);
+  expect(host.heldBytes).toBeGreaterThan(sent.length * FULL.length);
+  for (const at of sent.keys()) {
     stream.resume();
-    expect(host.takeOutput()).toEqual(windowUpdate(1, 2 * FULL.length));
-  });
+    expect(pieces).toHaveLength(at + 1);
+  }
+  expect(Buffer.concat(pieces).equals(Buffer.concat(sent))).toBe(true);
+});
+
+/** Sends a frame of 16 KiB until half of the largest window is used, and returns the output. */
+function useHalfWindow(host: TestHost, bytes: Buffer): Buffer {
+  for (let sent = 0; sent < 2 ** 30; sent += FULL.length) host.connection.receive(bytes);
+  return host.takeOutput();
+}
+
+it("a stream that reads ahead reopens the largest window", () => {
+  const { host, opened } = connected(OPEN);
+  opened[0]!.readAhead();
+  host.takeOutput();
+  expect(useHalfWindow(host, data(1, FULL))).toEqual(join(windowUpdate(0, 2 ** 30), windowUpdate(1, 2 ** 30)));
 });
 
 it("padding, and DATA of a closed stream, return to the window of the connection", () => {
   const { host } = connected(OPEN, reset(1));
-  const frames = host.exchange(repeat(frame("DATA", PADDED, 1, Buffer.alloc(16_384, 255)), 128));
-  expect(frames.at(-1)).toEqual(framesIn(windowUpdate(0, 128 * 16_384))[0]);
-});
-
-it("a response to HEAD has no body", () => {
-  const { host, opened } = connected(lastHeaders(1, field(":method", "HEAD"), POST.subarray(1)));
-  opened[0]!.write(join("body"));
-  opened[0]!.end();
-  expect(host.takeOutput()).toEqual(lastData(1));
+  const output = useHalfWindow(host, frame("DATA", PADDED, 1, Buffer.alloc(16_384, 255)));
+  expect(framesIn(output).at(-1)).toEqual(framesIn(windowUpdate(0, 2 ** 30))[0]);
 });

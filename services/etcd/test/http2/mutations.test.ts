@@ -71,6 +71,7 @@ const CONVERSATIONS: readonly (readonly Buffer[])[] = [
     windowUpdate(3, WINDOW_MAX - 100),
     initialWindow(100),
   ],
+  [initialWindow(0), headers(1, POST), ...Array<Buffer>(8).fill(data(1, Buffer.alloc(12_000))), lastData(1)],
 ];
 const FRAMES = CONVERSATIONS.flat();
 
@@ -107,12 +108,23 @@ function mutated(rng: Rng): Buffer {
   return join(rng.chance(0.01) ? withChangedByte(HANDSHAKE, rng) : HANDSHAKE, ...frames);
 }
 
+let deliveredBytes = 0;
+/** The most bytes that one `resume` has delivered. */
+let backlogBytesMax = 0;
+
+function resume(stream: Http2Stream): void {
+  const before = deliveredBytes;
+  stream.resume();
+  backlogBytesMax = Math.max(backlogBytesMax, deliveredBytes - before);
+}
+
 const ACTIONS: readonly ((stream: Http2Stream) => void)[] = [
   () => {},
   (stream) => stream.write(join("a")),
   (stream) => stream.write(join("response")),
   (stream) => stream.pause(),
-  (stream) => stream.resume(),
+  resume,
+  (stream) => stream.readAhead(),
   (stream) => stream.end(),
   (stream) => stream.endWithTrailers(OK),
 ];
@@ -131,9 +143,13 @@ function converse(input: Buffer, rng: Rng): RawFrame[] {
       act();
     };
     opened.push(stream);
+    if (rng.chance(0.3)) stream.readAhead();
     stream.respond(OK);
     stream.listen({
-      onData: () => enter("body", "body"),
+      onData({ length }) {
+        deliveredBytes += length;
+        enter("body", "body");
+      },
       onEnd: () => enter("ended", "body"),
       onSent: () => enter(phase, "body", "ended"),
       onClose: () => enter("closed", "body", "ended"),
@@ -141,7 +157,7 @@ function converse(input: Buffer, rng: Rng): RawFrame[] {
   });
   const output: Buffer[] = [];
   for (let at = 0; at < input.length; ) {
-    const end = at + 1 + rng.integer(80);
+    const end = at + 1 + rng.integer(Math.max(80, input.length >> 2));
     host.send(input.subarray(at, end));
     at = end;
     if (opened.length > 0) act();
@@ -184,4 +200,5 @@ it("no mutated input causes an exception, a wrong order of events or a wrong acc
   }
   // The mutations reach each error of the server, except those for floods.
   expect(errors.size).toBeGreaterThanOrEqual(10);
+  expect(backlogBytesMax).toBeGreaterThan(65_535);
 });

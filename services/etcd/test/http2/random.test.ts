@@ -12,21 +12,33 @@ import { IGNORE, TestHost } from "./test-host.ts";
 const PADDING_STRATEGIES = [0, 1, 2];
 const TABLE_SIZES = [0, 50, 300, 4096, 65_536];
 
+/** The most bytes that one `resume` has delivered. */
+let backlogBytesMax = 0;
+
 function serveEcho(socket: Socket, rng: Rng): TestHost {
   const flush = (): boolean => socket.write(host.takeOutput());
   const host: TestHost = new TestHost(({ headers }, stream) => {
+    let receivedBytes = 0;
     const resume = (): void => {
+      const before = receivedBytes;
       stream.resume();
+      backlogBytesMax = Math.max(backlogBytesMax, receivedBytes - before);
       flush();
     };
+    const readsAhead = rng.chance(0.5);
+    if (readsAhead) stream.readAhead();
+    const pauseChance = rng.pick([0.03, 0.3]);
     stream.respond(encodeHeaders({ ":status": "200", ...headers }));
     stream.listen({
       ...IGNORE,
       onData(bytes) {
         stream.write(Buffer.from(bytes));
-        if (!rng.chance(0.3)) return;
+        const isFirst = receivedBytes === 0;
+        receivedBytes += bytes.length;
+        if (!(isFirst && readsAhead) && !rng.chance(pauseChance)) return;
         stream.pause();
-        setImmediate(resume);
+        if (isFirst) setTimeout(resume, 10);
+        else setImmediate(resume);
       },
       onEnd: () => stream.endWithTrailers(encodeHeaders({ last: "t".repeat(Number(headers["trailer-bytes"])) })),
     });
@@ -103,4 +115,6 @@ it("requests return unchanged with any windows, table sizes, padding and splits 
     host.connection.close();
     expect(host.heldBytes).toBe(0);
   }
+  // The small size has too few large requests to exceed a window in each run.
+  expect(backlogBytesMax).toBeGreaterThanOrEqual(scaled({ small: 0, all: 65_536, long: 65_536 }));
 });

@@ -8,7 +8,7 @@ import { issueCertificate, makeAuthority } from "@quorate/replica/open";
 import { atEnd, freePorts, startProcess, temporaryDirectory, WITH_LARGE_PROGRAMS, waitUntil } from "@quorate/test-kit";
 import { hasHaproxy } from "@quorate/test-kit/haproxy";
 import { describe, expect, it } from "vitest";
-import { frameHead } from "../../src/wire/frames.ts";
+import { FrameSplitter, frameHead } from "../../src/wire/frames.ts";
 import { METHODS } from "../../src/wire/schema.ts";
 import { TestClient } from "../client.ts";
 import { openServer } from "../server/open-server.ts";
@@ -68,7 +68,8 @@ it.runIf(hasCurl).each(["http", "https"])("curl uses the gateway and the probes 
   expect(await curl(`${url}/nothing`, "--head")).toMatch(/ 2 404$/);
 });
 
-it.runIf(hasHaproxy)("HAProxy forwards calls, errors and watches with HTTP/2", async () => {
+/** Starts a server behind HAProxy, with HTTP/2 on both sides. Resolves with the URL of HAProxy. */
+async function behindHaproxy(): Promise<string> {
   const { server } = await openServer();
   const [port] = await freePorts(1);
   const path = join(temporaryDirectory("haproxy"), "haproxy.cfg");
@@ -76,14 +77,35 @@ it.runIf(hasHaproxy)("HAProxy forwards calls, errors and watches with HTTP/2", a
   const ends = [`bind 127.0.0.1:${port} proto h2`, `server r1 ${server.address} proto h2`];
   writeFileSync(path, ["global", "maxconn 100", "listen etcd", "mode http", ...timeouts, ...ends, ""].join("\n"));
   startProcess(["haproxy", "-db", "-f", path]);
-  const dial = () => TestClient.connect(`http://127.0.0.1:${port}`);
-  await waitUntil(() => dial().then(Boolean, () => false), "HAProxy");
-  const client = await dial();
+  const url = `http://127.0.0.1:${port}`;
+  await waitUntil(() => TestClient.connect(url).then(Boolean, () => false), "HAProxy");
+  return url;
+}
+
+it.runIf(hasHaproxy)("HAProxy forwards calls, errors and watches with HTTP/2", async () => {
+  const client = await TestClient.connect(await behindHaproxy());
   const [watch, value] = [await client.watch({ key: "a" }), "x".repeat(300_000)];
   await client.put("a", value);
   expect([(await watch.next()).events[0].kv.value, ...(await client.values())]).toEqual([value, value]);
   expect(await client.attempt("Put", {})).toEqual({ code: 3, message: "etcdserver: key is not provided" });
 });
+
+it.runIf(hasHaproxy)(
+  "a client behind HAProxy gets all responses if it sends all requests before it reads",
+  async () => {
+    const count = 50_000;
+    const session = connect(await behindHaproxy());
+    atEnd(() => session.destroy());
+    const { path, request } = METHODS.get("LeaseKeepAlive")!;
+    const bytes = request.encode({ ID: 7 }).finish();
+    const renewal = Buffer.concat([frameHead(bytes.length), bytes]);
+    const stream = session.request({ ":method": "POST", ":path": path, "content-type": "application/grpc" });
+    let isSent = false;
+    stream.end(Buffer.alloc(count * renewal.length, renewal), () => (isSent = true));
+    await waitUntil(() => isSent, "the end of the requests");
+    expect(new FrameSplitter(MIB).push(Buffer.concat(await stream.toArray()))).toHaveLength(count);
+  },
+);
 
 it("a response of 100 MiB reaches a slow reader through an account of 16 MiB, and pings pass it", async () => {
   const { run, url } = await openServer({ clientMemoryBytes: 16 * MIB });

@@ -2,7 +2,7 @@
 // memory stays in the account.
 import { connect, Socket } from "node:net";
 import { atEnd, waitUntil } from "@quorate/test-kit";
-import { afterEach, beforeAll, describe, expect, it, vi } from "vitest";
+import { afterEach, beforeAll, expect, it, vi } from "vitest";
 import { encodeHeaders } from "../../src/http2/hpack.ts";
 import { CALL_BYTES, Call } from "../../src/server/call.ts";
 import { Grpc } from "../../src/server/grpc.ts";
@@ -32,6 +32,7 @@ import {
   streams,
   tableField,
   uint32,
+  WINDOW_MAX,
   windowUpdate,
 } from "../http2/raw-frames.ts";
 import { TestHost } from "../http2/test-host.ts";
@@ -502,34 +503,34 @@ it("a backlog of large requests is split in turns", async () => {
   expect(split.mostAtOnce).toBeLessThan(4 * size);
 });
 
-describe("a client that opens no window before it has sent all requests, as HAProxy can do,", () => {
-  const { path, request } = METHODS.get("Watch")!;
-  const create = request.encode({ createRequest: { key: join("a") } }).finish();
-  const CREATES = 1000;
-  const creates = data(3, repeat(join(frameHead(create.length), create), CREATES));
+/** Begins a stream of requests, and resolves with its window at its first response. HAProxy may pass no later update. */
+async function windowAtResponse(attacker: Attacker, method: string, message: object): Promise<number> {
+  const { path, request } = METHODS.get(method)!;
+  const bytes = request.encode(message).finish();
+  await attacker.send(initialWindow(0), headers(3, grpc(path), token), data(3, frameHead(bytes.length), bytes));
+  const responseAt = (): number => attacker.frames.findIndex(({ id, type }) => id === 3 && type === "HEADERS");
+  await waitUntil(() => responseAt() >= 0);
+  const updates = attacker.frames.slice(0, responseAt()).filter(({ id }) => id === 3);
+  return updates.reduce((sum, { payload }) => sum + payload.readUInt32BE(), 65_535 - 5 - bytes.length);
+}
 
-  /** Sends requests as far as the server's window allows, until `isDone` holds. */
-  async function pipeline(attacker: Attacker, isDone: (count: number) => boolean): Promise<void> {
-    const isOurs = ({ id, type }: RawFrame): boolean => id === 3 && type === "WINDOW_UPDATE";
-    const window = (): number =>
-      attacker.frames.filter(isOurs).reduce((sum, { payload }) => sum + payload.readUInt32BE(), 65_535);
-    await attacker.send(initialWindow(0), headers(3, grpc(path), token));
-    for (let count = 0; !isDone(count * CREATES); count++) {
-      await waitUntil(() => attacker.socket.destroyed || window() >= (count + 1) * creates.length, "a window");
-      await attacker.send(creates);
-    }
-  }
+it.each([
+  ["Watch", { createRequest: { key: join("a") } }],
+  ["LeaseKeepAlive", { ID: 7 }],
+])("%s has the largest window, and is closed if its requests fill the memory", async (method, message) => {
+  const attacker = await new Attacker().signIn();
+  expect(await windowAtResponse(attacker, method, message)).toBe(WINDOW_MAX);
+  const { request } = METHODS.get(method)!;
+  const bytes = request.encode(message).finish();
+  const flood = data(3, repeat(join(frameHead(bytes.length), bytes), 1000));
+  await besideOther(attacker.send(repeat(flood, Math.ceil(MEMORY_BYTES / flood.length))));
+  expect(attacker.overload).toBe("memory");
+});
 
-  it("gets all responses afterwards", async () => {
-    const attacker = await new Attacker().signIn();
-    await pipeline(attacker, (count) => count === 12 * CREATES);
-    await attacker.send(OPEN_WINDOWS);
-    await waitUntil(async () => (await opened.metric("watchers")) === 12 * CREATES);
-  });
-
-  it("is disconnected if its requests fill the memory", async () => {
-    const attacker = await new Attacker().signIn();
-    await besideOther(pipeline(attacker, () => attacker.socket.destroyed));
-    expect(attacker.overload).toBe("memory");
-  });
+it("a stranger gets no larger window", async () => {
+  const attacker = new Attacker();
+  await attacker.send(headers(1, HEALTH_WATCH), data(1, frameHead(0)));
+  await attacker.send(headers(3, grpc(METHODS.get("Watch")!.path)), data(3, frameHead(0)));
+  await waitUntil(() => bodyIn(attacker.frames).length > 0 && errorsIn(attacker.frames).length > 0);
+  expect(attacker.frames.filter(({ id, type }) => id > 0 && type === "WINDOW_UPDATE")).toEqual([]);
 });
