@@ -28,7 +28,8 @@ import type { RecordsName } from "../accounts/records.ts";
 import type { ByteString } from "../base/byte-string.ts";
 import type { Arguments, CommandFacts } from "../base/command.ts";
 import type { Reply } from "../base/reply.ts";
-import type { CaptureChange, ChangeRecord, IndexedChange } from "../keys/derived-indexes.ts";
+import type { ChangeRecord } from "../keys/change-record.ts";
+import type { CaptureChange, IndexedChange } from "../keys/derived-indexes.ts";
 import type { CommandContext } from "./host.ts";
 
 export const MODULE_NAME: RegExp = /^[a-z][a-z0-9-]*$/;

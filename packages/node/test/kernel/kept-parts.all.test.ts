@@ -133,20 +133,34 @@ it("a command keeps one copy of a small record, even if the cache drops the reco
   expect(heapBytes[1]! - heapBytes[0]!).toBeLessThan((reads * recordBytes) / 4);
 });
 
-it.each(["TRIM", "REFUSE"])("a feed with WHENFULL %s keeps no record that a command has overwritten", (whenFull) => {
-  const [writes, recordBytes] = [10_000, 1800];
-  const driver = new Driver();
-  expect(driver.cli(`FEED.CREATE feed PREFIX hash WHENFULL ${whenFull}`)).toBe("OK");
-  driver.run("HSET", "hash", "neighbour", "x".repeat(recordBytes));
+/** Runs Lua code as a script, and returns the bytes by which it has grown the heap before its command ends. */
+function heapGrowthDuring(driver: Driver, code: string): number {
   const heapBytes: number[] = [];
   driver.machine.observeScripts(([name]) => {
     if (name !== "PING") return;
     collect();
     heapBytes.push(process.memoryUsage().heapUsed);
   });
+  expect(driver.run("EVAL", `redis.call('PING') ${code} redis.call('PING') return 1`, "0")).toMatchObject({ value: 1 });
+  return heapBytes[1]! - heapBytes[0]!;
+}
+
+it.each(["TRIM", "REFUSE"])("a feed with WHENFULL %s keeps no record that a command has overwritten", (whenFull) => {
+  const [writes, recordBytes] = [10_000, 1800];
+  const driver = new Driver();
+  expect(driver.cli(`FEED.CREATE feed PREFIX hash WHENFULL ${whenFull}`)).toBe("OK");
+  driver.run("HSET", "hash", "neighbour", "x".repeat(recordBytes));
   const loop = `for i = 1, ${writes} do redis.call('HSET', 'hash', 'field', 1e13 + i) end`;
-  expect(driver.run("EVAL", `redis.call('PING') ${loop} redis.call('PING') return 1`, "0")).toMatchObject({ value: 1 });
-  expect(heapBytes[1]! - heapBytes[0]!).toBeLessThan((writes * recordBytes) / 2);
+  expect(heapGrowthDuring(driver, loop)).toBeLessThan((writes * recordBytes) / 2);
+});
+
+it.each([2, 13])("a feed keeps little more than the bytes of many words of %i bytes", (wordBytes) => {
+  const [renames, elements] = [100, 2048];
+  const driver = new Driver();
+  expect(driver.cli("FEED.CREATE feed PREFIX list WHENFULL REFUSE")).toBe("OK");
+  driver.run("RPUSH", "list0", ...Array<string>(elements).fill("x".repeat(wordBytes)));
+  const loop = `for i = 1, ${renames} do redis.call('RENAME', 'list' .. (i + 1) % 2, 'list' .. i % 2) end`;
+  expect(heapGrowthDuring(driver, loop)).toBeLessThan(renames * elements * (wordBytes + 16));
 });
 
 it.each(["return part", "return {ok = part}", "return {{err = part}}", "error({err = part})"])(

@@ -138,7 +138,7 @@ function onChange(context: CommandContext, capture: DerivedIndex, change: Captur
   if (change === undefined) {
     // A transaction can flush many times, but one RESET is enough.
     const isReset =
-      context.derivedIndexes.changeRecordsOf(capture).at(-1)?.words[0] === RESET &&
+      context.derivedIndexes.changeRecordsOf(capture).at(-1)?.firstWord === RESET &&
       feedOf(capture).copy?.next === START.next;
     return !isReset && isRunning(context, capture) ? reset(context, capture) : 0;
   }
