@@ -1,7 +1,7 @@
 // Two state machines with all modules apply the same random log, but have different histories: each has its own reads in the pauses of
 // commits, flush times, cache size, restarts and snapshots. Their replies, counts and digests must be equal. After the last command,
 // their background work must end.
-import type { ApplyContext, CommandGroup } from "@quorate/core";
+import { type ApplyContext, type CommandGroup, DEFAULT_LIMITS } from "@quorate/core";
 import {
   databasePrefix,
   type Machine,
@@ -240,11 +240,14 @@ export function randomChurnScenario(seed: number, rounds: number): Scenario {
   const scenario = randomScenario(seed, { rounds, replicas: 4 });
   const modules = MODULES.filter(({ name }) => name === "search" || name === "etcd");
   const activity = { read: drawRead };
+  // Background work keeps near members in fast rounds. A distant member can then commit only with the depths of production.
+  const { gcDepth, weakDepth } = scenario.delays.kind === "places" ? DEFAULT_LIMITS : scenario.rules;
+  // A simulated server does not split a large command into parts, so each command has to fit into a block.
+  const payloadBytesMax = Math.max(COMMAND_BYTES_MAX, scenario.rules.payloadBytesMax!);
   return {
     ...scenario,
     name: "churn",
-    // A simulated server does not split a large command into parts, so each command has to fit into a block.
-    rules: { ...scenario.rules, payloadBytesMax: Math.max(COMMAND_BYTES_MAX, scenario.rules.payloadBytesMax!) },
+    rules: { ...scenario.rules, gcDepth: gcDepth!, weakDepth: weakDepth!, payloadBytesMax },
     uses: machineWorkload({ activity, config, exercises: [{ of: churn, weight: 1 }], modules }),
   };
 }

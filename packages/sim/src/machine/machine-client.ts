@@ -194,7 +194,8 @@ export class MachineClient {
     const timeoutMs = this.rng.pick(SESSION_TIMEOUTS_MS);
     // Only the last TIMEOUT applies. The first one makes the words unique.
     const words = ["SESSION.OPEN", "TIMEOUT", this.#context.unique(), "TIMEOUT", timeoutMs];
-    const result = yield* this.#send(words, undefined, { expects: [], echo: 0 });
+    // An exercise may have set a memory limit.
+    const result = yield* this.#send(words, undefined, { expects: ["OOM"], echo: 0 });
     if (result.kind !== "reply" || result.reply.kind !== "bulk") return undefined;
     this.#session = { id: result.reply.value, sequence: 0, acknowledged: 0 };
     return this.#session;

@@ -275,7 +275,10 @@ function readChanges(query: ExerciseEnd["query"]): readonly Change[] {
   const [first, last] = listOf(query("CHANGES.RANGE")) as readonly [number, number];
   const changes: Change[] = [];
   for (let cursor = first; cursor <= last; ) {
-    const [next, page] = listOf(query("CHANGES.READ", cursor, "COUNT", 1_000)) as readonly [
+    // A larger page can exceed the limits of a scenario.
+    const reply = query("CHANGES.READ", cursor, "COUNT", 50);
+    if (reply.kind === "error") throw new Error(`CHANGES.READ ${cursor} has failed: ${reply.text}`);
+    const [next, page] = listOf(reply) as readonly [
       number,
       readonly (readonly [number, string, string | number, number])[],
     ];
