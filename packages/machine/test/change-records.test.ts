@@ -1,4 +1,5 @@
 // The change records and the counted reads of a commit exist only in memory, so none may be left when the commit ends.
+import { ALLOCATED_BYTES_MIN } from "@quorate/core";
 import { Driver } from "@quorate/test-kit/driver";
 import { expect, it } from "vitest";
 import { MemoryStore, type Module, NO_KEYS, OK } from "../src/index.ts";
@@ -86,3 +87,15 @@ it("a restart does not change the transaction numbers of change records", () => 
   });
   expect(states[1]).toEqual(states[0]);
 });
+
+it("a feed gets all change records of a command even if they have a million words", () => {
+  const [renames, words] = [50, 20_000];
+  const driver = new Driver({ config: { allocatedBytesPerCommand: ALLOCATED_BYTES_MIN } });
+  driver.run("XADD", "in:0", "1-1", ...Array<string>(words).fill(""));
+  driver.cli("FEED.CREATE f PREFIX in: WHENFULL REFUSE");
+  const loop = `for i = 1, ${renames} do redis.call('RENAME', 'in:' .. (i + 1) % 2, 'in:' .. i % 2) end`;
+  driver.run("EVAL", loop, "0");
+  // The feed begins with RESET, XADD, XSETID and READY. Each rename adds DEL, XADD and XSETID.
+  const length = `(integer) ${4 + 3 * renames}`;
+  expect([driver.machine.stats.suspended, driver.cli("XLEN quorate:feed:f")]).toEqual([0, length]);
+}, 60_000);

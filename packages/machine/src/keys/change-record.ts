@@ -12,6 +12,7 @@ export class ChangeRecord {
   readonly transaction: number;
   /** The total size of the change records that the same feed has emitted in this commit, including this one. */
   readonly total: number;
+  readonly wordCount: number;
   /** Each word after its length. A large word is empty here, and is in `#large` under its position. */
   readonly #packed: ByteString;
   readonly #large: ReadonlyMap<number, ByteString> | undefined;
@@ -19,6 +20,7 @@ export class ChangeRecord {
   constructor(words: readonly ByteString[], transaction: number, total: number) {
     this.transaction = transaction;
     this.total = total;
+    this.wordCount = words.length;
     const parts: ByteString[] = [];
     let large: Map<number, ByteString> | undefined;
     for (const [at, word] of words.entries()) {

@@ -5,6 +5,7 @@ import { SUBJECTS } from "../accounts/suspensions.ts";
 import { type ByteString, compareByteStrings } from "../base/byte-string.ts";
 import { tenantOf } from "../base/database-names.ts";
 import { errors } from "../base/errors.ts";
+import type { ChangeRecord } from "../keys/change-record.ts";
 import { dataBytes } from "../keys/databases.ts";
 import { isCapture, isDue } from "../keys/derived-indexes.ts";
 import { applyReads, Eviction, fittingBytes } from "../keys/eviction.ts";
@@ -28,6 +29,11 @@ const TURN_STEPS = 100;
 const FIRST_EXPIRY_STEPS = 1600;
 const NONE: readonly Source[] = [];
 const CHANGE_RECORDS_PER_STEP = 1024;
+/**
+ * The most words that a module gets at a time, unless one change record has more. A feed allocates about 300 bytes for each word,
+ * and the sum must fit into the lowest allowed allocation limit.
+ */
+const CHANGE_RECORD_WORDS_PER_STEP = 512 * 1024;
 /**
  * The name under which reports and the list of suspended (failed) work show one kind of background work: passing the key changes
  * of a commit to the module that records them, for example in a feed.
@@ -139,8 +145,8 @@ export function* deliverChangeRecords(context: KernelContext): Steps {
   const changeRecordsById = context.derivedIndexes.takeChangeRecords();
   for (const { database, id } of context.databases.derivedIndexesWhere((each) => changeRecordsById.has(each.id))) {
     const changeRecords = changeRecordsById.get(id)!;
-    for (let from = 0; from < changeRecords.length; from += CHANGE_RECORDS_PER_STEP) {
-      const to = from + CHANGE_RECORDS_PER_STEP;
+    for (let from = 0, to = 0; from < changeRecords.length; from = to) {
+      to = endOfStep(changeRecords, from);
       // The commands that emitted the change records have paid for them.
       run(context, SUBJECTS.derivedIndex(id), {
         kind: CHANGE_RECORDS,
@@ -160,6 +166,16 @@ export function* deliverChangeRecords(context: KernelContext): Steps {
       yield;
     }
   }
+}
+
+/** Returns the position after the last change record that is passed to a module together with the record at `from`. */
+function endOfStep(changeRecords: readonly ChangeRecord[], from: number): number {
+  const end = Math.min(changeRecords.length, from + CHANGE_RECORDS_PER_STEP);
+  for (let at = from, words = 0; at < end; at++) {
+    words += changeRecords[at]!.wordCount;
+    if (words > CHANGE_RECORD_WORDS_PER_STEP && at > from) return at;
+  }
+  return end;
 }
 
 /** Adds the reads of a commit to the usage statistics of their keys, for eviction. */
