@@ -127,9 +127,22 @@ it("a response of 100 MiB reaches a slow reader through an account of 16 MiB, an
 });
 
 it("10,000 watches with their own streams on one connection all get an event", async () => {
-  const { client } = await openServer();
-  const watches = await Promise.all(Array.from({ length: 10_000 }, () => client.watch({ key: "a" })));
+  const { client, url } = await openServer();
+  // The usual client gives up if its ping waits for 15 s, which it can do behind these requests on a busy machine.
+  const session = connect(url, { maxSessionMemory: 1024 });
+  atEnd(() => session.destroy());
+  const { path, request, response } = METHODS.get("Watch")!;
+  const create = request.encode({ createRequest: { key: Buffer.from("a") } }).finish();
+  const watches = Array.from({ length: 10_000 }, () => {
+    const stream = session.request({ ":method": "POST", ":path": path, "content-type": "application/grpc" });
+    stream.write(Buffer.concat([frameHead(create.length), create]));
+    return (async function* () {
+      const splitter = new FrameSplitter(MIB);
+      for await (const chunk of stream) for (const bytes of splitter.push(chunk)) yield response.decode(bytes);
+    })();
+  });
+  const nextOfAll = () => Promise.all(watches.map(async (watch) => (await watch.next()).value));
+  expect(await nextOfAll()).toMatchObject(watches.map(() => ({ created: true, canceled: false })));
   await client.put("a", "1");
-  const responses = await Promise.all(watches.map((watch) => watch.next()));
-  expect(responses.filter(({ events }) => events?.[0].kv.value === "1")).toHaveLength(10_000);
+  expect(await nextOfAll()).toMatchObject(watches.map(() => ({ events: [{ kv: { value: Buffer.from("1") } }] })));
 });
