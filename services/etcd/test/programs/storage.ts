@@ -1,5 +1,6 @@
 // Kubernetes' own tests of its storage in etcd.
 import { beginScope, endScope } from "@quorate/test-kit";
+import { EtcdClient } from "../../src/wire/client.ts";
 import type { Suite } from "./suite.ts";
 import { storageTests } from "./tools.ts";
 
@@ -14,6 +15,22 @@ const ALONE = [
   ),
 ];
 const OTHERS = `${ALONE[0]}|^TestWatch$/RangeStream/^WatchSemantics(WithConcurrentDecode)?$`;
+const WARM_UP_TURNS = 10;
+
+/** `TestCompact` allows 100 ms for a transaction and a compaction. On a slow machine, a new replica needs that to compile them. */
+async function warmUp(urls: readonly string[]): Promise<void> {
+  const key = Buffer.from("warm-up");
+  for (const url of urls) {
+    const client = await EtcdClient.connect({ url });
+    for (let turn = 0; turn < WARM_UP_TURNS; turn++) {
+      const request = { compare: [{ key }], success: [{ requestPut: { key } }] };
+      const { header } = await client.call<{ readonly header: { readonly revision: object } }>("Txn", request);
+      await client.call("Compact", { revision: header.revision });
+      await client.call("DeleteRange", { key });
+    }
+    client.close();
+  }
+}
 
 export async function storageSuite(suite: Suite): Promise<void> {
   const { folder: cwd, program } = storageTests();
@@ -21,7 +38,9 @@ export async function storageSuite(suite: Suite): Promise<void> {
   const problems = new Map<string, string[]>();
   for (const selection of [["-test.skip", OTHERS], ...ALONE.map((name) => ["-test.run", name])]) {
     beginScope();
-    suite.env["ENDPOINTS"] = (await suite.options.start()).urls.join(",");
+    const { urls } = await suite.options.start();
+    suite.env["ENDPOINTS"] = urls.join(",");
+    if (selection[1] === OTHERS) await warmUp(urls);
     const output = await suite.output([program, "-test.v", "-test.parallel=1", ...selection], {
       cwd,
       timeoutMs: 900_000,
