@@ -240,7 +240,7 @@ export function randomChurnScenario(seed: number, rounds: number): Scenario {
   const scenario = randomScenario(seed, { rounds, replicas: 4 });
   const modules = MODULES.filter(({ name }) => name === "search" || name === "etcd");
   const activity = { read: drawRead };
-  // Background work keeps near members in fast rounds. A distant member can then commit only with the depths of production.
+  // Near members can make many rounds while one block of a distant member travels. With small depths, that block is too old to commit.
   const { gcDepth, weakDepth } = scenario.delays.kind === "places" ? DEFAULT_LIMITS : scenario.rules;
   // A simulated server does not split a large command into parts, so each command has to fit into a block.
   const payloadBytesMax = Math.max(COMMAND_BYTES_MAX, scenario.rules.payloadBytesMax!);

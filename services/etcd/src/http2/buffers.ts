@@ -57,7 +57,10 @@ interface Chunk {
   next: Chunk | undefined;
 }
 
-/** Parts that nobody changes while they wait, such as those of a response. A chunk counts until its last byte is taken. */
+/**
+ * A queue of bytes, such as the unsent parts of a response. It may keep a part without a copy, so the caller must not change the
+ * part afterwards. A chunk counts as memory until its last byte is taken.
+ */
 export class ChunkList {
   heldBytes = 0;
   readonly #hold: Hold;

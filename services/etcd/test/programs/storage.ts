@@ -17,7 +17,10 @@ const ALONE = [
 const OTHERS = `${ALONE[0]}|^TestWatch$/RangeStream/^WatchSemantics(WithConcurrentDecode)?$`;
 const WARM_UP_TURNS = 10;
 
-/** `TestCompact` allows 100 ms for a transaction and a compaction. On a slow machine, a new replica needs that to compile them. */
+/**
+ * Sends transactions and compactions to each replica. `TestCompact` allows 100 ms for these requests, and on a slow machine the
+ * first ones can take longer, because Node.js must compile their code.
+ */
 async function warmUp(urls: readonly string[]): Promise<void> {
   const key = Buffer.from("warm-up");
   for (const url of urls) {
