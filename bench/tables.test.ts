@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
 import type { Experiment } from "../packages/sim/src/cli/experiment.ts";
-import { differences } from "./tables.ts";
+import { differences, printTable } from "./tables.ts";
 
 const experiment = (...rows: readonly object[]) => ({ tables: { load: rows } }) as unknown as Experiment;
 
@@ -25,4 +25,8 @@ it("a comparison matches rows by their names, and reports rows that one experime
     { row: "a", before: "present", after: "missing" },
     { row: "b (2)", before: "missing", after: "present" },
   ]);
+});
+
+it("a table shows a column that its first row lacks", () => {
+  expect(printTable([{ name: "a" }, { name: "b", rate: 2 }])).toBe("| name | rate |\n|---|---:|\n| a |  |\n| b | 2 |");
 });

@@ -22,8 +22,9 @@ export function printCell(cell: unknown): string {
 }
 
 export function printTable(rows: readonly object[]): string {
-  const cells = rows.map((row) => Object.values(row).map(printCell));
-  const columns = Object.keys(rows[0] ?? {});
+  // A file of `--out` leaves out empty cells, so a column may be missing in the first row.
+  const columns = Object.keys(Object.assign({}, ...rows));
+  const cells = rows.map((row) => columns.map((column) => printCell((row as Record<string, unknown>)[column])));
   const rules = columns.map((_, at) => (cells.some((row) => numberOf(row[at]) !== undefined) ? "---:" : "---"));
   const line = (row: readonly string[]): string => `| ${row.join(" | ")} |`;
   return [line(columns), `|${rules.join("|")}|`, ...cells.map(line)].join("\n");

@@ -27,8 +27,7 @@ const TUNING = {
   timeout_broadcast_tx_commit: '"60s"',
 };
 
-export const buildCometBft = (): string | undefined =>
-  buildWithGo("github.com/cometbft/cometbft/cmd/cometbft", COMETBFT_VERSION);
+export const buildCometBft = (): string => buildWithGo("github.com/cometbft/cometbft/cmd/cometbft", COMETBFT_VERSION);
 
 /** Starts the validators of CometBFT, and resolves when all of them serve. Clients use the `http` address for JSON-RPC. */
 export async function startCometBft(program: string, network: Network): Promise<Members> {

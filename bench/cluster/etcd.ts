@@ -13,14 +13,14 @@ export function etcdVersion(): string | undefined {
 }
 
 /** Starts the members of etcd, and resolves when all of them serve. Clients use the `http` address for gRPC. */
-export async function startEtcd(network: Network): Promise<Members> {
+export async function startEtcd(network: Network, program = "etcd"): Promise<Members> {
   const cluster = network.members.map(({ peer }, index) => `${nameOf(index)}=https://${print(peer)}`).join(",");
   const members = new Members(network, {
     name: "etcd",
     command(index, folder) {
       const { http, peer } = network.members[index]!;
       return [
-        ...["etcd", "--name", nameOf(index), "--data-dir", join(folder, "data")],
+        ...[program, "--name", nameOf(index), "--data-dir", join(folder, "data")],
         ...["--listen-client-urls", `http://${print(http)}`, "--advertise-client-urls", `http://${print(http)}`],
         ...["--listen-peer-urls", `https://${print(peer)}`, "--initial-advertise-peer-urls", `https://${print(peer)}`],
         ...["--initial-cluster", cluster, "--initial-cluster-state", "new", "--peer-auto-tls"],

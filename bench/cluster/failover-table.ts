@@ -32,6 +32,7 @@ export function failoverTable(reports: readonly FaultRunReport[]): readonly obje
     const replicaPauses = during.map(({ replicaPauseMs }) => replicaPauseMs);
     const pauses = during.map(({ pauseMs }) => pauseMs);
     const pausesAfter = after.map(({ pauseMs }) => pauseMs);
+    const errors = countErrors(all);
     return {
       fault,
       "longest pause, ms": print(median(replicaPauses)),
@@ -45,7 +46,8 @@ export function failoverTable(reports: readonly FaultRunReport[]): readonly obje
       "it serves again after, ms": print(
         median(after.map(({ backMs }) => (backMs < 0 ? Number.POSITIVE_INFINITY : backMs))),
       ),
-      "errors at healthy members": printErrors(all),
+      "errors at healthy members": [...errors.values()].reduce((total, count) => total + count, 0),
+      "kinds of errors": [...errors.keys()].join("; "),
     };
   });
 }
@@ -54,20 +56,21 @@ function print(ms: number | undefined): string {
   return ms === Number.POSITIVE_INFINITY ? "not in time" : (ms?.toFixed(0) ?? "");
 }
 
-function printErrors(reports: readonly FaultReport[]): string {
+/** Returns the number of errors of each kind that clients got from healthy members, in all runs together. */
+function countErrors(reports: readonly FaultReport[]): ReadonlyMap<string, number> {
   const counts = new Map<string, number>();
   for (const { after, during } of reports)
     for (const [kind, count] of [...Object.entries(during.errors), ...Object.entries(after?.errors ?? {})])
       counts.set(kind, (counts.get(kind) ?? 0) + count);
-  return counts.size === 0 ? "0" : [...counts].map(([kind, count]) => `${count} ${kind}`).join(", ");
+  return counts;
 }
 
-export function commonNotes(reports: readonly FaultRunReport[], planned: number): readonly string[] {
+export function commonNotes(reports: readonly FaultRunReport[]): readonly string[] {
   const list = (of: (report: FaultRunReport) => string): string => reports.map(of).join(", ");
   const controlStalls = reports.flatMap(({ faults }) => faults.slice(0, 1).map(({ during }) => during.stallMs));
   const skipped = reports[0]?.skipped;
   return [
-    `${reports.length} runs${reports.length < planned ? ` (of ${planned}: out of time)` : ""}`,
+    `${reports.length} runs`,
     `maximum: ${list(({ most }) => most.toFixed(0))} writes per second over ${CONNECTIONS} connections; half of that is scheduled during the faults`,
     `time between two writes of a connection, which is the shortest possible pause: ${list(({ rate }) => ((1_000 * CONNECTIONS) / rate).toFixed(0))} ms`,
     `acknowledged writes: ${sum(reports, ({ load }) => load.acknowledged)}, lost: ${sum(reports, ({ load }) => load.lost)}; rejected reads at the end, which were repeated: ${sum(reports, ({ load }) => load.refusedReads)}`,

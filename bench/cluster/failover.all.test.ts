@@ -1,5 +1,5 @@
-// A short `npm run bench -- failover`: five replicas under load from 64 connections; one is killed and started again, one is
-// stopped with SIGSTOP. It checks correctness only: times depend on the load of the machine.
+// A short `npm run bench -- failover` with five replicas under load from 64 connections. One is killed and started again, and one
+// is stopped with SIGSTOP. It checks correctness only: times depend on the load of the machine.
 import { SEED } from "@quorate/test-kit";
 import { describe, expect, it } from "vitest";
 import { copyBundle } from "./bundle.ts";
@@ -15,9 +15,9 @@ describe("five replicas under load, of which one is killed and one is stopped fo
       const report = await runFailover(
         {
           ...WHOLE,
+          size: 5,
           faults: ["kill", "freeze"],
           floodMs: 1_500,
-          frozenMs: 6_000,
           returnMs: 3_000,
           // Other tests run at the same time.
           share: 0.25,

@@ -1,15 +1,16 @@
-// Availability: what the clients of healthy replicas observe while other replicas are killed, frozen and disconnected. If etcd
-// is installed, it gets the same load and faults. The runs of both systems alternate, because the load of the machine changes.
+// Availability: what the clients of healthy replicas observe while another replica is killed, frozen or disconnected. etcd gets
+// the same load and faults. The runs of both systems alternate, because the load of the machine changes.
 
 import { rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Findings } from "../../packages/sim/src/cli/experiment.ts";
 import { main as runSimCommand } from "../../packages/sim/src/cli/main.ts";
+import { ETCD_VERSION, etcd } from "../../services/etcd/test/programs/tools.ts";
 import { type Bundle, copyBundle } from "./bundle.ts";
-import { etcdVersion, startEtcd } from "./etcd.ts";
+import { startEtcd } from "./etcd.ts";
 import { commonNotes, failoverTable, printRun, sum } from "./failover-table.ts";
-import { type Durations, type Fault, type FaultRunReport, type Injection, runWithFaults } from "./fault-run.ts";
+import { type Durations, type Fault, type FaultRunReport, runWithFaults } from "./fault-run.ts";
 import { now } from "./load/clock.ts";
 import { startReplicas } from "./members.ts";
 import type { Network } from "./network.ts";
@@ -22,88 +23,40 @@ export interface FailoverOptions extends Durations {
 }
 
 export const WHOLE: Omit<FailoverOptions, "first"> = {
-  faults: ["none", "kill two", "freeze", "both ways", "sending", "receiving"],
-  size: 5,
-  floodMs: 24_000,
+  faults: ["none", "kill", "freeze", "both ways", "sending", "receiving"],
+  size: 3,
+  floodMs: 15_000,
   share: 0.5,
   calmMs: 3_000,
   deadMs: 3_000,
-  frozenMs: 30_000,
+  frozenMs: 6_000,
   cutMs: 6_000,
   returnMs: 4_000,
 };
 
-const ETCD_INJECTIONS: readonly Injection[] = [
-  { fault: "none", target: "leader" },
-  { fault: "kill", target: "follower" },
-  { fault: "kill", target: "leader" },
-  { fault: "freeze", target: "leader" },
-  { fault: "both ways", target: "leader" },
-  { fault: "sending", target: "leader" },
-  { fault: "receiving", target: "leader" },
-];
-
-/** The time limit for all runs of one system. A run does not start if it would probably end after this limit. */
-const TOTAL_MS_MAX = 800_000;
-const NOT_INSTALLED: Findings = { tables: {}, notes: ["etcd is not installed"] };
-
 export async function benchFailover(runs: number): Promise<Findings> {
+  const program = etcd();
   const bundle = await copyBundle();
   process.once("exit", bundle.remove);
-  const version = etcdVersion();
   const reports: RunReport[] = [];
   const etcdReports: FaultRunReport[] = [];
-  await repeat(runs, version === undefined ? TOTAL_MS_MAX : 2 * TOTAL_MS_MAX, async (run) => {
-    const report = await runFailover({ ...WHOLE, first: run % 5 }, bundle);
+  for (let run = 0; run < runs; run++) {
+    const report = await runFailover({ ...WHOLE, first: run }, bundle);
     reports.push(report);
     console.error(`run ${run + 1}: ${printRun(report)}`);
     console.error(`  sessions ${JSON.stringify(report.load.session)}`);
     console.error(`  history ${report.isRight ? "linearizable" : "NOT LINEARIZABLE"}: ${report.verdict}`);
-    if (version !== undefined) etcdReports.push(await runEtcd(run));
-  });
-  const peer = version === undefined ? NOT_INSTALLED : etcdFindings(etcdReports, runs, version);
-  return {
-    tables: { Quorate: failoverTable(reports), ...peer.tables, kill: killCourse(reports, etcdReports) },
-    notes: [...commonNotes(reports, runs), ...quorateNotes(reports), ...peer.notes],
-  };
-}
-
-/**
- * Measures for how long writes pause in a cluster of three replicas while one replica is faulty. In such a cluster, every write
- * needs both healthy replicas.
- */
-export async function benchPauses(runs: number): Promise<Findings> {
-  const bundle = await copyBundle();
-  process.once("exit", bundle.remove);
-  const faults = ["none", "kill", "freeze", "both ways"] as const;
-  const reports: RunReport[] = [];
-  await repeat(runs, TOTAL_MS_MAX, async (run) => {
-    const report = await runFailover({ ...WHOLE, size: 3, faults, frozenMs: WHOLE.cutMs, first: run }, bundle);
-    reports.push(report);
-    console.error(`run ${run + 1}: ${printRun(report)}`);
-  });
-  return { tables: { "": failoverTable(reports) }, notes: [...commonNotes(reports, runs), ...quorateNotes(reports)] };
-}
-
-export async function benchPeer(runs: number): Promise<Findings> {
-  const version = etcdVersion();
-  if (version === undefined) return NOT_INSTALLED;
-  const reports: FaultRunReport[] = [];
-  await repeat(runs, TOTAL_MS_MAX, async (run) => void reports.push(await runEtcd(run)));
-  return etcdFindings(reports, runs, version);
-}
-
-async function repeat(runs: number, totalMs: number, once: (run: number) => Promise<void>): Promise<void> {
-  // The handlers of `exit` remove processes and namespaces.
-  const exit = (): never => process.exit(130);
-  process.once("SIGINT", exit).once("SIGTERM", exit);
-  const from = now();
-  for (let run = 0; run < runs; run++) {
-    const elapsedMs = now() - from;
-    if (elapsedMs + elapsedMs / Math.max(1, run) > totalMs) break;
-    await once(run);
+    etcdReports.push(await runEtcd(program));
+    console.error(`run ${run + 1} of etcd: ${printRun(etcdReports.at(-1)!)}`);
   }
-  process.off("SIGINT", exit).off("SIGTERM", exit);
+  return {
+    tables: {
+      Quorate: failoverTable(reports),
+      etcd: failoverTable(etcdReports),
+      kill: killCourse(reports, etcdReports),
+    },
+    notes: [...commonNotes(reports), ...quorateNotes(reports), ...etcdNotes(etcdReports)],
+  };
 }
 
 export interface RunReport extends FaultRunReport {
@@ -134,19 +87,18 @@ async function checkHistory(history: string): Promise<Pick<RunReport, "verdict" 
   return { verdict: output.trim().replace(`${history}: `, ""), isRight: code === 0 };
 }
 
-async function runEtcd(run: number): Promise<FaultRunReport> {
-  const options = { ...WHOLE, first: run % 5, injections: ETCD_INJECTIONS, history: undefined };
-  const report = await runWithFaults({ protocol: "etcd", start: startEtcd }, options);
-  console.error(`run ${run + 1} of etcd: ${printRun(report)}`);
-  return report;
+function runEtcd(program: string): Promise<FaultRunReport> {
+  const injections = WHOLE.faults.map((fault) => ({ fault, target: "leader" }) as const);
+  const system = { protocol: "etcd", start: (network: Network) => startEtcd(network, program) } as const;
+  return runWithFaults(system, { ...WHOLE, first: 0, injections, history: undefined });
 }
 
 /**
  * Returns table rows that show the write throughput over time, shortly before and after a Quorate replica or etcd's leader is
  * killed. For each system, the rows come from the run in which the kill paused the writes for the median time.
  */
-function killCourse(own: readonly FaultRunReport[], etcd: readonly FaultRunReport[]): readonly object[] {
-  const [ours = [], theirs] = [own, etcd].map((reports) => {
+function killCourse(own: readonly FaultRunReport[], peer: readonly FaultRunReport[]): readonly object[] {
+  const [ours = [], theirs] = [own, peer].map((reports) => {
     const kills = reports.flatMap(({ faults }) =>
       faults.filter(({ fault }) => /kill.* (one replica|leader)$/.test(fault)),
     );
@@ -169,14 +121,14 @@ function quorateNotes(reports: readonly RunReport[]): readonly string[] {
   ];
 }
 
-function etcdFindings(reports: readonly FaultRunReport[], runs: number, version: string): Findings {
+function etcdNotes(reports: readonly FaultRunReport[]): readonly string[] {
   const notes = [
-    `version ${version}, five members, default settings (heartbeat 100 ms, election after 1000 ms, fsync), TLS between members`,
-    ...commonNotes(reports, runs),
+    `version ${ETCD_VERSION}, default settings (heartbeat 100 ms, election after 1000 ms, fsync), TLS between members`,
+    ...commonNotes(reports),
     "Each system gets half of its own maximum. Do not compare these rates: a gRPC client in Node.js takes more CPU time " +
       "than a Redis client, and the session clients and recorded clients run only with Quorate.",
     "A connection may have 256 open writes (Quorate: 64), because etcd rejects the open writes of a failed leader only " +
       "after seven seconds. These errors count for the fault during which the write was due.",
   ];
-  return { tables: { etcd: failoverTable(reports) }, notes: notes.map((note) => `etcd: ${note}`) };
+  return notes.map((note) => `etcd: ${note}`);
 }

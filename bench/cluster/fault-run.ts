@@ -16,13 +16,13 @@ export interface System {
   start(network: Network): Promise<Members>;
 }
 
-export type Fault = "none" | "kill" | "kill two" | "freeze" | Cut;
+export type Fault = "none" | "kill" | "freeze" | Cut;
 
 /**
- * Selects the member into which a fault is injected. `leader` and `follower` are the roles in etcd. `one replica` is for Quorate,
- * which has no leader: the faults are then spread over the members in turn.
+ * Selects the member into which a fault is injected. `leader` is for etcd. `one replica` is for Quorate, which has no
+ * leader: the faults are then spread over the members in turn.
  */
-export type Target = "one replica" | "follower" | "leader";
+export type Target = "one replica" | "leader";
 
 export interface Injection {
   readonly fault: Fault;
@@ -164,26 +164,20 @@ class Injector {
     switch (fault) {
       case "none":
         return this.#observe("none", [], calmMs);
-      case "kill":
-      case "kill two": {
-        const [first, second] = [await this.#select(target, 0), this.#inTurn(1)];
-        const article = { "one replica": "", follower: "a ", leader: "the " }[target];
-        const names = [`\`kill -9\` of ${article}${target}`, "`kill -9` of a second replica"] as const;
-        await this.#observe(names[0], [first], deadMs, () => members.kill(first));
-        if (fault === "kill two") {
-          await this.#observe(names[1], [first, second], deadMs, () => members.kill(second));
-          await this.#observe(names[1] + RETURN, [first, second], returnMs, () => members.restart(second), second);
-        }
-        return this.#observe(names[0] + RETURN, [first], returnMs, () => members.restart(first), first);
+      case "kill": {
+        const killed = await this.#select(target, 0);
+        const name = `\`kill -9\` of ${target === "leader" ? "the leader" : target}`;
+        await this.#observe(name, [killed], deadMs, () => members.kill(killed));
+        return this.#observe(name + RETURN, [killed], returnMs, () => members.restart(killed), killed);
       }
       case "freeze": {
-        const frozen = await this.#select(target, 2);
+        const frozen = await this.#select(target, 1);
         const name = `${target} frozen for ${frozenMs / 1_000} s`;
         await this.#observe(name, [frozen], frozenMs, () => members.freeze(frozen));
         return this.#observe(name + RETURN, [frozen], returnMs, () => members.thaw(frozen), frozen);
       }
       default: {
-        const cut = await this.#select(target, 3);
+        const cut = await this.#select(target, 2);
         const name = `${target} ${CUT_NAMES[fault]} for ${cutMs / 1_000} s`;
         await this.#observe(name, [cut], cutMs, () => network.links?.cut(cut, fault));
         return this.#observe(name + RETURN, [cut], returnMs, () => network.links?.heal(cut, fault), cut);
@@ -191,15 +185,9 @@ class Injector {
     }
   }
 
-  #inTurn(turn: number): number {
-    return (this.#options.first + turn) % this.#options.size;
-  }
-
   async #select(target: Target, turn: number): Promise<number> {
-    if (target === "one replica") return this.#inTurn(turn);
-    const leader = await this.#run.generator.findLeader();
-    if (target === "leader") return leader;
-    return this.#inTurn(turn) === leader ? this.#inTurn(turn + 1) : this.#inTurn(turn);
+    const { first, size } = this.#options;
+    return target === "leader" ? await this.#run.generator.findLeader() : (first + turn) % size;
   }
 
   /**

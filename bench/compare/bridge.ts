@@ -5,7 +5,7 @@ import { encodeCall, toHex } from "@quorate/evm";
 import { endProcess, startProcess } from "@quorate/test-kit";
 import { rpcWithRetries as rpc } from "../../services/ledger/test/rpc.ts";
 import { CHAIN_ID, Wallet, word } from "../../services/ledger/test/wallet.ts";
-import type { Bundle } from "../cluster/bundle.ts";
+import { copyBundle } from "../cluster/bundle.ts";
 import { medianOf } from "../cluster/median.ts";
 import { type Members, startReplicas } from "../cluster/members.ts";
 import { onLoopback } from "../cluster/network.ts";
@@ -15,7 +15,8 @@ const RECIPIENT = `0x${"c1".repeat(20)}`;
 /** The EVM bytecode of a recipient contract that accepts every message, by returning the selector of the call. */
 const ACCEPTS = "0x5f3560e01c60e01b5f5260205ff3";
 
-export async function messageRow(bundle: Bundle): Promise<object> {
+export async function benchBridge(): Promise<object[]> {
+  const bundle = await copyBundle();
   const [wallet, env] = [new Wallet(1), { QUORATE_ACCOUNT_KEY: word(2) }];
   const [clusters, urls]: [Members[], string[][]] = [[], []];
   try {
@@ -47,9 +48,9 @@ export async function messageRow(bundle: Bundle): Promise<object> {
     } finally {
       await endProcess(relayer);
     }
-    const median = medianOf(latencies).toFixed(1);
-    return { running: `2 × ${MEMBERS}`, clients: 1, load: "message to another chain", "median ms": median };
+    return [{ messages: MESSAGES, "median ms": Math.round(medianOf(latencies)) }];
   } finally {
     await Promise.all(clusters.map((members) => members.close()));
+    bundle.remove();
   }
 }

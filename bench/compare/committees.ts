@@ -1,9 +1,8 @@
-// The rates of writes of different clusters: with Byzantine tolerance, with more members, and with a member that is down.
+// The write rates of clusters with more members, with and without Byzantine tolerance.
 import { copyBundle } from "../cluster/bundle.ts";
-import { medianOf } from "../cluster/median.ts";
 import { startReplicas } from "../cluster/members.ts";
 import { onLoopback } from "../cluster/network.ts";
-import { measure, measureInTurns, type System, warmUp } from "./compare.ts";
+import { measureInTurns, type System, warmUp } from "./compare.ts";
 
 interface Cluster {
   readonly title: string;
@@ -12,18 +11,8 @@ interface Cluster {
 }
 
 const THREE: Cluster = { title: "three replicas", size: 3 };
-const KILLED_MS = 3_000;
 
 const writes = (connections: number) => ({ connections, pipeline: 1, operation: "write" }) as const;
-
-export const benchByzantine = (runs: number): Promise<object[]> =>
-  compare(
-    [
-      { title: "Byzantine", size: 4, byzantine: 1 },
-      { title: "crash", size: 4 },
-    ],
-    runs,
-  );
 
 export const benchFive = (runs: number): Promise<object[]> =>
   compare([{ title: "five replicas", size: 5 }, THREE], runs);
@@ -48,37 +37,6 @@ export async function benchValidators(sizes: readonly number[], runs: number): P
       });
     });
   return rows;
-}
-
-/**
- * Measures the write rate before `kill -9` of one of three replicas, and from about a second after the kill. After the kill, all
- * clients use the other two replicas.
- */
-export function benchKilled(runs: number): Promise<object[]> {
-  return withClusters([THREE], async (systems) => {
-    const system = systems[0]!;
-    const { members, network } = system;
-    const others = { ...system, network: { ...network, members: network.members.slice(0, 2) } };
-    const rows: object[] = [];
-    for (const connections of [16, 64]) {
-      const rates: (readonly [before: number, after: number])[] = [];
-      for (let run = 0; run < runs; run++) {
-        const before = await measure(system, writes(connections), KILLED_MS);
-        await members.kill(2);
-        const after = await measure(others, writes(connections), KILLED_MS);
-        rates.push([before.perSecond, after.perSecond]);
-        await members.restart(2);
-        await warmUp(system);
-      }
-      rows.push({
-        connections,
-        "before, writes/s": Math.round(medianOf(rates.map(([before]) => before))),
-        after: Math.round(medianOf(rates.map(([, after]) => after))),
-        ratio: medianOf(rates.map(([before, after]) => after / before)).toFixed(2),
-      });
-    }
-    return rows;
-  });
 }
 
 function compare(clusters: readonly [Cluster, Cluster], runs: number): Promise<object[]> {

@@ -16,18 +16,15 @@ const FLUSH_MS_MAX = 7_000;
 /** Fills both systems with at least `keys` keys, and measures further writes. */
 export function benchDisk(keys: number): Promise<Findings> {
   const fill = async (system: System): Promise<void> => {
-    for (let written = 0; written < keys; ) written += (await insert(system, FILLING)).commands;
+    for (let written = 0; written < keys; ) written += (await insert(system, FILLING)).count;
     console.error(`${nameOf(system)} is filled`);
   };
-  return withBoth(
-    async (systems) => {
-      const rows: object[] = [];
-      for (const system of systems) rows.push(await rowOf(system));
-      const data = `at least ${keys} keys with values of ${INSERT_BYTES} bytes`;
-      return { tables: { "": rows }, notes: [`etcd ${etcdVersion() ?? "is not installed"}`, data] };
-    },
-    { prepare: fill },
-  );
+  return withBoth(async (systems) => {
+    const rows: object[] = [];
+    for (const system of systems) rows.push(await rowOf(system));
+    const data = `at least ${keys} keys with values of ${INSERT_BYTES} bytes`;
+    return { tables: { "": rows }, notes: [`etcd ${etcdVersion() ?? "is not installed"}`, data] };
+  }, fill);
 }
 
 async function rowOf(system: System): Promise<object> {
@@ -35,9 +32,9 @@ async function rowOf(system: System): Promise<object> {
   await untilWritten();
   const pids = network.members.map((_, index) => members.pidOf(index));
   const workFor = countDiskWork(members.directory, pids);
-  const { commands, perSecond } = await insert(system, MEASURED);
+  const { count, perSecond } = await insert(system, MEASURED);
   await untilWritten();
-  return { system: nameOf(system), "writes/s": Math.round(perSecond), ...workFor(commands) };
+  return { system: nameOf(system), "writes/s": Math.round(perSecond), ...workFor(count) };
 }
 
 /** Waits until the disk has all earlier writes. */

@@ -12,7 +12,7 @@ import {
   writeSynced,
 } from "../../services/redis/test/programs/juicefs.ts";
 import { medianOf } from "../cluster/median.ts";
-import { startRedis } from "./jobs.ts";
+import { startOneRedis } from "./systems.ts";
 
 const RUN_MS = 4_000;
 /** The numbers of concurrent writers to measure. The largest is four, because Node.js has four threads for file operations. */
@@ -22,8 +22,8 @@ const CONTENT = Buffer.alloc(4096, "x");
 export async function benchFiles(runs: number): Promise<object[]> {
   const obstacle = prepareJuicefs();
   if (obstacle !== undefined) throw new Error(`cannot mount JuiceFS: ${obstacle}`);
-  const redis = await startRedis();
   try {
+    const redis = await startOneRedis();
     const cluster = await startProcessCluster();
     const paths: string[] = [];
     for (const port of [cluster.redisPort(0), redis.network.members[0]!.redis.port]) {
@@ -44,7 +44,6 @@ export async function benchFiles(runs: number): Promise<object[]> {
     return rows;
   } finally {
     await endScope();
-    await redis.members.close();
   }
 }
 

@@ -1,11 +1,12 @@
 // Commands on a state of large values, on three replicas and on one redis-server that syncs each write.
-import { spawnSync } from "node:child_process";
 import { Redis } from "ioredis";
 import { copyBundle } from "../cluster/bundle.ts";
 import { now, pause } from "../cluster/load/clock.ts";
 import { startReplicas } from "../cluster/members.ts";
 import { onLoopback } from "../cluster/network.ts";
-import { type System, startRedis } from "./jobs.ts";
+import { redisVersion } from "../cluster/redis-server.ts";
+import { type Running, startOneRedis } from "./systems.ts";
+import { inScope } from "./turns.ts";
 
 const STATE_MIB = 1600;
 /**
@@ -27,9 +28,9 @@ export async function benchLargeValues(valueMib: number): Promise<object[]> {
   process.once("exit", bundle.remove);
   const network = await onLoopback(3);
   const members = await startReplicas(network, bundle, 0, valueMib);
-  const own = await measure({ name: "Quorate", network, members }, valueMib);
-  const hasRedis = spawnSync("redis-server", ["--version"]).status === 0;
-  const peer = hasRedis ? await measure(await startRedis(), valueMib) : undefined;
+  const own = await measure({ network, members }, valueMib);
+  const peer =
+    redisVersion() === undefined ? undefined : await inScope(async () => measure(await startOneRedis(), valueMib));
   return [...own].map(([command, { otherMs, tookMs }]) => ({
     command,
     ms: tookMs,
@@ -40,7 +41,7 @@ export async function benchLargeValues(valueMib: number): Promise<object[]> {
 }
 
 /** Fills a system with large values, and times each kind of command on it. Stops the system afterwards. */
-async function measure({ members, network }: System, valueMib: number): Promise<ReadonlyMap<string, Timing>> {
+async function measure({ members, network }: Running, valueMib: number): Promise<ReadonlyMap<string, Timing>> {
   const connect = (index: number) => new Redis(network.members[index % network.members.length]!.redis);
   const [client, other] = [connect(0), connect(1)];
   const value = Buffer.alloc(valueMib * 2 ** 20, "x");

@@ -3,29 +3,46 @@ import { openClient } from "./clients.ts";
 import type { LoadOptions, LoadResult } from "./messages.ts";
 
 const options = JSON.parse(process.argv[2]!) as LoadOptions;
-const { connections, ms, operation, pipeline, protocol, targets, warmUpMs } = options;
+const {
+  connections,
+  countMax = Number.POSITIVE_INFINITY,
+  ms,
+  operation,
+  pipeline,
+  protocol,
+  targets,
+  warmUpMs,
+} = options;
 
 const clients = await Promise.all(
   Array.from({ length: connections }, (_, at) => openClient(protocol, operation, targets[at % targets.length]!)),
 );
 const latencies: number[] = [];
 const from = performance.now() + warmUpMs;
-for (const client of clients) {
-  const next = (): void => {
-    const sentAt = performance.now();
-    client.send(pipeline, () => {
-      if (sentAt >= from) latencies.push(performance.now() - sentAt);
-      next();
-    });
-  };
-  next();
-}
-await new Promise((resolve) => setTimeout(resolve, warmUpMs + ms));
+let count = 0;
+await new Promise<void>((resolve) => {
+  const timer = setTimeout(resolve, warmUpMs + ms);
+  for (const client of clients) {
+    const next = (): void => {
+      const sentAt = performance.now();
+      client.send(pipeline, () => {
+        if (sentAt >= from) latencies.push(performance.now() - sentAt);
+        count += pipeline;
+        if (count < countMax) return next();
+        clearTimeout(timer);
+        resolve();
+      });
+    };
+    next();
+  }
+});
+const measuredMs = performance.now() - from;
 for (const client of clients) client.close();
 latencies.sort((a, b) => a - b);
 const at = (share: number): number => latencies[Math.floor(share * latencies.length)] ?? Number.NaN;
 const result: LoadResult = {
-  perSecond: (latencies.length * pipeline * 1000) / ms,
+  count,
+  perSecond: (latencies.length * pipeline * 1000) / measuredMs,
   median: at(0.5),
   p99: at(0.99),
 };

@@ -1,41 +1,33 @@
 // Measures writes of 100 KiB on three replicas, compared with one redis-server that syncs each write. The runs of all systems
 // alternate.
-import { spawnSync } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { Redis } from "ioredis";
-import { copyBundle } from "../cluster/bundle.ts";
 import { now } from "../cluster/load/clock.ts";
 import { medianOf } from "../cluster/median.ts";
-import { startReplicas } from "../cluster/members.ts";
-import { onLoopback } from "../cluster/network.ts";
+import { redisVersion } from "../cluster/redis-server.ts";
 import { cpuMicros } from "./compare.ts";
-import { type System, startRedis } from "./jobs.ts";
+import { type Running, startOneRedis, startQuorate } from "./systems.ts";
+import { inScope } from "./turns.ts";
 
 const VALUE_BYTES = 100 * 1024;
 const CONNECTIONS = 16;
 const KEYS = 2000;
 const RUNS = 3;
 
-export async function benchMediumValues(): Promise<object[]> {
-  const bundle = await copyBundle();
-  process.once("exit", bundle.remove);
-  const network = await onLoopback(3);
-  const systems: System[] = [{ name: "Quorate", network, members: await startReplicas(network, bundle) }];
-  try {
-    if (spawnSync("redis-server", ["--version"]).status === 0) systems.push(await startRedis());
+export function benchMediumValues(): Promise<object[]> {
+  return inScope(async () => {
+    const systems = [await startQuorate(), ...(redisVersion() === undefined ? [] : [await startOneRedis()])];
     // Write every key first, so that the measured writes replace values.
     for (const system of systems) await writeAll(system);
     const runs = systems.map((): Run[] => []);
     for (let run = 0; run < RUNS; run++)
       for (const [at, system] of systems.entries()) runs[at]!.push(await writeAll(system));
-    return systems.map(({ name }, at) => ({
-      "SET of 100 KiB": name,
+    return systems.map((_, at) => ({
+      "SET of 100 KiB": at === 0 ? "Quorate" : "Redis",
       "writes/s": Math.round(medianOf(runs[at]!.map(({ perSecond }) => perSecond))),
       "CPU µs/write": Math.round(medianOf(runs[at]!.map(({ cpu }) => cpu))),
     }));
-  } finally {
-    await Promise.all(systems.map(({ members }) => members.close()));
-  }
+  });
 }
 
 interface Run {
@@ -45,7 +37,7 @@ interface Run {
 }
 
 /** Writes a value of 100 KiB to each key of the benchmark, and returns the write rate and the CPU time per write. */
-export async function writeAll({ members, network }: System): Promise<Run> {
+export async function writeAll({ members, network }: Running): Promise<Run> {
   const count = network.members.length;
   const value = randomBytes(VALUE_BYTES);
   const clients = Array.from({ length: CONNECTIONS }, (_, at) => new Redis(network.members[at % count]!.redis));

@@ -12,9 +12,13 @@ export interface LoadOptions {
   readonly operation: "write" | "read" | "insert";
   readonly warmUpMs: number;
   readonly ms: number;
+  /** The load ends early when this many commands are answered. */
+  readonly countMax?: number;
 }
 
 export interface LoadResult {
+  /** The number of answered commands, including those of the warm-up. */
+  readonly count: number;
   readonly perSecond: number;
   /** The median latency in milliseconds. */
   readonly median: number;

@@ -1,19 +1,7 @@
 // Applies commands to a state machine and measures the CPU time of this process. Wall-clock time would include other load of
 // the machine.
 import { type AppliedCommit, encodeCommand } from "@quorate/core";
-import {
-  createMachine,
-  type Entry,
-  type Machine,
-  MemoryStore,
-  type Module,
-  POSTPONED,
-  type Range,
-  RESUME,
-  type Reply,
-  type Store,
-  type Write,
-} from "@quorate/machine";
+import { createMachine, type Machine, type Module, POSTPONED, RESUME, type Reply, type Store } from "@quorate/machine";
 import { redisModule } from "@quorate/redis/module";
 
 export type Words = readonly string[];
@@ -113,48 +101,3 @@ function encode(words: Words): Uint8Array {
     clientSignature: undefined,
   });
 }
-
-/**
- * An in-memory store that counts the entries that commands read and write. Unlike times, these counts are the same on every host.
- */
-export class CountingStore extends MemoryStore {
-  reads = 0;
-  writes = 0;
-  /** The total size of the written keys and values. */
-  bytes = 0;
-
-  override get(key: string): string | undefined {
-    this.reads++;
-    return super.get(key);
-  }
-
-  override range(range: Range): Entry[] {
-    const entries = super.range(range);
-    this.reads += Math.max(1, entries.length);
-    return entries;
-  }
-
-  override commit(index: number, writes: readonly Write[]): void {
-    this.writes += writes.length;
-    for (const [key, value] of writes) this.bytes += key.length + (value?.length ?? 0);
-    super.commit(index, writes);
-  }
-
-  reset(): void {
-    this.reads = 0;
-    this.writes = 0;
-    this.bytes = 0;
-  }
-}
-
-const VALUE = "v".repeat(64);
-
-/** For each Redis data type, a function that returns the command that creates a key of this type. */
-export const NEW_KEYS: Readonly<Record<string, (key: string) => Words>> = {
-  string: (key) => ["SET", key, VALUE],
-  counter: (key) => ["INCR", key],
-  list: (key) => ["RPUSH", key, VALUE],
-  hash: (key) => ["HSET", key, "field", VALUE],
-  set: (key) => ["SADD", key, VALUE],
-  "sorted set": (key) => ["ZADD", key, "1", VALUE],
-};

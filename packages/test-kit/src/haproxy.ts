@@ -1,5 +1,5 @@
 // HAProxy with the configuration of docs/redis.md, in front of the replicas of a cluster.
-import { type ChildProcess, spawnSync } from "node:child_process";
+import { spawnSync } from "node:child_process";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { freePorts, RespClient, startProcess, temporaryDirectory, waitUntil } from "./index.ts";
@@ -13,13 +13,6 @@ export const hasHaproxy: boolean = spawnSync("haproxy", ["-v"]).status === 0;
 
 /** Starts HAProxy in front of the cluster. Resolves with the port for clients once HAProxy has found a replica. */
 export async function startHaproxy(cluster: ProcessCluster, fixedPort?: number): Promise<number> {
-  return (await startHaproxyProcess(cluster, fixedPort)).port;
-}
-
-export async function startHaproxyProcess(
-  cluster: ProcessCluster,
-  fixedPort?: number,
-): Promise<{ readonly port: number; readonly process: ChildProcess }> {
   const [, documented = ""] = BLOCK.exec(readFileSync(PAGE, "utf8")) ?? [];
   const port = fixedPort ?? (await freePorts(1))[0]!;
   const servers = Array.from(
@@ -32,12 +25,12 @@ export async function startHaproxyProcess(
     path,
     documented.replace("127.0.0.1:6379", `127.0.0.1:${port}`).replace(first, servers.join("")).replaceAll(SERVER, ""),
   );
-  const child = startProcess(["haproxy", "-db", "-f", path]);
+  startProcess(["haproxy", "-db", "-f", path]);
   await waitUntil(async () => {
     const client = await RespClient.connect(port).catch(() => undefined);
     const reply = await client?.run("PING").catch(() => undefined);
     client?.close();
     return reply === "PONG";
   }, "HAProxy");
-  return { port, process: child };
+  return port;
 }

@@ -1,0 +1,63 @@
+// The time in which a killed member serves again, and the memory of a member, compared with etcd and Redis.
+import { readFileSync } from "node:fs";
+import { etcd } from "../../services/etcd/test/programs/tools.ts";
+import { startEtcd } from "../cluster/etcd.ts";
+import { now, pause } from "../cluster/load/clock.ts";
+import { medianOf } from "../cluster/median.ts";
+import { runLoad } from "./compare.ts";
+import type { LoadOptions } from "./messages.ts";
+import { pidsOf, type Running, startOneRedis, startQuorate, startSystem } from "./systems.ts";
+import { inScope } from "./turns.ts";
+
+const KEYS = 250_000;
+const FILLING_MS_MAX = 600_000;
+/** The idle time before the first kill, in which each system writes what it holds only in memory. */
+const REST_MS = 10_000;
+
+interface Candidate {
+  readonly name: string;
+  readonly protocol: LoadOptions["protocol"];
+  start(): Promise<Running>;
+}
+
+const CANDIDATES: readonly Candidate[] = [
+  { name: "Quorate", protocol: "redis", start: () => startQuorate() },
+  { name: "etcd", protocol: "etcd", start: () => startSystem(3, (network) => startEtcd(network, etcd())) },
+  { name: "Redis", protocol: "redis", start: startOneRedis },
+];
+
+export async function benchRestart(runs: number): Promise<object[]> {
+  const rows: object[] = [];
+  for (const candidate of CANDIDATES) rows.push(await inScope(() => rowOf(candidate, runs)));
+  return rows;
+}
+
+async function rowOf({ name, protocol, start }: Candidate, runs: number): Promise<object> {
+  const system = await start();
+  const { members, network } = system;
+  const targets = network.members.map(({ http, redis }) => (protocol === "redis" ? redis : http));
+  const load = { protocol, targets, connections: 64, pipeline: 16, operation: "insert" } as const;
+  const { count } = await runLoad({ ...load, warmUpMs: 0, ms: FILLING_MS_MAX, countMax: KEYS });
+  if (count < KEYS) throw new Error(`${name} has taken only ${count} of ${KEYS} keys in ${FILLING_MS_MAX} ms`);
+  const memoryMib = Math.max(...pidsOf(system).map(ownMemoryMib));
+  await pause(REST_MS);
+  const times: number[] = [];
+  for (let run = 0; run < runs; run++) {
+    const index = run % targets.length;
+    await members.kill(index);
+    const began = now();
+    await members.restart(index);
+    times.push(Math.round(now() - began));
+  }
+  return {
+    system: name,
+    "serves again after, ms": medianOf(times),
+    "in the worst run": Math.max(...times),
+    "memory of one process, MiB": memoryMib,
+  };
+}
+
+/** Returns the resident memory of a process without its mapped files, which belong to the page cache. */
+function ownMemoryMib(pid: number): number {
+  return Math.round(Number(/^RssAnon:\s*(\d+)/m.exec(readFileSync(`/proc/${pid}/status`, "utf8"))![1]) / 1024);
+}
