@@ -41,6 +41,11 @@ function diagnosisOf({ owner, reason, state }: FeedInfo): string | undefined {
       "A client has written to the stream, so later changes are missing. Restart the feed.",
       "有客户端写入了它的流，因此之后的变更没有记录。请重启此变更流。",
     );
+  if (reason === "suspended")
+    return t(
+      "The work of this feed has failed, so later changes are missing. Ask an administrator to run WORK.LIST and WORK.RETRY.",
+      "此变更流的后台工作失败了，因此之后的变更没有记录。请让管理员运行 WORK.LIST 和 WORK.RETRY。",
+    );
   if (state === "full")
     return t(
       "Writes to the prefix fail with FEEDFULL. Let the reader trim the stream, or delete the feed.",

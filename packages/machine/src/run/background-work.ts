@@ -30,10 +30,13 @@ const FIRST_EXPIRY_STEPS = 1600;
 const NONE: readonly Source[] = [];
 const CHANGE_RECORDS_PER_STEP = 1024;
 /**
- * The most words that a module gets at a time, unless one change record has more. A feed allocates about 300 bytes for each word,
- * and the sum must fit into the lowest allowed allocation limit.
+ * The most bytes of change records that a module gets at a time, unless one record has more. If a delivery exceeded a limit, the
+ * feed would lose acknowledged changes. So this size stays far below the lowest allowed allocation limit: a feed allocates about
+ * four times as much, and also reads the old entries that the new ones replace.
  */
-const CHANGE_RECORD_WORDS_PER_STEP = 512 * 1024;
+const CHANGE_RECORD_BYTES_PER_STEP = 4 * 1024 * 1024;
+/** The bytes that each word counts in addition, because a feed allocates as much for a word as for this many bytes. */
+const WORD_BYTES = 75;
 /**
  * The name under which reports and the list of suspended (failed) work show one kind of background work: passing the key changes
  * of a commit to the module that records them, for example in a feed.
@@ -171,9 +174,11 @@ export function* deliverChangeRecords(context: KernelContext): Steps {
 /** Returns the position after the last change record that is passed to a module together with the record at `from`. */
 function endOfStep(changeRecords: readonly ChangeRecord[], from: number): number {
   const end = Math.min(changeRecords.length, from + CHANGE_RECORDS_PER_STEP);
+  const bytesBefore = changeRecords[from - 1]?.total ?? 0;
   for (let at = from, words = 0; at < end; at++) {
-    words += changeRecords[at]!.wordCount;
-    if (words > CHANGE_RECORD_WORDS_PER_STEP && at > from) return at;
+    const { total, wordCount } = changeRecords[at]!;
+    words += wordCount;
+    if (total - bytesBefore + WORD_BYTES * words > CHANGE_RECORD_BYTES_PER_STEP && at > from) return at;
   }
   return end;
 }

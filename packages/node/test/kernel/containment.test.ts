@@ -156,10 +156,12 @@ it("a module whose hook has failed refuses writes and answers reads, until a ret
   expect(height()).toContain("0x2");
 });
 
-it("a feed that has lost its change records starts again with all keys after a retry", () => {
+it("a feed that has lost its change records is stopped, and starts again with all keys after a retry", () => {
   const { world } = runWithFault("change-records", BACKGROUND_LOADS["change-records"]!, 1);
+  expect(world.read("eve", "FEED.INFO", "changes")).toMatch(/"stopped".*"suspended"/s);
   world.must("root", "WORK.RETRY 1");
   world.passDeadlines(1000);
+  expect(world.read("eve", "FEED.INFO", "changes")).toContain('"following"');
   const entries = world.read(
     "eve",
     "XRANGE",

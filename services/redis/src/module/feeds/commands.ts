@@ -144,8 +144,10 @@ function stateOf(context: CommandContext, capture: DerivedIndex): string {
   return fullness(context, capture) >= COPY_SHARE ? "waiting" : "copying";
 }
 
-const stopOf = (context: CommandContext, capture: DerivedIndex): string =>
-  feedOf(capture).stop || (isPermitted(context, capture) ? "" : "permission");
+function stopOf(context: CommandContext, capture: DerivedIndex): string {
+  if (context.derivedIndexes.isSuspended(capture)) return "suspended";
+  return feedOf(capture).stop || (isPermitted(context, capture) ? "" : "permission");
+}
 
 function infoOf(context: CommandContext, capture: DerivedIndex): Reply {
   const feed = feedOf(capture);

@@ -61,8 +61,8 @@ const SMALL_KEY_BYTES = 8192;
 const DEFERRED_BYTES_MAX = 4096;
 const DEFERRED_KEY_BYTES = 64;
 /**
- * The maximum number of bytes by which a feed's stream shrinks at a time after its size limit was lowered. Trimming has to read
- * the removed entries, so the work is spread over several commits.
+ * The number of bytes by which a feed's stream shrinks at a time, for example after its size limit was lowered, or when small
+ * entries replace large ones. Trimming has to read the removed entries, so the work is spread over several deliveries.
  */
 const SHRINK_BYTES_MAX = 4 * 1024 * 1024;
 const START: Copy = { next: u48(0), part: undefined };
@@ -323,11 +323,11 @@ function onChangeRecords(
     if (words[0] === RESET) lastReset = `${time}-${count}`;
   }
   if (!feed.refuses) {
-    const capacity = Math.max(context.derivedIndexes.outputBytesMax(capture), bytesBefore - SHRINK_BYTES_MAX);
+    const capacity = context.derivedIndexes.outputBytesMax(capture);
     // The last entry may exceed only the feed's own limit.
-    stream.trimWhile(
-      (length, bytes) => length > feed.lengthMax || bytes > capacity || (length > 1 && bytes > feed.bytesMax),
-    );
+    const isTooLarge = (length: number, bytes: number): boolean =>
+      length > feed.lengthMax || bytes > capacity || (length > 1 && bytes > feed.bytesMax);
+    stream.trimWhile((length, bytes) => bytes > bytesBefore - SHRINK_BYTES_MAX && isTooLarge(length, bytes));
   }
   stream.save(context, key, "xadd");
   context.derivedIndexes.exempt(capture, stream.bytes);

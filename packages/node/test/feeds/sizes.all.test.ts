@@ -1,0 +1,80 @@
+// The end of a commit appends the changes to their feeds. That work cannot be refused, because the writes are already final. If it
+// exceeded a limit, the feed would be suspended and lose them. These tests use the largest sizes under the lowest allocation limit.
+import { ALLOCATED_BYTES_MIN } from "@quorate/core";
+import { SEED, scaled } from "@quorate/test-kit";
+import { expect, it } from "vitest";
+import { Chance } from "../../../../services/redis/test/module/compare/chance.ts";
+import type { Words } from "../../../../services/redis/test/module/compare/compare.ts";
+import { FeedDriver } from "./copy.ts";
+
+const MIB = 2 ** 20;
+const TIMEOUT_MS = 600_000;
+
+const newDriver = (): FeedDriver => new FeedDriver({ config: { allocatedBytesPerCommand: ALLOCATED_BYTES_MIN } });
+const smallWrites = (count: number): Words => [
+  "MSET",
+  ...Array.from({ length: count }, (_, at) => [`in:${at}`, "v"]).flat(),
+];
+const wideEntry = (key: string, words: number): Words => ["XADD", key, "*", ...Array<string>(words).fill("")];
+/** Returns Lua code that renames the key `prefix0` to `prefix1` and back, so that a feed records its whole value each time. */
+const renames = (prefix: string, count: number): string =>
+  `for i = 1, ${count} do redis.call('RENAME', '${prefix}' .. (i + 1) % 2, '${prefix}' .. i % 2) end `;
+
+it("a feed returns to its length limit when small entries replace large ones", { timeout: TIMEOUT_MS }, () => {
+  const [driver, length] = [newDriver(), 200];
+  driver.cli(`FEED.CREATE f PREFIX in: MAXLEN ${length}`);
+  for (let at = 0; at < length; at++) driver.run("SET", "in:large", "x".repeat(MIB));
+  driver.run(...smallWrites(length));
+  expect(driver.info("f", "state")).toBe("following");
+  for (let at = 0; at < length / 4; at++) driver.cli("SET in:small v");
+  expect([driver.info("f", "length"), driver.info("f", "entries")]).toEqual([length, 2 + 2.25 * length]);
+});
+
+it("a feed gets all changes of a script that records many words and many bytes", { timeout: TIMEOUT_MS }, () => {
+  const [driver, wide, large] = [newDriver(), 15, 9];
+  driver.run("SET", "in:large0", "x".repeat(8 * MIB));
+  driver.run(...wideEntry("in:wide0", 20_000));
+  driver.cli("FEED.CREATE f PREFIX in: WHENFULL REFUSE");
+  while (driver.info("f", "state") === "copying") driver.commit([]);
+  const before = driver.info("f", "entries") as number;
+  expect(driver.cli(`EVAL "${renames("in:wide", wide)}${renames("in:large", large)}" 0`)).toBe("(nil)");
+  // The rename of a stream adds DEL, XADD and XSETID, and that of a string DEL and SET.
+  expect([driver.info("f", "state"), driver.info("f", "entries")]).toEqual([
+    "following",
+    before + 3 * wide + 2 * large,
+  ]);
+});
+
+/** Returns the commits of one phase, which adds either many small entries, large entries, wide entries, or a mixture. */
+function phase(chance: Chance): readonly (readonly Words[])[] {
+  const large = (): Words => ["SET", "in:large0", "x".repeat(chance.pick([MIB, 3 * MIB, 8 * MIB]))];
+  const wide = (): Words => wideEntry("in:wide0", chance.pick([2000, 20_000, 200_000]));
+  const script = (): Words => [
+    "EVAL",
+    renames("in:wide", 2 * chance.below(9)) + renames("in:large", 2 * chance.below(6)),
+    "0",
+  ];
+  const same = (count: number, words: Words): readonly Words[][] => Array.from({ length: count }, () => [words]);
+  return chance.pick<() => readonly (readonly Words[])[]>([
+    () => same(chance.between(1, 20), smallWrites(chance.pick([200, 10_000]))),
+    () => same(chance.between(1, 40), large()),
+    () => [[["DEL", "in:wide0"], wide(), large()], chance.some(1, 3, script)],
+    () => [chance.some(2, 6, () => chance.pick([large, wide, () => smallWrites(2000)])())],
+    () => [[chance.pick([["FEED.RESTART", "f"], ["FLUSHDB"], ["XTRIM", "quorate:feed:f", "MAXLEN", "0"]])]],
+  ])();
+}
+
+it.each(Array.from({ length: scaled({ small: 1, all: 1, long: 40 }) }, (_, at) => SEED + at))(
+  "no sequence of large, wide and small changes suspends a feed, in seed %i",
+  { timeout: TIMEOUT_MS },
+  (seed) => {
+    const [chance, driver] = [new Chance(seed), newDriver()];
+    const limits = `MAXLEN ${chance.pick([40, 200, 1_000_000])} MAXBYTES ${chance.pick([10 * MIB, 256 * MIB])}`;
+    driver.cli(`FEED.CREATE f PREFIX in: ${limits} WHENFULL ${chance.pick(["TRIM", "TRIM", "REFUSE"])}`);
+    if (chance.once(3)) driver.cli("SYNC.OPEN 1");
+    for (let left = scaled({ small: 4, all: 4, long: 8 }); left > 0; left--) {
+      for (const commands of phase(chance)) driver.commit(commands);
+      expect(driver.cli("WORK.LIST")).toBe("(empty array)");
+    }
+  },
+);
