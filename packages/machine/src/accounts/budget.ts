@@ -43,6 +43,11 @@ const RECORD_BYTES = 256;
  * Beyond this limit, commands that store further data are postponed to a later commit, because the memory would not suffice.
  */
 const OVERDRAFT = 2;
+/**
+ * Background work cannot be refused, and may have to read and copy several of the largest elements, each of which is as large as a
+ * command. So in a cluster with larger commands than the default, its limits grow by this many times the difference.
+ */
+const BACKGROUND_ELEMENTS = 8;
 /** The fixed steps for writing a record. They also pay for hashing and storing it. */
 export const WRITE_STEPS = 12;
 const REWRITE_STEPS = 3;
@@ -520,11 +525,28 @@ export class Budget implements Meter {
     let bytes = this.#config.allocatedBytesPerCommand;
     // The units inside a command share its heap. Hooks finish what the commands of their commit have begun.
     if (outer.budgetClass !== "background") bytes = Math.max(0, outer.tally!.bytesLeft);
-    else if (budgetClass === "background") bytes = Math.min(ALLOCATION_MAX, bytes + commitBudget.allocatedBytes);
+    else if (budgetClass === "background")
+      bytes = Math.min(ALLOCATION_MAX, bytes + this.#backgroundBytes + commitBudget.allocatedBytes);
     // The records of a commit stay in the heap until its end. A command that needs their memory is postponed.
     else if (budgetClass === "query" || !meter.isWhole)
       bytes = Math.max(Math.floor(ALLOCATION_SHARE_MIN * bytes), bytes - commitBudget.usedBytes);
     this.#beginTally(meter, bytes);
+  }
+
+  /** The bytes that background work may read, write and allocate in addition, because the cluster allows large values. */
+  get #backgroundBytes(): number {
+    return BACKGROUND_ELEMENTS * Math.max(0, this.#config.commandBytesMax - DEFAULT_CONFIG.commandBytesMax);
+  }
+
+  /** Calls `run`, whose background work may allocate `bytes` more than usual. The work must hold an input that needs them. */
+  withAllocation(bytes: number, run: () => void): void {
+    const { commitBudget } = this.#unit;
+    commitBudget.allocatedBytes += bytes;
+    try {
+      run();
+    } finally {
+      commitBudget.allocatedBytes -= bytes;
+    }
   }
 
   #beginTally(meter: UnitBudget, bytes: number): void {
@@ -576,8 +598,8 @@ export class Budget implements Meter {
     const config = this.#config;
     const { budgetClass, commitBudget, limit } = meter;
     if (budgetClass === "background") {
-      const bytes =
-        Math.max(config.recordBytesPerCommand, DEFAULT_CONFIG.recordBytesPerCommand) + commitBudget.usedBytes;
+      const recordBytes = Math.max(config.recordBytesPerCommand, DEFAULT_CONFIG.recordBytesPerCommand);
+      const bytes = recordBytes + this.#backgroundBytes + commitBudget.usedBytes;
       meter.give(limit.steps + commitBudget.usedSteps, bytes, bytes, 0);
       return;
     }

@@ -29,14 +29,11 @@ const TURN_STEPS = 100;
 const FIRST_EXPIRY_STEPS = 1600;
 const NONE: readonly Source[] = [];
 const CHANGE_RECORDS_PER_STEP = 1024;
-/**
- * The most bytes of change records that a module gets at a time, unless one record has more. If a delivery exceeded a limit, the
- * feed would lose acknowledged changes. So this size stays far below the lowest allowed allocation limit: a feed allocates about
- * four times as much, and also reads the old entries that the new ones replace.
- */
-const CHANGE_RECORD_BYTES_PER_STEP = 4 * 1024 * 1024;
-/** The bytes that each word counts in addition, because a feed allocates as much for a word as for this many bytes. */
-const WORD_BYTES = 75;
+/** The most memory that the delivery of several change records to a module may need. A larger record is delivered alone. */
+const DELIVERY_BYTES_MAX = 16 * 1024 * 1024;
+/** The memory that a feed allocates to store one byte of a change record, and in addition for each word. */
+const DELIVERY_BYTES_PER_BYTE = 4;
+const DELIVERY_BYTES_PER_WORD = 300;
 /**
  * The name under which reports and the list of suspended (failed) work show one kind of background work: passing the key changes
  * of a commit to the module that records them, for example in a feed.
@@ -142,45 +139,52 @@ export function garbageSources(context: KernelContext): readonly Source[] {
 /**
  * Passes the key changes that feeds have recorded in this commit to their modules. The changes of a feed that was dropped, or is
  * suspended after a failure, are lost.
+ *
+ * The changes are final, so no legal input may make a delivery exceed a limit. Each delivery therefore gets the memory for its
+ * records on top of the usual limit. That limit remains for the old entries that the feed reads, which are a few MiB and a few
+ * elements of the largest size.
  */
 export function* deliverChangeRecords(context: KernelContext): Steps {
-  const { commands } = context;
+  const { budget, commands } = context;
   const changeRecordsById = context.derivedIndexes.takeChangeRecords();
   for (const { database, id } of context.databases.derivedIndexesWhere((each) => changeRecordsById.has(each.id))) {
     const changeRecords = changeRecordsById.get(id)!;
-    for (let from = 0, to = 0; from < changeRecords.length; from = to) {
-      to = endOfStep(changeRecords, from);
+    for (let from = 0; from < changeRecords.length; ) {
+      const { bytes, to } = nextDelivery(changeRecords, from);
+      const delivered = changeRecords.slice(from, to);
+      const deliver = (): void => {
+        const capture = context.derivedIndexes.all.find((each) => each.id === id)!;
+        moduleOfDerivedIndex(commands, capture).captures!.onChangeRecords(
+          context,
+          capture,
+          delivered,
+          changeRecords[to],
+        );
+        // New records would wait in memory for the next commit, so a replica that restarts would lose them.
+        if (context.derivedIndexes.changeRecordCount > 0) throw errors.capturedOutput();
+      };
       // The commands that emitted the change records have paid for them.
-      run(context, SUBJECTS.derivedIndex(id), {
-        kind: CHANGE_RECORDS,
-        database,
-        run() {
-          const capture = context.derivedIndexes.all.find((each) => each.id === id)!;
-          moduleOfDerivedIndex(commands, capture).captures!.onChangeRecords(
-            context,
-            capture,
-            changeRecords.slice(from, to),
-            changeRecords[to],
-          );
-          // New records would wait in memory for the next commit, so a replica that restarts would lose them.
-          if (context.derivedIndexes.changeRecordCount > 0) throw errors.capturedOutput();
-        },
-      });
+      budget.withAllocation(bytes, () =>
+        run(context, SUBJECTS.derivedIndex(id), { kind: CHANGE_RECORDS, database, run: deliver }),
+      );
+      from = to;
       yield;
     }
   }
 }
 
-/** Returns the position after the last change record that is passed to a module together with the record at `from`. */
-function endOfStep(changeRecords: readonly ChangeRecord[], from: number): number {
+/** Returns the end of the change records that a module gets together with the one at `from`, and the memory that they need. */
+function nextDelivery(changeRecords: readonly ChangeRecord[], from: number): { to: number; bytes: number } {
   const end = Math.min(changeRecords.length, from + CHANGE_RECORDS_PER_STEP);
-  const bytesBefore = changeRecords[from - 1]?.total ?? 0;
-  for (let at = from, words = 0; at < end; at++) {
-    const { total, wordCount } = changeRecords[at]!;
-    words += wordCount;
-    if (total - bytesBefore + WORD_BYTES * words > CHANGE_RECORD_BYTES_PER_STEP && at > from) return at;
+  let [to, bytes] = [from, 0];
+  for (; to < end; to++) {
+    const { total, wordCount } = changeRecords[to]!;
+    const size = total - (to === 0 ? 0 : changeRecords[to - 1]!.total);
+    const needed = DELIVERY_BYTES_PER_BYTE * size + DELIVERY_BYTES_PER_WORD * wordCount;
+    if (to > from && bytes + needed > DELIVERY_BYTES_MAX) break;
+    bytes += needed;
   }
-  return end;
+  return { to, bytes };
 }
 
 /** Adds the reads of a commit to the usage statistics of their keys, for eviction. */

@@ -159,6 +159,7 @@ it("a module whose hook has failed refuses writes and answers reads, until a ret
 it("a feed that has lost its change records is stopped, and starts again with all keys after a retry", () => {
   const { world } = runWithFault("change-records", BACKGROUND_LOADS["change-records"]!, 1);
   expect(world.read("eve", "FEED.INFO", "changes")).toMatch(/"stopped".*"suspended"/s);
+  expect(world.as("eve", "FEED.RESTART changes")).toContain("WORK.RETRY");
   world.must("root", "WORK.RETRY 1");
   world.passDeadlines(1000);
   expect(world.read("eve", "FEED.INFO", "changes")).toContain('"following"');
@@ -170,6 +171,17 @@ it("a feed that has lost its change records is stopped, and starts again with al
     "+",
   );
   expect(entries).toMatch(/RESET.*"k\d".*"k\d".*READY/s);
+});
+
+it("a replica of Redis gets an error while its feed is suspended", () => {
+  const replies: string[] = [];
+  // The reader asks at once, because its lease ends while `runWithFault` lets the time pass.
+  const arm = (world: World): void => {
+    for (const line of ["SYNC.OPEN 1", "SET k 1", "SYNC.READ 1 0", "SYNC.OPEN 2"]) replies.push(world.as("root", line));
+  };
+  runWithFault("change-records", { arm }, 1);
+  const refusal = expect.stringContaining("WORK.RETRY");
+  expect(replies).toEqual(["OK", "OK", refusal, refusal]);
 });
 
 it("an administrator drops a suspended timer together with its record", () => {

@@ -219,6 +219,7 @@ const WORDS = {
   syncReaders: "ERR the cluster serves at most {0} replicas of Redis, each under a name of 1 to 40 hexadecimal digits",
   noSyncReader: "ERR this reader has ended; send PSYNC again",
   syncGap: "ERR a change was too large to send, databases were swapped, or the reader is too slow; send PSYNC again",
+  feedSuspended: "ERR the work of this feed has failed; an administrator must run WORK.LIST and WORK.RETRY",
   feedName: "ERR the name of a feed has 1 to 64 letters, digits, dots, dashes and underscores",
   feedPrefix: "ERR a feed needs one PREFIX of at most {0} bytes; an empty prefix covers all keys",
   feedLimit: "ERR MAXLEN must be from 10 to 2^40, and MAXBYTES from 10000 to 2^40",

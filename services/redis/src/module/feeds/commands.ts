@@ -233,6 +233,7 @@ export const feedCommands: CommandFamily = {
       examples: [CREATE, { run: "FEED.RESTART users", reply: "OK" }],
       run(context, [name]) {
         const capture = existing(context, "feed.restart", name!, "write");
+        if (context.derivedIndexes.isSuspended(capture)) throw errors.feedSuspended();
         updateFeed(context, capture, ownership(context, capture, feedOf(capture).refuses));
         removeStream(context, capture);
         return start(context, capture);

@@ -324,10 +324,12 @@ function onChangeRecords(
   }
   if (!feed.refuses) {
     const capacity = context.derivedIndexes.outputBytesMax(capture);
-    // The last entry may exceed only the feed's own limit.
-    const isTooLarge = (length: number, bytes: number): boolean =>
-      length > feed.lengthMax || bytes > capacity || (length > 1 && bytes > feed.bytesMax);
-    stream.trimWhile((length, bytes) => bytes > bytesBefore - SHRINK_BYTES_MAX && isTooLarge(length, bytes));
+    const mayShrink = (bytes: number): boolean => bytes > bytesBefore - SHRINK_BYTES_MAX;
+    // The feed's own size limit never changes, so it removes about as many bytes as were added. The last entry may exceed it.
+    stream.trimWhile(
+      (length, bytes) =>
+        (length > 1 && bytes > feed.bytesMax) || (mayShrink(bytes) && (length > feed.lengthMax || bytes > capacity)),
+    );
   }
   stream.save(context, key, "xadd");
   context.derivedIndexes.exempt(capture, stream.bytes);

@@ -252,11 +252,18 @@ function hold(context: CommandContext, reader: ByteString, offset: number): void
   context.derivedIndexes.keep(capture, pack({ ...state, start: Math.max(state.start, needed) }));
 }
 
+/** Throws if the feed is suspended, because a reader would miss changes without noticing. Database 0 must be selected. */
+function checkRunning(context: CommandContext): void {
+  const capture = captureOf(context);
+  if (capture !== undefined && context.derivedIndexes.isSuspended(capture)) throw errors.feedSuspended();
+}
+
 function open(context: CommandContext, reader: ByteString): void {
   const { databases, derivedIndexes } = context;
   // The reader may be the source of the import. It would replace its data by an incomplete copy, and send each change back.
   if (!context.keys.isExpiring) throw errors.syncInImportMode();
   if (!READER.test(reader) || readersOf(context).length >= READERS_MAX) throw errors.syncReaders(READERS_MAX);
+  checkRunning(context);
   // The key of the output never exists. A capture needs one to be passive.
   const output = { key: FEED_KEYS, bytes: 0 };
   for (
@@ -291,6 +298,7 @@ export const syncLease: DeadlineKind = {
 
 function read(context: CommandContext, reader: ByteString, offset: number): Reply {
   existing(context, reader);
+  checkRunning(context);
   const { feed, start, end } = stateOf(captureOf(context)!);
   if (offset < start) throw errors.syncGap();
   const range = { from: bytesPrefix(feed) + u48(offset), to: bytesPrefix(feed + 1), limit: 256, bytesMax: CHUNK_BYTES };
