@@ -282,7 +282,7 @@ it.each(["RENAME quorate:feed:f0 copy", "RENAMENX quorate:feed:f0 copy", "MOVE q
     for (let at = 0; at < 100; at++)
       for (const each of [`RENAME a${at % 2} a${(at + 1) % 2}`, line.replace("copy", `copy${at}`)]) driver.cli(each);
     expect((driver.read("SETTING.GET", "memory-limit") as number[])[2]).toBeLessThan(6000);
-    expect(driver.cli(line)).toContain("use COPY");
+    expect(driver.cli(line)).toContain("cannot be renamed, moved or copied");
   },
 );
 

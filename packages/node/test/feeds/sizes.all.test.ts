@@ -1,7 +1,7 @@
 // The end of a commit appends the changes to their feeds. That work cannot be refused, because the writes are already final. If it
 // exceeded a limit, the feed would be suspended and lose them. These tests use the largest sizes under the lowest allocation limit.
 import { ALLOCATED_BYTES_MIN } from "@quorate/core";
-import { configOf } from "@quorate/machine";
+import { configOf, printReply } from "@quorate/machine";
 import { SEED, scaled } from "@quorate/test-kit";
 import { expect, it } from "vitest";
 import { Chance } from "../../../../services/redis/test/module/compare/chance.ts";
@@ -26,6 +26,12 @@ const wideEntry = (key: string, words: number, word = ""): Words => [
 /** Returns Lua code that renames the key `prefix0` to `prefix1` and back, so that a feed records its whole value each time. */
 const renames = (prefix: string, count: number): string =>
   `for i = 1, ${count} do redis.call('RENAME', '${prefix}' .. (i + 1) % 2, '${prefix}' .. i % 2) end `;
+
+/** The commands that would make a feed record its own entries. */
+const COPIES_OF_FEED: readonly Words[] = [
+  ["COPY", "quorate:feed:f", "in:copy", "REPLACE"],
+  ["EVAL", "return redis.call('RESTORE', 'in:copy', 0, redis.call('DUMP', 'quorate:feed:f'), 'REPLACE')", "0"],
+];
 
 it("a feed returns to its length limit when small entries replace large ones", { timeout: TIMEOUT_MS }, () => {
   const [driver, length] = [newDriver(), 200];
@@ -80,6 +86,27 @@ it("a feed copies the largest elements of a cluster with the largest values", { 
   expect([driver.info("f", "state"), driver.info("f", "entries")]).toEqual(["following", 7]);
 });
 
+it("the entries of a feed cannot return to its keys with twice their words", { timeout: TIMEOUT_MS }, () => {
+  const driver = new FeedDriver();
+  driver.cli("FEED.CREATE f PREFIX in: WHENFULL REFUSE");
+  driver.commit([wideEntry("in:wide", 270_000)]);
+  expect(COPIES_OF_FEED.map((words) => printReply(driver.run(...words)))).toEqual([
+    expect.stringContaining("cannot be renamed, moved or copied"),
+    expect.stringContaining("an entry of a stream may have at most"),
+  ]);
+});
+
+it("a feed trims a large stream that a user has put in the place of its own", { timeout: TIMEOUT_MS }, () => {
+  const driver = newDriver();
+  driver.cli("FEED.CREATE f PREFIX in: MAXBYTES 10000");
+  for (let at = 1; at <= 22; at++) driver.run("XADD", "large", `1-${at}`, "a", "x".repeat(8 * MIB));
+  driver.cli(`XSETID large ${driver.info("f", "last-id")}`);
+  driver.cli("RENAME large quorate:feed:f");
+  for (let at = 0; at < 22; at++) driver.cli("SET in:small v");
+  expect(driver.info("f", "state")).toBe("following");
+  expect(driver.info("f", "bytes")).toBeLessThanOrEqual(10_000);
+});
+
 /** Returns the commits of one phase, which adds either many small entries, large entries, wide entries, or a mixture. */
 function phase(chance: Chance, valueBytesMax: number): readonly (readonly Words[])[] {
   const value = (): string => "x".repeat(chance.pick([MIB, valueBytesMax / 2, valueBytesMax - 100]));
@@ -99,6 +126,7 @@ function phase(chance: Chance, valueBytesMax: number): readonly (readonly Words[
     same(Math.ceil((260 * MIB) / size), ["SET", "in:large0", "x".repeat(size)]);
   return chance.pick<() => readonly (readonly Words[])[]>([
     small,
+    () => [[wide()], ...same(4, chance.pick(COPIES_OF_FEED)).flatMap((commit) => [commit, [], []])],
     () => filling(chance.pick([MIB, valueBytesMax])),
     () => Array.from({ length: chance.between(1, 6) }, () => [large()]),
     () => [[["DEL", "in:wide0"]], [wide()], [large()], chance.some(1, 3, script)],

@@ -113,11 +113,15 @@ export const unixTimeOf = ({ aheadMs, membership }: CommandContext, at: Millis):
 export const streamOf = ({ name }: Pick<DerivedIndex, "name">): ByteString => FEED_KEYS + name;
 
 /**
- * Throws if `key` is the stream of a feed, which must not be renamed or moved. The feed would create its stream again, so
- * repeated moves could accumulate any amount of data. Memory limits and quotas would not prevent that, because they never refuse
- * a command that only moves a key.
+ * Throws if `key` is the stream of a feed, which must not be renamed, moved or copied.
+ *
+ * After a move, the feed would create its stream again, so repeated moves could accumulate any amount of data. Memory limits and
+ * quotas would not prevent that, because they never refuse a command that only moves a key.
+ *
+ * An entry of a feed has twice as many words as the command that it records. If a feed could record a copy of such a stream,
+ * repeated copies would double the words without a limit.
  */
-export function checkMovable({ derivedIndexes }: CommandContext, key: ByteString): void {
+export function checkNoFeedStream({ derivedIndexes }: CommandContext, key: ByteString): void {
   if (derivedIndexes.all.some((each) => isFeed(each) && streamOf(each) === key)) throw errors.feedStreamMoved(key);
 }
 

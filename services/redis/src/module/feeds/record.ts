@@ -304,6 +304,8 @@ function onChangeRecords(
   const collection = isOwn ? found! : keys.newCollection("stream");
   const stream = new Stream(collection, context.meter);
   const [bytesBefore, bytesMax] = [stream.bytes, bytesMaxOf(context, capture)];
+  // The stream can exceed the limit if a user has replaced it.
+  const wasInLimit = stream.length <= 1 || bytesBefore <= feed.bytesMax;
   const time = Math.max(feed.time, unixTimeOf(context, context.time));
   let { count, lastReset } = feed;
   for (let at = 0; at < changeRecords.length; at++) {
@@ -324,12 +326,13 @@ function onChangeRecords(
   }
   if (!feed.refuses) {
     const capacity = context.derivedIndexes.outputBytesMax(capture);
-    const mayShrink = (bytes: number): boolean => bytes > bytesBefore - SHRINK_BYTES_MAX;
-    // The feed's own size limit never changes, so it removes about as many bytes as were added. The last entry may exceed it.
-    stream.trimWhile(
-      (length, bytes) =>
-        (length > 1 && bytes > feed.bytesMax) || (mayShrink(bytes) && (length > feed.lengthMax || bytes > capacity)),
-    );
+    stream.trimWhile((length, bytes) => {
+      // The last entry may exceed only the feed's own limit.
+      const exceedsOwnLimit = length > 1 && bytes > feed.bytesMax;
+      // A stream that was within that limit returns to it at once, because it loses only about as many bytes as it has gained.
+      if (bytes <= bytesBefore - SHRINK_BYTES_MAX) return exceedsOwnLimit && wasInLimit;
+      return exceedsOwnLimit || length > feed.lengthMax || bytes > capacity;
+    });
   }
   stream.save(context, key, "xadd");
   context.derivedIndexes.exempt(capture, stream.bytes);

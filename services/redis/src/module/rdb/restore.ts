@@ -63,12 +63,21 @@ function checked(collection: Collection, size: number): Collection {
   return collection;
 }
 
-function newStream({ keys, meter }: CommandContext, parts: readonly Part[]): Collection {
+/** The words of XADD before the fields of its entry: the name, the key and the ID. */
+const XADD_WORDS = 3;
+
+function newStream({ config, keys, meter }: CommandContext, parts: readonly Part[]): Collection {
   const collection = keys.newCollection("stream");
   const stream = new Stream(collection, meter);
   let group: Group | undefined;
   for (const part of parts) {
-    if (part.kind === "entries") for (const { id, words } of part.entries) stream.append(id, words!);
+    if (part.kind === "entries")
+      for (const { id, words } of part.entries) {
+        // A feed records each entry as one XADD.
+        if (XADD_WORDS + words!.length > config.argumentsMax)
+          throw errors.entryTooWide(config.argumentsMax - XADD_WORDS);
+        stream.append(id, words!);
+      }
     else if (part.kind === "stream") {
       stream.lastId = part.lastId;
       stream.maxDeletedId = part.maxDeletedId;
