@@ -94,6 +94,8 @@ it("the entries of a feed cannot return to its keys with twice their words", { t
     expect.stringContaining("cannot be renamed, moved or copied"),
     expect.stringContaining("an entry of a stream may have at most"),
   ]);
+  for (const line of ["SWAPDB 0 1", "FEED.DROP f", "SWAPDB 0 1"]) driver.cli(line);
+  expect(driver.cli("RENAME quorate:feed:f in:copy")).toContain("cannot be renamed, moved or copied");
 });
 
 it("a feed trims a large stream that a user has put in the place of its own", { timeout: TIMEOUT_MS }, () => {

@@ -84,7 +84,7 @@ function renameKey(context: CommandContext, [key, target]: Arguments, careful: b
   if (entry === undefined) throw errors.noSuchKey();
   if (isLease(entry)) throw wrongType();
   if (key === target || (careful && keys.read(target!) !== undefined)) return integer(0);
-  checkNoFeedStream(context, key!);
+  checkNoFeedStream(key!);
   keys.rename(key!, entry, target!);
   return integer(1);
 }
@@ -132,7 +132,7 @@ export const keyCommands: CommandFamily = {
         if (source === target && database === current) throw errors.sameObject();
         const entry = keys.read(source!);
         if (entry === undefined) return integer(0);
-        checkNoFeedStream(context, source!);
+        checkNoFeedStream(source!);
         return context.databases.visit(database, () => {
           if (!replace && keys.read(target!) !== undefined) return integer(0);
           if (isLease(entry)) throw wrongType();
@@ -162,7 +162,7 @@ export const keyCommands: CommandFamily = {
         if (entry === undefined) return integer(0);
         if (isLease(entry)) throw wrongType();
         if (context.databases.visit(database, () => keys.read(key!)) !== undefined) return integer(0);
-        checkNoFeedStream(context, key!);
+        checkNoFeedStream(key!);
         const content = keys.detach(key!, entry, "move_from");
         context.databases.visit(database, () => keys.write(key!, content, "move_to"));
         return integer(1);

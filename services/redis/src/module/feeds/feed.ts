@@ -113,7 +113,8 @@ export const unixTimeOf = ({ aheadMs, membership }: CommandContext, at: Millis):
 export const streamOf = ({ name }: Pick<DerivedIndex, "name">): ByteString => FEED_KEYS + name;
 
 /**
- * Throws if `key` is the stream of a feed, which must not be renamed, moved or copied.
+ * Throws if `key` has the name of a feed's stream, which must not be renamed, moved or copied. The name decides, because SWAPDB
+ * can separate a stream from its feed.
  *
  * After a move, the feed would create its stream again, so repeated moves could accumulate any amount of data. Memory limits and
  * quotas would not prevent that, because they never refuse a command that only moves a key.
@@ -121,8 +122,8 @@ export const streamOf = ({ name }: Pick<DerivedIndex, "name">): ByteString => FE
  * An entry of a feed has twice as many words as the command that it records. If a feed could record a copy of such a stream,
  * repeated copies would double the words without a limit.
  */
-export function checkNoFeedStream({ derivedIndexes }: CommandContext, key: ByteString): void {
-  if (derivedIndexes.all.some((each) => isFeed(each) && streamOf(each) === key)) throw errors.feedStreamMoved(key);
+export function checkNoFeedStream(key: ByteString): void {
+  if (key.startsWith(FEED_KEYS)) throw errors.feedStreamMoved(key);
 }
 
 /** Returns the number of entries and the bytes of a feed's stream, without the entries that the current commit will add. */
