@@ -1,16 +1,13 @@
 // Runs the shell blocks of the guides for etcd, with the `etcd` and `etcdctl` of this machine.
 import { spawnSync } from "node:child_process";
 import { freeOffset, isFree, startProcess } from "@quorate/test-kit";
-import { expect, it, vi } from "vitest";
+import { expect, it } from "vitest";
 import { EXIT } from "../../src/cli/base/exit-code.ts";
 import { blocksOf, consoleExamples } from "./console-examples.ts";
 import { openShell, readPage, type Shell } from "./page-shell.ts";
 
 const START = "quorate start --config quorate.yaml";
 const hasEtcd = ["etcd", "etcdctl"].every((program) => spawnSync(program, ["--help"]).error === undefined);
-
-// The default times of etcdctl are too short for a busy machine.
-for (const kind of ["DIAL", "COMMAND"]) vi.stubEnv(`ETCDCTL_${kind}_TIMEOUT`, "120s");
 
 /**
  * Returns a free address for an etcd server. The test's shell reserves ports for five simulated hosts, and this function uses

@@ -12,6 +12,11 @@ const MACHINES = 5;
 export const HOST_NAMES: string = new URL("host-names.mjs", import.meta.url).href;
 /** Matches the address of a replica in a documentation page, either as `host:port` or as `host -p port` for `redis-cli`. */
 const ADDRESS = /(?:10\.0\.0\.(\d)|0\.0\.0\.0|127\.0\.0\.1)(:| -p )([789]00)1\b/g;
+/**
+ * Runs the next `etcdctl` on the path with longer timeouts, because the defaults are too short for a busy machine. It needs flags,
+ * because `etcdctl get` 3.4 ignores the variable `ETCDCTL_COMMAND_TIMEOUT`.
+ */
+const PATIENT_ETCDCTL = `#!/bin/sh\nPATH=\${PATH#*:}\nexec etcdctl --dial-timeout 120s --command-timeout 120s "$@"\n`;
 
 interface Place {
   /**
@@ -42,6 +47,7 @@ export async function openShell({ hasHostNames = false, program }: ShellOptions 
   const [directory, bin, offset] = [temporaryDirectory("page"), temporaryDirectory("bin"), await freeOffset(MACHINES)];
   const [node, entry] = program === undefined ? await quorateCommand() : [process.execPath, program];
   writeFileSync(join(bin, "quorate"), `#!/bin/sh\nexec "${node}" "${entry}" "$@"\n`, { mode: 0o755 });
+  writeFileSync(join(bin, "etcdctl"), PATIENT_ETCDCTL, { mode: 0o755 });
   /**
    * Returns the loopback port that stands in for a server on one of the documentation's example hosts. `base` is 7000 for Redis,
    * 8000 for HTTP, and 9000 for peers. `machine` is the number of the host.
