@@ -1,4 +1,4 @@
-// Tests the etcd client of `npm run bench -- failover-peer` with a scripted server, and with etcd if it is installed.
+// Tests the etcd client of `npm run bench -- failover` with a scripted server, and with etcd if it is installed.
 import { once } from "node:events";
 import { createServer, type Http2Server, type ServerHttp2Stream } from "node:http2";
 import type { AddressInfo, Socket } from "node:net";

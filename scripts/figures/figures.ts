@@ -1,5 +1,6 @@
 // Draws tables and plots from the files in docs/experiments. In a page, `<!-- table NAME -->` and `<!-- end -->` enclose the table
 // of that name. `<!-- table NAME | column | column -->` selects columns, and `<!-- origin NAME -->` says how the table was measured.
+// `<!-- summary LANGUAGE -->` is the table of a README, and `<!-- sizing cores -->` the calculated rates of performance.md.
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -12,7 +13,7 @@ type Row = Readonly<Record<string, unknown>>;
 
 const ROOT = fileURLToPath(new URL("../..", import.meta.url));
 const EXPERIMENTS = join(ROOT, "docs/experiments");
-const BLOCK = /(<!-- (table|origin|summary) (.+?) -->\n)[\s\S]*?(<!-- end -->)/g;
+const BLOCK = /(<!-- (table|origin|summary|sizing) (.+?) -->\n)[\s\S]*?(<!-- end -->)/g;
 
 /**
  * Regenerates the plots, and the tables in the Markdown pages, from the saved benchmark results. Returns the new text of each
@@ -23,11 +24,14 @@ export function figureFiles(): ReadonlyMap<string, string> {
   const draw = (kind: string, words: string): string => {
     const [name = "", ...columns] = words.split(" | ");
     if (kind === "summary") return summary(tables, name === "zh" ? 1 : 0);
+    if (kind === "sizing") return sizing(tables);
     if (kind === "origin") return `Measured with ${printOrigin(tables.experimentOf(name))}.`;
     const select = (row: Row): Row => Object.fromEntries(columns.map((column) => [column, cellOf(row, column)]));
     return printTable(columns.length === 0 ? tables.rows(name) : tables.rows(name).map(select));
   };
-  const paths = ["", "docs"].flatMap((folder) => readdirSync(join(ROOT, folder)).map((name) => join(folder, name)));
+  const paths = ["", "docs", "docs/reference"].flatMap((folder) =>
+    readdirSync(join(ROOT, folder)).map((name) => join(folder, name)),
+  );
   const pages = paths
     .filter((path) => path.endsWith(".md"))
     .map((path) => [path, readFileSync(join(ROOT, path), "utf8")] as const)
@@ -69,8 +73,9 @@ class Tables {
     return numberOf(cellOf(row, column))!;
   }
 
-  get etcd(): string {
-    return this.experimentOf("compare").notes.find((note) => /^etcd \d/.test(note))!;
+  /** Returns the name of a peer with its version, such as `etcd 3.7.4`. */
+  peer(name: string): string {
+    return this.experimentOf("rates").notes.find((note) => new RegExp(`^${name} v?\\d`).test(note))!;
   }
 }
 
@@ -80,15 +85,13 @@ function cellOf(row: Row, column: string): unknown {
 }
 
 function plots(tables: Tables): Readonly<Record<string, string>> {
-  const loads = tables.rows("compare").map(({ load }) => String(load));
-  const beside = (column: string) => [
-    { name: "Quorate", values: tables.column("compare", column) },
-    { name: tables.etcd, values: tables.column("compare", `etcd: ${column}`) },
-  ];
+  const loads = tables.rows("rates").map(({ load }) => String(load));
   const kill = (column: string): readonly number[] => tables.column("failover: kill", column);
   return {
-    rate: barChart("Commands per second", loads, beside("commands/s")),
-    latency: barChart("Median latency, ms", loads, beside("median ms")),
+    rate: barChart("Commands per second", loads, [
+      { name: "Quorate", values: tables.column("rates", "Quorate: per second") },
+      { name: tables.peer("etcd"), values: tables.column("rates", "etcd: per second") },
+    ]),
     failover: lineChart(
       "Acknowledged writes, % of the scheduled rate",
       "seconds after kill -9 of a replica; for etcd, of the leader",
@@ -96,55 +99,55 @@ function plots(tables: Tables): Readonly<Record<string, string>> {
       200,
       [
         { name: "Quorate", values: kill("Quorate, %") },
-        { name: tables.etcd, values: kill("etcd, %") },
+        { name: tables.peer("etcd"), values: kill("etcd, %") },
       ],
     ),
   };
+}
+
+/** Returns the table of the rates at which the busiest replica would use one core. */
+function sizing(tables: Tables): string {
+  const loads = [
+    ["`SET`, 64 connections", "rates", /^writes, 64 connections \d/],
+    ["`SET`, pipelined", "rates", /^writes, 64 connections ×/],
+    ["`GET`, 64 connections", "rates", /^reads, 64/],
+    ["etcd put", "etcd: rates", /^put/],
+    ["etcd range", "etcd: rates", /^range/],
+    ["BullMQ job", "jobs", /^50 /],
+    ["ERC-20 transfer, four members", "ledger", /^ERC-20 transfer 64/],
+  ] as const;
+  return printTable(
+    loads.map(([load, name, row]) => {
+      const cpu = tables.figure(name, row, name === "ledger" ? "CPU µs" : "Quorate: CPU µs");
+      return {
+        load,
+        "measured: CPU µs of one replica": cpu,
+        "calculated: per second": Number((1e6 / cpu).toPrecision(2)),
+      };
+    }),
+  );
 }
 
 interface SummaryRow {
   /** The label in English and in Chinese. */
   readonly labels: readonly [string, string];
   readonly protocol: string;
-  /** The figure of Quorate, and that of the peer if there is one. */
+  /** The figure of Quorate, and that of the peer. */
   readonly figures: readonly number[];
   readonly peer: string;
 }
 
+/** Returns the rows of the READMEs. They include the largest loss of the overview against etcd, and that against Redis. */
 function summaryRows(tables: Tables): readonly SummaryRow[] {
-  const { etcd } = tables;
-  const cells = (name: string, row: RegExp, ...columns: readonly string[]) =>
-    columns.map((column) => tables.figure(name, row, column));
-  const rate = (name: string, load: RegExp) => ({
+  const rates = (name: string, row: RegExp, peer: string, protocol = "Redis") => ({
+    protocol,
+    figures: ["Quorate", peer].map((system) => tables.figure(name, row, `${system}: per second`)),
+    peer: tables.peer(peer),
+  });
+  const afterKill = (column: string) => ({
     protocol: "Redis",
-    figures: cells(name, load, "commands/s", "etcd: commands/s"),
-    peer: etcd,
-  });
-  const put = (load: RegExp) => ({
-    protocol: "etcd",
-    figures: cells("etcd: rates", load, "requests/s", "etcd: requests/s"),
-    peer: etcd,
-  });
-  const redis = (name: string, load: RegExp, column: string) => ({
-    protocol: "Redis",
-    figures: cells(name, load, column, "Redis"),
-    peer: tables.experimentOf(name).notes[0]!,
-  });
-  const pause = (system: string, fault: RegExp) => tables.figure(`failover: ${system}`, fault, "longest pause, ms");
-  const ownPause = (fault: RegExp) => ({
-    protocol: "Redis",
-    figures: cells("proxy: pauses", fault, "pause, ms"),
-    peer: "",
-  });
-  const ledger = (clients: number, column: string) => ({
-    protocol: "JSON-RPC",
-    figures: ["ERC-20 transfer", "CometBFT"].map((load) =>
-      tables.figure("ledger", new RegExp(`^4 of 4 ${clients} ${load}`), column),
-    ),
-    peer: tables
-      .rows("ledger")
-      .map(({ load }) => String(load))
-      .find((load) => load.startsWith("CometBFT"))!,
+    figures: ["Quorate", "etcd"].map((system) => tables.figure(`failover: ${system}`, /^`kill/, column)),
+    peer: tables.peer("etcd"),
   });
   return [
     {
@@ -152,48 +155,31 @@ function summaryRows(tables: Tables): readonly SummaryRow[] {
         "pause of the other clients when a replica or the leader is killed, ms",
         "杀掉一个副本或领导者时其他客户端的停顿，毫秒",
       ],
-      protocol: "Redis",
-      figures: [pause("Quorate", /^`kill -9` of one/), pause("etcd", /^`kill -9` of the leader/)],
-      peer: etcd,
+      ...afterKill("longest pause, ms"),
     },
     {
-      labels: [
-        "pause behind the proxy when the client's own replica is killed, ms",
-        "使用代理时，客户端所连副本被杀掉后的停顿，毫秒",
-      ],
-      ...ownPause(/^killed/),
-    },
-    { labels: ["the same when that replica freezes, ms", "同上，该副本冻结时，毫秒"], ...ownPause(/^frozen/) },
-    { labels: ["writes per second, 64 connections", "每秒写入，64 个连接"], ...rate("compare", /^writes, 64 conn/) },
-    {
-      labels: ["linearizable reads per second, 64 connections", "每秒线性一致读取，64 个连接"],
-      ...rate("compare", /^reads, 64 conn/),
-    },
-    { labels: ["writes per second, 1 connection", "每秒写入，1 个连接"], ...rate("compare", /^writes, 1 conn/) },
-    {
-      labels: ["the same on a slow disk, compared with etcd's leader", "同上，慢速磁盘，与 etcd 的领导者相比"],
-      ...rate("slow-syncs", /leader/),
+      labels: ["time until that member serves again, under load, ms", "该成员在负载下恢复服务所需的时间，毫秒"],
+      ...afterKill("it serves again after, ms"),
     },
     {
-      labels: ["puts per second, 64 callers, after a warm-up of 20 s", "每秒 put，64 个调用方，预热 20 秒后"],
-      ...put(/^put, after/),
+      labels: ["writes per second, 64 connections", "每秒写入，64 个连接"],
+      ...rates("rates", /^writes, 64 connections \d/, "etcd"),
     },
-    { labels: ["the same after a long warm-up", "同上，充分预热后"], ...put(/^put \d/) },
+    { labels: ["writes per second, 1 connection", "每秒写入，1 个连接"], ...rates("rates", /^writes, 1 /, "etcd") },
     {
-      labels: ["`SET` per second, 64 connections", "每秒 `SET`，64 个连接"],
-      ...redis("jobs: SET", /^64 /, "writes/s"),
+      labels: ["puts per second, 64 callers", "每秒 put，64 个调用方"],
+      ...rates("etcd: rates", /^put/, "etcd", "etcd"),
     },
+    { labels: ["writes per second, 1 connection", "每秒写入，1 个连接"], ...rates("rates", /^writes, 1 /, "Redis") },
     {
       labels: ["BullMQ jobs per second, 50 at once", "每秒 BullMQ 任务，并发 50 个"],
-      ...redis("jobs", /^50 /, "jobs/s"),
-    },
-    {
-      labels: ["time of a ledger transaction, 1 client, ms", "一笔账本交易的耗时，1 个客户端，毫秒"],
-      ...ledger(1, "median ms"),
+      ...rates("jobs", /^50 /, "Redis"),
     },
     {
       labels: ["ledger transactions per second, 64 clients", "每秒账本交易，64 个客户端"],
-      ...ledger(64, "per second"),
+      protocol: "JSON-RPC",
+      figures: [/^ERC-20 transfer 64/, /^CometBFT 64/].map((load) => tables.figure("ledger", load, "per second")),
+      peer: tables.peer("CometBFT"),
     },
   ];
 }
@@ -202,8 +188,8 @@ function summaryRows(tables: Tables): readonly SummaryRow[] {
 function summary(tables: Tables, language: 0 | 1): string {
   const lines = summaryRows(tables).map(({ figures, labels, peer, protocol }) => {
     const best = labels[0].endsWith(", ms") ? Math.min(...figures) : Math.max(...figures);
-    const [own, other = ""] = figures.map((figure) =>
-      figure === best && peer !== "" ? `**${printNumber(figure)}**` : printNumber(figure),
+    const [own, other] = figures.map((figure) =>
+      figure === best ? `**${printNumber(figure)}**` : printNumber(figure),
     );
     return `| ${[labels[language], protocol, own, other, peer].join(" | ")} |`;
   });
