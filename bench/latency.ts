@@ -1,5 +1,5 @@
 // The time from the submission of a command to its reply, in message delays. Simulated: every message takes exactly one delay.
-// docs/performance.md contains the table.
+// docs/reference/measurements.md contains the table.
 import { encodeCommand, encodeUtf8, type FaultBounds } from "@quorate/core";
 import { encodeMessage, FETCH } from "@quorate/engine/internals";
 import { type Adversaries, committeeOf, equalStakes, World } from "@quorate/sim";

@@ -1,5 +1,5 @@
 // What a round costs one member in Byzantine mode, by the size of the committee. Simulated, so the counts are exact and do not depend
-// on the machine. docs/performance.md contains the table.
+// on the machine. docs/reference/measurements.md contains the table.
 import { encodeCommand, encodeUtf8 } from "@quorate/core";
 import { committeeOf, type DelayModel, equalStakes, regionDelays, World } from "@quorate/sim";
 import { mean, SEED } from "./latency.ts";
