@@ -21,9 +21,11 @@ const PICTURES = fileURLToPath(new URL("../../docs/pictures", import.meta.url));
 /** How long the clients run before the screenshots are taken, so that the charts have data. */
 const LOAD_MS = 60_000;
 const REPLICAS = 5;
-const CLIENTS_PER_REPLICA = 4;
-/** The number of writes, and then of reads, that each client sends in one pipeline. */
-const BATCH = 5;
+/**
+ * The number of writes, and then of reads, that the client of each replica sends in one pipeline. Few large pipelines need few
+ * rounds, so five replicas and the browser fit on two cores.
+ */
+const BATCH = 40;
 
 const LANGUAGES = [
   { locale: "en-GB", folder: "" },
@@ -242,9 +244,9 @@ async function load(cluster: LocalCluster, stop: AbortSignal): Promise<void> {
     while (!stop.aborted) {
       await send(["INCR", `visits:${replica}`]);
       await send(["GET", "user:1001"]);
-      await pause(20 + 60 * Math.random());
+      await pause(150 + 100 * Math.random());
     }
     connection.close();
   };
-  await Promise.all(Array.from({ length: CLIENTS_PER_REPLICA * REPLICAS }, (_, at) => client(1 + (at % REPLICAS))));
+  await Promise.all(Array.from({ length: REPLICAS }, (_, at) => client(1 + at)));
 }
