@@ -538,7 +538,7 @@ export class Budget implements Meter {
     return BACKGROUND_ELEMENTS * Math.max(0, this.#config.commandBytesMax - DEFAULT_CONFIG.commandBytesMax);
   }
 
-  /** Calls `run`, whose background work may allocate `bytes` more than usual. The work must hold an input that needs them. */
+  /** Calls `run`, whose background work may allocate `bytes` more than usual. The caller must bound `bytes` to fit the heap. */
   withAllocation(bytes: number, run: () => void): void {
     const { commitBudget } = this.#unit;
     commitBudget.allocatedBytes += bytes;
