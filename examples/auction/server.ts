@@ -31,6 +31,9 @@ async function answer(
   } catch (error) {
     if (!(error instanceof CallError)) throw error;
     // A rejected bid was not applied. Any other error means that the outcome is unknown.
-    return { status: error.outcome === "rejected" ? 409 : 504, body: { code: error.code, message: error.message } };
+    return {
+      status: error.outcome === "indeterminate" ? 504 : 409,
+      body: { code: error.code, message: error.message },
+    };
   }
 }

@@ -66,12 +66,12 @@ export interface Client extends Sent<string> {
   try<R>(command: Command<R>): Promise<Outcome<R>>;
   /**
    * Sends several commands in one request. They run in order, but not atomically. Throws a `PipelineError` with all
-   * outcomes if one is not committed.
+   * outcomes if one has an error.
    */
   pipeline<const C extends readonly Command[]>(commands: C): Promise<RepliesOf<C>>;
   /**
    * Sends several commands together, like `pipeline`. It resolves with the outcome of each command, instead of throwing if one of
-   * them is not committed.
+   * them has an error.
    */
   tryPipeline<const C extends readonly Command[]>(commands: C): Promise<OutcomesOf<C>>;
   /** Runs several commands atomically, with conditions. */
@@ -184,7 +184,7 @@ class ConnectedClient implements Sender {
       const words = [...command.words.slice(0, -1), ms / 1000];
       const [sent] = await this.#send([{ ...command, words }], this.#call(ms));
       const outcome = sent.kind === "indeterminate" ? ((await sent.error.resolve()) as Outcome<R>) : sent;
-      if (outcome.kind !== "committed" || outcome.value !== null || end.isOver) return outcome;
+      if (outcome.error !== undefined || outcome.value !== null || end.isOver) return outcome;
     }
   }
 

@@ -2,6 +2,7 @@
 
 export type { Command, RepliesOf, ReplyOf, Word } from "./base/command.ts";
 export {
+  CommittedError,
   DisagreementError,
   IndeterminateError,
   LeaseError,

@@ -2,8 +2,8 @@
 import type { JsonReply } from "./base/api.ts";
 import { type Deadline, sleep } from "./base/clock.ts";
 import { type Command, type RepliesOf, read, type Sender, type Word, write } from "./base/command.ts";
-import { mapOutcome, type Outcome, QuorateError, RejectedError, unwrapAll } from "./base/errors.ts";
-import { errorIn, integer, list, tuple } from "./base/reply.ts";
+import { CommittedError, mapOutcome, type Outcome, QuorateError, RejectedError, unwrapAll } from "./base/errors.ts";
+import { errorIn, integer, isCommittedError, list, tuple } from "./base/reply.ts";
 
 /** A condition of a transaction, created by `check`. */
 export interface Condition {
@@ -116,9 +116,12 @@ export async function update<const C extends readonly Command[]>(
 function updateReplies<C extends readonly Command[]>(commands: C, replies: readonly JsonReply[]): RepliesOf<C> {
   const outcomes = replies.map((reply, at): Outcome<unknown> => {
     const error = errorIn(reply);
-    if (error !== undefined)
-      return { kind: "rejected", error: new RejectedError(error.code, `${error.code} ${error.message}`) };
-    return mapOutcome({ kind: "committed", value: reply, index: undefined }, commands[at]!.decode);
+    if (error === undefined)
+      return mapOutcome({ kind: "committed", value: reply, index: undefined }, commands[at]!.decode);
+    const text = `${error.code} ${error.message}`;
+    return isCommittedError(reply)
+      ? { kind: "committed", error: new CommittedError(error.code, text), index: undefined }
+      : { kind: "rejected", error: new RejectedError(error.code, text) };
   });
   return unwrapAll(outcomes) as RepliesOf<C>;
 }

@@ -14,8 +14,21 @@ import {
   type Reply,
 } from "@quorate/machine";
 import { redisModule } from "@quorate/redis/module";
+import { failureOf } from "@quorate/server";
+import { failingModule } from "@quorate/sim";
 import { clusterOf } from "@quorate/test-kit/driver";
-import type { Answer, Change, CommandRequest, JsonReply, JsonWord, Operation, Problem } from "../src/base/api.ts";
+import type {
+  Answer,
+  Change,
+  CommandRequest,
+  JsonReply,
+  JsonWord,
+  Operation,
+  Problem,
+  Rejection,
+} from "../src/base/api.ts";
+
+const MODULES = [redisModule, failingModule];
 
 /** The state machine that all replicas share, and its log. */
 export class SharedState {
@@ -24,7 +37,7 @@ export class SharedState {
   readonly applied: string[][] = [];
   /** An offset that is added to the wall clock. Increase it to let leases, sessions and timers expire. */
   clockOffsetMs = 0;
-  readonly #commands = commandTable([redisModule]);
+  readonly #commands = commandTable(MODULES);
   readonly #listeners = new Set<() => void>();
   #time = 0;
   #nextDeadline: number | undefined;
@@ -35,7 +48,7 @@ export class SharedState {
       return verify(null, message, createPublicKey({ key: jwk, format: "jwk" }), signature);
     };
     this.machine = createMachine({
-      modules: [redisModule],
+      modules: MODULES,
       store: new MemoryStore(),
       config,
       cluster: { ...clusterOf(1), verify: verifyClient },
@@ -204,8 +217,8 @@ export class FakeReplica {
       const answer = this.#run(body as CommandRequest) as Answer;
       // A forged answer may have any type.
       if (typeof (answer as { code?: unknown } | null)?.code !== "string") return { status: 200, answer };
-      const { outcome, code, message } = answer as Exclude<Answer, { outcome: "committed" }>;
-      return problem(outcome === "rejected" ? 409 : 503, outcome, code, message);
+      const { outcome, code, message, ran } = answer as Rejection & Pick<Problem, "outcome">;
+      return problem(outcome === "rejected" ? 409 : 503, outcome, code, message, ran);
     }
     return problem(404, "rejected", "NOTFOUND", "no such route");
   }
@@ -348,9 +361,10 @@ function problem(
   outcome: Problem["outcome"],
   code: string,
   detail: string,
+  ran?: true,
 ): { status: number; answer: Problem } {
   const type = `urn:quorate:problem:${code.toLowerCase()}`;
-  return { status, answer: { type, title: code, status, detail, outcome, code } };
+  return { status, answer: { type, title: code, status, detail, outcome, code, ...(ran ? { ran } : {}) } };
 }
 
 function splitError(text: string): [code: string, message: string] {
@@ -359,11 +373,7 @@ function splitError(text: string): [code: string, message: string] {
 }
 
 function toAnswer(reply: Reply, index: number, isNumbered = false): Answer {
-  if (reply.kind !== "error") return { outcome: "committed", reply: toJson(reply), index };
-  const [code, message] = splitError(reply.text);
-  if (isNumbered && (code === "NOSESSION" || code === "STALE"))
-    return { outcome: "indeterminate", code: "INDETERMINATE", message: reply.text };
-  return { outcome: "rejected", code, message };
+  return failureOf(reply, isNumbered) ?? { outcome: "committed", reply: toJson(reply), index };
 }
 
 function toOperation(reply: Reply): Operation {
@@ -371,8 +381,8 @@ function toOperation(reply: Reply): Operation {
   const kind = (state as { value: string }).value;
   if (kind === "applied") return { state: kind, reply: toJson(inner) };
   if (kind !== "rejected") return { state: kind as "pending" };
-  const [code, message] = splitError((inner as { text: string }).text);
-  return { state: kind, code, message };
+  const { outcome: _, ...rejection } = failureOf(inner, false)!;
+  return { state: kind, ...rejection };
 }
 
 const utf8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
@@ -391,7 +401,7 @@ export function toJson(reply: Reply): JsonReply {
     case "simple":
       return reply.text;
     case "error":
-      return { error: reply.text };
+      return { error: reply.text, ...(reply.effect === "kept" ? { committed: true } : {}) };
     case "integer":
       return typeof reply.value === "bigint" ? { integer: String(reply.value) } : reply.value;
     case "bulk":

@@ -93,7 +93,7 @@ const PATHS: Readonly<Record<string, Path>> = {
       const sent = [1, 1, 2, 2, 9999].map((sequence) => send(sequence, "TXN THEN 2 BUY opera"));
       return [...sent, driver.cli(`SESSION.OUTCOME ${id} 1`), driver.cli(`SESSION.RESOLVE ${id} 3`), send(3, "GET a")];
     },
-    replies: /(ABORTED 'buy': SOLDOUT.*){4}WINDOW.*applied.*REJECTED.*REJECTED/s,
+    replies: /(ABORTED 'buy': SOLDOUT.*){4}WINDOW.*rejected.*SOLDOUT.*REJECTED.*REJECTED/s,
   },
   transactions: {
     run: (driver) => [driver.cli("TXN THEN 2 INCR n 2 BUY opera"), driver.cli(failures(2))],
@@ -107,7 +107,7 @@ const PATHS: Readonly<Record<string, Path>> = {
       driver.commit([]);
       return [driver.cli("CHANGES.READ 1"), driver.cli("TIMER.SET t 1 NONE")];
     },
-    replies: /timer_failed/,
+    replies: /timer_rejected/,
   },
   "the limit of a reply": {
     config: { replyBytesMax: 3000 },

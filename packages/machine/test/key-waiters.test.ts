@@ -1,16 +1,18 @@
 import { Driver } from "@quorate/test-kit/driver";
 import { expect, it } from "vitest";
 import { bytesOf } from "../src/base/byte-string.ts";
-import { errorReply, NULL_ARRAY } from "../src/base/reply.ts";
+import { errors } from "../src/base/errors.ts";
+import { NULL_ARRAY, withEffect } from "../src/base/reply.ts";
 import { ChangeReader } from "../src/waiting/change-reader.ts";
 import { KeyWaiters } from "../src/waiting/key-waiters.ts";
 import type { ObservedState } from "../src/waiting/observed-state.ts";
 
 it.each([
-  ["keeps waiting", "WRONGTYPE Operation against a key holding the wrong kind of value", false],
+  ["keeps waiting", "WRONGTYPE", withEffect(errors.wrongType.reply(), "none"), false],
   // A rejected command must never be applied.
-  ["ends", "REJECTED the command expired before it was applied", true],
-])("BLMOVE %s if its early pop gets the error %s", (_, text, ends) => {
+  ["ends", "REJECTED", errors.commandExpired.reply(), true],
+  ["ends", "WRONGTYPE after an effect", withEffect(errors.wrongType.reply(), "kept"), true],
+])("BLMOVE %s if its early pop gets the error %s", (_, __, error, ends) => {
   const { commands } = new Driver().machine;
   const state: ObservedState = {
     readStale: () => ({ kind: "refused", reason: "recovering" }),
@@ -31,7 +33,7 @@ it.each([
   expect(waiter.receive(NULL_ARRAY)).toBeUndefined();
   waiters.popAfter(commands.get("rpush")!, ["RPUSH", "jobs", "a"].map(bytesOf), 0);
   expect(runs).toBe(2);
-  expect(waiter.receive(errorReply(text))).toEqual(ends ? errorReply(text) : undefined);
+  expect(waiter.receive(error)).toEqual(ends ? error : undefined);
 });
 
 it.each([

@@ -123,7 +123,7 @@ describe("a timer", () => {
     const again = new Driver({ store: driver.store, time: 1100 });
     expect(again.cli("GET n")).toBe('"1"');
     expect(again.cli("GET s")).toBe('"x"');
-    expect(again.cli("CHANGES.READ 1")).toContain('"timer_failed"');
+    expect(again.cli("CHANGES.READ 1")).toContain('"timer_rejected"');
   });
 
   it("is rejected if its command is invalid", () => {

@@ -3,7 +3,7 @@
 import { type ByteString, bytesOf, type Reply, textOf, utf8 } from "@quorate/machine";
 import { Connection } from "./connection/connection.ts";
 import type { RunOptions } from "./connection/entry.ts";
-import { failureOf, splitError } from "./failure.ts";
+import { failureOf, partsOf } from "./failure.ts";
 import type { Submission } from "./replica-api.ts";
 import type { RunningReplica } from "./running-replica.ts";
 
@@ -12,7 +12,7 @@ export type Word = string | number | bigint | Uint8Array;
 
 /**
  * The reply of a command as a JavaScript value. Stored bytes are a string if they are valid UTF-8, else a `Uint8Array`. Integers
- * are bigints if a number would not be exact. In the reply of a transaction, a `CallError` stands for a refused command.
+ * are bigints if a number would not be exact. In the reply of a transaction, a `CallError` stands for a failed command.
  */
 export type Value =
   | string
@@ -31,11 +31,11 @@ export class CallError extends Error {
   readonly code: string;
   /**
    * What happened to the command. `rejected`: it was not applied and never will be. `indeterminate`: it may have been applied, or
-   * may be applied later.
+   * may be applied later. `committed`: it has failed after an effect, which remains, as a script can.
    */
-  readonly outcome: "rejected" | "indeterminate";
+  readonly outcome: "rejected" | "indeterminate" | "committed";
 
-  constructor(outcome: "rejected" | "indeterminate", code: string, message: string) {
+  constructor(outcome: CallError["outcome"], code: string, message: string) {
     super(message);
     this.outcome = outcome;
     this.code = code;
@@ -64,14 +64,16 @@ export interface TryCallOptions {
 
 export type CallOutcome<T extends Value = Value> =
   /** The command has succeeded. `index` is the commit of the state that the value reflects. */
-  | { readonly kind: "committed"; readonly value: T; readonly index: number }
+  | { readonly kind: "committed"; readonly value: T; readonly error?: undefined; readonly index: number }
+  /** The command has failed after an effect, which remains. */
+  | { readonly kind: "committed"; readonly value?: undefined; readonly error: CallError; readonly index: number }
   /** The command was not applied. */
   | { readonly kind: "rejected"; readonly error: CallError }
   /** The outcome is not known. With a session, it is safe to send the command again. */
   | { readonly kind: "indeterminate"; readonly error: CallError };
 
 /**
- * Runs a command and returns its reply. Throws a `CallError` if it is refused or its outcome is not known. `T` is not
+ * Runs a command and returns its reply. Throws a `CallError` if it fails or its outcome is not known. `T` is not
  * checked.
  *
  * @example
@@ -83,7 +85,7 @@ export async function call<T extends Value = Value>(
   ...words: readonly [name: string, ...Word[]]
 ): Promise<T> {
   const outcome = await tryCall<T>(replica, words);
-  if (outcome.kind === "committed") return outcome.value;
+  if (outcome.error === undefined) return outcome.value;
   throw outcome.error;
 }
 
@@ -109,14 +111,21 @@ export function tryCall<T extends Value = Value>(
     connection.user = user;
     connection.run(
       words.map(bytesOfWord),
-      (reply, ending, index) => {
+      (reply, _, index) => {
         // Close the connection later, because it is still processing this answer.
         queueMicrotask(() => connection.close());
         if (reply.kind !== "error") {
           resolve({ kind: "committed", value: toValue(reply, bytes) as T, index });
           return;
         }
-        const { code, message, outcome } = failureOf(textOf(reply.text) ?? reply.text, ending, session !== undefined);
+        const failure = failureOf(reply, session !== undefined);
+        if (failure === undefined) {
+          const { code, message } = partsOf(reply);
+          const text = `${name} failed after an effect, which remains: ${code} ${message}`;
+          resolve({ kind: "committed", error: new CallError("committed", code, text), index });
+          return;
+        }
+        const { code, message, outcome } = failure;
         const text =
           outcome === "rejected"
             ? `${name} was refused: ${code} ${message}`
@@ -162,8 +171,9 @@ function toValue(reply: Reply, asBytes: boolean): Value {
     case "pairs":
       return reply.entries.map(([left, right]) => [of(left), of(right)]);
     case "error": {
-      const { code, message } = splitError(textOf(reply.text) ?? reply.text);
-      return new CallError("rejected", code, message);
+      const { code, message } = partsOf(reply);
+      // An error that a script has put into its reply is no result of a command, and promises nothing.
+      return new CallError(reply.effect === "none" ? "rejected" : "committed", code, message);
     }
     default:
       return reply satisfies never;

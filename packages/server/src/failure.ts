@@ -1,25 +1,25 @@
-// What an error reply means for a client: the command was rejected, or its outcome is not known.
+// Describes a command that is not committed to a client: it was rejected, or its outcome is not known.
 import type { Answer } from "@quorate/client/api";
-import type { Ending } from "./connection/entry.ts";
+import { type ByteString, type ErrorReply, outcomeOf, type Reply, textOf } from "@quorate/machine";
 
 export type Failure = Exclude<Answer, { readonly outcome: "committed" }>;
 
 /**
- * Classifies an error reply as `rejected` (the command was not applied) or `indeterminate` (it may have been applied).
- *
- * `isNumbered` says that the command had a sequence number in a session. If that session is unknown, or no longer has the reply
- * for this number, the command was not applied this time. But it may have been applied when it was sent before, so the outcome is
- * `indeterminate`.
+ * Returns the answer for a command that is `rejected` or `indeterminate`, and undefined for a committed one. `isNumbered` says that
+ * the command had a sequence number in a session.
  */
-export function failureOf(text: string, ending: Ending, isNumbered: boolean): Failure {
-  const { code, message } = splitError(text);
-  if (ending === "indeterminate") return { outcome: "indeterminate", code: "INDETERMINATE", message };
-  // The machine returns this code for a signed command that has run before, if it has not kept the reply.
-  if (code === "INDETERMINATE") return { outcome: "indeterminate", code, message };
-  if (isNumbered && (code === "NOSESSION" || code === "STALE"))
-    return { outcome: "indeterminate", code: "INDETERMINATE", message: `${code} ${message}` };
-  return { outcome: "rejected", code, message };
+export function failureOf(reply: Reply, isNumbered: boolean): Failure | undefined {
+  const outcome = outcomeOf(reply, isNumbered);
+  if (reply.kind !== "error" || outcome === "committed") return undefined;
+  const { code, message } = partsOf(reply);
+  if (outcome === "rejected") return { outcome, code, message, ...(reply.effect === undefined ? {} : { ran: true }) };
+  return { outcome, code: "INDETERMINATE", message: code === "INDETERMINATE" ? message : `${code} ${message}` };
 }
+
+/** Returns the code and the message of an error reply. Bytes that are not UTF-8 become replacement characters. */
+export const partsOf = ({ text }: ErrorReply): ReturnType<typeof splitError> => splitError(readable(text));
+
+const readable = (text: ByteString): string => textOf(text) ?? Buffer.from(text, "latin1").toString("utf8");
 
 /**
  * Splits an error text of Redis or of the machine into code and message. The first word is the code if it is in capitals;

@@ -53,7 +53,7 @@ export { NameTable } from "./connection/names.ts";
 export { SharedByConnections } from "./connection/shared.ts";
 export { TURN_MS_MAX, WorkQueue } from "./connection/work-queue.ts";
 export { currentBackup } from "./current-backup.ts";
-export { failureOf, splitError } from "./failure.ts";
+export { failureOf, partsOf, splitError } from "./failure.ts";
 export { fetchWith } from "./fetch-with.ts";
 export { ChunkQueue } from "./gate/chunk-queue.ts";
 export { gatedClient, type Overload } from "./gate/gate.ts";

@@ -1,5 +1,5 @@
 // How servers wait for a replica that cannot serve yet, so that clients see a delay instead of an error.
-import type { Reply } from "@quorate/machine";
+import { type Reply, refusalCode } from "@quorate/machine";
 import type { ReplicaApi } from "./replica-api.ts";
 
 const READY_CHECK_MS = 10;
@@ -41,24 +41,23 @@ export class Opening {
   }
 }
 
-/**
- * Whether a reply is a temporary refusal: the command was certainly not applied, and may succeed a moment later. Do not use this
- * test on the reply of a script, because a script can return such an error after it has written data.
- */
-export const isPassingRefusal = (reply: Reply): boolean =>
-  reply.kind === "error" && /^(NOQUORUM|LOADING|OVERLOADED) /.test(reply.text);
+const PASSING: ReadonlySet<string> = new Set(["NOQUORUM", "LOADING", "OVERLOADED"]);
+
+/** Whether a server or the kernel has refused a command for now: it has not run, and may succeed a moment later. */
+export const isPassingRefusal = (reply: Reply): boolean => PASSING.has(refusalCode(reply));
 
 /**
- * Retries a refused command with growing pauses, for clients that never retry. Resolves with the first reply that is not a
- * temporary refusal, or with the last refusal when `mayWait` returns false. The command must not run a script.
+ * Retries a refused command with growing pauses, for clients that never retry. Resolves with the first reply for which
+ * `isPassing` is false, or with the last refusal when `mayWait` returns false.
  */
 export async function repeatRefused(
   refusal: Reply,
   attempt: () => Promise<Reply> | Reply,
   mayWait: () => boolean,
+  isPassing: (reply: Reply) => boolean,
 ): Promise<Reply> {
   let reply = refusal;
-  for (let ms = PAUSE_MS_MIN; isPassingRefusal(reply) && mayWait(); ms = Math.min(PAUSE_MS_MAX, 2 * ms)) {
+  for (let ms = PAUSE_MS_MIN; isPassing(reply) && mayWait(); ms = Math.min(PAUSE_MS_MAX, 2 * ms)) {
     await new Promise((resolve) => setTimeout(resolve, ms));
     if (mayWait()) reply = await attempt();
   }

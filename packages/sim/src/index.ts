@@ -73,6 +73,7 @@ export {
   LIST,
 } from "./machine/exercise.ts";
 export { EXERCISES } from "./machine/exercises/index.ts";
+export { failingCommands, failingModule } from "./machine/failing.ts";
 export { createActiveMachine, type LocalActivity } from "./machine/local-activity.ts";
 export type { CommandOptions, MachineClient, Observation, Result } from "./machine/machine-client.ts";
 export { type MachineWorkloadOptions, machineWorkload, type WeightedExercise } from "./machine/machine-workload.ts";

@@ -13,6 +13,7 @@ import { feeds } from "../src/machine/exercises/feeds.ts";
 import { elections, locks } from "../src/machine/exercises/leases.ts";
 import { limits } from "../src/machine/exercises/limits.ts";
 import { ordered } from "../src/machine/exercises/ordered.ts";
+import { outcomes } from "../src/machine/exercises/outcomes.ts";
 import { polls } from "../src/machine/exercises/polls.ts";
 import { retries } from "../src/machine/exercises/retries.ts";
 import { tenants } from "../src/machine/exercises/tenants.ts";
@@ -424,6 +425,25 @@ export const MACHINE_CANARIES: readonly Canary[] = [
     exercises: [numberedQueue],
     report: /elements of tasks: .* is doubled/,
     prepare: rewrite((command) => ({ ...command, session: undefined })),
+  }),
+  canary({
+    name: "effect-forgotten",
+    about: "a script that fails after a write is reported as rejected",
+    exercises: [outcomes],
+    report: /was reported as rejected, but is committed/,
+    prepare: redefine("EVAL", ({ run }) => (context, args) => {
+      const { count } = context.effects;
+      const reply = run(context, args);
+      context.effects.resetTo(count);
+      return reply;
+    }),
+  }),
+  canary({
+    name: "effect-invented",
+    about: "a module's command that fails before its write is reported as committed",
+    exercises: [outcomes],
+    report: /was reported as committed, but is rejected/,
+    prepare: redefine("FAILING.RUN", ({ run }) => (context, args) => ({ ...run(context, args), effect: "kept" })),
   }),
   canary({
     name: "not-woken",

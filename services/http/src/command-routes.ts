@@ -1,10 +1,10 @@
 // Routes that run commands: `/v1/commands`, `/v1/txn`, `/v1/sessions` and `/v1/ops`.
 import type { CommandRequest, CommandsRequest, Operation } from "@quorate/client/api";
 import type { Reply } from "@quorate/machine";
-import { splitError, type Words } from "@quorate/server";
+import { partsOf, type Words } from "@quorate/server";
 import type { Exchange } from "./exchange.ts";
 import type { Later } from "./json-bytes.ts";
-import { itemsOf, readable, toJsonReply } from "./json-reply.ts";
+import { itemsOf, toJsonReply } from "./json-reply.ts";
 import { badRequest, problem, problemOf } from "./problem.ts";
 import {
   bytesOfWord,
@@ -166,7 +166,7 @@ function operationOf(reply: Reply): Operation {
   const [state, outcome] = itemsOf(reply);
   const name = state?.kind === "bulk" ? state.value : "";
   if (outcome !== undefined && name === "applied") return { state: "applied", reply: toJsonReply(outcome) };
-  if (name === "rejected")
-    return { state: "rejected", ...splitError(outcome?.kind === "error" ? readable(outcome.text) : "") };
+  if (outcome?.kind === "error")
+    return { state: "rejected", ...partsOf(outcome), ...(outcome.effect === undefined ? {} : { ran: true }) };
   return { state: name === "forgotten" ? "forgotten" : "pending" };
 }

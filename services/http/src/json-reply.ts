@@ -4,13 +4,15 @@ import { isUtf8 } from "node:buffer";
 import type { JsonReply, JsonWord } from "@quorate/client/api";
 import { type ByteString, byteString, type Reply } from "@quorate/machine";
 
-/** Converts a reply to its JSON form. A refused command inside a transaction becomes `{ error }`. */
+/** Converts a reply to its JSON form. An error becomes `{ error }`, which says whether its command has left an effect. */
 export function toJsonReply(reply: Reply): JsonReply {
   switch (reply.kind) {
     case "simple":
       return reply.text;
     case "error":
-      return { error: readable(reply.text) };
+      return reply.effect === "kept"
+        ? { error: readable(reply.text), committed: true }
+        : { error: readable(reply.text) };
     case "integer":
       return typeof reply.value === "number" ? reply.value : { integer: String(reply.value) };
     case "bulk":

@@ -61,19 +61,28 @@ interface ProblemOptions {
   readonly headers?: Readonly<Record<string, string>>;
   readonly outcome?: Problem["outcome"];
   /** The HTTP status of the response, if it should differ from the usual status of the error code. */
-  readonly status?: number;
+  readonly status?: number | undefined;
+  readonly ran?: true | undefined;
 }
+
+/**
+ * The statuses after which clients and proxies repeat a request, or ask for a password. A command's own error never gets one,
+ * because a script or a module chooses its code.
+ */
+const OF_SERVER: ReadonlySet<number> = new Set([401, 408, 421, 426, 429, 500, 503, 504]);
 
 export function problem(
   code: string,
   detail: string,
-  { headers = {}, outcome = "rejected", status }: ProblemOptions = {},
+  { headers = {}, outcome = "rejected", status, ran }: ProblemOptions = {},
 ): HttpProblem {
-  const kind = KINDS[code] ?? { ...CONFLICT, slug: code.toLowerCase().replace(/[^a-z0-9]+/g, "-") };
+  const known = KINDS[code];
+  const isKnown = known !== undefined && !(ran === true && OF_SERVER.has(known.status));
+  const kind = isKnown ? known : { ...CONFLICT, slug: code.toLowerCase().replace(/[^a-z0-9]+/g, "-") };
   const type = `urn:quorate:problem:${kind.slug}`;
   const standardHeaders = kind.status === 503 ? { "Retry-After": "1" } : kind.status === 401 ? CHALLENGE : {};
   return new HttpProblem(
-    { type, title: kind.title, status: status ?? kind.status, detail, outcome, code },
+    { type, title: kind.title, status: status ?? kind.status, detail, outcome, code, ...(ran ? { ran } : {}) },
     { ...standardHeaders, ...headers },
   );
 }
@@ -91,11 +100,9 @@ export const WRONG_SECRET = "invalid token, or wrong user name or password";
 
 export function problemOf(answer: Exclude<Answer, { outcome: "committed" }>): HttpProblem {
   // The machine reports a command that does not fit into a block as ERR. In HTTP that is 413.
-  const status = /^the command is larger than/.test(answer.message) ? 413 : undefined;
-  return problem(answer.code, answer.message, {
-    outcome: answer.outcome,
-    ...(status === undefined ? {} : { status }),
-  });
+  const ran = answer.outcome === "rejected" ? answer.ran : undefined;
+  const status = ran === undefined && /^the command is larger than/.test(answer.message) ? 413 : undefined;
+  return problem(answer.code, answer.message, { outcome: answer.outcome, status, ran });
 }
 
 /** Counts and logs refused requests. */

@@ -6,7 +6,7 @@ import { SIGNATURE_BYTES } from "@quorate/core";
 import { byteString, bytesOf, type Reply, replyBytes, utf8 } from "@quorate/machine";
 import { auditTo, Connection, type Ending, failureOf, type RunOptions, type Words } from "@quorate/server";
 import { ClientGone, type Exchange } from "./exchange.ts";
-import { readable, toBytes, toJsonReply } from "./json-reply.ts";
+import { toBytes, toJsonReply } from "./json-reply.ts";
 import { badRequest, type HttpProblem, problem, problemOf } from "./problem.ts";
 
 /** A valid command that has not run yet. */
@@ -18,7 +18,6 @@ export interface PreparedCommand {
 
 export interface FinishedCommand {
   readonly reply: Reply;
-  readonly ending: Ending;
   readonly index: number;
   /** Whether the command had a sequence number in a session. */
   readonly numbered: boolean;
@@ -59,8 +58,8 @@ export async function runCommands(
     response.once("close", onClientGone);
     for (const { words, options } of commands) {
       const numbered = options.session !== undefined;
-      const onReply = (reply: Reply, ending: Ending, index: number): void => {
-        finished.push({ reply, ending, index, numbered });
+      const onReply = (reply: Reply, _: Ending, index: number): void => {
+        finished.push({ reply, index, numbered });
         replyBytesTotal += replyBytes(reply, limits.responseBytesMax);
         exchange.reserveMemory(replyBytesTotal);
         if (replyBytesTotal > limits.responseBytesMax) reject(repliesTooLarge(exchange, commands));
@@ -148,7 +147,6 @@ function signatureBytes(signature: string, path: string): Uint8Array {
  * Converts the result of a finished command to the JSON answer for the client: either the reply with its commit index, or a
  * description of the failure.
  */
-export function toAnswer({ reply, ending, index, numbered }: FinishedCommand): Answer {
-  if (reply.kind === "error") return failureOf(readable(reply.text), ending, numbered);
-  return { outcome: "committed", reply: toJsonReply(reply), index };
+export function toAnswer({ reply, index, numbered }: FinishedCommand): Answer {
+  return failureOf(reply, numbered) ?? { outcome: "committed", reply: toJsonReply(reply), index };
 }

@@ -51,9 +51,9 @@ export const jsonReply: z.ZodType<JsonReply> = z
     z.strictObject({ integer: z.string() }),
     z.strictObject({ double: z.string() }),
     z.strictObject({ map: listOf(z.tuple([z.lazy(() => jsonReply), z.lazy(() => jsonReply)])) }),
-    z.strictObject({ error: z.string() }),
+    z.strictObject({ error: z.string(), committed: z.exactOptional(z.literal(true)) }),
   ])
-  .describe("A reply. A value that JSON cannot represent exactly is an object with one field, which names its type.");
+  .describe("A reply. A value that JSON cannot represent exactly is an object whose first field names its type.");
 
 const words = listOf(jsonWord).min(1);
 
@@ -84,7 +84,10 @@ export const commandsBody: z.ZodType<CommandRequest | CommandsRequest> = z.union
 const index = whole.describe("The commit that the reply reflects.");
 
 const committed = z.strictObject({ outcome: z.literal("committed"), reply: jsonReply, index });
-const rejected = z.strictObject({ outcome: z.literal("rejected"), code: z.string(), message: z.string() });
+const ran = z.exactOptional(
+  z.literal(true).describe("The command has run and failed without an effect, and this is its own, final error."),
+);
+const rejected = z.strictObject({ outcome: z.literal("rejected"), code: z.string(), message: z.string(), ran });
 const indeterminate = z.strictObject({
   outcome: z.literal("indeterminate"),
   code: z.literal("INDETERMINATE"),
@@ -104,11 +107,12 @@ export const problemSchema: z.ZodType<Problem> = z.strictObject({
   detail: z.string(),
   outcome: z.enum(["rejected", "indeterminate"]),
   code: z.string(),
+  ran,
 });
 
 export const operation: z.ZodType<Operation> = z.discriminatedUnion("state", [
   z.strictObject({ state: z.literal("applied"), reply: jsonReply }),
-  z.strictObject({ state: z.literal("rejected"), code: z.string(), message: z.string() }),
+  z.strictObject({ state: z.literal("rejected"), code: z.string(), message: z.string(), ran }),
   z.strictObject({ state: z.literal("pending") }),
   z.strictObject({ state: z.literal("forgotten") }),
 ]);

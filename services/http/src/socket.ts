@@ -233,11 +233,7 @@ export class ClientSocket {
     const { id } = request;
     const { words, options } = prepareCommand(request, this.#server.replica.now());
     const numbered = options.session !== undefined;
-    this.#connection.run(
-      words,
-      (reply, ending, index) => this.#answer(id, { reply, ending, index, numbered }),
-      options,
-    );
+    this.#connection.run(words, (reply, _, index) => this.#answer(id, { reply, index, numbered }), options);
   }
 
   /**
@@ -246,12 +242,9 @@ export class ClientSocket {
    * `make` holds references to parts of them.
    */
   #runLocal(id: number, message: Buffer, make: () => Reply | Promise<Reply>): void {
-    this.#connection.local(
-      make,
-      (reply, ending, index) => this.#answer(id, { reply, ending, index, numbered: false }),
-      IN_ORDER,
-      [message],
-    );
+    this.#connection.local(make, (reply, _, index) => this.#answer(id, { reply, index, numbered: false }), IN_ORDER, [
+      message,
+    ]);
   }
 
   async #signIn(user: string | undefined, secret: string): Promise<Reply> {

@@ -201,10 +201,7 @@ describe("/v1/ops", () => {
     await run(1, 0, "SET", "a", "1");
     await run(2, 0, "LPUSH", "a", "x");
     expect((await ops(1)).json).toEqual({ state: "applied", reply: "OK" });
-    expect((await ops(2)).json).toMatchObject({
-      state: "applied",
-      reply: { error: expect.stringMatching(/^WRONGTYPE/) },
-    });
+    expect((await ops(2)).json).toMatchObject({ state: "rejected", code: "WRONGTYPE", ran: true });
     expect((await ops(3)).json).toEqual({ state: "pending" });
     expect((await ops(3, "/resolve")).json).toMatchObject({ state: "rejected", code: "REJECTED" });
     expect((await ops(3)).json).toMatchObject({ state: "rejected" });

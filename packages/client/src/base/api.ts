@@ -38,7 +38,7 @@ export interface CommandsRequest {
   readonly commands: readonly CommandRequest[];
 }
 
-/** A reply. Values that JSON cannot represent exactly are objects with one field, which names the type. */
+/** A reply. Values that JSON cannot represent exactly are objects whose first field names the type. */
 export type JsonReply =
   | string
   | number
@@ -51,8 +51,8 @@ export type JsonReply =
   /** A floating-point value that a JSON number cannot represent: `inf`, `-inf`, `nan` or `-0`. */
   | { readonly double: string }
   | { readonly map: readonly (readonly [JsonReply, JsonReply])[] }
-  /** The error of one command in a transaction. */
-  | { readonly error: string };
+  /** The error of a command. It has `committed` if the command has left an effect, as a script can that fails after a write. */
+  | { readonly error: string; readonly committed?: true };
 
 /**
  * The code of an error, which is its first word: a Redis code (`ERR`, `WRONGTYPE`, …), a code of Quorate's state machine
@@ -60,12 +60,26 @@ export type JsonReply =
  */
 export type AnswerCode = "NOQUORUM" | "INDETERMINATE" | "OVERLOADED" | "REJECTED" | "FENCED" | (string & {});
 
+/** The reason why a command is not applied. */
+export interface Rejection {
+  readonly code: AnswerCode;
+  readonly message: string;
+  /**
+   * Set if the command has run, and has failed without an effect. The error is then its own, and is final with any code. Otherwise
+   * the replica has refused the command, and a code such as `NOQUORUM` means that a retry can succeed.
+   */
+  readonly ran?: true;
+}
+
 /** The result of one command. */
 export type Answer =
-  /** The command is applied. `index` is the commit whose state the reply reflects. */
+  /**
+   * The command is applied. `index` is the commit whose state the reply reflects. The reply is `{ error }` if the command has failed
+   * after an effect.
+   */
   | { readonly outcome: "committed"; readonly reply: JsonReply; readonly index: number }
   /** The command is not applied and never will be. */
-  | { readonly outcome: "rejected"; readonly code: AnswerCode; readonly message: string }
+  | ({ readonly outcome: "rejected" } & Rejection)
   /** The command may be applied now or later. It is safe to send it again with the same session and number. */
   | { readonly outcome: "indeterminate"; readonly code: "INDETERMINATE"; readonly message: string };
 
@@ -88,6 +102,8 @@ export interface Problem {
   readonly detail: string;
   readonly outcome: "rejected" | "indeterminate";
   readonly code: string;
+  /** See `Rejection`. */
+  readonly ran?: true;
 }
 
 /**
@@ -96,10 +112,10 @@ export interface Problem {
  * session is unknown or has ended, the response is a `Problem` with the code `NOSESSION`.
  */
 export type Operation =
-  /** The command is applied. The reply is `{ error }` if the command failed and changed nothing. */
+  /** The command is applied. The reply is `{ error }` if the command has failed after an effect. */
   | { readonly state: "applied"; readonly reply: JsonReply }
   /** The command is not applied and never will be. */
-  | { readonly state: "rejected"; readonly code: string; readonly message: string }
+  | ({ readonly state: "rejected" } & Rejection)
   /** The command is not applied yet. It may still be applied, unless a `resolve` request makes its state final first. */
   | { readonly state: "pending" }
   /**

@@ -1,32 +1,39 @@
 // Errors and outcomes. Every error has a `code`. A `RejectedError` guarantees that the command was not applied and never
-// will be; an `IndeterminateError` says that its outcome is unknown.
+// will be; an `IndeterminateError` says that its outcome is unknown; a `CommittedError` says that it has failed after an effect.
 
 /** The result of a command as a value, for callers that do not want exceptions. */
 export type Outcome<T> =
   /** The command is applied. `index` is the commit whose state the value reflects, if the answer named it. */
-  | { readonly kind: "committed"; readonly value: T; readonly index: number | undefined }
+  | { readonly kind: "committed"; readonly value: T; readonly error?: undefined; readonly index: number | undefined }
+  /** The command has failed after an effect, which remains. Only scripts and the commands of modules can end in this way. */
+  | {
+      readonly kind: "committed";
+      readonly value?: undefined;
+      readonly error: CommittedError;
+      readonly index: number | undefined;
+    }
   /** The command is not applied, and never will be. */
   | { readonly kind: "rejected"; readonly error: RejectedError }
   /** It is unknown whether the command is applied. `error.resolve()` determines the outcome. */
   | { readonly kind: "indeterminate"; readonly error: IndeterminateError };
 
-/** Returns the value of a committed outcome, and throws the error of any other outcome. */
+/** Returns the value of an outcome, or throws its error. */
 export function unwrap<T>(outcome: Outcome<T>): T {
-  if (outcome.kind === "committed") return outcome.value;
+  if (outcome.error === undefined) return outcome.value;
   throw outcome.error;
 }
 
 export function mapOutcome<A, B>(outcome: Outcome<A>, map: (value: A) => B): Outcome<B> {
-  return outcome.kind === "committed" ? { ...outcome, value: map(outcome.value) } : outcome;
+  return outcome.error === undefined ? { ...outcome, value: map(outcome.value) } : outcome;
 }
 
-/** The values of all outcomes. Throws a `PipelineError` if one is not committed. */
+/** The values of all outcomes. Throws a `PipelineError` if one has an error. */
 export function unwrapAll(outcomes: readonly Outcome<unknown>[]): unknown[] {
-  const failed = outcomes.filter((outcome) => outcome.kind !== "committed");
+  const failed = outcomes.filter((outcome) => outcome.error !== undefined);
   const [first] = failed;
   if (first === undefined) return outcomes.map(unwrap);
   throw new PipelineError(
-    `${failed.length} of ${outcomes.length} commands were not committed, the others were; \`outcomes\` has the result of ` +
+    `${failed.length} of ${outcomes.length} commands have an error, the others were committed; \`outcomes\` has the result of ` +
       `each. Command ${outcomes.indexOf(first) + 1}: ${first.error.message}`,
     outcomes,
     { cause: first.error },
@@ -49,6 +56,14 @@ export class QuorateError extends Error {
 /** The error for a command that was not applied, and never will be. */
 export class RejectedError extends QuorateError {
   override readonly name: string = "RejectedError";
+}
+
+/**
+ * The error for a command that has failed after an effect, such as a script that fails after a write. The effect remains, so do not
+ * send the command again unless it is idempotent.
+ */
+export class CommittedError extends QuorateError {
+  override readonly name: string = "CommittedError";
 }
 
 /**
@@ -77,7 +92,7 @@ export class IndeterminateError extends QuorateError {
   }
 }
 
-/** The error that `client.pipeline` and `client.update` throw if at least one of their commands was not committed. */
+/** The error that `client.pipeline` and `client.update` throw if at least one of their commands has an error. */
 export class PipelineError extends QuorateError {
   override readonly name: string = "PipelineError";
   /** The outcomes of all commands, in the order of the commands. */

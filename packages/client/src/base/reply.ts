@@ -1,7 +1,7 @@
 // Decodes replies. A reply that does not have the expected type is an error, never a converted value.
-import type { JsonReply } from "./api.ts";
+import type { JsonReply, Rejection } from "./api.ts";
 import { fromBase64 } from "./command.ts";
-import { ReplyError } from "./errors.ts";
+import { CommittedError, ReplyError } from "./errors.ts";
 
 /** Any reply, as `command()` returns it. */
 export type Value = string | number | bigint | boolean | null | Uint8Array | Value[] | Map<Value, Value> | Error;
@@ -97,7 +97,7 @@ export const anything: Decode<Value> = (reply) => {
   if ("integer" in reply) return BigInt(reply.integer);
   if ("double" in reply) return float(reply);
   if ("map" in reply) return new Map(reply.map.map(([key, value]) => [anything(key), anything(value)]));
-  return new Error(reply.error);
+  return reply.committed ? new CommittedError(splitError(reply.error).code, reply.error) : new Error(reply.error);
 };
 
 /** Decodes a reply of any type like `anything`, but returns text as bytes. */
@@ -109,15 +109,16 @@ export const anythingInBytes: Decode<Value> = (reply) => {
   return anything(reply);
 };
 
-export interface CommandError {
-  readonly code: string;
-  readonly message: string;
-}
+export type CommandError = Rejection;
 
 /** The error that a reply contains, such as `WRONGTYPE Operation …`. */
 export function errorIn(reply: JsonReply): CommandError | undefined {
   return isObject(reply) && "error" in reply ? splitError(reply.error) : undefined;
 }
+
+/** Whether a reply is the error of a command that has left an effect. */
+export const isCommittedError = (reply: JsonReply): boolean =>
+  isObject(reply) && "error" in reply && reply.committed === true;
 
 /** Splits an error into its code, the first word, and the rest. If that word is not in capitals, the code is `ERR`. */
 export function splitError(text: string): CommandError {

@@ -20,13 +20,15 @@ export interface Entry {
   readonly words: readonly (string | Uint8Array)[];
   /**
    * The command's reply, in the form of the HTTP API. An error reply does not contain the usual message, but the error's code,
-   * its identifier and the values that the message would show.
+   * its identifier and the values that the message would show. It has `committed` if the command has failed after an effect.
    */
   readonly reply: JsonReply;
 }
 
 const KINDS =
   "simple error integer bulk null null-array array set map pairs double boolean verbatim named decimal dual".split(" ");
+
+const EFFECT_KEPT = 2;
 
 export function readEntry(bytes: Uint8Array, epoch: number): Entry {
   const reader = new Reader(bytes);
@@ -67,8 +69,11 @@ function replyOf(reader: Reader): JsonReply {
   switch (KINDS[reader.byte()]) {
     case "simple":
       return textOf(reader);
-    case "error":
-      return errorOf(textOf(reader), listOf(reader, replyOf));
+    case "error": {
+      const hasEffect = reader.byte() === EFFECT_KEPT;
+      const error = errorText(textOf(reader), listOf(reader, replyOf));
+      return hasEffect ? { error, committed: true } : { error };
+    }
     case "integer": {
       const integer = textOf(reader);
       return Number.isSafeInteger(Number(integer)) ? Number(integer) : { integer };
@@ -109,10 +114,10 @@ function doubleOf(text: string): JsonReply {
 }
 
 /**
- * Builds an error reply from an error's id and arguments. The id `verbatim` stands for an error whose whole text is its argument,
+ * Builds the text of an error from its id and arguments. The id `verbatim` stands for an error whose whole text is its argument,
  * such as the error of a script.
  */
-function errorOf(id: string, args: readonly JsonReply[]): JsonReply {
+function errorText(id: string, args: readonly JsonReply[]): string {
   const texts = args.map((arg) => (typeof arg === "string" ? arg : JSON.stringify(arg)));
-  return { error: [...(id === "verbatim" ? [] : [id]), ...texts].join(" ") };
+  return [...(id === "verbatim" ? [] : [id]), ...texts].join(" ");
 }

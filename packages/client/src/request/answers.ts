@@ -1,5 +1,5 @@
 // Parses the answers of replicas.
-import type { Answer, JsonReply, Operation } from "../base/api.ts";
+import type { Answer, JsonReply, Operation, Rejection } from "../base/api.ts";
 import { splitError } from "../base/reply.ts";
 import type { Exchange } from "./http.ts";
 
@@ -33,7 +33,8 @@ function readAnswer(body: unknown, status: number): CommandAnswer {
     const { outcome, reply, index, code } = body;
     if (outcome === "committed" && reply !== undefined)
       return { outcome, reply: reply as JsonReply, index: typeof index === "number" ? index : 0 };
-    if ((outcome === "rejected" || outcome === "indeterminate") && typeof code === "string") {
+    if (outcome === "rejected" && typeof code === "string") return { outcome, ...rejectionOf(body, code) };
+    if (outcome === "indeterminate" && typeof code === "string") {
       const message = messageOf(body, code);
       // The cluster does not know this number any more. The command was not applied now, but may have been before.
       if (/^(NOSESSION|STALE) /.test(message)) return { outcome: "rejected", ...splitError(message) };
@@ -49,12 +50,16 @@ export function readOperation(exchange: Exchange): OperationAnswer {
   if (isObject(body)) {
     const { state, reply, code } = body;
     if (state === "applied" && reply !== undefined) return { state, reply: reply as JsonReply };
-    if (state === "rejected" && typeof code === "string") return { state, code, message: messageOf(body, code) };
+    if (state === "rejected" && typeof code === "string") return { state, ...rejectionOf(body, code) };
     if (state === "pending" || state === "forgotten") return { state };
     if (code === "NOSESSION") return { state: "no-session", message: messageOf(body, code) };
     if (typeof code === "string") return { state: "none", reason: messageOf(body, code) };
   }
   return { state: "none", reason: `HTTP ${status} with an invalid body` };
+}
+
+function rejectionOf(body: Record<string, unknown>, code: string): Rejection {
+  return { code, message: messageOf(body, code), ...(body["ran"] === true ? { ran: true } : {}) };
 }
 
 /** The text of an error without its code. An `Answer` has a message, a `Problem` a detail. */

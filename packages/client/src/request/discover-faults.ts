@@ -75,7 +75,7 @@ function readStatus(body: unknown): Omit<StatusAnswer, "url"> {
   const { cluster, code } = (body ?? {}) as Partial<StatusReport> & { code?: unknown };
   const faults = cluster?.fault?.byzantine;
   if (typeof faults === "number" && Number.isSafeInteger(faults) && faults >= 0) return { faults };
-  if (typeof code === "string" && !isTemporary(code))
+  if (typeof code === "string" && !isTemporary({ code }))
     return { refusal: { code, text: `${code} ${messageOf(body as Record<string, unknown>, code)}` } };
   return { reason: "the answer is not a status" };
 }

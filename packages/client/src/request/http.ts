@@ -1,5 +1,6 @@
 // Sends one HTTP request to one replica. The result distinguishes requests that were certainly not sent: such a write is
 // certainly not applied.
+import type { Rejection } from "../base/api.ts";
 import { type Deadline, monotonic, orAborted, sleep } from "../base/clock.ts";
 import type { Replica, Replicas } from "./replicas.ts";
 import { isTemporary } from "./temporary.ts";
@@ -129,11 +130,8 @@ export class Http {
 
 /** Whether the replica answered, but cannot serve requests now. */
 function isRefusal(body: unknown): boolean {
-  const { answers, code } = body as {
-    readonly answers?: readonly { readonly code?: string }[];
-    readonly code?: string;
-  };
-  return isTemporary(code ?? answers?.[0]?.code ?? "");
+  const problem = body as Partial<Rejection> & { readonly answers?: readonly Partial<Rejection>[] };
+  return isTemporary(problem.answers?.[0] ?? problem);
 }
 
 /** The maximum size of a response body. It is above the size of any valid reply. */

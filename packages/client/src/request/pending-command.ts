@@ -2,7 +2,14 @@
 import type { JsonReply } from "../base/api.ts";
 import { Deadline } from "../base/clock.ts";
 import { type Command, nameOf } from "../base/command.ts";
-import { IndeterminateError, mapOutcome, type Outcome, type QuorateError, RejectedError } from "../base/errors.ts";
+import {
+  CommittedError,
+  IndeterminateError,
+  mapOutcome,
+  type Outcome,
+  type QuorateError,
+  RejectedError,
+} from "../base/errors.ts";
 import { type CommandError, errorIn } from "../base/reply.ts";
 import type { OperationAnswer } from "./answers.ts";
 import type { HttpRequest } from "./http.ts";
@@ -36,7 +43,7 @@ export class PendingCommand {
   outcome: Outcome<JsonReply> | undefined;
   /** Whether the outcome is an answer of the cluster, and not the result of a timeout. */
   isAnswered = false;
-  /** The last rejection of this command that was only temporary, such as `NOQUORUM` or `OVERLOADED`. */
+  /** The last rejection of this command. Without an outcome, it was only temporary, such as `NOQUORUM` or `OVERLOADED`. */
   rejection: CommandError | undefined;
   readonly #operations: Operations;
   readonly #attempts = new Map<string, string>();
@@ -55,14 +62,20 @@ export class PendingCommand {
   commit(reply: JsonReply, index: number | undefined): void {
     this.isAnswered = true;
     this.#finishNumber();
-    this.outcome = { kind: "committed", value: reply, index };
+    const error = errorIn(reply);
+    if (error === undefined) this.outcome = { kind: "committed", value: reply, index };
+    else {
+      const text = `${nameOf(this.command)} failed after an effect, which remains: ${printError(error)}`;
+      this.outcome = { kind: "committed", error: new CommittedError(error.code, text), index };
+    }
   }
 
-  reject({ code, message }: CommandError): void {
+  reject(error: CommandError): void {
     this.isAnswered = true;
     this.#finishNumber();
-    const text = `${nameOf(this.command)} was rejected and not applied: ${code}${message === "" ? "" : ` ${message}`}`;
-    this.outcome = { kind: "rejected", error: new RejectedError(code, text) };
+    const text = `${nameOf(this.command)} was rejected and not applied: ${printError(error)}`;
+    this.rejection = error;
+    this.outcome = { kind: "rejected", error: new RejectedError(error.code, text) };
   }
 
   rejectWithoutSession(error: QuorateError): void {
@@ -72,17 +85,13 @@ export class PendingCommand {
 
   /**
    * Takes the cluster's report on what has become of this command. If the command was applied or rejected, sets its outcome
-   * accordingly and returns true. Otherwise returns false.
+   * accordingly and returns true. Otherwise returns false. If the command has never run, `refusal` is the better reason.
    */
-  applyOperation(operation: OperationAnswer): boolean {
-    if (operation.state === "applied") {
-      const error = errorIn(operation.reply);
-      if (error === undefined) this.commit(operation.reply, undefined);
-      else this.reject(error);
-      return true;
-    }
-    if (operation.state === "rejected") this.reject(operation);
-    return operation.state === "rejected";
+  applyOperation(operation: OperationAnswer, refusal?: CommandError): boolean {
+    if (operation.state === "applied") this.commit(operation.reply, undefined);
+    else if (operation.state === "rejected") this.reject(operation.ran === true ? operation : (refusal ?? operation));
+    else return false;
+    return true;
   }
 
   /**
@@ -137,6 +146,8 @@ export class PendingCommand {
     this.id?.session.finish(this.id.seq);
   }
 }
+
+const printError = ({ code, message }: CommandError): string => (message === "" ? code : `${code} ${message}`);
 
 /** Returns the text that explains why the outcome of a command stays unknown, given the cluster's report on that command. */
 export function unresolvedReason(operation: OperationAnswer): string {

@@ -111,11 +111,10 @@ export class QuorumSender implements RequestSender {
     await this.#sessions.use(call, async (sessions) => {
       const ids = await sessions.takeIds(1, call.deadline);
       if (ids === "timeout") pending.giveUp("no answer in time");
-      else if (ids.kind !== "committed") pending.rejectWithoutSession(ids.error);
+      else if (ids.error !== undefined) pending.rejectWithoutSession(ids.error);
       else await this.#writeNumbered(pending, ids.value[0]!, call);
     });
-    const { outcome } = pending;
-    if (outcome?.kind !== "rejected" || outcome.error.code !== "REJECTED") return;
+    if (pending.rejection?.code !== "REJECTED" || pending.rejection.ran === true) return;
     // The command may have expired because log time is ahead. Later commands use the log time that f + 1 replicas report.
     const result = await this.#agree<number>(async (replica) => {
       const exchange = await this.#http.request(replica, { method: "GET", path: "/v1/status" }, call.deadline);
@@ -142,13 +141,12 @@ export class QuorumSender implements RequestSender {
       recordAnswer(pending, replica, answer);
       if (answer.outcome === "none" && !answer.sent) continue;
       pending.mayBeApplied = true;
-      if (answer.outcome === "rejected" && !isTemporary(answer.code)) rejections.set(replica, answer);
+      if (answer.outcome === "rejected" && !isTemporary(answer)) rejections.set(replica, answer);
       const operation = await this.#queryOperation(id, "read", deadline);
       if (operation.state === "none") continue;
       const rejection = this.#commonRejection(rejections);
-      // An earlier attempt has resolved the number, and has missed the answer.
-      if (operation.state === "rejected" && rejection !== undefined) return pending.reject(rejection);
-      if (pending.applyOperation(operation)) return;
+      // An earlier attempt may have resolved the number, and have missed the answer.
+      if (pending.applyOperation(operation, rejection)) return;
       if (operation.state !== "pending") return pending.giveUp(unresolvedReason(operation));
       if (answer.outcome === "committed") {
         this.#options.log({ kind: "contradicted", url: replica.url, claim: `${nameOf(command)} is committed` });
@@ -157,9 +155,7 @@ export class QuorumSender implements RequestSender {
       if (rejection !== undefined) {
         // A correct replica rejects the command, so it is useless to send it again. Resolving its number prevents a Byzantine
         // replica from submitting it later.
-        const resolved = await this.#queryOperation(id, "resolve", deadline);
-        if (resolved.state === "rejected") return pending.reject(rejection);
-        if (pending.applyOperation(resolved)) return;
+        if (pending.applyOperation(await this.#queryOperation(id, "resolve", deadline), rejection)) return;
       }
     }
     await pending.finish(call, `no ${this.#needed} replicas reported the same outcome in time`);
@@ -183,7 +179,7 @@ export class QuorumSender implements RequestSender {
       const sentAt = monotonic();
       const answer = await this.#post(replica, { words }, deadline);
       recordAnswer(pending, replica, answer);
-      if (answer.outcome === "rejected" && !isTemporary(answer.code)) rejections.set(replica, answer);
+      if (answer.outcome === "rejected" && !isTemporary(answer)) rejections.set(replica, answer);
       const rejection = this.#commonRejection(rejections);
       if (rejection !== undefined) pending.reject(rejection);
       if (pending.outcome?.kind === "rejected") return pending.outcome;
@@ -272,7 +268,7 @@ export class QuorumSender implements RequestSender {
     const sentAt = monotonic();
     const post = { method: "POST", path: "/v1/commands", body: request } as const;
     const answer = readAnswers(await this.#http.request(replica, post, deadline, attemptMs), 1)[0]!;
-    if (answer.outcome === "rejected" && isTemporary(answer.code))
+    if (answer.outcome === "rejected" && isTemporary(answer))
       this.#http.replicas.recordFailure(replica, answer.code, sentAt);
     return answer;
   }
@@ -296,9 +292,12 @@ function exactText(reply: JsonReply): string {
   });
 }
 
+const textOfRejection = ({ code, message, ran }: CommandError): string =>
+  JSON.stringify(["rejected", code, message, ...(ran === true ? ["ran"] : [])]);
+
 function textOfOperation(answer: OperationAnswer): string {
   if (answer.state === "applied") return exactText([answer.state, answer.reply]);
-  return JSON.stringify(answer.state === "rejected" ? [answer.state, answer.code, answer.message] : [answer.state]);
+  return answer.state === "rejected" ? textOfRejection(answer) : JSON.stringify([answer.state]);
 }
 
 /**
@@ -309,7 +308,7 @@ function toReplicaAnswer(answer: CommandAnswer): ReplicaAnswer<CommandAnswer> {
   if (answer.outcome === "none") return { kind: "none", reason: answer.reason };
   if (answer.outcome === "committed")
     return { kind: "answer", value: answer, text: exactText(["committed", answer.reply]) };
-  if (answer.outcome === "indeterminate" || isTemporary(answer.code))
+  if (answer.outcome === "indeterminate" || isTemporary(answer))
     return { kind: "none", reason: `${answer.code} ${answer.message}` };
-  return { kind: "answer", value: answer, text: JSON.stringify(["rejected", answer.code, answer.message]) };
+  return { kind: "answer", value: answer, text: textOfRejection(answer) };
 }

@@ -154,7 +154,7 @@ export class Sessions {
       const session = this.#current;
       if (session?.isUsable !== true) {
         const opened = await this.#openOnce(deadline);
-        if (opened !== undefined && opened.kind !== "committed") return opened;
+        if (opened?.error !== undefined) return opened;
       } else if (session.freeNumbers >= count) {
         const ids = Array.from({ length: count }, () => session.nextId());
         return { kind: "committed", value: ids, index: undefined };
@@ -172,7 +172,7 @@ export class Sessions {
   async #openOnce(deadline: Deadline): Promise<Outcome<Session> | undefined> {
     const isFirst = this.#opening === undefined;
     this.#opening ??= this.#open(deadline).then((opened) => {
-      if (opened.kind === "committed") this.#current = opened.value;
+      if (opened.error === undefined) this.#current = opened.value;
       this.#opening = undefined;
       return opened;
     });

@@ -118,12 +118,12 @@ export class SingleReplicaSender implements RequestSender {
       this.#http.replicas.recordFailure(replica, code, sentAt);
       return;
     }
-    if (isTemporary(code)) {
+    if (isTemporary(answer)) {
       pending.rejection = answer;
       this.#http.replicas.recordFailure(replica, code, sentAt);
       return;
     }
-    if (pending.id !== undefined && (code === "NOSESSION" || code === "STALE")) {
+    if (pending.id !== undefined && answer.ran !== true && (code === "NOSESSION" || code === "STALE")) {
       pending.id.session.retire();
       if (pending.mayBeApplied || code === "STALE") {
         pending.mayBeApplied = true;
@@ -135,9 +135,7 @@ export class SingleReplicaSender implements RequestSender {
     }
     if (!pending.mayBeApplied) return pending.reject(answer);
     // An earlier copy of the command may still be applied. Its number has to be resolved first.
-    const operation = await this.#queryOperation(pending.id!, "resolve", deadline);
-    if (operation.state === "rejected") pending.reject(answer);
-    else pending.applyOperation(operation);
+    pending.applyOperation(await this.#queryOperation(pending.id!, "resolve", deadline), answer);
   }
 
   /**
@@ -186,7 +184,7 @@ async function assignIds(
   const ids = await sessions!.takeIds(without.length, deadline);
   if (ids === "timeout") return false;
   for (const [at, pending] of without.entries()) {
-    if (ids.kind === "committed") pending.id = ids.value[at]!;
+    if (ids.error === undefined) pending.id = ids.value[at]!;
     else pending.rejectWithoutSession(ids.error);
   }
   return true;

@@ -11,7 +11,10 @@ const TEMPORARY = new Set([
   "WINDOW",
 ]);
 
-/** Whether a rejection with this code is temporary, so that another replica, or the same replica later, may accept the command. */
-export function isTemporary(code: string): boolean {
-  return TEMPORARY.has(code);
+/**
+ * Whether another replica, or the same replica later, may accept a rejected command. The error of a command that has run is final
+ * with any code, because a script or a module chooses that code.
+ */
+export function isTemporary({ code = "", ran }: { readonly code?: string; readonly ran?: boolean }): boolean {
+  return ran !== true && TEMPORARY.has(code);
 }

@@ -103,7 +103,7 @@ async function* stream(
   const end = { kind: "end", message: `${code} ${detail}` } as const;
   const lower = code.toLowerCase();
   if (lower === "compacted" || lower === "gap") yield { ...end, code: lower };
-  else yield { ...end, code: isTemporary(code) || response.status >= 500 ? "unavailable" : "not-allowed" };
+  else yield { ...end, code: isTemporary({ code }) || response.status >= 500 ? "unavailable" : "not-allowed" };
 }
 
 /** Throws a `WatchError` if the end message of a stream means that no replica can continue the watch. */

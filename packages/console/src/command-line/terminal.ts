@@ -1,7 +1,7 @@
 // The transcript of the command line: what it has sent and received, in the order of time. Replies are not matched with commands,
 // because SUBSCRIBE, MONITOR and CLIENT REPLY change how many replies there are.
 import { signal } from "@preact/signals";
-import type { CommandsResponse } from "@quorate/client/api";
+import type { Answer, CommandsResponse } from "@quorate/client/api";
 import { request } from "../cluster/api.ts";
 import { commandList, errorIn, RedisConnection, whyNoRedis } from "../cluster/redis-connection.ts";
 import type { RespReply } from "../cluster/resp.ts";
@@ -77,11 +77,13 @@ async function send(line: string): Promise<void> {
       ),
     );
   unanswered = [command];
-  receive(await runAlone(words));
+  const answer = (await request<CommandsResponse>("v1/commands", { commands: [{ words }] })).answers[0]!;
+  receive(replyOf(answer));
+  if (answer.outcome === "committed" && errorIn(answer.reply) !== undefined)
+    add("note", t("The command failed after an effect, which remains.", "命令在产生效果之后失败，该效果仍然保留。"));
 }
 
-async function runAlone(words: readonly Word[]): Promise<RespReply> {
-  const answer = (await request<CommandsResponse>("v1/commands", { commands: [{ words }] })).answers[0]!;
+function replyOf(answer: Answer): RespReply {
   if (answer.outcome === "committed") return { kind: answer.reply === "OK" ? "text" : "value", value: answer.reply };
   const code = answer.outcome === "rejected" ? `${answer.code} ` : "";
   return { kind: "value", value: { error: code + answer.message } };

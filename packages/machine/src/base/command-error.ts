@@ -3,7 +3,7 @@
 import { invariant } from "@quorate/core";
 import type { ByteString } from "./byte-string.ts";
 import { declaredReply, errorWords } from "./error-words.ts";
-import { bulk, type ErrorReply } from "./reply.ts";
+import { bulk, type ErrorReply, withEffect } from "./reply.ts";
 
 /**
  * An error reply with free text, for use in servers. The first word of `reply` is the error code. The state machine must throw a
@@ -90,7 +90,7 @@ export function declareErrors<const Table extends Readonly<Record<string, string
     const reply = (...args: readonly Argument[]): ErrorReply =>
       declaredReply(
         id,
-        args.map((arg) => (typeof arg === "object" ? arg : bulk(String(arg)))),
+        args.map((arg) => (typeof arg === "object" ? withEffect(arg, undefined) : bulk(String(arg)))),
       );
     return [name, Object.assign((...args: readonly Argument[]) => new DeclaredError(reply(...args)), { reply })];
   });

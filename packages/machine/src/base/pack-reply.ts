@@ -1,10 +1,10 @@
-// The binary encoding of replies, for digests and for the replies that sessions keep. A declared error is encoded as its id and
-// arguments, without its text.
+// The binary encoding of replies, for digests and for the replies that sessions keep. A declared error is encoded as its effect,
+// its id and its arguments, without its text.
 import { unreachable } from "@quorate/core";
 import { type ByteString, joined } from "./byte-string.ts";
 import { declaredReply, VERBATIM } from "./error-words.ts";
 import { sized, Unpacker, varint } from "./packing.ts";
-import { bulk, type Reply } from "./reply.ts";
+import { bulk, type Reply, withEffect } from "./reply.ts";
 
 const KINDS = [
   "simple",
@@ -25,6 +25,8 @@ const KINDS = [
   "dual",
 ] as const;
 
+const EFFECTS = [undefined, "none", "kept"] as const;
+
 const CODES: ReadonlyMap<string, string> = new Map(KINDS.map((kind, code) => [kind, String.fromCharCode(code)]));
 
 export function packReply(reply: Reply): ByteString {
@@ -34,7 +36,12 @@ export function packReply(reply: Reply): ByteString {
     case "decimal":
       return code + sized(reply.text);
     case "error":
-      return code + sized(reply.id ?? VERBATIM) + packItems(reply.args ?? [bulk(reply.text)]);
+      return (
+        code +
+        varint(EFFECTS.indexOf(reply.effect)) +
+        sized(reply.id ?? VERBATIM) +
+        packItems(reply.args ?? [bulk(reply.text)])
+      );
     case "integer":
     case "double":
       // -0 and 0 are different doubles.
@@ -92,8 +99,10 @@ function unpack(from: Unpacker, visit: VisitValue | undefined, depth: number): R
     case "simple":
     case "decimal":
       return { kind, text: from.sized() };
-    case "error":
-      return declaredReply(from.sized(), unpackItems(from, visit, depth));
+    case "error": {
+      const effect = EFFECTS[from.byte()];
+      return withEffect(declaredReply(from.sized(), unpackItems(from, visit, depth)), effect);
+    }
     case "integer": {
       const text = from.sized();
       const value = Number(text);

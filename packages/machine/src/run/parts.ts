@@ -21,6 +21,7 @@ import { RateLimits } from "../cluster/rate-limits.ts";
 import { ChangeLog } from "../keys/change-log.ts";
 import { Databases } from "../keys/databases.ts";
 import { DerivedIndexes } from "../keys/derived-indexes.ts";
+import { Effects } from "../keys/effects.ts";
 import { Flusher } from "../keys/flusher.ts";
 import { Garbage } from "../keys/garbage.ts";
 import { Headers, type KeyHeaders } from "../keys/headers.ts";
@@ -61,6 +62,7 @@ export interface KernelParts {
   readonly derivedIndexes: DerivedIndexes;
   readonly garbage: Garbage;
   readonly savepoints: Savepoints;
+  readonly effects: Effects;
 }
 
 /** The parts on which a `Runner` works. Commits and queries each have their own. */
@@ -129,7 +131,8 @@ export function partsOver(
   const garbage: Garbage = new Garbage(batch, budget, meta, usage, (...header) => keys.releaseFlushed(...header));
   const derivedIndexes = new DerivedIndexes({ ...accounts, garbage, stepLimits });
   const messages: Message[] = [];
-  const data = { ...accounts, log, garbage, derivedIndexes, messages };
+  const effects = new Effects({ ...accounts, log, messages });
+  const data = { ...accounts, log, garbage, derivedIndexes, messages, effects };
   const keys = new Keyspace(data);
   const databases = new Databases({ ...data, keys });
   const savepoints = new Savepoints(data);

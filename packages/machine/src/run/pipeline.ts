@@ -5,7 +5,7 @@ import { InvariantError } from "@quorate/core";
 import { POSTPONED } from "../accounts/postponed.ts";
 import { DeclaredError, Interruption, OverBudget } from "../base/command-error.ts";
 import { errors } from "../base/errors.ts";
-import { type ErrorReply, replyBytes } from "../base/reply.ts";
+import { type ErrorReply, replyBytes, withEffect } from "../base/reply.ts";
 import { hasOnlyBytes, notBytes } from "../base/storable.ts";
 import { StoreFailure } from "../store/store.ts";
 import type { KernelContext } from "./kernel-context.ts";
@@ -69,7 +69,7 @@ function checkedError(error: unknown, { replyBytesMax }: Work): unknown {
 }
 
 /**
- * Converts an exception of a unit of work to an error reply. An unexpected exception is a defect, but it occurs on all replicas
+ * Converts an exception of work that was undone to an error reply. An unexpected exception is a defect, but it occurs on all replicas
  * alike, so it gets a generic reply. Exceptions that may occur on only some replicas must not become replies, and are thrown
  * again: broken invariants, failures of the store, and stack overflows.
  */
@@ -78,7 +78,7 @@ export function failureOf(
   name: string,
   context: Pick<Executor, "isQuery" | "reportDefect">,
 ): ErrorReply {
-  if (error instanceof DeclaredError) return error.declared;
+  if (error instanceof DeclaredError) return withEffect(error.declared, "none");
   if (error instanceof InvariantError || error instanceof StoreFailure) throw error;
   if (error instanceof Interruption && context.isQuery) throw error;
   if (isStackOverflow(error))
@@ -87,7 +87,7 @@ export function failureOf(
       { cause: error },
     );
   context.reportDefect(error);
-  return errors.commandDefect.reply(name.toLowerCase());
+  return withEffect(errors.commandDefect.reply(name.toLowerCase()), "none");
 }
 
 /**

@@ -20,6 +20,8 @@ export class UndoLog<Key, Value> {
   readonly #last = new UndoableMap<Key, number>();
   readonly #earlier: number[] = [];
   #floor = 0;
+  /** The number of writes so far, including those that were undone or have no entry. */
+  writeCount = 0;
   readonly #tryDrop: (key: Key, value: Value) => boolean;
 
   /**
@@ -48,6 +50,11 @@ export class UndoLog<Key, Value> {
   }
 
   add(key: Key, value: Value): void {
+    this.writeCount++;
+    this.#push(key, value);
+  }
+
+  #push(key: Key, value: Value): void {
     const at = this.#keys.length;
     if (at >= SHORT_LENGTH) {
       const earlier = this.#last.get(key) ?? -1;
@@ -82,7 +89,7 @@ export class UndoLog<Key, Value> {
     const from = Math.max(length, SHORT_LENGTH);
     const [keys, values] = [this.#keys.slice(from), this.#values.slice(from)];
     while (this.#keys.length > from) this.#pop();
-    for (const [at, key] of keys.entries()) this.add(key, values[at]!);
+    for (const [at, key] of keys.entries()) this.#push(key, values[at]!);
   }
 
   /** Passes the entries after a position to `restore`, last first, and removes them. */

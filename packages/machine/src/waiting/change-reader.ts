@@ -3,6 +3,7 @@
 import type { CommitIndex, Millis } from "@quorate/core";
 import { type ByteString, bytesOf } from "../base/byte-string.ts";
 import { databaseOf, keyOfName } from "../base/database-names.ts";
+import { refusalCode } from "../base/outcome.ts";
 import type { Reply } from "../base/reply.ts";
 import type { ObservedState, ReadOutcome } from "./observed-state.ts";
 
@@ -105,8 +106,7 @@ export class ChangeReader {
   /** Reads the current value of a key, because the change log stores no values. The value is null if the user may not read it. */
   value(key: ByteString, user: string): KeyValue | ChangeFailure | { readonly kind: "no-steps" } {
     const outcome = this.#state.readStale(["CHANGES.VALUES", key].map(bytesOf), user);
-    if (outcome.kind === "reply" && outcome.reply.kind === "error" && outcome.reply.text.startsWith("QUOTA"))
-      return { kind: "no-steps" };
+    if (outcome.kind === "reply" && refusalCode(outcome.reply) === "QUOTA") return { kind: "no-steps" };
     return decode(outcome, ([found]) => {
       const [revision, type, value] = itemsOf(found);
       return { kind: "value", revision: integerIn(revision), type: bytesIn(type), value: value! };

@@ -17,6 +17,7 @@ import { type ByteString, byteString, bytesOf } from "../base/byte-string.ts";
 import { keysOf } from "../base/command.ts";
 import { CommandError } from "../base/command-error.ts";
 import { databaseOf, isReserved, keyOfName, locatedWords, nameOfKey, tenantPrefix } from "../base/database-names.ts";
+import { isWrongType } from "../base/outcome.ts";
 import { errorReply, NULL_ARRAY, type Reply } from "../base/reply.ts";
 import type { BuiltInCommand } from "../run/kernel-context.ts";
 import type { ChangeReader } from "./change-reader.ts";
@@ -332,7 +333,7 @@ export class KeyWaiter {
   #isNothing(reply: Reply): boolean {
     if (reply.kind === "error") {
       const mayIgnore = this.#command.command.waitsFor === undefined || this.#state === "early";
-      return this.#foundNothing && mayIgnore && reply.text.startsWith("WRONGTYPE");
+      return this.#foundNothing && mayIgnore && isWrongType(reply);
     }
     return reply.kind === "null" || reply.kind === "null-array";
   }

@@ -212,7 +212,8 @@ Flags go before the command: quorate call --json LRANGE list 0 -1
 
 Exit codes:
   ${EXIT.ok} committed; ${EXIT.notFound} the reply is nil, or the lease is fenced; ${EXIT.unavailable} not applied;
-  ${EXIT.indeterminate} the outcome is not known; ${EXIT.notAllowed} not allowed; ${EXIT.failed} refused, for example a wrong type
+  ${EXIT.indeterminate} the outcome is not known; ${EXIT.notAllowed} not allowed; ${EXIT.failed} refused, for example a wrong type;
+  ${EXIT.failedAfterEffect} committed with an error, for example a script that has failed after a write
 
 --json prints one object:
   { outcome: "committed", reply, index } or { outcome: "rejected" | "indeterminate", code, message }
@@ -232,7 +233,10 @@ Examples:
       if (options.json) context.stdout(`${JSON.stringify(answer)}\n`);
       else if (answer.outcome === "committed") context.stdout(`${printJsonReply(answer.reply, words[0]!)}\n`);
       else context.stdout(`(error) ${answer.code} ${withSignInAdvice(answer.code, answer.message)}\n`);
-      if (answer.outcome === "committed") context.exitCode = answer.reply === null ? EXIT.notFound : EXIT.ok;
+      if (answer.outcome === "committed" && isError(answer.reply)) {
+        context.stderr("the command failed after an effect, which remains; check the data before you repeat it\n");
+        context.exitCode = EXIT.failedAfterEffect;
+      } else if (answer.outcome === "committed") context.exitCode = answer.reply === null ? EXIT.notFound : EXIT.ok;
       else context.exitCode = answer.code === "FENCED" ? EXIT.notFound : exitCodeOf(problemError(response));
     });
 }
@@ -246,7 +250,8 @@ function readAnswer(body: unknown): Answer | undefined {
   if (answer?.outcome === "committed") return answer;
   if (answer?.outcome !== "rejected" && answer?.outcome !== "indeterminate") return undefined;
   const message = answer.detail ?? answer.message;
-  if (answer.outcome === "rejected") return { outcome: answer.outcome, code: answer.code, message };
+  if (answer.outcome === "rejected")
+    return { outcome: answer.outcome, code: answer.code, message, ...(answer.ran ? { ran: true } : {}) };
   return { outcome: answer.outcome, code: "INDETERMINATE", message };
 }
 
@@ -277,6 +282,8 @@ function toReply(json: JsonReply, isSimple: boolean): Reply {
     entries: json.map.map(([key, value]) => [toReply(key, false), toReply(value, false)] as const),
   };
 }
+
+const isError = (json: JsonReply): boolean => typeof json === "object" && json !== null && "error" in json;
 
 function isList(json: object): json is readonly JsonReply[] {
   return Array.isArray(json);

@@ -16,7 +16,7 @@ describe("an observer", () => {
     const keys = Array.from({ length: 24 }, (_, at) => `k${at}`);
     for (const key of keys) await call(cluster.replica(0), "SETRANGE", key, MIB - 1, "x");
     const outcomes = await Promise.all(keys.map((key) => tryCall<string>(edge, ["GETDEL", key])));
-    expect(outcomes.map((each) => (each.kind === "committed" ? each.value.length : each.kind))).toEqual(
+    expect(outcomes.map((each) => (each.error === undefined ? each.value.length : each.kind))).toEqual(
       keys.map(() => MIB),
     );
   });

@@ -2,7 +2,7 @@
 // and the commands that observers forward.
 import { createPublicKey, verify } from "node:crypto";
 import { type Command, SIGNATURE_BYTES, signInStatement, toHex } from "@quorate/core";
-import { byteString, bytesOf, CommandError, type Reply, utf8 } from "@quorate/machine";
+import { byteString, bytesOf, CommandError, type Reply, refusalCode, utf8 } from "@quorate/machine";
 import type { ReplicaApi } from "../replica-api.ts";
 
 /**
@@ -63,8 +63,7 @@ export function signInRefusal(replica: ReplicaApi, user: string): string | undef
  * the user. The state has the removal before the role changes, because the epoch ends only when a quorum has signed that commit.
  */
 export function isDenialAfterRemoval(replica: ReplicaApi, reply: Reply): boolean {
-  if (reply.kind !== "error" || replica.epoch.fault.byzantine === 0 || !/^NO(AUTH|PERM) /.test(reply.text))
-    return false;
+  if (replica.epoch.fault.byzantine === 0 || !/^NO(AUTH|PERM)$/.test(refusalCode(reply))) return false;
   if (replica.role !== "member") return replica.role === "leaving" || replica.role === "retired";
   const names = itemsOf(query(replica, "MEMBER.LIST"), "members").flatMap((member) => itemsOf(member, "name"));
   return !names.some((name) => name.kind === "bulk" && name.value === utf8(replica.name));

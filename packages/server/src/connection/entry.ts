@@ -5,7 +5,7 @@ import type { ReadOrigin, Submission, Words } from "../replica-api.ts";
 
 /**
  * How a command has ended:
- * - `done`: the command was applied, or read.
+ * - `done`: the command was applied, or read. The reply is an error if the command has failed after an effect.
  * - `refused`: the reply is an error, and the command was not applied.
  * - `indeterminate`: the reply is an error, and it is unknown whether the command was or will be applied.
  */

@@ -18,6 +18,7 @@ import {
   bytesOf,
   CommandError,
   databasePrefix,
+  isRejected,
   isTenant,
   payloadBytes,
   type Reply,
@@ -479,7 +480,7 @@ export class Pipeline implements HandlerPipeline {
     }
   }
 
-  #settle(entry: Entry, reply: Reply, ending: Ending = reply.kind === "error" ? "refused" : "done"): void {
+  #settle(entry: Entry, reply: Reply, ending: Ending = isRejected(reply) ? "refused" : "done"): void {
     const { ordering } = entry.options;
     if (reply.kind !== "error" || ordering?.isRepeated !== true || this.isClosed) this.#setAnswer(entry, reply, ending);
     else {

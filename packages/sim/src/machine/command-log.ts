@@ -10,11 +10,11 @@ import {
   type Millis,
   OPERATORS_PANEL,
 } from "@quorate/core";
-import { POSTPONED, packReply, RESUME, type Reply } from "@quorate/machine";
+import { POSTPONED, packReply, RESUME, type Reply, refusalCode } from "@quorate/machine";
 import type { CommandName } from "../checkers/types.ts";
 import { type CommandEffect, commandName } from "../workload/workload.ts";
 import type { AppliedCommit } from "../world/state.ts";
-import { errorCode, isRefusedForGood, isRejection, replyValue } from "./words.ts";
+import { isRefusedForGood, isRejection, replyValue } from "./words.ts";
 
 /** A command that took effect. */
 export interface LoggedCommand {
@@ -101,7 +101,7 @@ export class CommandLog {
     if (/^(MEMBER\.|LEVEL\.|ETH\.(READY|ATTEST) )/.test(name) || name.startsWith(`VOTE.OPEN ${OPERATORS_PANEL}`))
       return { command: name, fresh: false };
     // The refusal of an ordered command concerns only this attempt.
-    if (command.session?.order !== undefined && (isRejection(reply, true) || errorCode(reply) === "WINDOW"))
+    if (command.session?.order !== undefined && (isRejection(reply, true) || refusalCode(reply) === "WINDOW"))
       return { command: name, fresh: false };
     const isLate = command.notAfter < time;
     const packed = packReply(reply);

@@ -4,14 +4,14 @@
 //
 // A result is `failed` only if the command was not applied and never will be. Otherwise a missing reply is `unknown`.
 import { encodeCommand, type Millis } from "@quorate/core";
-import type { Reply } from "@quorate/machine";
+import { outcomeOf, type Reply } from "@quorate/machine";
 import type { EventType, OperationName, Value } from "../history/event.ts";
 import type { HistoryRecorder } from "../history/recorder.ts";
 import type { Rng } from "../rng.ts";
 import { type Request, type RequestResult, RequestSender } from "../workload/request-sender.ts";
 import { commandName, type WorkloadHost } from "../workload/workload.ts";
 import { WALL_EPOCH_MS } from "../world/clock.ts";
-import { errorCode, isRefusedForGood, isRejection, isSkipped, replyValue, type Words, wordsOf } from "./words.ts";
+import { errorCode, isRefusedForGood, isRejection, replyValue, type Words, wordsOf } from "./words.ts";
 
 export type Result =
   | { readonly kind: "reply"; readonly reply: Reply }
@@ -269,11 +269,13 @@ export class MachineClient {
     if (result.kind !== "reply" || result.reply.kind !== "array") return { kind: "unknown" };
     const [state, reply] = result.reply.items;
     this.#context.count(`resolved as ${replyValue(state)}`);
-    const isApplied = replyValue(state) === "applied" && reply !== undefined && !isSkipped(reply);
-    if (replyValue(state) !== "applied" && replyValue(state) !== "rejected") return { kind: "unknown" };
-    const confirmed = isApplied ? "acknowledged" : "refused";
+    if (reply === undefined || (reply.kind === "null" && replyValue(state) !== "applied")) return { kind: "unknown" };
+    if (replyValue(state) !== (outcomeOf(reply, false) === "committed" ? "applied" : "rejected"))
+      this.#context.fail(`SESSION.RESOLVE reported ${replyValue(state)} with the reply ${replyValue(reply)}`);
+    const hasRun = !isRefusedForGood(reply);
+    const confirmed = hasRun ? "acknowledged" : "refused";
     this.#host.confirmed({ command: `${id}/${sequence}`, result: confirmed, session: true });
-    return isApplied ? { kind: "reply", reply } : { kind: "failed" };
+    return hasRun ? { kind: "reply", reply } : { kind: "failed" };
   }
 
   /**

@@ -30,6 +30,7 @@ import {
 } from "./exercise.ts";
 import { lists, registers, transactions } from "./exercises/data.ts";
 import { EXERCISES } from "./exercises/index.ts";
+import { failingModule } from "./failing.ts";
 import { createActiveMachine, type LocalActivity } from "./local-activity.ts";
 import { MachineClient } from "./machine-client.ts";
 import { listOf, wordsOf } from "./words.ts";
@@ -42,7 +43,7 @@ export interface WeightedExercise {
 export interface MachineWorkloadOptions {
   /** The exercises that the clients run, with their weights. Default: all exercises of the built-in machine, with equal weights. */
   readonly exercises?: readonly WeightedExercise[];
-  /** The modules to load in addition to the Redis module. */
+  /** The modules to load in addition to that of Redis, and that of the exercise `outcomes`. */
   readonly modules?: readonly Module[];
   /** Returns further modules for a simulated replica that runs this build. */
   readonly modulesOf?: (build: Build) => readonly Module[];
@@ -72,7 +73,7 @@ export function machineWorkload(options: MachineWorkloadOptions = {}): Workload 
         store: new MemoryStore(),
         ...(cluster === undefined ? {} : { cluster }),
         ...(config === undefined ? {} : { config }),
-        modules: [redisModule, ...modules, ...(modulesOf?.(build ?? FIRST_BUILD) ?? [])],
+        modules: [redisModule, failingModule, ...modules, ...(modulesOf?.(build ?? FIRST_BUILD) ?? [])],
         ...(build === undefined ? {} : { levelMax: build.level, counts: build.counts }),
         digestsCounts: options.countsDiffer !== true,
         ...(digester === undefined ? {} : { digester }),

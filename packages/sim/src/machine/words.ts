@@ -1,6 +1,6 @@
 // Converts commands and replies of the machine to plain values.
 import { encodeUtf8 } from "@quorate/core";
-import type { Reply } from "@quorate/machine";
+import { type Reply, refusalCode } from "@quorate/machine";
 import type { Value } from "../history/event.ts";
 
 /** The words of a command. */
@@ -21,11 +21,11 @@ export function errorCode(reply: Reply): string | undefined {
 }
 
 /**
- * Returns whether the reply is an error that means that the command was not applied. `NOSESSION` and `STALE` have this meaning
+ * Returns whether the reply is an error that means that the command has not run. `NOSESSION` and `STALE` have this meaning
  * only inside a session.
  */
 export function isRejection(reply: Reply, inSession: boolean): boolean {
-  const code = errorCode(reply);
+  const code = refusalCode(reply);
   return isRefusedForGood(reply) || (inSession && (code === "NOSESSION" || code === "STALE"));
 }
 
@@ -34,7 +34,7 @@ export const isSkipped = (reply: Reply): boolean =>
   reply.kind === "error" && reply.text.startsWith("ERR the cluster has skipped");
 
 /** Returns whether the reply says that no repetition of the command in its session will be applied either. */
-export const isRefusedForGood = (reply: Reply): boolean => errorCode(reply) === "REJECTED" || isSkipped(reply);
+export const isRefusedForGood = (reply: Reply): boolean => refusalCode(reply) === "REJECTED" || isSkipped(reply);
 
 /** Converts a reply to a JSON value. Bulk strings that contain an integer become numbers. */
 export function replyValue(reply: Reply | undefined): Value {

@@ -4,7 +4,7 @@
 import { createHash, randomBytes } from "node:crypto";
 import type { IncomingHttpHeaders } from "node:http";
 import type { Millis } from "@quorate/core";
-import { CommandError, OK, type Reply, replyBytes } from "@quorate/machine";
+import { CommandError, OK, type Reply, refusalCode, replyBytes } from "@quorate/machine";
 import {
   type Access,
   auditTo,
@@ -25,6 +25,10 @@ import { itemsIn, numberIn, textIn } from "../replies.ts";
 import { bufferOf, bytesOfText } from "../wire/messages.ts";
 import { etcdError, statusOf } from "../wire/status.ts";
 import type { Call } from "./call.ts";
+
+/** Whether a command was refused for now, by the replica or because etcd's module has pending deletions. */
+const isPassing = (reply: Reply): boolean =>
+  isPassingRefusal(reply) || (reply.kind === "error" && reply.id?.startsWith("OVERLOADED etcd.") === true);
 
 /** A word of a command. A string must be a `ByteString`. */
 export type Word = string | number | Uint8Array;
@@ -191,16 +195,18 @@ export class Callers {
    */
   async #patiently(call: Waiter, attempt: (isFirst: boolean) => Promise<Reply> | Reply): Promise<Reply> {
     let reply = await attempt(true);
-    if (isPassingRefusal(reply)) {
+    if (isPassing(reply)) {
       const until = Math.min(call.dueAt, performance.now() + WAIT_MS);
       const mayWait = (): boolean =>
         !isAbandoned(call) && performance.now() < until && !(call.needsLeader && this.#lacksQuorum());
       this.waitingCount++;
-      reply = await repeatRefused(reply, () => attempt(false), mayWait).finally(() => this.waitingCount--);
+      reply = await repeatRefused(reply, () => attempt(false), mayWait, isPassing).finally(() => this.waitingCount--);
     }
     if (reply.kind !== "error") return reply;
     if (isAbandoned(call)) throw etcdError("canceled");
-    throw call.needsLeader && /^(NOQUORUM|LOADING) /.test(reply.text) ? etcdError("noQuorum") : statusOf(reply.text);
+    throw call.needsLeader && /^(NOQUORUM|LOADING)$/.test(refusalCode(reply))
+      ? etcdError("noQuorum")
+      : statusOf(reply.text);
   }
 
   /**

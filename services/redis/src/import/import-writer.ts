@@ -55,7 +55,7 @@ const RETRY_MS_MAX = 2000;
 const RETRIES = 12;
 
 /** The pattern of errors that mean that a command was not applied and may succeed if retried a little later. */
-const TEMPORARY = /^(TRYAGAIN|LOADING|WINDOW) |; retry$/;
+const TEMPORARY = /^(TRYAGAIN|LOADING|WINDOW) /;
 
 /** The exception with which the steps of a key say that the key has expired or was deleted while it was read. */
 export class KeyGone extends Error {

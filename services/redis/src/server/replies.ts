@@ -1,5 +1,5 @@
 // Helpers for the replies of the server's own commands.
-import { type ByteString, CommandError, type Reply, utf8 } from "@quorate/machine";
+import { type ByteString, CommandError, type Reply, refusalCode, utf8 } from "@quorate/machine";
 
 export const OK: Reply = { kind: "simple", text: "OK" };
 export const NULL: Reply = { kind: "null" };
@@ -22,18 +22,15 @@ export function map(entries: Readonly<Record<string, Reply>>): Reply {
 export const SYNTAX_ERROR: Reply = error("ERR syntax error");
 export const NOT_AN_INTEGER: Reply = error("ERR value is not an integer or out of range");
 
-/** The pattern of errors that mean that a command was not applied and may succeed a moment later. */
-const PASSING = /^(NOQUORUM|OVERLOADED|REJECTED) /;
+/** The codes with which a server or the kernel refuses a command that may succeed a moment later. */
+const PASSING: ReadonlySet<string> = new Set(["NOQUORUM", "OVERLOADED", "REJECTED"]);
 
 /**
  * Adds the prefix TRYAGAIN to a temporary error, and returns any other reply unchanged. The prefix is needed because clients such
  * as go-redis retry a command only after an error code that Redis itself uses.
- *
- * An error of the state machine counts as temporary by its ID, and not by its text. Otherwise a script that has already written
- * could return the text of a temporary error, and the client would run it again.
  */
 export const markedForRetry = (reply: Reply): Reply =>
-  reply.kind === "error" && PASSING.test(reply.id ?? reply.text) ? error(`TRYAGAIN ${reply.text}`) : reply;
+  reply.kind === "error" && PASSING.has(refusalCode(reply)) ? error(`TRYAGAIN ${reply.text}`) : reply;
 
 export const unknownSubcommand = (command: string, subcommand: ByteString): Reply =>
   error(`ERR unknown subcommand '${subcommand.slice(0, 128)}'. Try ${command} HELP.`);

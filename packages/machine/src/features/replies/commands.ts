@@ -8,11 +8,12 @@ import { NO_KEYS } from "../../base/command.ts";
 import { DeclaredError } from "../../base/command-error.ts";
 import { tenantOf } from "../../base/database-names.ts";
 import { errors, syntaxError } from "../../base/errors.ts";
+import { isRejected } from "../../base/outcome.ts";
 import { array, bulk, integer, NULL, OK, type Reply } from "../../base/reply.ts";
 import type { BuiltInFamily, KernelContext } from "../../run/kernel-context.ts";
 import { onceCommand } from "./once.ts";
 import { partOfPool } from "./pools.ts";
-import { SESSIONS, type Session, type SessionOutcome, Sessions } from "./sessions.ts";
+import { SESSIONS, type Session, Sessions } from "./sessions.ts";
 
 /** Returns the session with this id. Throws if it does not exist, or belongs to another user. */
 function ownSession(context: KernelContext, id: ByteString): Session {
@@ -48,20 +49,15 @@ function sequenceArgument(arg: string): number {
  */
 const OUTCOME_DEPTH_MAX = 128;
 
-function readOutcome(
-  context: KernelContext,
-  id: ByteString,
-  session: Session,
-  sequence: number,
-): SessionOutcome | undefined {
-  return new Sessions(context).outcome(id, session, sequence, (depth) => {
+function readOutcome(context: KernelContext, id: ByteString, session: Session, sequence: number): Reply | undefined {
+  return new Sessions(context).replyOf(id, session, sequence, (depth) => {
     context.budget.unpack();
     if (depth > OUTCOME_DEPTH_MAX) throw errors.outcomeTooDeep();
   });
 }
 
-function outcomeReply(session: Session, sequence: number, outcome: SessionOutcome | undefined): Reply {
-  if (outcome !== undefined) return array([bulk(outcome.kind), outcome.reply]);
+function outcomeReply(session: Session, sequence: number, stored: Reply | undefined): Reply {
+  if (stored !== undefined) return array([bulk(isRejected(stored) ? "rejected" : "applied"), stored]);
   return array([bulk(sequence <= session.acknowledged ? "forgotten" : "pending"), NULL]);
 }
 
@@ -242,7 +238,7 @@ export const sessionCommands: BuiltInFamily = {
       flags: ["readonly", "fast"],
       keys: NO_KEYS,
       summary:
-        "Returns the outcome of a numbered command: `applied` or `rejected` with its reply, `forgotten` or `pending`.",
+        "Returns the outcome of a numbered command: `applied` or `rejected` with its reply, `forgotten` or `pending`. A command that has failed is `applied` only if it has left an effect, as a script can.",
       syntax: "SESSION.OUTCOME session sequence",
       examples: [
         { run: "SESSION.OPEN", reply: '"1.1.lb4raig19"' },
@@ -283,7 +279,7 @@ export const sessionCommands: BuiltInFamily = {
         if (refusal !== undefined) throw new DeclaredError(refusal);
         const reply = errors.commandResolved.reply();
         sessions.reject(id!, session, sequence, reply, context.start);
-        return outcomeReply(session, sequence, { kind: "rejected", reply });
+        return outcomeReply(session, sequence, reply);
       },
     },
   ],

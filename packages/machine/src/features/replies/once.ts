@@ -1,4 +1,4 @@
-// `ONCE` makes retries safe for clients that have no sessions. As in a session, a command that fails counts as applied: otherwise a
+// `ONCE` makes retries safe for clients that have no sessions. As in a session, a command that fails uses up its id: otherwise a
 // delayed attempt could succeed after the client has seen the error. That includes the errors of limits, which undo
 // `ONCE` itself: `afterLimit` keeps them. Only a refusal of `ONCE`, by a permission or a quota, leaves the id unused.
 
@@ -70,7 +70,10 @@ function run(context: KernelContext, args: Arguments, failure?: Reply): Reply {
   const reply = failure ?? context.call(words, undefined, true);
   if (replyBytes(reply, onceReplyBytesMax) > onceReplyBytesMax)
     throw new OverBudget(errors.onceReplyTooLarge.reply(onceReplyBytesMax));
+  // The outcome of ONCE is that of its command.
+  const { count } = context.effects;
   keepRequest(context, user, id, { commandHash, reply }, start + keepMs);
+  context.effects.resetTo(count);
   return reply;
 }
 

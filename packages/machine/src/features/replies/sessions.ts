@@ -21,6 +21,7 @@ import { BYTES_TOLERANCE } from "../../accounts/tenants.ts";
 import { poolOf } from "../../accounts/usage.ts";
 import { type ByteString, utf8 } from "../../base/byte-string.ts";
 import { errors } from "../../base/errors.ts";
+import { isWrongType, refusalCode } from "../../base/outcome.ts";
 import { packReply, unpackReply, type VisitValue } from "../../base/pack-reply.ts";
 import { sized, U48_MAX, Unpacker, u48, varint } from "../../base/packing.ts";
 import type { ErrorReply, Reply } from "../../base/reply.ts";
@@ -60,9 +61,6 @@ export interface Session {
   readonly clientKey: ByteString;
 }
 
-/** The outcome of a command of a session: it was `applied`, or it was `rejected` and never will be applied. */
-export type SessionOutcome = { readonly kind: "applied" | "rejected"; readonly reply: Reply };
-
 /**
  * The kind of the records that store sessions. `OUTCOMES` is the kind of the records that store the replies to their commands.
  * All tenants share these two kinds of records, because a session is looked up before its tenant is known. They count in the
@@ -85,8 +83,6 @@ interface Attempt {
   run(spareBytes: number): Reply;
 }
 
-const APPLIED = "a";
-const REJECTED = "r";
 const INLINE_BYTES_MAX = 128;
 /** The part of the free quota that the replies of one session may take, so that pipelines leave room for each other. */
 const FREE_SHARE = 1 / 8;
@@ -162,10 +158,10 @@ export class Sessions {
     return owner.name !== SYSTEM && !this.#context.owners.is(owner, user);
   }
 
-  outcome(id: ByteString, session: Session, sequence: number, visit: VisitValue): SessionOutcome | undefined {
+  /** Returns the stored reply of a numbered command. It is final, even if it is an error. */
+  replyOf(id: ByteString, session: Session, sequence: number, visit: VisitValue): Reply | undefined {
     const record = this.#stored(id, session, sequence);
-    if (record === undefined) return undefined;
-    return { kind: record[0] === APPLIED ? "applied" : "rejected", reply: unpackReply(record.slice(1), visit) };
+    return record === undefined ? undefined : unpackReply(record, visit);
   }
 
   /**
@@ -190,7 +186,7 @@ export class Sessions {
    * for the number.
    */
   reject(id: ByteString, session: Session, sequence: number, reply: Reply, start: Millis): void {
-    this.#keep(id, session, sequence, REJECTED, reply, start);
+    this.#keep(id, session, sequence, reply, start);
   }
 
   /**
@@ -198,7 +194,7 @@ export class Sessions {
    * instead.
    *
    * - A command that has expired is rejected without running.
-   * - A command that returns an error counts as applied, and the error is stored as its reply.
+   * - A command that fails uses up its number too, and the error is stored as its reply.
    * - If a stored reply is larger than `replyBytesMax`, the result is an error that tells the client to retry.
    * - A command that is postponed to a later commit does not use up its sequence number.
    * - Neither does an ordered command that has expired, or that waits for a key and has found nothing.
@@ -213,7 +209,7 @@ export class Sessions {
     const known = this.#stored(id, session, sequence);
     if (known !== undefined) {
       budget.chargeDiskReadOutside(known.length);
-      return known.length > attempt.replyBytesMax ? errors.replyDeferred.reply() : unpackReply(known.slice(1));
+      return known.length > attempt.replyBytesMax ? errors.replyDeferred.reply() : unpackReply(known);
     }
     const deletedBytes = this.#acknowledge(id, session, acknowledgedBy(attempt.numbering));
     const refused =
@@ -255,7 +251,7 @@ export class Sessions {
     if (order !== undefined && blocks && isNothing(reply)) this.keep(id, session, start);
     else {
       if (order !== undefined) session.lastOrdered = sequence;
-      this.#keep(id, session, sequence, isLate ? REJECTED : APPLIED, reply, start);
+      this.#keep(id, session, sequence, reply, start);
     }
     return reply;
   }
@@ -265,9 +261,10 @@ export class Sessions {
     return hasRecords(session) ? this.#outcomes.get(outcomeKey(id, sequence)) : undefined;
   }
 
-  #keep(id: ByteString, session: Session, sequence: number, tag: string, reply: Reply, start: Millis): void {
-    const record = tag + packReply(reply);
-    if (tag === APPLIED && session.inline === "" && record.length <= INLINE_BYTES_MAX) {
+  #keep(id: ByteString, session: Session, sequence: number, reply: Reply, start: Millis): void {
+    const record = packReply(reply);
+    // A refusal can be that of a number far ahead, which would occupy the place for long.
+    if (refusalCode(reply) === "" && session.inline === "" && record.length <= INLINE_BYTES_MAX) {
       session.inline = record;
       session.inlineSequence = sequence;
     } else {
@@ -330,10 +327,7 @@ function orderError(session: Session, { isLate, numbering: { order, sequence } }
 }
 
 /** Whether a command that waits for a key may go on waiting after this reply. It has then taken no element. */
-const isNothing = (reply: Reply): boolean =>
-  reply.kind === "error"
-    ? reply.id?.startsWith("WRONGTYPE ") === true
-    : reply.kind === "null" || reply.kind === "null-array";
+const isNothing = (reply: Reply): boolean => reply.kind === "null" || reply.kind === "null-array" || isWrongType(reply);
 
 function outcomeKey(id: ByteString, sequence: number): ByteString {
   return sized(id) + u48(Math.min(sequence, U48_MAX));

@@ -136,7 +136,8 @@ export const timerCommands: BuiltInFamily = {
       flags: ["write", "grows"],
       keys: NO_KEYS,
       targets: FIRST_KEY,
-      summary: "Runs a command once, after a delay in log time. Replaces a timer with the same name.",
+      summary:
+        "Runs a command once, after a delay in log time. Replaces a timer with the same name. The change log reports the outcome as the event `timer`, as `timer_rejected` if the command has failed without an effect, or as `timer_error` if it has failed after one.",
       syntax: "TIMER.SET name milliseconds command [argument ...]",
       examples: [
         { run: "TIMER.SET cleanup 60000 DEL cache", reply: "OK" },

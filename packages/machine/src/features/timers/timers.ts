@@ -4,7 +4,9 @@ import type { Millis } from "@quorate/core";
 import { type Owner, packOwner, unpackOwner } from "../../access/owners.ts";
 import type { ByteString } from "../../base/byte-string.ts";
 import { tenantPrefix } from "../../base/database-names.ts";
+import { isRejected } from "../../base/outcome.ts";
 import { sized, Unpacker, varint } from "../../base/packing.ts";
+import type { Reply } from "../../base/reply.ts";
 import { payloadBytes } from "../../base/sizes.ts";
 import type { BuiltInDeadline, KernelContext } from "../../run/kernel-context.ts";
 import type { RecordKind } from "../../run/module.ts";
@@ -63,6 +65,12 @@ export function cancelTimer(context: KernelContext, name: ByteString): Timer | u
   return timer;
 }
 
+/** Returns the event of the change log that reports the outcome of a timer's command. */
+function eventOf(reply: Reply): string {
+  if (isRejected(reply)) return "timer_rejected";
+  return reply.kind === "error" ? "timer_error" : "timer";
+}
+
 /** The kind of deadline that runs a timer's command. The timer is removed first, so its command can set it again. */
 export const timerRuns: BuiltInDeadline = {
   name: "timers.run",
@@ -72,11 +80,7 @@ export const timerRuns: BuiltInDeadline = {
     const words = [...packed];
     const reply = context.runAs(context.owners.userOf(owner), "timer", words);
     context.budget.chargeDiskReadOutside(payloadBytes(words));
-    context.log.record(
-      reply.kind === "error" ? "timer_failed" : "timer",
-      tenantPrefix(context.meta.database) + name,
-      "changed",
-    );
+    context.log.record(eventOf(reply), tenantPrefix(context.meta.database) + name, "changed");
   },
   discard: (context, { id }) => void cancelTimer(context, id),
 };

@@ -92,7 +92,7 @@ function runCommands(context: KernelContext, poll: Poll, motion: Motion, verdict
   if (outcome.kind === "done") return undefined;
   const failure = outcome.reply;
   if (verdict !== "approved") return failure;
-  const isRefused = failure?.args?.some((arg) => arg.kind === "error" && arg.text.startsWith("NOPERM")) === true;
+  const isRefused = failure.args?.some((arg) => arg.kind === "error" && arg.id?.startsWith("NOPERM ")) === true;
   return isRefused && panel?.revision !== poll.revision ? pollErrors.panelChangedMeanwhile.reply(failure) : failure;
 }
 

@@ -14,6 +14,7 @@ export const EXIT = {
   /** The exit code for a violation of safety. Only the simulator and the checker use this code and `noProgress`. */
   safetyBroken: 10,
   noProgress: 11,
+  failedAfterEffect: 12,
 } as const;
 
 export const EXIT_MEANINGS: readonly (readonly [code: number, meaning: string])[] = [
@@ -29,6 +30,7 @@ export const EXIT_MEANINGS: readonly (readonly [code: number, meaning: string])[
   [EXIT.dataDirectoryInUse, "data directory in use"],
   [EXIT.safetyBroken, "safety broken (simulator and checker)"],
   [EXIT.noProgress, "no progress (simulator and checker)"],
+  [EXIT.failedAfterEffect, "failed after an effect, which remains"],
 ];
 
 const BY_ERROR_CODE: ReadonlyMap<string, number> = new Map([

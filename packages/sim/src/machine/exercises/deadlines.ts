@@ -225,7 +225,7 @@ export function timers(context: ExerciseContext): Exercise {
       if (until === undefined && log.commitAt(at, from) !== undefined && !ran.has(value))
         fail(`timer ${value} was due and has not run`);
     }
-    const events = ["timer", "timer_failed"];
+    const events = ["timer", "timer_rejected"];
     for (const fault of checkDeadlines(deadlines, { events, prefix: TIMER }, { changes, log })) fail(fault);
   }
 

@@ -7,6 +7,7 @@ import { expiringKeys, timers } from "./deadlines.ts";
 import { feeds } from "./feeds.ts";
 import { elections, locks, semaphores } from "./leases.ts";
 import { limits } from "./limits.ts";
+import { outcomes } from "./outcomes.ts";
 import { polls } from "./polls.ts";
 import { retries } from "./retries.ts";
 
@@ -28,4 +29,5 @@ export const EXERCISES: readonly ExerciseFactory[] = [
   audit,
   retries,
   feeds,
+  outcomes,
 ];

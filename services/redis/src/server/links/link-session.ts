@@ -1,7 +1,7 @@
 // The session in which a link of a proxy writes. Once it is attached, no attempt of an earlier link can be applied. So the state
 // shows for each repeated command whether it has run, and a refusal by this replica is final.
 import { performance } from "node:perf_hooks";
-import { type ByteString, bytesOf, type ErrorReply, kernelErrors, type Reply } from "@quorate/machine";
+import { type ByteString, bytesOf, type ErrorReply, kernelErrors, type Reply, refusalCode } from "@quorate/machine";
 import { type Connection, indeterminateText, type Ordering } from "@quorate/server";
 import { error } from "../replies.ts";
 import type { ServerView } from "../server-command.ts";
@@ -11,6 +11,7 @@ import { SESSION_MS } from "./proxy-protocol.ts";
 const KEEP_MS = SESSION_MS / 4;
 const NEEDS_RULE = "to write through the proxy, the user needs the rule +session.attach";
 
+const OTHER_GENERATION = kernelErrors.otherGeneration.reply(0).id;
 const PASSING_IDS: ReadonlySet<string | undefined> = new Set(
   [
     kernelErrors.beyondWindow.reply(0, 0),
@@ -23,17 +24,17 @@ const PASSING_IDS: ReadonlySet<string | undefined> = new Set(
   ].map(({ id }) => id),
 );
 
-/** The errors that are a command's own stored result. A command such as SESSION.RESOLVE would get them again at each repeat. */
-const storedErrors = new WeakSet<Reply>();
-
-/** Whether a reply only says that this attempt has no result. A script cannot imitate that, because its errors have another id. */
+/** Whether a reply only says that this attempt has no result. A command's own error never does, not even that of SESSION.RESOLVE. */
 export const needsRepeat = (reply: Reply): boolean =>
   reply.kind === "error" &&
-  !storedErrors.has(reply) &&
-  (reply.id === undefined ? /^(NOQUORUM|LOADING|INDETERMINATE) /.test(reply.text) : PASSING_IDS.has(reply.id));
+  reply.effect === undefined &&
+  (reply.id === undefined ? /^(NOQUORUM|LOADING|INDETERMINATE)$/.test(refusalCode(reply)) : PASSING_IDS.has(reply.id));
+
+/** Whether SESSION.ATTACH has failed because a newer link has attached the session. */
+export const isSuperseded = (reply: Reply): boolean => reply.kind === "error" && reply.id === OTHER_GENERATION;
 
 /** Whether a reply that needs a repeat only reports a limit of the session, and no failure. */
-export const isAtLimit = (reply: Reply): boolean => reply.kind === "error" && reply.text.startsWith("WINDOW ");
+export const isAtLimit = (reply: Reply): boolean => refusalCode(reply) === "WINDOW";
 
 export class LinkSession {
   id: ByteString;
@@ -93,14 +94,10 @@ export class LinkSession {
   }
 
   #correct(sequence: number, refusal: ErrorReply): Reply {
-    const stored = this.#storedReply(sequence);
-    if (stored === undefined) return refusal;
-    if (needsRepeat(refusal) && (stored.kind !== "error" || stored.text !== refusal.text)) return refusal;
-    if (stored.kind === "error") storedErrors.add(stored);
-    return stored;
+    return needsRepeat(refusal) ? refusal : (this.#storedReply(sequence) ?? refusal);
   }
 
-  /** Returns undefined if the command was not applied. The read runs as the system, so only the client that has attached gets it. */
+  /** Returns undefined if the session has no reply. The read runs as the system, so only the client that has attached gets it. */
   #storedReply(sequence: number): Reply | undefined {
     const { actor, signedIn } = this.#connection;
     const isSameClient = actor === this.#attachedBy?.actor && signedIn === this.#attachedBy.signedIn;
@@ -109,7 +106,7 @@ export class LinkSession {
     const outcome = this.#server.replica.readStale(["SESSION.OUTCOME", this.id, String(sequence)].map(bytesOf));
     const [state, stored] = outcome.kind === "reply" && outcome.reply.kind === "array" ? outcome.reply.items : [];
     if (state?.kind !== "bulk") return error(indeterminateText("this replica cannot read the stored reply", {}));
-    if (state.value !== "applied") return undefined;
+    if (state.value !== "applied" && state.value !== "rejected") return undefined;
     this.#corrected.add(sequence);
     return stored;
   }

@@ -2,7 +2,7 @@
 //
 // Each request gets exactly one frame with a reply, and that reply is final. If this replica cannot give a final reply, it leaves the
 // link. Any client can open a link, and gains no permission by it.
-import { type ByteString, byteString, type Reply } from "@quorate/machine";
+import { type ByteString, byteString, type Reply, refusalCode } from "@quorate/machine";
 import {
   isDenialAfterRemoval,
   isPassingRefusal,
@@ -17,7 +17,7 @@ import { encodeCommand } from "../../module/resp.ts";
 import { OK, wholeNumber } from "../replies.ts";
 import type { Route } from "../router.ts";
 import type { ClientView, ServerView } from "../server-command.ts";
-import { isAtLimit, LinkSession, needsRepeat } from "./link-session.ts";
+import { isAtLimit, isSuperseded, LinkSession, needsRepeat } from "./link-session.ts";
 import { LinkState, type TransactionFacts } from "./link-state.ts";
 import { traitsOf } from "./proxies.ts";
 import { encodeFrame, FRAME, type FrameType, TRAIT } from "./proxy-protocol.ts";
@@ -45,7 +45,7 @@ const SESSION_NAME_BYTES_MAX = 64;
 const NO_NUMBER = "ERR the proxy has sent this write without a number; restart the proxy";
 
 /** Whether a tenant lacks steps or connections. A switch can then succeed later, or at another replica. */
-const isQuota = (reply: Reply): boolean => reply.kind === "error" && reply.text.startsWith("QUOTA ");
+const isQuota = (reply: Reply): boolean => refusalCode(reply) === "QUOTA";
 
 export class ProxyLink {
   readonly state: LinkState;
@@ -242,8 +242,8 @@ export class ProxyLink {
       words,
       () => session.attach(),
       (reply) => {
-        if (this.#needsRepeat(reply) || isPassingRefusal(reply) || (generation > 1 && isQuota(reply)))
-          return this.leave();
+        const isPassing = isPassingRefusal(reply) || (generation > 1 && isQuota(reply));
+        if (this.#needsRepeat(reply) || isSuperseded(reply) || isPassing) return this.leave();
         this.#session = reply.kind === "error" ? undefined : session;
         this.#writeRefusal = reply.kind === "error" ? reply.text : NO_NUMBER;
         this.#send(FRAME.attached, this.#session?.id);
