@@ -1,9 +1,10 @@
 // Several users send random pipelines and the examples of all commands through a proxy whose links break (twins.ts). They must get
 // the replies and the data of unbroken connections.
 import type { Submission } from "@quorate/server";
-import { beginScope, endScope, SEED, scaled } from "@quorate/test-kit";
+import { beginScope, endScope, SEED, scaled, waitUntil } from "@quorate/test-kit";
 import { expect, it } from "vitest";
 import { Chance } from "../module/compare/chance.ts";
+import { ask, openTestProxy } from "./open-proxy.ts";
 import { DATA, examplePipelines, type Pipeline, pipelineOf, randomPipelines, SUBSCRIBING } from "./pipelines.ts";
 import { type Alter, compare, Twins } from "./twins.ts";
 
@@ -90,4 +91,31 @@ const CANARIES = {
 
 it.each(Object.entries(CANARIES))("the comparison fails without %s", async (_, canary) => {
   await expect(run(mixedPipelines, 50, canary)).rejects.toThrow("a difference");
+});
+
+it("a transaction is applied wholly and in its database, or not at all, whichever of its commands the proxy gives up", async () => {
+  const { connect, direct, limit, proxy, relays } = await openTestProxy();
+  const chance = new Chance(SEED);
+  const lines = ["SELECT 1", "MULTI", "INCR a", "GET a", "INCR b", "INCR c", "EXEC"];
+  for (let round = 0; round < lines.length * scaled({ small: 1, all: 3, long: 30 }); round++) {
+    const client = await connect();
+    // Some clients already have a session, so that their commands get numbers.
+    if (chance.once(2)) await ask(client, "DEL unused");
+    // The client ignores errors, as one does that checks only the reply to EXEC.
+    const tell = (line: string): Promise<string> => ask(client, line).catch(() => "closed");
+    for (const [at, line] of lines.entries()) {
+      if (at !== round % lines.length) await tell(line);
+      else {
+        relays[0]!.kill();
+        await waitUntil(() => !proxy.isReady);
+        limit({ waitMs: 1 });
+        expect(await tell(line)).toMatch(/^-TRYAGAIN|^-INDETERMINATE/);
+        limit({ waitMs: Infinity });
+        relays[0]!.revive();
+        await waitUntil(() => proxy.isReady);
+      }
+    }
+    const sizes = await ask(direct, "DBSIZE; SELECT 1; DBSIZE; FLUSHALL; SELECT 0");
+    expect(sizes, `after the loss of ${lines[round % lines.length]}`).toMatch(/^:0; OK; :[03];/);
+  }
 });
