@@ -81,11 +81,9 @@ export function withProbes(source: string, mutants: readonly Mutant[], log: stri
     ])
     .sort((left, right) => right.at - left.at);
   const probed = insertions.reduce((rest, { at, text }) => rest.slice(0, at) + text + rest.slice(at), source);
-  return `${probed}
-function probeMutant(name) {
-  if (probeMutant[name]) return;
-  probeMutant[name] = true;
-  process.getBuiltinModule("node:fs").appendFileSync(${JSON.stringify(log)}, name + "\\n");
-}
-`;
+  const probe = `((seen, fs) => (name) => {
+    if (seen.size < seen.add(name).size) fs.appendFileSync(${JSON.stringify(log)}, name + "\\n");
+  })(new Set(), process.getBuiltinModule("node:fs"))`;
+  // Counted code may use neither `process` nor state of its own, so the probe is compiled outside of the file.
+  return `const probeMutant = globalThis.eval(${JSON.stringify(probe)}); ${probed}`;
 }

@@ -6,8 +6,9 @@ import fc from "fast-check";
 import { expect, it } from "vitest";
 import { packReply, type Reply } from "../src/index.ts";
 
-const CONFIG = { sessionWindow: 4, sessionReplyBytesMax: 300, sessionTimeoutMs: 400 };
+const CONFIG = { sessionWindow: 4, sessionReplyBytesMax: 300, sessionTimeoutMs: 400, stepsPerCommit: 1000 };
 const LONG = "x".repeat(200);
+const LOOP = "for i = 1, 100000 do end";
 const COUNT = "redis.call('INCR', 'n')";
 
 /** A reply as a plain value. An error is the name of its declaration, followed by `!` if its command has left an effect. */
@@ -24,9 +25,11 @@ const DATA: Readonly<Record<string, readonly string[]>> = {
   count: ["INCR", "n"],
   "count with nil": ["EVAL", COUNT, "0"],
   "count with a long reply": ["EVAL", `${COUNT} return '${LONG}'`, "0"],
+  "count too slowly": ["EVAL", `${COUNT} ${LOOP}`, "0"],
   "count and fail": ["EVAL", `${COUNT} error('late')`, "0"],
   "wrong type": ["LPUSH", "text", "x"],
   "wait for a wrong type": ["BLPOP", "text", "0"],
+  "wait with a wrong time-out": ["BLPOP", "jobs", "never"],
   wait: ["BLPOP", "jobs", "0"],
   push: ["RPUSH", "jobs", "job"],
 };
@@ -77,8 +80,9 @@ class Model {
     if (sequence > session.acknowledged + 1 && storedBytes(session) > CONFIG.sessionReplyBytesMax)
       return "-unacknowledgedReplies";
     const reply = isLate ? "-commandExpired" : this.run(user, words, actual);
+    if (reply === "-postponed") return reply;
     session.lastActive = this.time;
-    if (order !== undefined && words[0] === "BLPOP" && !Array.isArray(reply)) return reply;
+    if (order !== undefined && words[0] === "BLPOP" && (reply === null || reply === "-wrongType")) return reply;
     if (order !== undefined) session.lastOrdered = sequence;
     session.stored.set(sequence, { reply, bytes: packReply(actual).length });
     return reply;
@@ -93,6 +97,7 @@ class Model {
     if (name === "SESSION.ATTACH") return this.#attach(user, id, first, second, actual);
     if (name === "SESSION.LIST") return this.#list();
     if (session === undefined) return name === "SESSION.CLOSE" || name === "SESSION.END" ? 0 : "-noSession";
+    if (name === "SESSION.KEY") return null;
     const mayBeForeign = name === "SESSION.END" || (name === "SESSION.OUTCOME" && user === "");
     if (isForeign(session, user) && !mayBeForeign) return "-foreignSession";
     if (name === "SESSION.CLOSE" || name === "SESSION.END") return Number(this.sessions.delete(id));
@@ -105,6 +110,8 @@ class Model {
 
   #runOnData(words: readonly string[]): Shown {
     if (words[1] === "text") return "-wrongType";
+    if (words === DATA["count too slowly"]) return "-postponed";
+    if (words[2] === "never") return "-timeoutNotAFloat";
     if (words === DATA["push"]) return ++this.#jobs;
     if (words === DATA["wait"]) return this.#jobs > 0 && this.#jobs-- > 0 ? ["jobs", "job"] : null;
     this.count++;
@@ -165,10 +172,12 @@ const often = <T>(usual: T, ...others: T[]): fc.Arbitrary<T> =>
 const step = fc.record({
   name: fc.oneof(
     { weight: 3, arbitrary: fc.constantFrom(...Object.keys(DATA)) },
-    { weight: 1, arbitrary: fc.constantFrom("OPEN", "ATTACH", "ATTACH", "KEEP", "OUTCOME", "RESOLVE", "LIST") },
+    { weight: 1, arbitrary: fc.constantFrom("OPEN", "ATTACH", "ATTACH", "KEEP", "OUTCOME", "RESOLVE", "LIST", "KEY") },
   ),
   ending: fc.constantFrom(...Array<string>(60).fill(""), "CLOSE", "END"),
   age: often(0, 1, 2),
+  /** The distance from the session that numbers a session command to the one that the command names. */
+  distance: often(0, 1),
   user: often<string | undefined>(undefined, "ann", "bob", ""),
   way: fc.constantFrom("plain", "numbered", "numbered", "ordered", "ordered"),
   ahead: fc.integer({ min: 0, max: 6 }),
@@ -181,53 +190,55 @@ const step = fc.record({
   passedMs: often(0, 100, 100, 200),
 });
 
+type Step = typeof step extends fc.Arbitrary<infer Value> ? Value : never;
+
+/** Returns the command of a step. It has no `numbering` if it is sent without a session. */
+function commandOf(model: Model, step: Step): { user: string; words: readonly string[]; numbering?: Numbering } {
+  const id = model.ids.at(-1 - step.age) ?? "none";
+  const named = model.ids.at(-1 - step.age - step.distance) ?? id;
+  const { acknowledged = 0, generation = 0, lastOrdered = 0, owner = "ann" } = model.sessions.get(id) ?? {};
+  const name = step.ending || (model.sessions.size === 0 ? "OPEN" : step.name);
+  const stated = Math.max(0, generation + step.generation);
+  const sequence = Math.max(1, acknowledged + step.ahead);
+  const target = Math.max(1, acknowledged + step.target);
+  const argumentsOf: Readonly<Record<string, readonly (string | number)[]>> = {
+    OPEN: ["TIMEOUT", step.timeoutMs || 500],
+    ATTACH: [id, Math.max(1, stated), step.timeoutMs],
+    OUTCOME: [named, target],
+    RESOLVE: [named, target],
+    LIST: [],
+  };
+  const words = DATA[name] ?? [`SESSION.${name}`, ...(argumentsOf[name] ?? [named]).map(String)];
+  const user = step.user ?? owner;
+  // Servers give no number to the commands that manage sessions for them, and a command cannot resolve itself.
+  if (step.way === "plain" || /^(OPEN|ATTACH|LIST)$/.test(name) || (name === "RESOLVE" && target === sequence))
+    return { user, words };
+  const after = Math.max(0, Math.min(sequence - 1, Math.max(lastOrdered, acknowledged) + step.after));
+  const order = step.way === "ordered" ? { order: { generation: stated, after } } : {};
+  // The machine need not store the acknowledgement of a postponed command.
+  const acknowledgedUpTo = acknowledged + (name === "count too slowly" ? 0 : step.acknowledges);
+  return { user, words, numbering: { id, sequence, acknowledgedUpTo, ...order } };
+}
+
 it("sessions reply as their model does, and leave no record when they have ended", () => {
   const property = fc.property(fc.array(step, { minLength: 60, maxLength: 120 }), (steps) => {
     const [driver, model] = [new Driver({ config: CONFIG }), new Model()];
     driver.run("MSET", "text", "x", "n", "0");
-    for (const {
-      acknowledges,
-      after,
-      age,
-      ahead,
-      ending,
-      isLate,
-      passedMs,
-      target,
-      timeoutMs,
-      way,
-      ...rest
-    } of steps) {
-      driver.passDeadlines(passedMs);
-      model.pass(passedMs);
-      const id = model.ids.at(-1 - age) ?? "none";
-      const { acknowledged = 0, generation = 0, lastOrdered = 0, owner = "ann" } = model.sessions.get(id) ?? {};
-      const name = ending || (model.sessions.size === 0 ? "OPEN" : rest.name);
-      const stated = Math.max(0, generation + rest.generation);
-      const argumentsOf: Readonly<Record<string, readonly (string | number)[]>> = {
-        OPEN: ["TIMEOUT", timeoutMs || 500],
-        ATTACH: [id, Math.max(1, stated), timeoutMs],
-        OUTCOME: [id, Math.max(1, acknowledged + target)],
-        RESOLVE: [id, Math.max(1, acknowledged + target)],
-        LIST: [],
-      };
-      const words = DATA[name] ?? [`SESSION.${name}`, ...(argumentsOf[name] ?? [id]).map(String)];
-      const user = rest.user ?? owner;
-      const sequence = Math.max(1, acknowledged + ahead);
-      const previous = Math.max(0, Math.min(sequence - 1, Math.max(lastOrdered, acknowledged) + after));
-      const order = way === "ordered" ? { order: { generation: stated, after: previous } } : {};
-      const session = { id, sequence, acknowledgedUpTo: acknowledged + acknowledges, ...order };
-      // Servers give no number to the commands that manage sessions for them, and a command cannot resolve itself.
-      const isPlain =
-        way === "plain" ||
-        /^(OPEN|ATTACH|LIST)$/.test(name) ||
-        (name === "RESOLVE" && target <= Math.max(1, ahead) && Math.max(1, target) >= ahead);
-      const fields = isPlain ? { user } : { user, session, ...(isLate ? { notAfter: 1 } : {}) };
-      const [actual] = driver.apply([encoded(words, fields)]) as [Reply];
-      const expected = isPlain ? model.run(user, words, actual) : model.numbered(user, words, session, isLate, actual);
-      const description = `${words.join(" ")} ${JSON.stringify(fields)}`;
-      expect(shown(actual), description).toEqual(expected);
-      expect(driver.machine.stats.sessions, description).toBe(model.sessions.size);
+    for (const each of steps) {
+      driver.passDeadlines(each.passedMs);
+      model.pass(each.passedMs);
+      const { numbering, user, words } = commandOf(model, each);
+      const isLate = numbering !== undefined && each.isLate;
+      const command = encoded(words, { user, session: numbering, ...(isLate ? { notAfter: 1 } : {}) });
+      // A commit runs only one large command.
+      const before = words === DATA["count too slowly"] ? [encoded(["EVAL", LOOP, "0"])] : [];
+      const actual = driver.apply([...before, command]).at(-1)!;
+      const expected =
+        numbering === undefined
+          ? model.run(user, words, actual)
+          : model.numbered(user, words, numbering, isLate, actual);
+      const description = `${user}: ${words.join(" ")} ${JSON.stringify(numbering)}`;
+      expect([shown(actual), driver.machine.stats.sessions], description).toEqual([expected, model.sessions.size]);
     }
     expect(driver.cli("GET n")).toBe(`"${model.count}"`);
     driver.passDeadlines(1000);
@@ -235,4 +246,16 @@ it("sessions reply as their model does, and leave no record when they have ended
     expect([driver.recordsOf("replies.session", "replies.outcome"), driver.miscounted()]).toEqual([[], []]);
   });
   fc.assert(property, { numRuns: scaled({ small: 60, all: 200, long: 5000 }), endOnFailure: true });
+});
+
+it("each repeat of a command pays for reading its stored reply", () => {
+  const property = fc.property(fc.integer({ min: 3000, max: 6000 }), (length) => {
+    const driver = new Driver({ config: { readBytesPerCommit: 100_000 } });
+    const id: string = JSON.parse(driver.cli("SESSION.OPEN"));
+    const script = `local t = {} for i = 1, ${length} do t[i] = 'twenty bytes of text' end return t`;
+    const attempt = encoded(["EVAL", script, "0"], { session: { id, sequence: 1, acknowledgedUpTo: 0 } });
+    driver.apply([attempt]);
+    expect(shown(driver.apply(Array(4).fill(attempt)).at(-1)!)).toBe("-postponed");
+  });
+  fc.assert(property, { numRuns: 3 });
 });
