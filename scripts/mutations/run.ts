@@ -1,98 +1,67 @@
-// Breaks each safety rule in turn, and checks that a test fails. It works in a copy of the repository, so the sources never change.
-//
-//   npm run test:mutations            all mutations of `mutations.ts`
-//   npm run test:mutations -- sync    those whose name contains "sync"
-import { execFileSync, spawnSync } from "node:child_process";
-import { cpSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+// Makes mistakes in the sources, and checks that a test fails with each. It works in a copy of the repository, so the sources never
+// change.
+import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { fileURLToPath } from "node:url";
-import { workspacesOf } from "../build/workspaces.mjs";
-import { MUTATIONS, type Mutation, mutate } from "./mutations.ts";
+import { parseArgs } from "node:util";
+import { Copy, describeResult, ROOT } from "./copy.ts";
+import { tryMutants } from "./generated.ts";
+import { mutantsOf, sampleOf } from "./mutants.ts";
+import { MUTATIONS, mutate } from "./mutations.ts";
 
-const ROOT = fileURLToPath(new URL("../..", import.meta.url));
-/**
- * The timeout of one test run against deliberately broken (mutated) source code, which can make a test loop forever. A timeout
- * counts as an error, not as a detection of the mutation, because no failed test has shown which rule is broken.
- */
-const TIMEOUT_MS = 600_000;
+const USAGE = `npm run test:mutations -- [NAME]
+    the mutations of scripts/mutations/mutations.ts, or those whose name contains NAME
+npm run test:mutations -- --file SOURCE [--sample N] [--only MUTANT,...] [--scale small|all] TEST[#TITLE]...
+    generated mutants of SOURCE: all, N of them, or the named ones`;
 
-/**
- * Copies the repository and its installed npm packages to `to`. The symbolic links from `node_modules` to the project's own
- * packages are relative, so in the copy they point to the copied sources, not to the originals.
- */
-function copyRepository(to: string): void {
-  const files = execFileSync("git", ["ls-files", "-z", "-co", "--exclude-standard"], { cwd: ROOT, encoding: "utf8" });
-  const installed = [".", ...workspacesOf(ROOT).map(({ folder }) => folder)].map((folder) =>
-    join(folder, "node_modules"),
-  );
-  for (const path of [...files.split("\0"), ...installed])
-    if (path !== "" && existsSync(join(ROOT, path)))
-      cpSync(join(ROOT, path), join(to, path), { recursive: true, verbatimSymlinks: true });
-}
-
-/** Runs test files as `npm test` does. Returns the title of a failed test; undefined if all pass. Throws if they could not run. */
-function failedTest(copy: string, files: readonly string[]): string | undefined {
-  const report = join(copy, "report.json");
-  rmSync(report, { force: true });
-  const args = [
-    "node_modules/vitest/vitest.mjs",
-    "run",
-    "--bail=1",
-    "--reporter=json",
-    `--outputFile=${report}`,
-    ...files,
-  ];
-  const env = { ...process.env, TEST_SCALE: "small" };
-  const { status, stderr } = spawnSync(process.execPath, args, {
-    cwd: copy,
-    env,
-    encoding: "utf8",
-    timeout: TIMEOUT_MS,
-  });
-  if (status === 0) return undefined;
-  const results: readonly { assertionResults: readonly { fullName: string; status: string }[] }[] = existsSync(report)
-    ? JSON.parse(readFileSync(report, "utf8")).testResults
-    : [];
-  const failed = results.flatMap(({ assertionResults }) => assertionResults).find((test) => test.status === "failed");
-  if (failed === undefined) throw new Error(`${files.join(", ")} could not run:\n${stderr}`);
-  return failed.fullName;
-}
-
-/**
- * Applies the mutation to the copy of the repository, runs its test file, and restores the source. Returns whether a test failed.
- */
-function isNoticed(copy: string, mutation: Mutation): boolean {
-  const path = join(copy, mutation.file);
-  const source = readFileSync(path, "utf8");
-  try {
-    writeFileSync(path, mutate(source, mutation));
-    const title = failedTest(copy, [mutation.test]);
-    console.log(`${mutation.name}: ${title === undefined ? `SURVIVES ${mutation.test}` : `fails "${title}"`}`);
-    return title !== undefined;
-  } catch (error) {
-    console.log(`${mutation.name}: ERROR ${error instanceof Error ? error.message : String(error)}`);
-    return false;
-  } finally {
-    writeFileSync(path, source);
-  }
-}
-
-const [wanted = ""] = process.argv.slice(2);
-const chosen = MUTATIONS.filter(({ name }) => name.includes(wanted));
-if (chosen.length === 0) {
-  console.error(`No mutation has "${wanted}" in its name. scripts/mutations/mutations.ts lists them.`);
+function refuse(problem: string): never {
+  console.error(`${problem}\n\n${USAGE}`);
   process.exit(2);
 }
-const copy = mkdtempSync(join(tmpdir(), "quorate-mutations-"));
-process.once("exit", () => rmSync(copy, { recursive: true, force: true }));
-for (const signal of ["SIGINT", "SIGTERM"]) process.once(signal, () => process.exit(1));
-copyRepository(copy);
-const broken = failedTest(copy, [...new Set(chosen.map(({ test }) => test))]);
-if (broken !== undefined) {
-  console.error(`The test "${broken}" fails without a mutation. Repair it first.`);
-  process.exit(1);
+
+/**
+ * Tries the listed mutations whose name contains `wanted`, and returns whether each failed a test. A timeout does not count,
+ * because no failed test has shown which rule is broken.
+ */
+async function tryListed(wanted: string): Promise<boolean> {
+  const chosen = MUTATIONS.filter(({ name }) => name.includes(wanted));
+  if (chosen.length === 0) refuse(`No mutation has "${wanted}" in its name.`);
+  const copy = new Copy();
+  const control = await copy.test({ words: [...new Set(chosen.map(({ test }) => test))], scale: "small" });
+  if (control.kind !== "passed")
+    throw new Error(`Without a mutation, the run ${describeResult(control)}. Repair it first.`);
+  let noticed = 0;
+  for (const mutation of chosen) {
+    const { file, name, test } = mutation;
+    const changed = mutate(copy.read(file), mutation);
+    const result = await copy.withChange(file, changed, () => copy.test({ words: [test], scale: "small" }));
+    console.log(`${name}: ${describeResult(result)}${result.kind === "failed" ? "" : ` (${test})`}`);
+    if (result.kind === "failed") noticed++;
+  }
+  console.log(`${noticed} of ${chosen.length} mutations fail a test`);
+  return noticed === chosen.length;
 }
-const missed = chosen.filter((mutation) => !isNoticed(copy, mutation));
-console.log(`${chosen.length - missed.length} of ${chosen.length} mutations fail a test`);
-process.exitCode = missed.length === 0 ? 0 : 1;
+
+const { positionals, values } = parseArgs({
+  allowPositionals: true,
+  options: {
+    file: { type: "string" },
+    sample: { type: "string" },
+    only: { type: "string" },
+    scale: { type: "string", default: "small" },
+  },
+});
+
+function tryGenerated(file: string): Promise<boolean> {
+  if (positionals.length === 0) refuse("Name at least one test file.");
+  const all = mutantsOf(readFileSync(join(ROOT, file), "utf8"));
+  const named = values.only
+    ?.split(",")
+    .map((wanted) => all.find(({ name }) => name === wanted) ?? refuse(`${file} has no mutant ${wanted}.`));
+  const mutants = named ?? sampleOf(all, Number(values.sample ?? all.length));
+  if (mutants.length === 0) refuse(`The sample is empty; ${file} has ${all.length} mutants.`);
+  console.log(`Trying ${mutants.length} of the ${all.length} mutants of ${file}`);
+  return tryMutants(new Copy(), { file, mutants, tests: positionals, scale: values.scale });
+}
+
+const areAllNoticed = await (values.file === undefined ? tryListed(positionals[0] ?? "") : tryGenerated(values.file));
+process.exitCode = areAllNoticed ? 0 : 1;
