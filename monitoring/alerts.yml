@@ -95,7 +95,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: The 99th percentile of the write latency at {{ $labels.instance }} is {{ $value | humanizeDuration }}
-          description: Run `quorate explain` on it.
+          description: Run `quorate explain` on it. `SLOWLOG GET` names the commands that delay the others.
           repair: docs/repair.md#find-out-what-is-wrong
       - alert: QuorateEventLoopBusy
         expr: quorate_event_loop_lag_seconds > 0.2
@@ -103,7 +103,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} reacts {{ $value | humanizeDuration }} late"
-          description: Look for very large commands, and for other programs that use its CPU.
+          description: Look for slow commands with `SLOWLOG GET`, and for other programs that use its CPU.
           repair: docs/repair.md#find-out-what-is-wrong
       - alert: QuorateUnknownOutcomes
         expr: rate(quorate_proposals_total{outcome="indeterminate"}[5m]) > 0

@@ -153,6 +153,7 @@ export {
   type Numbering,
   SIGNATURE_BYTES,
   type SignInStamp,
+  type TimedWork,
 } from "./ports.ts";
 export { isRejection, printRejection, type Rejection } from "./rejection.ts";
 export {

@@ -101,9 +101,22 @@ export interface CommandGroup {
   readonly payload: readonly Uint8Array[];
 }
 
+/** A unit of work with the time that it took on one replica. The time differs between replicas, so it is only for reports. */
+export interface TimedWork {
+  /** The name of the command, or the kind of the background work. It is never text that a client has chosen. */
+  readonly kind: string;
+  /** The user that the work ran as; empty if there is none. */
+  readonly user: string;
+  /** The member whose block contains the command; `read` for a query, and `background` for work that no command has started. */
+  readonly origin: MemberNumber | "read" | "background";
+  readonly microseconds: number;
+}
+
 export interface AppliedCommit<Reply> {
   /** The replies to the commit's commands, indexed by command group and then by command. */
   readonly replies: readonly (readonly Reply[])[];
+  /** The work of each command, indexed like `replies`. An entry is undefined if the machine has no clock, or has run nothing. */
+  readonly work: readonly (readonly (TimedWork | undefined)[])[];
   /** The earliest deadline in the state, in log time. */
   readonly nextDeadline: Millis | undefined;
 }

@@ -16,6 +16,7 @@ import {
   type Membership,
   type Millis,
   type Skips,
+  type TimedWork,
 } from "@quorate/core";
 import { commandsOf } from "./dag/payload.ts";
 import type { Commit, Progress, StateRestore, StateSnapshot, Ticket } from "./ports.ts";
@@ -34,7 +35,7 @@ export interface ReplyTicket<Reply> extends Ticket {
    * Delivers the reply to the client. `index` is the commit that applied the command, and `block` is the own block that contained
    * it.
    */
-  reply(reply: Reply, index: CommitIndex, block: BlockRef): void;
+  reply(reply: Reply, index: CommitIndex, block: BlockRef, work?: TimedWork): void;
 }
 
 /**
@@ -242,7 +243,7 @@ export class MachineAdapter<Reply> implements SupervisedMachine<ReplyTicket<Repl
 
   #finish(
     { commit, tookMs, wasUpgrading }: PartialCommit<Reply>,
-    { nextDeadline, replies }: AppliedCommit<Reply>,
+    { nextDeadline, replies, work }: AppliedCommit<Reply>,
   ): void {
     this.#current = undefined;
     this.#hooks.mark?.reached(commit.index);
@@ -253,7 +254,8 @@ export class MachineAdapter<Reply> implements SupervisedMachine<ReplyTicket<Repl
       const { author, round, tickets } = commit.blocks[place]!;
       if (tickets === undefined) continue;
       const block = { round, author };
-      for (let at = 0; at < tickets.length; at++) tickets[at]!.reply(replies[place]![at]!, commit.index, block);
+      for (let at = 0; at < tickets.length; at++)
+        tickets[at]!.reply(replies[place]![at]!, commit.index, block, work[place]![at]);
     }
     this.#hooks.answered?.(commit, tookMs);
   }

@@ -31,6 +31,7 @@ import {
   type SignInStamp,
   type Skips,
   skipsCounters,
+  type TimedWork,
 } from "@quorate/core";
 import { principalOf } from "./access/principals.ts";
 import { POSTPONED } from "./accounts/postponed.ts";
@@ -39,6 +40,7 @@ import type { Usage } from "./accounts/tenants.ts";
 import { byteString, bytesOf, utf8 } from "./base/byte-string.ts";
 import type { Message, ScriptObserver } from "./base/command.ts";
 import { checkConfig, DEFAULT_CONFIG, type MachineConfig } from "./base/config.ts";
+import { type Database, databaseFields } from "./base/database-names.ts";
 import { errors } from "./base/errors.ts";
 import type { Reply } from "./base/reply.ts";
 import { runSteps } from "./base/steps.ts";
@@ -130,11 +132,19 @@ const CAUSE_LENGTH_MAX = 500;
 /** Statistics about the state of the machine, for monitoring. */
 export interface Stats {
   readonly keys: number;
+  /** The number of keys of each database that has been used, and how many of these keys have an expiry. */
+  readonly databases: ReadonlyMap<number, Pick<Database, "keyCount" | "expiringCount">>;
   /**
-   * The total size of all keys and values (`bytes`), the limit on that size (`bytesMax`, 0 for no limit), and the number of keys
-   * that the cluster has evicted because of the limit (`evicted`).
+   * The total size of all keys and values (`bytes`), its highest value since this machine was opened (`bytesPeak`),
+   * the limit on that size (`bytesMax`, 0 for no limit), and the number of keys that the cluster has evicted because of the limit
+   * (`evicted`).
    */
-  readonly data: { readonly bytes: number; readonly bytesMax: number; readonly evicted: number };
+  readonly data: {
+    readonly bytes: number;
+    readonly bytesPeak: number;
+    readonly bytesMax: number;
+    readonly evicted: number;
+  };
   /** The key hits, misses and expiries since this machine was opened. */
   readonly keyCounts: Readonly<KeyCounts>;
   /** The number of locks, semaphores and elections with holders or waiters. They are also counted as keys. */
@@ -198,6 +208,7 @@ export class Machine {
   /** The context of all reads that are not in the log, including the getters of this class. It shares no part with `#runner`. */
   #queries: Queries;
   #queryCount = 0;
+  #dataBytesPeak = 0;
   /** The value of `nextDeadline` before the running commit. */
   #nextDeadline: Millis | undefined;
   /** Whether the last commit has done so much background work that a pause in that work follows (see run/pace.ts). */
@@ -259,7 +270,12 @@ export class Machine {
       moduleOfDerivedIndex(commands, capture).captures!.onOverflow(runner, capture, change);
     this.levels = parts.levels.sealed;
     this.countsInForce = countsInForce(this.levels, parts.members.roster);
+    this.#notePeak(parts.meta);
     return { index: this.#store.index, parts, runner, queries };
+  }
+
+  #notePeak(meta: OpenParts["meta"]): void {
+    this.#dataBytesPeak = Math.max(this.#dataBytesPeak, dataBytes(meta));
   }
 
   #checkLowestLevel(level: Level): void {
@@ -435,12 +451,20 @@ export class Machine {
     const { rateLimits } = this.#parts;
     const waitOf = ({ name, number }: EpochMember) =>
       [name, Math.max(0, rateLimits.readyAt(number) - meta.time)] as const;
-    const databases = [meta, ...meta.databases.all.values()];
+    const databases = new Map(meta.databases.all).set(meta.database, databaseFields(meta));
+    // In the middle of a commit, the size can exceed that after any commit.
+    this.#notePeak(meta);
     const sum = (field: "keyCount" | "leaseCount"): number =>
-      databases.reduce((count, database) => count + database[field], 0);
+      [...databases.values()].reduce((count, database) => count + database[field], 0);
     return {
       keys: sum("keyCount"),
-      data: { bytes: dataBytes(meta), bytesMax: meta.dataBytesMax, evicted: meta.evictedCount },
+      databases,
+      data: {
+        bytes: dataBytes(meta),
+        bytesPeak: this.#dataBytesPeak,
+        bytesMax: meta.dataBytesMax,
+        evicted: meta.evictedCount,
+      },
       keyCounts: { ...keys.counts, expired: this.#parts.keys.counts.expired },
       leases: sum("leaseCount"),
       sessions: meta.sessionCount,
@@ -546,7 +570,7 @@ export class Machine {
       for (const module of this.#modules) if (module.begin) beginModule(runner, module);
     }
     if (context.endsEpoch === true) parts.members.beginEpoch(context.index, parts.members.roster);
-    const replies = yield* this.#runWork(context, groups);
+    const { replies, work } = yield* this.#runWork(context, groups);
     if (skips.length > 0) keepSkips(runner, skips);
     for (const watcher of runner.watchers.values()) watcher.endCommit();
     const { counts, hasCounterDecided, usedSteps } = parts.budget;
@@ -583,22 +607,30 @@ export class Machine {
     this.countsInForce = nextCounts;
     this.messages = parts.messages.splice(0);
     this.commandCount = runner.commandCount;
+    this.#notePeak(parts.meta);
     this.isApplying = false;
-    return { replies, nextDeadline: this.nextDeadline };
+    return { replies, work, nextDeadline: this.nextDeadline };
   }
 
-  *#runWork({ chainDigest }: ApplyContext, groups: readonly CommandGroup[]): Generator<undefined, Reply[][]> {
+  *#runWork(
+    { chainDigest }: ApplyContext,
+    groups: readonly CommandGroup[],
+  ): Generator<undefined, Pick<AppliedCommit<Reply>, "replies" | "work">> {
     const runner = this.#runner;
     const commandCount = groups.reduce((count, { payload }) => count + payload.length, 0);
     runner.suspensions.removeEnded();
     const schedule = new Schedule(runner, commandCount, `${chainDigest}/eviction`);
     yield* schedule.beforeCommands();
     const replies: Reply[][] = [];
+    const work: (TimedWork | undefined)[][] = [];
     for (const group of groups) {
       const answers: Reply[] = [];
+      const timed: (TimedWork | undefined)[] = [];
       replies.push(answers);
+      work.push(timed);
       for (const envelope of group.payload) {
         answers.push(runner.runLogged(envelope, group));
+        timed.push(runner.timedWork);
         yield;
       }
     }
@@ -614,7 +646,7 @@ export class Machine {
     // Hooks may have read keys since. A replica that restarts would lose reads that wait for the next commit.
     if (runner.reads.size > 0) yield* countUses(runner);
     this.#hasGap = schedule.end();
-    return replies;
+    return { replies, work };
   }
 
   /**
@@ -632,7 +664,7 @@ export class Machine {
     wall: Millis,
     user = "",
     aheadMs: Millis = 0,
-  ): { readonly reply: Reply } | { readonly deadline: Millis } {
+  ): { readonly reply: Reply; readonly work?: TimedWork | undefined } | { readonly deadline: Millis } {
     const parts = this.#parts;
     // A read runs on one replica only, so its random numbers need not be equal on all replicas, only different each
     // time.
@@ -645,7 +677,7 @@ export class Machine {
         principalOf(user),
         aheadMs,
       );
-      return { reply };
+      return { reply, work: this.#queries.records.timedWork };
     } catch (error) {
       if (error instanceof DeadlinePassed) return { deadline: error.at };
       if (error instanceof StoreFailure && !isStackOverflow(error.cause)) throw error;

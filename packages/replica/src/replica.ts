@@ -23,6 +23,7 @@ import {
   type Millis,
   type Proof,
   type SignInStamp,
+  type TimedWork,
 } from "@quorate/core";
 import { commandsOf, STALL_MS } from "@quorate/engine";
 import {
@@ -256,6 +257,7 @@ class OpenReplica implements OpenedReplica {
   readonly #listeners = new Set<CommitListener>();
   readonly #blockListeners = new Set<(commands: readonly Words[]) => void>();
   readonly #scriptListeners = new Set<(words: readonly ByteString[], run: ScriptRun) => void>();
+  readonly #workListeners = new Set<(work: TimedWork) => void>();
   readonly #messageListeners = new Set<(messages: readonly Message[]) => void>();
   readonly #memberListeners = new Set<() => void>();
   #place: Place;
@@ -567,6 +569,11 @@ class OpenReplica implements OpenedReplica {
     return () => this.#scriptListeners.delete(listener);
   }
 
+  onWork(listener: (work: TimedWork) => void): () => void {
+    this.#workListeners.add(listener);
+    return () => this.#workListeners.delete(listener);
+  }
+
   get pressure(): SpacePressure {
     return this.#pressure;
   }
@@ -801,6 +808,12 @@ class OpenReplica implements OpenedReplica {
     instance.machine.observeScripts((words, run) => {
       for (const listener of this.#scriptListeners) listener(words, run);
     });
+    instance.machine.observer.timer = {
+      now: this.#clock.monotonic,
+      timed: (work) => {
+        for (const listener of this.#workListeners) listener(work);
+      },
+    };
     if (this.#closing !== undefined) return await this.#discard(instance);
     this.#instance = instance;
     this.commands = instance.machine.commands;

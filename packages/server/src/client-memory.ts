@@ -1,5 +1,13 @@
 // Bounds the memory that all clients hold together.
+import { totalmem } from "node:os";
 import { getHeapStatistics } from "node:v8";
+
+/**
+ * Returns the memory of the machine, or the limit of the container if that is lower. Without such a limit, Node.js reports 0,
+ * undefined or a huge number.
+ */
+export const systemMemoryBytes = (): number =>
+  Math.min(totalmem(), process.constrainedMemory() || Number.POSITIVE_INFINITY);
 
 /**
  * The default memory limit for the clients of all servers. It is at most a quarter of the JavaScript heap, and much of it is in

@@ -22,7 +22,7 @@ export {
   validUntil,
 } from "./certificates.ts";
 export { clientCertificate, readClientCertificates } from "./client-certificates.ts";
-export { ClientMemory, HELD_BYTES_MAX, type MemoryUser } from "./client-memory.ts";
+export { ClientMemory, HELD_BYTES_MAX, type MemoryUser, systemMemoryBytes } from "./client-memory.ts";
 export { acceptBacklog } from "./connection/backlog.ts";
 export {
   Connection,

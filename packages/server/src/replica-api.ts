@@ -13,6 +13,7 @@ import type {
   Numbering,
   Proof,
   SignInStamp,
+  TimedWork,
 } from "@quorate/core";
 import type {
   ByteString,
@@ -78,13 +79,14 @@ export type RefusalReason =
 export type Outcome =
   /**
    * The outcome of a command that has a reply. `index` is the last commit of the state that the reply reflects. `block` is this
-   * replica's block that contains the command, if there is one.
+   * replica's block that contains the command, if there is one. `work` is missing if the reply comes from another replica.
    */
   | {
       readonly kind: "reply";
       readonly reply: Reply;
       readonly index: CommitIndex;
       readonly block: BlockRef | undefined;
+      readonly work?: TimedWork | undefined;
     }
   /** The replica has refused the command for `reason`, so the command was not applied. */
   | { readonly kind: "refused"; readonly reason: RefusalReason }
@@ -290,6 +292,11 @@ export interface ReplicaApi {
    * function that removes the listener.
    */
   onScriptCall(listener: (words: readonly ByteString[], run: ScriptRun) => void): () => void;
+  /**
+   * Adds a listener that is called after each command, query or background work that the state machine of this replica has run, no
+   * matter where it came from. Listeners must be fast, and must not read the state. Returns a function that removes the listener.
+   */
+  onWork(listener: (work: TimedWork) => void): () => void;
   /**
    * The level of the replica's shortage of disk space. At the level `soft`, little space is left, and servers refuse commands
    * that grow the state.

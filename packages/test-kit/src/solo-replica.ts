@@ -6,6 +6,7 @@
 
 import type { ExplainReport, StatusReport } from "@quorate/client/api";
 import {
+  type AppliedCommit,
   type BlockRef,
   type CommitIndex,
   checkCommand,
@@ -20,6 +21,7 @@ import {
   type Millis,
   type SignInStamp,
   type Thresholds,
+  type TimedWork,
   thresholds,
 } from "@quorate/core";
 import {
@@ -62,6 +64,8 @@ export interface SoloOptions {
   readonly config?: Partial<MachineConfig>;
   /** The wall clock. Default: `Date.now`. */
   readonly clock?: () => Millis;
+  /** The clock that measures the work of the state machine. Default: `performance.now`. */
+  readonly workClock?: () => Millis;
   /** Whether all waiting commands go into one commit, as on a replica under load. This option is for benchmarks. */
   readonly grouped?: boolean;
 }
@@ -128,6 +132,7 @@ class Solo implements SoloReplica {
   pressure: RunningReplica["pressure"] = "none";
   readonly #thresholds: Thresholds;
   readonly #clock: () => Millis;
+  readonly #workClock: () => Millis;
   readonly #grouped: boolean;
   readonly #listeners = new Set<CommitListener>();
   readonly #started = Date.now();
@@ -171,6 +176,7 @@ class Solo implements SoloReplica {
     this.commands = this.machine.commands;
     this.connections = new SharedByConnections(this, [redisExtension(this)]);
     this.#clock = options.clock ?? Date.now;
+    this.#workClock = options.workClock ?? (() => performance.now());
     this.#grouped = options.grouped ?? false;
     this.stopped = new Promise((resolve) => {
       this.#sayStopped = resolve;
@@ -211,7 +217,7 @@ class Solo implements SoloReplica {
   readStale(words: Words, user = ""): Outcome {
     const answer = this.machine.query(words, this.#logTime, user);
     if (!("reply" in answer)) return { kind: "indeterminate", why: "a deadline lies before log time" };
-    return { kind: "reply", reply: answer.reply, index: this.machine.index, block: undefined };
+    return { kind: "reply", ...answer, index: this.machine.index, block: undefined };
   }
 
   now(): Millis {
@@ -286,6 +292,11 @@ class Solo implements SoloReplica {
   onScriptCall(listener: (words: readonly ByteString[], run: ScriptRun) => void): () => void {
     this.machine.observeScripts(listener);
     return () => this.machine.observeScripts(() => undefined);
+  }
+
+  onWork(timed: (work: TimedWork) => void): () => void {
+    this.machine.observer.timer = { now: this.#workClock, timed };
+    return () => void (this.machine.observer.timer = undefined);
   }
 
   graph(): ReturnType<RunningReplica["graph"]> {
@@ -460,26 +471,35 @@ class Solo implements SoloReplica {
     const { submission } = job;
     const bad = this.#refusalOf(submission);
     if (bad !== undefined) return { kind: "refused", reason: bad };
-    const [reply] = this.#commit([submission]);
+    const applied = this.#commit([submission]);
     if (this.#blur !== undefined) return { kind: "indeterminate", why: this.#blur };
-    return { kind: "reply", reply: reply!, index: this.machine.index, block: this.#block() };
+    return this.#replyAt(applied, 0);
+  }
+
+  #replyAt({ replies, work }: AppliedCommit<Reply>, at: number): Outcome {
+    return {
+      kind: "reply",
+      reply: replies[0]![at]!,
+      index: this.machine.index,
+      block: this.#block(),
+      work: work[0]![at],
+    };
   }
 
   /** Applies all commands of `jobs` in one commit, and then answers all reads. */
   #together(jobs: readonly Job[]): void {
     const commands = jobs.filter((job) => job.kind === "command");
-    const replies = commands.length > 0 ? this.#commit(commands.map(({ submission }) => submission)) : [];
-    const block = this.#block();
-    commands.forEach(({ answer }, at) => {
-      answer({ kind: "reply", reply: replies[at]!, index: this.machine.index, block });
-    });
+    if (commands.length > 0) {
+      const applied = this.#commit(commands.map(({ submission }) => submission));
+      for (const [at, { answer }] of commands.entries()) answer(this.#replyAt(applied, at));
+    }
     for (const job of jobs) if (job.kind === "read") job.answer(this.#query(job));
   }
 
   #query({ words, user }: { readonly words: Words; readonly user: string }): Outcome {
     for (;;) {
       const answer = this.machine.query(words, this.now(), user);
-      if ("reply" in answer) return { kind: "reply", reply: answer.reply, index: this.machine.index, block: undefined };
+      if ("reply" in answer) return { kind: "reply", ...answer, index: this.machine.index, block: undefined };
       this.#commit([]);
     }
   }
@@ -491,7 +511,7 @@ class Solo implements SoloReplica {
     return bytes > this.machineConfig.commandBytesMax ? "too-large" : undefined;
   }
 
-  #commit(submissions: readonly Submission[]): readonly Reply[] {
+  #commit(submissions: readonly Submission[]): AppliedCommit<Reply> {
     const payload = submissions.map((submission) =>
       encodeCommand({ ...submission, session: submission.session, clientSignature: submission.clientSignature }),
     );
@@ -501,7 +521,7 @@ class Solo implements SoloReplica {
       { author: 0, timestamp: this.#logTime, payload },
     ]);
     for (const listener of this.#listeners) listener(index, this.machine.commandCount);
-    return applied.replies[0]!;
+    return applied;
   }
 
   #block(): BlockRef {

@@ -512,7 +512,15 @@ const clientsReport: z.ZodType<ClientsReport> = z.strictObject({
       lagRevisions: whole,
     }),
   ).exactOptional(),
-  slow: listOf(z.strictObject({ at: whole, tookMs: z.number(), address: z.string(), command: z.string() })),
+  slow: listOf(
+    z.strictObject({
+      at: whole,
+      tookMs: z.number(),
+      address: z.string(),
+      user: z.string().nullable(),
+      command: z.string(),
+    }),
+  ),
 });
 
 const commandSummaries = listOf(

@@ -581,9 +581,12 @@ export interface ClientsReport {
   readonly slow: readonly {
     /** The time of the command, in Unix milliseconds. */
     readonly at: number;
+    /** The time of the work, without the wait for the commit. */
     readonly tookMs: number;
+    /** The address of a Redis client of this replica; otherwise `replica:NAME`, or `background`. */
     readonly address: string;
-    /** The command as text. Long arguments are truncated. */
+    readonly user: string | null;
+    /** The command as text. Long arguments are truncated. Only a command of a Redis client of this replica has its arguments. */
     readonly command: string;
   }[];
 }

@@ -129,18 +129,19 @@ const CLIENTS: List = {
 };
 
 const SLOW_COMMANDS: List = {
-  title: ["Slow commands of this replica", "此副本的慢命令"],
+  title: ["Slow commands on this replica", "此副本上的慢命令"],
   columns: [
     ["Time", "时间"],
     ["Duration", "耗时"],
-    ["Client", "客户端"],
+    ["Origin", "来源"],
+    ["User", "用户"],
     ["Command", "命令"],
   ],
   async load() {
     const { slow } = await request<ClientsReport>("v1/clients");
-    return slow.map(({ address, at, command, tookMs }, nth) => ({
+    return slow.map(({ address, at, command, tookMs, user }, nth) => ({
       id: String(slow.length - nth),
-      cells: [timeOfDay(at), milliseconds(tookMs), address, command],
+      cells: [timeOfDay(at), milliseconds(tookMs), address, user ?? "", command],
       actions: [],
     }));
   },

@@ -79,6 +79,8 @@ it.skipIf(chromium === undefined)("the console shows the last backup and slow co
   const client = await RespClient.connect(cluster.redisPort(0));
   await client.run("CONFIG", "SET", "slowlog-log-slower-than", "0");
   await client.run("SET", "slow", "1");
+  // The reads of the console would displace the entry.
+  await client.run("CONFIG", "SET", "slowlog-log-slower-than", "-1");
   await console.go("#/administration");
   await page.getByRole("region", { name: "Slow commands" }).getByText("SET slow 1").waitFor();
   await page.getByText("No member reports a scheduled backup.").waitFor();

@@ -58,6 +58,8 @@ export interface Database {
   /** The id under which the database's current keys are stored. FLUSHDB and FLUSHALL assign a new one. */
   keyspace: number;
   keyCount: number;
+  /** The number of keys that have an expiry. An expiry of a hash field does not count. */
+  expiringCount: number;
   /** Number of locks, semaphores and elections that have holders or waiters. */
   leaseCount: number;
   /** The total size of the database's keys and values. */
@@ -71,6 +73,7 @@ export interface Database {
 export const DATABASE_FIELDS = [
   "keyspace",
   "keyCount",
+  "expiringCount",
   "leaseCount",
   "dataBytes",
   "flushRevision",
@@ -80,6 +83,7 @@ export const DATABASE_FIELDS = [
 export const newDatabase = (database: number): Database => ({
   keyspace: database === 0 ? 0 : U48_MAX - database,
   keyCount: 0,
+  expiringCount: 0,
   leaseCount: 0,
   dataBytes: 0,
   flushRevision: 0,
@@ -87,8 +91,8 @@ export const newDatabase = (database: number): Database => ({
 });
 
 export function databaseFields(database: Database): Database {
-  const { keyspace, keyCount, leaseCount, dataBytes, flushRevision, swapRevision } = database;
-  return { keyspace, keyCount, leaseCount, dataBytes, flushRevision, swapRevision };
+  const { keyspace, keyCount, expiringCount, leaseCount, dataBytes, flushRevision, swapRevision } = database;
+  return { keyspace, keyCount, expiringCount, leaseCount, dataBytes, flushRevision, swapRevision };
 }
 
 /**

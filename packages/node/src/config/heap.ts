@@ -1,6 +1,6 @@
 // The heap that a replica can have on this machine. The limits of a new cluster follow from it.
-import { totalmem } from "node:os";
 import { heapLimitBytes } from "@quorate/replica";
+import { systemMemoryBytes } from "@quorate/server";
 
 /**
  * Returns the heap size that each of `replicas` replicas can have on this host. The memory is divided equally, because all
@@ -8,7 +8,5 @@ import { heapLimitBytes } from "@quorate/replica";
  * operating system and the page cache.
  */
 export function heapBytesOfMachine(replicas = 1): number {
-  // Without a limit of the container, Node.js returns 0, undefined or a huge number.
-  const memory = Math.min(totalmem(), process.constrainedMemory() || Number.POSITIVE_INFINITY);
-  return Math.min(heapLimitBytes(), memory / (replicas + 1));
+  return Math.min(heapLimitBytes(), systemMemoryBytes() / (replicas + 1));
 }

@@ -1,5 +1,5 @@
 // Turns the engine's result for a command of a client into its outcome.
-import type { BlockRef, CommitIndex, Millis } from "@quorate/core";
+import type { BlockRef, CommitIndex, Millis, TimedWork } from "@quorate/core";
 import { EXPIRED, POSTPONED, type Reply } from "@quorate/machine";
 import type { Outcome, Resubmissions, Submission } from "@quorate/server";
 import type { InstanceOptions } from "./instance-options.ts";
@@ -45,14 +45,14 @@ export class ClientCommand implements CommandTicket {
     this.#canBeCopied = this.#submission.clientSignature !== undefined;
   }
 
-  reply(reply: Reply, index: CommitIndex, block: BlockRef): void {
+  reply(reply: Reply, index: CommitIndex, block: BlockRef, work?: TimedWork): void {
     const { observer, resubmissions } = this.#options;
     if (reply === POSTPONED) {
       observer.postponed();
       resubmissions.postponed(this.#submission, (outcome) => this.#answer(this.#certain(outcome)), this.#since);
       return;
     }
-    const outcome: Outcome = { kind: "reply", reply, index, block };
+    const outcome: Outcome = { kind: "reply", reply, index, block, work };
     if (reply !== EXPIRED) this.finish(outcome);
     else {
       const answer = (last: Outcome): void => (last === outcome ? this.finish(last) : this.#answer(last));

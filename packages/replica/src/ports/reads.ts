@@ -233,7 +233,7 @@ export class Reads {
     this.lastMs = clock.monotonic() - start;
     reports.check();
     if ("deadline" in result) return result.deadline;
-    return { kind: "reply", reply: result.reply, index: machine.index, block: undefined };
+    return { kind: "reply", reply: result.reply, index: machine.index, block: undefined, work: result.work };
   }
 }
 

@@ -1,5 +1,5 @@
 // A command in the queue of a connection.
-import type { CommitIndex, Millis, Numbering, SignInStamp } from "@quorate/core";
+import type { CommitIndex, Millis, Numbering, SignInStamp, TimedWork } from "@quorate/core";
 import { type ErrorReply, heldBytes, type Reply, type TableEntry } from "@quorate/machine";
 import type { ReadOrigin, Submission, Words } from "../replica-api.ts";
 
@@ -13,9 +13,9 @@ export type Ending = "done" | "refused" | "indeterminate";
 
 /**
  * The callback that receives the reply to a command. It is called once. `index` is the commit that the reply reflects; 0 if there
- * is none.
+ * is none. `work` is the work of the state machine of this replica that has produced the reply.
  */
-export type Answer = (reply: Reply, ending: Ending, index: CommitIndex) => void;
+export type Answer = (reply: Reply, ending: Ending, index: CommitIndex, work?: TimedWork) => void;
 
 /** A function that converts the state machine's reply before the client gets it. */
 export type Finish = (reply: Reply) => Reply;
@@ -127,6 +127,7 @@ export class Entry implements PendingCommand {
   reply: Reply | undefined;
   ending: Ending = "done";
   index: CommitIndex = 0;
+  work: TimedWork | undefined;
   /**
    * Whether a failure of this write may have let later writes of the connection overtake it.
    * - `kept`: no write has overtaken it.

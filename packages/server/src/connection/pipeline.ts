@@ -434,6 +434,7 @@ export class Pipeline implements HandlerPipeline {
     switch (outcome.kind) {
       case "reply": {
         entry.index = outcome.index;
+        entry.work = outcome.work;
         this.#restMs = REST_MS_MIN;
         if (entry.writes && outcome.block !== undefined) {
           this.lastWrite = outcome.block;
@@ -515,7 +516,7 @@ export class Pipeline implements HandlerPipeline {
     this.queue.shift();
     if (entry.index !== 0) this.lastIndex = entry.index;
     try {
-      entry.answer(entry.reply, entry.ending, entry.index);
+      entry.answer(entry.reply, entry.ending, entry.index, entry.work);
     } catch (error) {
       this.#options.onDefect(error);
       this.#options.onBroken("an answer could not be sent");

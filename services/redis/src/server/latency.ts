@@ -1,4 +1,4 @@
-// Durations of commands, from their arrival to their replies: a histogram for each command, and the latest slow ones.
+// The durations of the work of commands, without the wait for a commit: a histogram for each command, and the latest slow ones.
 
 /**
  * The number of buckets of a latency histogram for each doubling of the duration. Each bucket is then 19 % wider than the one

@@ -7,6 +7,7 @@
 import type { Socket } from "node:net";
 import { performance } from "node:perf_hooks";
 import type { Duplex } from "node:stream";
+import type { TimedWork } from "@quorate/core";
 import {
   attemptOf,
   ByteMap,
@@ -67,6 +68,8 @@ export interface ClientHost extends ServerView {
   /** Unregisters a client that will send no more commands. May be called twice for the same client. */
   removeClient(client: RedisClient): void;
   closed(client: RedisClient): void;
+  /** Adds work to the slow log and to the latency spikes, if it took long enough. */
+  recordWork(work: TimedWork): void;
   recordCall(client: RedisClient, route: Route, call: AnsweredCall): void;
   /** Counts and logs a client that the server disconnects. */
   logRefusal(reason: string, client: RedisClient): void;
@@ -75,8 +78,8 @@ export interface ClientHost extends ServerView {
 export interface AnsweredCall {
   readonly words: Words;
   readonly reply: Reply;
-  /** Monotonic time of the command's arrival. */
-  readonly since: number;
+  /** Undefined if this replica has run nothing to answer the command, for example because the command was only queued. */
+  readonly work: TimedWork | undefined;
   /** Whether the command ran, as opposed to being refused beforehand. */
   readonly hasRun: boolean;
 }
@@ -479,8 +482,8 @@ export class RedisClient implements ClientView {
       options?.onStart?.();
       tracked = this.#host.tracking.begin(this, command, words, followsCaching);
     };
-    const answerAndTrack: Answer = (reply, ending, index) => {
-      answer(reply, ending, index);
+    const answerAndTrack: Answer = (reply, ending, index, work) => {
+      answer(reply, ending, index, work);
       tracked?.(reply, index);
     };
     this.connection.run(words, answerAndTrack, { ...options, onStart }, command);
@@ -488,9 +491,8 @@ export class RedisClient implements ClientView {
 
   #answerTo(route: Route | undefined, words: Words): Answer {
     const isAnswered = this.#replyMode.isAnswered();
-    const since = performance.now();
-    return (reply, _, index) => {
-      if (route !== undefined) this.#host.recordCall(this, route, { words, reply, since, hasRun: index > 0 });
+    return (reply, _, index, work) => {
+      if (route !== undefined) this.#host.recordCall(this, route, { words, reply, work, hasRun: index > 0 });
       if (reply.kind === "error" && route !== undefined) this.#recordDenial(route, words, reply.text);
       this.#answer(reply, isAnswered);
     };
@@ -577,18 +579,25 @@ export class RedisClient implements ClientView {
     const blocksReading = command.blocksReading === true || this.lastCommand === "client|tracking";
     if (blocksReading) this.#isBlocked = true;
     const isAnswered = this.#replyMode.isAnswered();
-    const since = performance.now();
     let hasRun = false;
+    let work: TimedWork | undefined;
     connection.local(
       () => {
         const refusal = this.#refusalOf(route, command, args, words);
         hasRun = refusal === undefined;
         this.#leaveOtherTenant();
         this.#observeUser();
-        return refusal ?? command.run(call);
+        if (refusal !== undefined) return refusal;
+        // If the command returns a promise, the time until it settles is a wait, and not work.
+        const [user, beganAt] = [connection.actor, performance.now()];
+        const made = command.run(call);
+        const microseconds = Math.round(1000 * (performance.now() - beganAt));
+        work = { kind: command.name, user, origin: "read", microseconds };
+        this.#host.recordWork(work);
+        return made;
       },
       (reply) => {
-        this.#host.recordCall(this, route, { words, reply, since, hasRun });
+        this.#host.recordCall(this, route, { words, reply, work, hasRun });
         if (blocksReading) {
           this.#isBlocked = false;
           this.#scheduleFlush();

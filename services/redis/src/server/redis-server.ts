@@ -5,6 +5,7 @@ import { performance } from "node:perf_hooks";
 import type { Duplex } from "node:stream";
 import { createServer as createTlsServer, type TlsOptions } from "node:tls";
 import type { ClientsReport } from "@quorate/client/api";
+import type { TimedWork } from "@quorate/core";
 import {
   type Access,
   type Address,
@@ -238,7 +239,7 @@ class Clients implements ClientHost {
     client.link?.leave();
     client.kill();
   });
-  readonly slowLog = new SlowLog();
+  readonly slowLog: SlowLog;
   readonly denials = new Denials();
   readonly #ofTenants = new Map<number, Parameters>();
   readonly latencySpikes = new LatencySpikes();
@@ -254,6 +255,7 @@ class Clients implements ClientHost {
   readonly #calls: Counter;
   readonly #reportedCalls = new Map<string, number>();
   readonly #stopCounting: () => void;
+  #stopTiming = (): void => {};
   #stopServing = (): void => {};
   #onAllRemoved = (): void => {};
   #sweep: NodeJS.Timeout | undefined;
@@ -273,6 +275,7 @@ class Clients implements ClientHost {
     this.subscriptions = new Subscriptions(replica, this.pushes, memory.bytesMax / 2);
     this.tracking = new Tracking(this, memory.bytesMax / 4);
     this.monitors = new Monitors(replica, this.pushes);
+    this.slowLog = new SlowLog(replica);
     this.proxies = new Proxies(replica);
     this.sentinels = new Sentinels(replica, advertise);
     this.access = access;
@@ -336,6 +339,7 @@ class Clients implements ClientHost {
         this.sentinels.answer(request) ?? this.cluster.answer(request) ?? counts.receive(member, request),
     });
     this.parameters = this.#createParameters();
+    this.#stopTiming = this.replica.onWork((work) => this.recordWork(work));
     this.#sweep = setInterval(() => this.#checkClients(), SWEEP_MS).unref();
     this.opening.begin(this.replica, this.limits.openingMs);
     void this.opening.over.then(() => this.#resumeAll());
@@ -371,6 +375,7 @@ class Clients implements ClientHost {
   close(): void {
     clearInterval(this.#sweep);
     this.#stopCounting();
+    this.#stopTiming();
     this.#stopServing();
     this.subscriptions.close();
     this.pushes.clear();
@@ -441,25 +446,28 @@ class Clients implements ClientHost {
     return [...this.router.routes.values()];
   }
 
-  recordCall(client: RedisClient, { name, machineCommand, statistics }: Route, call: AnsweredCall): void {
-    if (call.reply.kind === "error" && !call.hasRun) {
+  recordWork(work: TimedWork): void {
+    const { microseconds } = work;
+    if (microseconds < this.slowMicroseconds && microseconds < this.spikeMicroseconds) return;
+    const seconds = Math.floor(this.replica.unixTime() / 1000);
+    if (microseconds >= this.spikeMicroseconds) this.latencySpikes.add(seconds, Math.round(microseconds / 1000));
+    if (microseconds >= this.slowMicroseconds)
+      this.slowLog.add(work, seconds, this.parameters.number("slowlog-max-len"));
+  }
+
+  recordCall(client: RedisClient, route: Route, { hasRun, reply, words, work }: AnsweredCall): void {
+    const { statistics } = route;
+    if (reply.kind === "error" && !hasRun) {
       statistics.rejected++;
       return;
     }
-    const microseconds = Math.round(1000 * (performance.now() - call.since));
     statistics.calls++;
-    statistics.microseconds += microseconds;
-    if (call.reply.kind === "error") statistics.failed++;
-    if (machineCommand?.blocks !== undefined) return;
+    if (reply.kind === "error") statistics.failed++;
+    if (work === undefined) return;
+    statistics.microseconds += work.microseconds;
     statistics.histogram ??= new LatencyHistogram();
-    statistics.histogram.add(microseconds);
-    if (microseconds < Math.min(this.slowMicroseconds, this.spikeMicroseconds)) return;
-    const seconds = Math.floor(this.replica.unixTime() / 1000);
-    if (microseconds >= this.spikeMicroseconds) this.latencySpikes.add(seconds, Math.round(microseconds / 1000));
-    if (microseconds < this.slowMicroseconds || name === "exec") return;
-    const max = this.parameters.number("slowlog-max-len");
-    if (this.slowLog.mayAdd(seconds, max))
-      this.slowLog.add(withoutSecrets({ machineCommand, name }, call.words), client, seconds, microseconds, max);
+    statistics.histogram.add(work.microseconds);
+    if (work.microseconds >= this.slowMicroseconds) this.slowLog.attribute(work, withoutSecrets(route, words), client);
   }
 
   #checkClients(): void {

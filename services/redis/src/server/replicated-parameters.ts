@@ -9,26 +9,13 @@ export type ReplicatedParameter = (typeof NAMES)[number];
 
 export const isReplicated = (name: string): name is ReplicatedParameter => NAMES.some((each) => each === name);
 
-export interface MemoryLimit extends Readonly<Record<"maxmemory" | "maxmemory-policy", string>> {
-  /** The total size of all keys and values. */
-  readonly dataBytes: number;
-}
-
-/**
- * Reads the memory limit, the eviction policy and the data size from the local state. Reports no limit while the state cannot be
- * read.
- */
-export function readLimit(replica: RunningReplica): MemoryLimit {
+/** Reads the memory limit and the eviction policy from the local state. Reports no limit while the state cannot be read. */
+export function readLimit(replica: RunningReplica): Readonly<Record<"maxmemory" | "maxmemory-policy", string>> {
   const outcome = replica.readStale(["SETTING.GET", "memory-limit"].map(bytesOf));
   const items = outcome.kind === "reply" && outcome.reply.kind === "array" ? outcome.reply.items : [];
-  const numberAt = (at: number): number => {
-    const item = items[at];
-    return item?.kind === "integer" ? Number(item.value) : 0;
-  };
   return {
-    maxmemory: String(numberAt(0)),
+    maxmemory: items[0]?.kind === "integer" ? String(items[0].value) : "0",
     "maxmemory-policy": items[1]?.kind === "bulk" ? items[1].value : "noeviction",
-    dataBytes: numberAt(2),
   };
 }
 

@@ -168,9 +168,9 @@ export interface CallStatistics {
   rejected: number;
   /** The number of calls that ran and returned an error. */
   failed: number;
-  /** The total duration of the calls, each from its arrival to its reply. */
+  /** The total duration of the work of the calls, without their waits. */
   microseconds: number;
-  /** The latency histogram of the calls, or undefined if no call has finished. Commands that wait for a key are not recorded. */
+  /** The histogram of these durations, or undefined if no call has finished. */
   histogram: LatencyHistogram | undefined;
 }
 

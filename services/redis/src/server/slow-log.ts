@@ -1,49 +1,62 @@
-// SLOWLOG: commands that took long, from their arrival to the reply. Under load these can be all commands. Of the commands that end in
-// the same second, the log takes only as many as it holds, because each entry costs more time than a plain command.
+// SLOWLOG: the work that has kept this replica busy for a long time. A command that has only waited for such work is not in it.
+//
+// An entry begins with what each replica knows: the name of the command, its user, and its origin. If a Redis client of this replica
+// has sent the command, the entry gets the arguments and the client's address when that client is answered. So the values of a
+// command appear only on the replica that has received them.
 import type { ClientsReport } from "@quorate/client/api";
-import { type ByteString, byteString, type Reply } from "@quorate/machine";
-import type { Words } from "@quorate/server";
+import type { TimedWork } from "@quorate/core";
+import { type ByteString, byteString, type Reply, utf8 } from "@quorate/machine";
+import type { RunningReplica, Words } from "@quorate/server";
 import { array, bulk, integer } from "./replies.ts";
 import type { ClientView } from "./server-command.ts";
 
 interface SlowCommand {
   readonly id: number;
   readonly seconds: number;
-  readonly microseconds: number;
-  readonly words: readonly ByteString[];
-  readonly address: string;
-  readonly name: ByteString;
+  readonly work: TimedWork;
+  words: readonly ByteString[];
+  address: ByteString;
+  name: ByteString;
 }
 
 const WORDS_MAX = 32;
 const WORD_BYTES_MAX = 128;
 
 export class SlowLog {
-  /** The logged slow commands, newest first. */
+  readonly #replica: RunningReplica;
+  /** The logged slow commands, oldest first. */
   #commands: SlowCommand[] = [];
+  readonly #byWork = new WeakMap<TimedWork, SlowCommand>();
   #lastId = -1;
-  #second = 0;
-  #addedInSecond = 0;
+
+  constructor(replica: RunningReplica) {
+    this.#replica = replica;
+  }
 
   get size(): number {
     return this.#commands.length;
   }
 
-  /**
-   * Whether the slow log accepts another command that ends in this second. `max` is the capacity of the slow log, and also the
-   * most commands that it accepts in one second.
-   */
-  mayAdd(second: number, max: number): boolean {
-    if (second !== this.#second) this.#addedInSecond = 0;
-    this.#second = second;
-    return this.#addedInSecond < max;
+  /** Adds an entry without values, and keeps the newest `max` entries. */
+  add(work: TimedWork, seconds: number, max: number): void {
+    const [address, name] = [utf8(this.#originOf(work)), work.user === "" ? "" : utf8(`user:${work.user}`)];
+    const command = { id: ++this.#lastId, seconds, work, words: [work.kind], address, name };
+    this.#byWork.set(work, command);
+    this.#commands.push(command);
+    if (this.#commands.length > max) this.#commands.splice(0, this.#commands.length - max);
   }
 
-  add(words: Words, { address, name }: ClientView, seconds: number, microseconds: number, max: number): void {
-    this.#lastId += 1;
-    this.#addedInSecond += 1;
-    this.#commands.unshift({ id: this.#lastId, seconds, microseconds, words: shortened(words), address, name });
-    this.#commands.length = Math.min(this.#commands.length, max);
+  #originOf({ origin }: TimedWork): string {
+    if (origin === "background") return origin;
+    const { epoch, name } = this.#replica;
+    // A replica that catches up can apply the blocks of a member that the newest epoch lacks.
+    return `replica:${origin === "read" ? name : (epoch.members.find(({ number }) => number === origin)?.name ?? origin)}`;
+  }
+
+  /** Completes the entry of `work`, if there is one, with the command and the client that have caused the work. */
+  attribute(work: TimedWork, words: Words, { address, name }: ClientView): void {
+    const command = this.#byWork.get(work);
+    if (command !== undefined) Object.assign(command, { words: shortened(words), address, name });
   }
 
   reset(): void {
@@ -51,10 +64,11 @@ export class SlowLog {
   }
 
   report(): ClientsReport["slow"] {
-    return this.#commands.map(({ address, microseconds, seconds, words }) => ({
+    return this.#commands.toReversed().map(({ address, seconds, words, work }) => ({
       at: seconds * 1000,
-      tookMs: microseconds / 1000,
-      address,
+      tookMs: work.microseconds / 1000,
+      address: printable(address),
+      user: work.user === "" ? null : work.user,
       command: printable(words.join(" ")),
     }));
   }
@@ -62,12 +76,13 @@ export class SlowLog {
   newest(count: number): Reply {
     return array(
       this.#commands
-        .slice(0, count)
-        .map(({ id, seconds, microseconds, words, address, name }) =>
+        .slice(Math.max(0, this.size - count))
+        .reverse()
+        .map(({ id, seconds, work, words, address, name }) =>
           array([
             integer(id),
             integer(seconds),
-            integer(microseconds),
+            integer(work.microseconds),
             array(words.map(bulk)),
             bulk(address),
             bulk(name),

@@ -198,7 +198,7 @@ it("MONITOR and SLOWLOG show no secret inside any command that contains others",
   for (const { name } of wrappers) {
     for (const secret of [...secrets, "HELLO 3 AUTH a hunter2", "CONFIG SET requirepass hunter2"]) {
       await say(root, `${name} THEN ${secret.split(" ").length} ${secret}`);
-      expect((await monitor.reply()) + (await say(root, "SLOWLOG GET 1"))).not.toContain("hunter2");
+      expect((await monitor.reply()) + (await say(root, "SLOWLOG GET -1"))).not.toContain("hunter2");
       await monitor.reply();
     }
   }

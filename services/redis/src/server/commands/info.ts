@@ -1,8 +1,8 @@
 // INFO: the sections and fields of Redis, and a section `quorate`. Fields of features that Quorate does not have contain what
 // an ordinary Redis server reports, because some programs refuse to work without them.
 
-import { bytesOf, DATABASES, databaseAt, locatedWords, type Stats, utf8 } from "@quorate/machine";
-import type { RunningReplica } from "@quorate/server";
+import { DATABASES, databaseAt, type Stats, utf8 } from "@quorate/machine";
+import { type RunningReplica, systemMemoryBytes } from "@quorate/server";
 import { REDIS_VERSION } from "../../module/version.ts";
 import { readLimit } from "../replicated-parameters.ts";
 import type { CommandCall, ServerCommand, ServerView } from "../server-command.ts";
@@ -53,24 +53,29 @@ const clients: Section = ({ clients: connected, limits, tracking }) => ({
 const human = (bytes: number): string =>
   bytes < 1024 ** 2 ? `${(bytes / 1024).toFixed(2)}K` : `${(bytes / 1024 ** 2).toFixed(2)}M`;
 
+/**
+ * The `memory` section of INFO. Programs compare `used_memory` with `maxmemory`, so it has the bytes that this limit counts. These
+ * are on disk, and only partly in the memory of the process. So there is no `mem_fragmentation_ratio`.
+ */
 const memory: Section = ({ replica, statistics }) => {
-  const limit = readLimit(replica);
-  const { heapUsed, rss } = process.memoryUsage();
+  const [limit, stats] = [readLimit(replica), replica.stats()];
+  const { bytes = 0, bytesPeak = 0 } = stats?.data ?? {};
+  const [rss, total] = [process.memoryUsage.rss(), systemMemoryBytes()];
   return {
-    used_memory: heapUsed,
-    used_memory_human: human(heapUsed),
+    used_memory: bytes,
+    used_memory_human: human(bytes),
     used_memory_rss: rss,
     used_memory_rss_human: human(rss),
-    used_memory_peak: rss,
-    used_memory_peak_human: human(rss),
+    used_memory_peak: bytesPeak,
+    used_memory_peak_human: human(bytesPeak),
     mem_clients_normal: statistics.heldBytes,
-    // Keys and values, which `maxmemory` limits. They are on disk, and only partly in the memory of the process.
-    used_memory_dataset: limit.dataBytes,
-    number_of_cached_scripts: replica.stats()?.scripts ?? 0,
+    used_memory_dataset: bytes,
+    total_system_memory: total,
+    total_system_memory_human: human(total),
+    number_of_cached_scripts: stats?.scripts ?? 0,
     maxmemory: limit.maxmemory,
     maxmemory_human: limit.maxmemory === "0" ? "0B" : human(Number(limit.maxmemory)),
     maxmemory_policy: limit["maxmemory-policy"],
-    mem_fragmentation_ratio: (rss / heapUsed).toFixed(2),
     mem_allocator: "libc",
     active_defrag_running: 0,
     lazyfree_pending_objects: 0,
@@ -147,7 +152,7 @@ const cpu: Section = () => {
   return { used_cpu_sys: (system / 1e6).toFixed(6), used_cpu_user: (user / 1e6).toFixed(6) };
 };
 
-/** The `commandstats` section of INFO. The time of a command includes the time that it waited for other replicas. */
+/** The `commandstats` section of INFO. A command counts only at the replica that has received it. */
 const commandStats: Section = ({ routes }) => {
   const fields: Record<string, string> = {};
   for (const { name, statistics } of routes) {
@@ -184,18 +189,18 @@ const modules: Section = (server) => ({
 const cluster: Section = () => ({ cluster_enabled: 0 });
 
 /**
- * The `keyspace` section of INFO, with the number of keys in each database. It always reports `expires=0`, instead of counting
- * how many of these keys have an expiry. Users without the permission for DBSIZE get an empty section.
+ * The `keyspace` section of INFO, with the number of keys in each database. `avg_ttl` is 0, as in Redis before it has an estimate.
+ * Users without the permission for DBSIZE get an empty section.
  */
 const keyspace: Section = ({ replica }, { client, mayRun }) => {
   if (!mayRun("dbsize")) return {};
   const fields: Record<string, string> = {};
+  const databases = replica.stats()?.databases;
   for (let index = 0; index < DATABASES; index++) {
     const database = databaseAt(client.connection.database, index);
     if (database === undefined) break;
-    const outcome = replica.readStale(locatedWords(database, ["DBSIZE"]).map(bytesOf));
-    const keys = outcome.kind === "reply" && outcome.reply.kind === "integer" ? Number(outcome.reply.value) : 0;
-    if (keys > 0) fields[`db${index}`] = `keys=${keys},expires=0,avg_ttl=0`;
+    const { keyCount = 0, expiringCount = 0 } = databases?.get(database) ?? {};
+    if (keyCount > 0) fields[`db${index}`] = `keys=${keyCount},expires=${expiringCount},avg_ttl=0`;
   }
   return fields;
 };

@@ -1,6 +1,6 @@
 // Commands about the server: CONFIG, SAVE, ROLE, SLOWLOG, LATENCY, MEMORY, CLUSTER, and those that are not supported.
 import { type ByteString, bytesOf, CommandError, DEFAULT_USER, type Reply } from "@quorate/machine";
-import { isReplicated, readLimit, settingWords } from "../replicated-parameters.ts";
+import { isReplicated, settingWords } from "../replicated-parameters.ts";
 import {
   array,
   attempt,
@@ -71,7 +71,8 @@ const slowLog: ServerCommand = {
   arity: -2,
   group: "server",
   need: "replica-admin",
-  summary: "Returns the slowest commands of this replica. Their time includes the time that other replicas took.",
+  summary:
+    "Returns the latest commands that kept this replica busy for a long time. The wait for the commit does not count.",
   syntax: "SLOWLOG subcommand [argument]",
   run({ args: [word, ...args], server: { slowLog: log } }) {
     switch (word!.toLowerCase()) {
@@ -133,7 +134,7 @@ const latency: ServerCommand = {
   arity: -2,
   group: "server",
   need: "replica-admin",
-  summary: "Returns how long commands of this replica took. Their time includes the time that other replicas took.",
+  summary: "Returns how long commands kept this replica busy. The wait for the commit does not count.",
   syntax: "LATENCY subcommand [argument ...]",
   run({ args: [word, ...args], server }) {
     const { latencySpikes: spikes } = server;
@@ -178,13 +179,13 @@ const latency: ServerCommand = {
 /** Implements MEMORY STATS. It returns those fields of Redis that have a meaning here, with the same values as INFO. */
 function memoryStats({ client, server: { replica, statistics } }: CommandCall): Reply {
   if (client.connection.tenant !== 0) return error("NOPERM MEMORY STATS describes the data of all tenants; use DBSIZE");
-  const { heapUsed, rss } = process.memoryUsage();
+  const stats = replica.stats();
   return map({
-    "peak.allocated": integer(rss),
-    "total.allocated": integer(heapUsed),
+    "peak.allocated": integer(stats?.data.bytesPeak ?? 0),
+    "total.allocated": integer(stats?.data.bytes ?? 0),
     "clients.normal": integer(statistics.heldBytes),
-    "keys.count": integer(replica.stats()?.keys ?? 0),
-    "dataset.bytes": integer(readLimit(replica).dataBytes),
+    "keys.count": integer(stats?.keys ?? 0),
+    "dataset.bytes": integer(stats?.data.bytes ?? 0),
   });
 }
 
@@ -193,7 +194,7 @@ const memory: ServerCommand = {
   arity: -2,
   group: "server",
   need: "rules",
-  summary: "USAGE returns the bytes of a key. STATS returns the sizes of the process and of the data.",
+  summary: "USAGE returns the bytes of a key. STATS returns the size of the data.",
   syntax: "MEMORY subcommand [argument ...]",
   subcommands: ["usage", "doctor", "purge", "stats", "malloc-stats", "help"],
   keys: { first: 2, last: 2, step: 1 },
@@ -213,7 +214,7 @@ const memory: ServerCommand = {
       case "help":
         return help("MEMORY", {
           "USAGE <key>": "Return the bytes of a key.",
-          STATS: "Return the sizes of the process and of the data.",
+          STATS: "Return the size of the data.",
           PURGE: "Accepted. No effect.",
         });
       default:
