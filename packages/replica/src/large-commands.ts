@@ -4,8 +4,8 @@
 // when all others are in the state: until then the command was certainly not applied.
 import { randomBytes } from "node:crypto";
 import { checkCommand, commandBytesMax, encodeCommand } from "@quorate/core";
-import { bytesOf, type MachineConfig, PART, PARTS_MAX } from "@quorate/machine";
-import { extended, type Outcome, type RunningReplica, type Submission } from "@quorate/server";
+import { bytesOf, extended, type MachineConfig, PART, PARTS_MAX } from "@quorate/machine";
+import type { Outcome, RunningReplica, Submission } from "@quorate/server";
 import { SEEN_BY_OTHERS } from "./ports/client-command.ts";
 
 const ID_BYTES = 16;

@@ -97,7 +97,7 @@ export {
   type Submission,
   type Words,
 } from "./replica-api.ts";
-export { extended, Resubmissions } from "./resubmissions.ts";
+export { createResubmissions } from "./resubmissions.ts";
 export type { MissingRoute, Route, RouteMemory, RouteSession, RouteSocket } from "./route.ts";
 export type { ConnectionExtension, RunningReplica } from "./running-replica.ts";
 export {

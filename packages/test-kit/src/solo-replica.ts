@@ -35,6 +35,7 @@ import {
   type Module,
   POSTPONED,
   type Reply,
+  type Resubmissions,
   type ScriptRun,
 } from "@quorate/machine";
 import { redisExtension } from "@quorate/redis";
@@ -43,8 +44,8 @@ import { openBackup } from "@quorate/replica";
 import { LinkedPeers } from "@quorate/replica/internals";
 import {
   type CommitListener,
+  createResubmissions,
   type Outcome,
-  Resubmissions,
   type RunningReplica,
   SharedByConnections,
   type Submission,
@@ -188,7 +189,7 @@ class Solo implements SoloReplica {
     this.#resubmissions.submit(submission, answer);
   }
 
-  readonly #resubmissions: Resubmissions = new Resubmissions({
+  readonly #resubmissions: Resubmissions = createResubmissions({
     send: (submission, answer) => {
       const receive = (outcome: Outcome): void => {
         if (outcome.kind === "reply" && outcome.reply === POSTPONED)

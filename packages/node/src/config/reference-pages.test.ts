@@ -61,7 +61,7 @@ describe("docs/reference/metrics.md", () => {
       stats: () => ({
         keys: 1,
         databases: new Map(),
-data: { bytes: 66, bytesPeak: 66, bytesMax: 0, evicted: 0 },
+        data: { bytes: 66, bytesPeak: 66, bytesMax: 0, evicted: 0 },
         keyCounts: { hits: 0, misses: 0, expired: 0 },
         leases: 0,
         sessions: 0,

@@ -1,7 +1,7 @@
 // A Byzantine member can copy a signed command from a proposal. So a replica must not promise that such a command is never applied.
 import { bytesOf, POSTPONED } from "@quorate/machine";
 import { ClientCommand, type ClientCommandOptions, NO_OBSERVER } from "@quorate/replica/internals";
-import { type Outcome, Resubmissions } from "@quorate/server";
+import { createResubmissions, type Outcome } from "@quorate/server";
 import { atEnd } from "@quorate/test-kit";
 import { expect, it, vi } from "vitest";
 import { call, createLocalCluster } from "../../src/index.ts";
@@ -9,7 +9,7 @@ import { call, createLocalCluster } from "../../src/index.ts";
 const REFUSED: Outcome = { kind: "refused", reason: "no-quorum" };
 
 function outcomeOf(isSigned: boolean, isProposed: boolean, end: (command: ClientCommand) => void): string | undefined {
-  const resubmissions = new Resubmissions({ send: (_, answer) => answer(REFUSED), now: () => 0, pausedMs: () => 0 });
+  const resubmissions = createResubmissions({ send: (_, answer) => answer(REFUSED), now: () => 0, pausedMs: () => 0 });
   const options = { clock: { monotonic: () => 0 }, observer: NO_OBSERVER, refusal: () => REFUSED, resubmissions };
   const submission = {
     words: [bytesOf("PING")],

@@ -1,7 +1,7 @@
 // Turns the engine's result for a command of a client into its outcome.
 import type { BlockRef, CommitIndex, Millis, TimedWork } from "@quorate/core";
-import { EXPIRED, POSTPONED, type Reply } from "@quorate/machine";
-import type { Outcome, Resubmissions, Submission } from "@quorate/server";
+import { EXPIRED, POSTPONED, type Reply, type Resubmissions } from "@quorate/machine";
+import type { Outcome, Submission } from "@quorate/server";
 import type { InstanceOptions } from "./instance-options.ts";
 import type { CommandTicket } from "./machine.ts";
 
@@ -36,9 +36,8 @@ export class ClientCommand implements CommandTicket {
     this.#since = options.clock.monotonic();
   }
 
-  /** While earlier commands wait to be submitted again, a forgotten rider could overtake them. */
   get mayRide(): boolean {
-    return this.#submission.mayRide === true && !this.#options.resubmissions.isWaiting;
+    return this.#options.resubmissions.mayRide(this.#submission);
   }
 
   proposed(): void {

@@ -36,13 +36,13 @@ import {
 } from "@quorate/engine";
 import { byteString, type Machine, type Reply } from "@quorate/machine";
 import {
+  createResubmissions,
   DEFAULT_DEADLINE_MS,
   type Logger,
   type Outcome,
   PAUSE_MS_MAX,
   type ReadOrigin,
   type RefusalReason,
-  Resubmissions,
   type Submission,
   type Words,
 } from "@quorate/server";
@@ -179,7 +179,7 @@ export class Consensus {
     this.#committee = createCommittee(engine.first);
     this.#pauses = new Pauses(clock.monotonic);
     this.#backlog = new Backlog(clock.monotonic);
-    const resubmissions = new Resubmissions({
+    const resubmissions = createResubmissions({
       send: (submission, answer) => this.#send(submission, answer),
       now: clock.monotonic,
       pausedMs: (withinMs) => this.pausedMs(withinMs),

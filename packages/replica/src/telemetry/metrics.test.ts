@@ -42,7 +42,7 @@ function metrics() {
       derivedIndexes: { count: 1, bytes: 100 },
       keys: 7,
       databases: new Map(),
-data: { bytes: 500, bytesPeak: 500, bytesMax: 600, evicted: 8 },
+      data: { bytes: 500, bytesPeak: 500, bytesMax: 600, evicted: 8 },
       keyCounts: { hits: 9, misses: 10, expired: 11 },
       leases: 2,
       sessions: 3,

@@ -587,20 +587,29 @@ export class Replica implements Endpoint {
     let [submitted, answered] = [0, 0];
     return new Server({
       machine: this.machine,
-      submit: (command, { fail, mayRide, reply }) => {
+      submit: (command, ticket) => {
         const number = ++submitted;
         const isReport = byteString(command.subarray(0, 64)).includes("LEVEL.SUPPORT");
         const replyInOrder = (result: Reply): void => {
           invariant(number > answered, "a command was applied after one that was submitted later");
           // The report of a build is never postponed, so a feeder's upstream can apply it before the commands of clients.
           if (!isReport) answered = number;
-          reply(result);
+          ticket.reply(result);
         };
-        this.#submit(command, { mayRide: mayRide && !isReport, fail, reply: replyInOrder });
+        this.#submit(command, {
+          get mayRide() {
+            return ticket.mayRide;
+          },
+          fail: ticket.fail,
+          reply: replyInOrder,
+        });
       },
       read: (words, answer) => this.#read({ words, answer }),
       repliesLate: () => this.#runtime?.role === "observer",
       isWriting: () => this.#runtime!.status().waitingBytes > 0,
+      isServing: () =>
+        this.#runtime!.role !== "observer" && ["ready", "overloaded"].includes(this.#runtime!.availability),
+      now: () => clock.monotonic,
       after: (delay, run) => events.at(clock.virtualAt(clock.monotonic + delay), this.#later(run)),
     });
   }

@@ -1,6 +1,6 @@
-// The server of a simulated replica: it repeats postponed commands and those that wait for a key, by the rules of the real servers.
+// The server of a simulated replica: it repeats postponed commands and those that wait for a key, with the code of the real servers.
 
-import { type CommitIndex, decodeCommand, isRejection, type Millis } from "@quorate/core";
+import { type CommitIndex, decodeCommand, encodeCommand, invariant, isRejection, type Millis } from "@quorate/core";
 import {
   byteString,
   bytesOf,
@@ -8,10 +8,13 @@ import {
   KeyWaiters,
   type Machine,
   type ObservedState,
+  type Outcome,
+  POSTPONED,
+  Resubmissions,
+  type Submission,
   waitingTime,
 } from "@quorate/machine";
 import type { Answer } from "./replica.ts";
-import { withResubmissions } from "./resubmissions.ts";
 import type { CommandTicket } from "./state.ts";
 
 type Words = readonly Uint8Array[];
@@ -31,18 +34,42 @@ export interface ServerOptions {
   /** Returns whether the reply to a command may arrive after later commits, as on an observer. */
   repliesLate(): boolean;
   isWriting(): boolean;
+  /** Returns whether the replica would accept commands if its queue had room. */
+  isServing(): boolean;
+  /** Monotonic time. */
+  now(): Millis;
   after(delay: Millis, run: () => void): void;
 }
 
 type CommitListener = Parameters<ObservedState["onCommit"]>[0];
 
+/** The limit for the commands that wait to be submitted. It is small, so that simulated runs reach it. */
+const WAITING_BYTES_MAX = 32 * 1024;
+
+/** A connection of a client, with the numbers of its last submitted and its last applied command. */
+interface Origin {
+  submitted: number;
+  applied: number;
+}
+
 export class Server implements ObservedState {
   readonly #options: ServerOptions;
   readonly #listeners = new Set<CommitListener>();
   readonly #waiters = new KeyWaiters(this, new ChangeReader(this));
+  readonly #resubmissions: Resubmissions;
+  /** The commands of a session share a connection, and so do all commands without a session. */
+  readonly #origins = new Map<string | undefined, Origin>();
 
   constructor(options: ServerOptions) {
-    this.#options = { ...options, submit: withResubmissions(options.submit) };
+    this.#options = options;
+    this.#resubmissions = new Resubmissions({
+      send: (submission, answer) => this.#send(submission, answer),
+      now: options.now,
+      // Work takes no virtual time. So no command gets more time, and an expired command is not submitted again.
+      pausedMs: () => 0,
+      after: options.after,
+      bytesMax: WAITING_BYTES_MAX,
+    });
   }
 
   get repliesLate(): boolean {
@@ -51,17 +78,55 @@ export class Server implements ObservedState {
 
   /** Submits an encoded command that is not a blocking one. */
   submit(bytes: Uint8Array, ticket: CommandTicket): void {
-    const { machine, submit } = this.#options;
-    submit(bytes, ticket);
-    const decoded = this.#listeners.size === 0 ? undefined : decodeCommand(bytes);
-    if (decoded === undefined || isRejection(decoded)) return;
-    const command = machine.commands.get(byteString(decoded.words[0]!).toLowerCase());
-    if (command !== undefined) this.#waiters.popAfter(command, decoded.words, 0);
+    const words = this.#enqueue(bytes, ticket);
+    if (words === undefined || this.#listeners.size === 0) return;
+    const command = this.#options.machine.commands.get(byteString(words[0]!).toLowerCase());
+    if (command !== undefined) this.#waiters.popAfter(command, words, 0);
+  }
+
+  /** Submits a command behind those of its connection, and checks that they are applied in this order. Returns its words. */
+  #enqueue(bytes: Uint8Array, ticket: CommandTicket): Words | undefined {
+    const command = decodeCommand(bytes);
+    if (isRejection(command)) {
+      this.#options.submit(bytes, ticket);
+      return undefined;
+    }
+    const origin = this.#origins.get(command.session?.id) ?? { submitted: 0, applied: 0 };
+    this.#origins.set(command.session?.id, origin);
+    const number = ++origin.submitted;
+    // A replica's report of its build has no connection. It never rides, and is never postponed, so it can overtake commands.
+    const isReport = byteString(command.words[0]!) === "LEVEL.SUPPORT";
+    this.#resubmissions.submit({ ...(command as Submission), origin, mayRide: !isReport }, (outcome) => {
+      if (outcome.kind !== "reply") return ticket.fail(outcome.kind === "refused" ? "not-applied" : "unknown");
+      invariant(isReport || number > origin.applied, "a command was applied after a later one of its connection");
+      if (!isReport) origin.applied = number;
+      ticket.reply(outcome.reply);
+    });
+    return command.words;
+  }
+
+  #send(submission: Submission, answer: (outcome: Outcome) => void): void {
+    const { isServing, machine, now, submit } = this.#options;
+    const [resubmissions, since] = [this.#resubmissions, now()];
+    const { clientSignature, session } = submission;
+    submit(encodeCommand({ ...submission, clientSignature, session }), {
+      get mayRide() {
+        return resubmissions.mayRide(submission);
+      },
+      reply(reply) {
+        if (reply === POSTPONED) resubmissions.postponed(submission, answer, since);
+        else answer({ kind: "reply", reply, index: machine.index, block: undefined });
+      },
+      fail(outcome) {
+        if (outcome === "unknown") answer({ kind: "indeterminate", why: "the replica has lost track of the command" });
+        else answer({ kind: "refused", reason: isServing() ? "overloaded" : "no-quorum" });
+      },
+    });
   }
 
   /** Runs a blocking command, and calls `answer` at most once. Returns a function that closes the connection of the client. */
   wait({ encode, session, words }: WaitingRequest, answer: (answer: Answer) => void): () => void {
-    const { after, isWriting, machine, read, submit } = this.#options;
+    const { after, isWriting, machine, read } = this.#options;
     const texts = words.map(byteString);
     const command = machine.commands.get(texts[0]!.toLowerCase())!;
     let isOpen = true;
@@ -79,7 +144,7 @@ export class Server implements ObservedState {
       database: 0,
       session,
       run: (repeated) =>
-        submit(encode(repeated.map(bytesOf)), {
+        void this.#enqueue(encode(repeated.map(bytesOf)), {
           reply: (reply) => {
             const last = isOpen ? waiter.receive(reply) : undefined;
             if (last !== undefined) end({ kind: "reply", reply: last });

@@ -79,7 +79,15 @@ describe.each([
   it.skipIf(!isPresent)("counts the keys that have an expiry, after any commands", async () => {
     const client = await connect();
     const commands = [
-      ...["SET a 1", "SET a 1 EX 1000", "SET a 1 KEEPTTL", "GETEX a PERSIST", "EXPIRE a 1000", "EXPIRE a 0", "PERSIST a"],
+      ...[
+        "SET a 1",
+        "SET a 1 EX 1000",
+        "SET a 1 KEEPTTL",
+        "GETEX a PERSIST",
+        "EXPIRE a 1000",
+        "EXPIRE a 0",
+        "PERSIST a",
+      ],
       ...["DEL a", "RENAME a b", "COPY a b REPLACE", "MOVE a 1", "HSET a f 1", "HEXPIRE a 1000 FIELDS 1 f", "HDEL a f"],
       ...["SELECT 0", "SELECT 1", "SWAPDB 0 1", "FLUSHDB", "FLUSHALL"],
     ].flatMap((line) => [line, line.replace(/\b[ab]\b/g, (key) => (key === "a" ? "b" : "a"))]);
@@ -177,7 +185,8 @@ it("each replica logs a slow write, but only its origin has the values, counts t
   const ann = await RespClient.connect(cluster.redisPort(1));
   await ann.run("AUTH", "ann", "ann-password");
   // With this threshold, the test does not depend on the speed of the machine.
-  for (const admin of admins) await admin.run("CONFIG", "SET", "slowlog-log-slower-than", "0", "slowlog-max-len", "10000");
+  for (const admin of admins)
+    await admin.run("CONFIG", "SET", "slowlog-log-slower-than", "0", "slowlog-max-len", "10000");
   await ann.run("EVAL", "return 'private'", "0");
   await ann.run("STRLEN", "private");
   // This command is larger than a block.
@@ -215,7 +224,9 @@ it("the users of a tenant cannot read the slow log, and count only their own key
   await root.run("ACL", "SETUSER", "root", "on", ">root-password", "allkeys", "+@all", "+@admin");
   await root.run("AUTH", "root", "root-password");
   expect(await root.run("TENANT.SET", "acme")).toBe("OK");
-  expect(await root.run("USER.SET", "ann", "PASSWORD", "ann-password", "TENANT", "acme", "+@all", "+@admin")).toBe("OK");
+  expect(await root.run("USER.SET", "ann", "PASSWORD", "ann-password", "TENANT", "acme", "+@all", "+@admin")).toBe(
+    "OK",
+  );
   await ann.run("AUTH", "ann", "ann-password");
   await ann.run("SET", "own", "1");
   expect((await infoOf(ann))["db0"]).toBe("keys=1,expires=0,avg_ttl=0");

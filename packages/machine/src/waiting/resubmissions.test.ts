@@ -3,10 +3,10 @@ import { scaled } from "@quorate/test-kit";
 import { Driver, encoded } from "@quorate/test-kit/driver";
 import fc from "fast-check";
 import { expect, it, onTestFinished, vi } from "vitest";
-import { HELD_BYTES_MAX } from "./client-memory.ts";
-import type { Outcome, Submission } from "./replica-api.ts";
 import { Resubmissions } from "./resubmissions.ts";
+import type { Outcome, Submission } from "./submission.ts";
 
+const BYTES_MAX = 1_000_000;
 const SCRIPT = "for i = 1, tonumber(ARGV[2]) do end return redis.call('RPUSH', KEYS[1], ARGV[1])";
 
 /** Creates a fake replica that accepts up to `room` uncommitted commands, and commits them when the test calls `commit`. */
@@ -19,6 +19,8 @@ function replicaWith(room: number) {
       log.length < room ? log.push({ submission, answer }) : answer({ kind: "refused", reason: "overloaded" }),
     now: () => clock.now,
     pausedMs: () => 4000,
+    after: (delay, run) => setTimeout(run, delay),
+    bytesMax: BYTES_MAX,
   });
   /**
    * Commits the first `count` waiting commands and answers them. Commands for which `isLate` returns true expire instead of
@@ -182,7 +184,7 @@ it("a full queue refuses a command after 5 s without large commands, and later o
 
 it("the commands that wait for a full queue have a memory limit, and a stop refuses each of them once", () => {
   const { resubmissions } = replicaWith(0);
-  const submission = { words: [new Uint8Array(Math.ceil(HELD_BYTES_MAX / 40))], user: "", notAfter: 0 };
+  const submission = { words: [new Uint8Array(BYTES_MAX / 10)], user: "", notAfter: 0 };
   const reasons: unknown[] = [];
   for (let count = 0; count < 12; count++)
     resubmissions.submit(submission, (outcome) => reasons.push(outcome.kind === "refused" && outcome.reason));
