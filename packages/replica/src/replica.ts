@@ -60,6 +60,7 @@ import {
   SILENT,
   type SpacePressure,
   type Submission,
+  WORK_CLOCK,
   type Words,
 } from "@quorate/server";
 import type { CommitRecorder } from "./backup/archive/recorder.ts";
@@ -809,7 +810,7 @@ class OpenReplica implements OpenedReplica {
       for (const listener of this.#scriptListeners) listener(words, run);
     });
     instance.machine.observer.timer = {
-      now: this.#clock.monotonic,
+      now: () => WORK_CLOCK.now(),
       timed: (work) => {
         for (const listener of this.#workListeners) listener(work);
       },

@@ -116,3 +116,4 @@ export { SiteGuard } from "./site-guard.ts";
 export { onInput, readThroughStream } from "./socket-input.ts";
 export { CountedResponse, HEADERS_KEPT, hasTooManyHeaders, joinUnreadChunks } from "./unread-input.ts";
 export { isPassingRefusal, OPENING_MS, Opening, repeatRefused } from "./waiting.ts";
+export { WORK_CLOCK } from "./work-clock.ts";

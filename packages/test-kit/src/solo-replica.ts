@@ -49,6 +49,7 @@ import {
   type RunningReplica,
   SharedByConnections,
   type Submission,
+  WORK_CLOCK,
   type Words,
 } from "@quorate/server";
 
@@ -65,7 +66,7 @@ export interface SoloOptions {
   readonly config?: Partial<MachineConfig>;
   /** The wall clock. Default: `Date.now`. */
   readonly clock?: () => Millis;
-  /** The clock that measures the work of the state machine. Default: `performance.now`. */
+  /** The clock that measures the work of the state machine. Default: that of a real replica. */
   readonly workClock?: () => Millis;
   /** Whether all waiting commands go into one commit, as on a replica under load. This option is for benchmarks. */
   readonly grouped?: boolean;
@@ -177,7 +178,7 @@ class Solo implements SoloReplica {
     this.commands = this.machine.commands;
     this.connections = new SharedByConnections(this, [redisExtension(this)]);
     this.#clock = options.clock ?? Date.now;
-    this.#workClock = options.workClock ?? (() => performance.now());
+    this.#workClock = options.workClock ?? (() => WORK_CLOCK.now());
     this.#grouped = options.grouped ?? false;
     this.stopped = new Promise((resolve) => {
       this.#sayStopped = resolve;

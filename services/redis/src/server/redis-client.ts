@@ -33,6 +33,7 @@ import {
   type Opening,
   onInput,
   type RunOptions,
+  WORK_CLOCK,
   type Words,
 } from "@quorate/server";
 import { RedisHandler } from "../connection/handler.ts";
@@ -589,9 +590,9 @@ export class RedisClient implements ClientView {
         this.#observeUser();
         if (refusal !== undefined) return refusal;
         // If the command returns a promise, the time until it settles is a wait, and not work.
-        const [user, beganAt] = [connection.actor, performance.now()];
+        const [user, beganAt] = [connection.actor, WORK_CLOCK.now()];
         const made = command.run(call);
-        const microseconds = Math.round(1000 * (performance.now() - beganAt));
+        const microseconds = Math.round(1000 * (WORK_CLOCK.now() - beganAt));
         work = { kind: command.name, user, origin: "read", microseconds };
         this.#host.recordWork(work);
         return made;
