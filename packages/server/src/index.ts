@@ -22,7 +22,7 @@ export {
   validUntil,
 } from "./certificates.ts";
 export { clientCertificate, readClientCertificates } from "./client-certificates.ts";
-export { ClientMemory, HELD_BYTES_MAX, type MemoryUser } from "./client-memory.ts";
+export { ClientMemory, HELD_BYTES_MAX, type MemoryUser, systemMemoryBytes } from "./client-memory.ts";
 export { acceptBacklog } from "./connection/backlog.ts";
 export {
   Connection,
@@ -97,7 +97,7 @@ export {
   type Submission,
   type Words,
 } from "./replica-api.ts";
-export { extended, Resubmissions } from "./resubmissions.ts";
+export { createResubmissions } from "./resubmissions.ts";
 export type { MissingRoute, Route, RouteMemory, RouteSession, RouteSocket } from "./route.ts";
 export type { ConnectionExtension, RunningReplica } from "./running-replica.ts";
 export {
@@ -116,3 +116,4 @@ export { SiteGuard } from "./site-guard.ts";
 export { onInput, readThroughStream } from "./socket-input.ts";
 export { CountedResponse, HEADERS_KEPT, hasTooManyHeaders, joinUnreadChunks } from "./unread-input.ts";
 export { isPassingRefusal, OPENING_MS, Opening, repeatRefused } from "./waiting.ts";
+export { WORK_CLOCK } from "./work-clock.ts";

@@ -1,7 +1,7 @@
 // Turns the engine's result for a command of a client into its outcome.
-import type { BlockRef, CommitIndex, Millis } from "@quorate/core";
-import { EXPIRED, POSTPONED, type Reply } from "@quorate/machine";
-import type { Outcome, Resubmissions, Submission } from "@quorate/server";
+import type { BlockRef, CommitIndex, Millis, TimedWork } from "@quorate/core";
+import { EXPIRED, POSTPONED, type Reply, type Resubmissions } from "@quorate/machine";
+import type { Outcome, Submission } from "@quorate/server";
 import type { InstanceOptions } from "./instance-options.ts";
 import type { CommandTicket } from "./machine.ts";
 
@@ -36,23 +36,22 @@ export class ClientCommand implements CommandTicket {
     this.#since = options.clock.monotonic();
   }
 
-  /** While earlier commands wait to be submitted again, a forgotten rider could overtake them. */
   get mayRide(): boolean {
-    return this.#submission.mayRide === true && !this.#options.resubmissions.isWaiting;
+    return this.#options.resubmissions.mayRide(this.#submission);
   }
 
   proposed(): void {
     this.#canBeCopied = this.#submission.clientSignature !== undefined;
   }
 
-  reply(reply: Reply, index: CommitIndex, block: BlockRef): void {
+  reply(reply: Reply, index: CommitIndex, block: BlockRef, work?: TimedWork): void {
     const { observer, resubmissions } = this.#options;
     if (reply === POSTPONED) {
       observer.postponed();
       resubmissions.postponed(this.#submission, (outcome) => this.#answer(this.#certain(outcome)), this.#since);
       return;
     }
-    const outcome: Outcome = { kind: "reply", reply, index, block };
+    const outcome: Outcome = { kind: "reply", reply, index, block, work };
     if (reply !== EXPIRED) this.finish(outcome);
     else {
       const answer = (last: Outcome): void => (last === outcome ? this.finish(last) : this.#answer(last));
