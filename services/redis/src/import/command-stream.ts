@@ -2,6 +2,7 @@
 import { type ByteString, DATABASES, type MachineConfig, quote } from "@quorate/machine";
 import { ForwardError } from "../forward/sides.ts";
 import { redisModule } from "../module/index.ts";
+import { withoutFeedKeys } from "./feed-keys.ts";
 
 export type Words = readonly ByteString[];
 
@@ -79,7 +80,13 @@ export class CommandStream {
         else if (name !== "PING" && name !== "REPLCONF") commands.push(this.#shared(name, words));
       } while (isOpen);
       const [start, end] = [this.#start, this.#offset];
-      yield { commands, bytes: end - start, start, end, database: this.#database };
+      yield {
+        commands: commands.flatMap((words) => importable(words, start)),
+        bytes: end - start,
+        start,
+        end,
+        database: this.#database,
+      };
     }
   }
 
@@ -147,6 +154,12 @@ export class CommandStream {
       `Redis has sent a malformed command near offset ${this.#offset}; check for a proxy on the way, and run the import again`,
     );
   }
+}
+
+function importable(words: Words, offset: number): readonly Words[] {
+  const commands = withoutFeedKeys(words);
+  if (commands !== undefined) return commands;
+  throw refusal(words, offset, "it needs the value of a key whose name is reserved for the stream of a feed");
 }
 
 /** Returns the error for a command that the cluster cannot apply. `offset` is the start of its transaction. */

@@ -7,9 +7,10 @@ import { type MachineConfig, quote } from "@quorate/machine";
 import { NotCopied, PART_BYTES, placeOf } from "../client/read-value.ts";
 import { ConnectionLost, RespClient, RespError, type Servers } from "../client/resp-client.ts";
 import { ForwardError } from "../forward/sides.ts";
+import { isFeedKey } from "../module/feeds/format.ts";
 import { CommandStream, refusal, type Transaction, type Words } from "./command-stream.ts";
 import { FollowTarget, type Position, type Refusal } from "./follow-target.ts";
-import { checkedSize, checkKey, sizeOf } from "./import-writer.ts";
+import { checkedSize, checkKey, omissionOf, sizeOf } from "./import-writer.ts";
 import { FullCopyNeeded, type Place, PrimaryLink } from "./primary-link.ts";
 import { RdbFile } from "./rdb-file.ts";
 
@@ -150,8 +151,9 @@ export class Follower {
     const copy = (this.#copy = { copied: 0, total: 0 });
     let [refused, count] = [0, 0];
     await file.check(async ({ database, key, steps }) => {
-      copy.total++;
       this.#checkStop();
+      if (isFeedKey(key)) return this.#options.report(omissionOf(key, database));
+      copy.total++;
       try {
         checkKey(database, key, config);
         for (const step of steps) {
@@ -194,6 +196,7 @@ export class Follower {
         if (add(["FUNCTION", "LOAD", "REPLACE", item.source])) await flush();
         continue;
       }
+      if (isFeedKey(item.key)) continue;
       if (item.database !== database) add(["SELECT", String((database = item.database))]);
       for (const step of item.steps) if (add(step(item.key))) await flush();
       this.#copy!.copied++;

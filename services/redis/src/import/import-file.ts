@@ -31,7 +31,7 @@ export async function importFile(file: RdbFile, options: ImportOptions, counts: 
           await window.flush();
           await writer.select((database = item.database));
         }
-        await window.add(item);
+        if (!writer.omits(item.key)) await window.add(item);
       }
     }
     await window.flush();

@@ -47,6 +47,7 @@ export async function importRedis(from: RedisSource, options: ImportOptions, cou
         await Promise.all([source.send(["SELECT", String(database)]), writer.select(database)]);
         await forEachKey(source, match, PARTIAL_KEYS, async (key, worker) => {
           if (match !== undefined) counts.total++;
+          if (writer.omits(key)) return;
           const [type, isKept] = await Promise.all([source.run("TYPE", key), writer.keeps(key)]);
           if (!isKept) await writer.copy(key, stepsOf(source, key, String(type)), worker);
         });

@@ -16,6 +16,7 @@ import {
 import { printAddress } from "@quorate/server";
 import { indexesOf, NotCopied, PART_BYTES, type Step } from "../client/read-value.ts";
 import { ConnectionLost, RespClient, RespError, type RespReply, type Servers } from "../client/resp-client.ts";
+import { isFeedKey } from "../module/feeds/format.ts";
 
 export interface ImportOptions {
   readonly target: Servers;
@@ -118,6 +119,14 @@ export class ImportWriter {
     // An interrupted import may have left these temporary keys.
     const partials = Array.from({ length: PARTIAL_KEYS }, (_, worker) => partialName(worker));
     await this.#write([() => ["DEL", ...partials, ...partials.map(ownerName)]], "");
+  }
+
+  /** Returns whether the import leaves a key out because only a feed may write it, and removes it from the total then. */
+  omits(key: ByteString): boolean {
+    if (!isFeedKey(key)) return false;
+    this.#counts.total--;
+    this.#options.note(omissionOf(key, this.#database));
+    return true;
   }
 
   /** Returns whether a key need not be read because the cluster keeps its own, and counts it then. */
@@ -244,6 +253,9 @@ export class ImportWriter {
     }
   }
 }
+
+export const omissionOf = (key: ByteString, database: number): string =>
+  `key ${quote(key)} in database ${database} is left out, because its name is reserved for the stream of a feed`;
 
 const remove: Step = (name) => ["DEL", name];
 

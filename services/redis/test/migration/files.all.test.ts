@@ -85,6 +85,17 @@ describe.runIf(hasServers)("quorate import", () => {
     }
   });
 
+  it("leaves out the keys that only a feed may write, and names them", async () => {
+    const [redis, cluster] = [await startServer("redis-server"), await openCluster()];
+    await write(redis, ...commandsIn("SET a 1; XADD quorate:feed:f * a 1; SET quorate:feed:g 1"));
+    for (const source of [await saved(redis), redis.url]) {
+      const { code, stderr, stdout } = await run("import", source, "--to", cluster.url, "--replace");
+      expect([code, stdout]).toEqual([0, expect.stringContaining("copied 1 of 1 keys")]);
+      expect(stderr).toContain('key "quorate:feed:f" in database 0 is left out');
+      expect(await cluster.client.run("DBSIZE")).toBe(":1");
+    }
+  });
+
   it("copies a stream of Redis 8 with the entries that XNACK has released, and stops at an array before any write", async () => {
     const [redis, cluster] = [await startServer(REDIS_8), await openCluster()];
     const stream = `XADD s 1-1 a 1; XADD s IDMP producer one * a 2; XGROUP CREATE s g 0; XREADGROUP GROUP g c STREAMS s >`;

@@ -80,6 +80,31 @@ describe.runIf(hasServers).each(SERVERS)("quorate import --follow from $name", (
 });
 
 describe.runIf(hasServers)("quorate import --follow", () => {
+  it(
+    "leaves out the keys that only a feed may write, and applies the other effects of their commands",
+    async () => {
+      const [redis, cluster] = [await startServer(REDIS_8), await openCluster()];
+      const reserved = (text: string) => commandsIn(text.replaceAll("#", "quorate:feed:"));
+      await write(redis, ...reserved("XADD #x * a 1; SET #a 1; MSET a 1 b 2 c 3; RPUSH l 1 2 3 4; SADD s 1 2"));
+      const running = follow(redis.url, cluster.url, "--verify");
+      await arrives(cluster, redis, () => running.output.stderr);
+      await write(
+        redis,
+        ...reserved(`XADD #x * a 2; XGROUP CREATE #x g 0; EXPIRE #x 900; MSET #a 2 d #a; MSETEX 2 e 1 #b 1 EX 900; DEL #a a
+          RENAME b #b; RENAME #b #c; COPY c #d; LMOVE l #l LEFT LEFT; RPOPLPUSH l #l; SMOVE s #s 1; SUNIONSTORE #t s #s
+          SORT l STORE #m; SET value #a`),
+      );
+      await arrives(cluster, redis, () => running.output.stderr);
+      expect(await finish(running)).toMatchObject({
+        code: 0,
+        stdout: expect.stringContaining("keys are equal"),
+        stderr: expect.stringContaining('key "quorate:feed:x" in database 0 is left out'),
+      });
+      expect(await cluster.client.run("KEYS", "quorate:*")).toBe("[]");
+    },
+    TIMEOUT_MS,
+  );
+
   async function following(program = "redis-server", settings: Readonly<Record<string, string>> = {}) {
     const [redis, cluster] = [await startServer(program, settings), await openCluster()];
     const running = follow(redis.url, cluster.url);

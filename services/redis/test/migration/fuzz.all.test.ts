@@ -157,6 +157,14 @@ it.each([
   expect(() => stream.next()).toThrow("the import does not support");
 });
 
+it.each(["RENAME quorate:feed:f a", "SUNIONSTORE a b quorate:feed:f"])(
+  "the import stops at %s, because it lacks the value of that key",
+  (line) => {
+    const stream = new CommandStream(() => encode(line.split(" ")), 0, 0, DEFAULT_CONFIG);
+    expect(() => stream.next()).toThrow("reserved for the stream of a feed");
+  },
+);
+
 it.runIf(hasServers)(
   "a damaged stream of commands stops the import with the data of Redis up to that command",
   { timeout: TIMEOUT_MS },

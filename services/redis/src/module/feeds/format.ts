@@ -13,7 +13,8 @@ import type { ByteString } from "@quorate/machine";
 export const FEED_KEYS = "quorate:feed:";
 export const POSITION_KEYS = "quorate:forward:";
 
-export const isBookkeeping = (key: ByteString): boolean => key.startsWith(FEED_KEYS) || key.startsWith(POSITION_KEYS);
+export const isFeedKey = (key: ByteString): boolean => key.startsWith(FEED_KEYS);
+export const isBookkeeping = (key: ByteString): boolean => isFeedKey(key) || key.startsWith(POSITION_KEYS);
 
 /**
  * The command name of the feed entry that tells readers to delete all keys with the feed's prefix. Entries for the existing keys
