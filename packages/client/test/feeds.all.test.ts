@@ -92,20 +92,14 @@ it("a read reports trimmed, deleted and replaced entries as a gap, and a restart
   await expect(feeds.read("gaps", { after: position })).rejects.toThrow("was replaced");
 });
 
-it("a read ends with STOPPED at an entry that a client has added, and explain reports the feed", async () => {
+it("a client cannot add an entry to a feed", async () => {
   const { client, feeds } = open();
   await feeds.create("forged", { prefix: "forged:" });
   const { position: after } = await feeds.read("forged");
-  const id = after.split("/")[1]!.replace(/\d+$/, "3");
-  await client.command("XADD", "quorate:feed:forged", id, ..."command DEL key forged:a last 1".split(" "));
-  await expect(feeds.read("forged", { after })).rejects.toMatchObject({ code: "STOPPED" });
+  const fields = "command DEL key forged:a last 1".split(" ");
+  await expect(client.command("XADD", "quorate:feed:forged", "*", ...fields)).rejects.toThrow("only a feed may write");
   await client.set("forged:a", "1");
-  expect(await feeds.info("forged")).toMatchObject({ state: "stopped", reason: "stream-changed" });
-  await expect(feeds.read("forged", { after })).rejects.toMatchObject({ code: "STOPPED" });
-  const explain = async () => await (await fetch(`${cluster.httpUrl(0)}/v1/explain`)).text();
-  await expect.poll(explain).toContain("1 feed has stopped");
-  await feeds.restart("forged");
-  await expect.poll(explain).not.toContain("feed-stopped");
+  expect(printed(await feeds.read("forged", { after }))).toEqual(["SET forged:a 1"]);
 });
 
 it("a read-only user reads the mark STOP and then gets STOPPED when the owner of the feed is disabled", async () => {
@@ -129,6 +123,11 @@ it("a read-only user reads the mark STOP and then gets STOPPED when the owner of
   const page = await feeds.read("owned");
   expect(printed(page)).toEqual(["RESET a; READY a", "STOP a permission"]);
   await expect(feeds.read("owned", { after: page.position })).rejects.toThrow("has stopped (permission)");
+  const headers = { authorization: `Bearer ${tokenOf("root")}` };
+  const explain = async () => await (await fetch(`${own.httpUrl(0)}/v1/explain`, { headers })).text();
+  await expect.poll(explain).toContain("1 feed has stopped");
+  await feedsOf(root).restart("owned");
+  await expect.poll(explain).not.toContain("feed-stopped");
 
   // The mark does not complete the transaction of a deferred key, which waits for steps of its tenant.
   await root.command("TENANT.SET", "shop");

@@ -250,6 +250,7 @@ export class Machine {
     const queries = new Queries(viewOf(parts), { ...shared, cluster, config: this.config });
     for (const { members } of [parts, queries.records])
       members.areSelected = this.#modules.some(({ selectsMembers }) => selectsMembers);
+    parts.keys.reservations = commands.modules.flatMap(({ reservations = [] }) => reservations);
     const { derivedIndexes } = parts;
     derivedIndexes.onChange = (change) =>
       moduleOfDerivedIndex(commands, change.derivedIndex).onKeyChange!(runner, change);

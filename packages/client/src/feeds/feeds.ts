@@ -130,13 +130,11 @@ async function readFeed(client: Sender, name: string, options: FeedReadOptions):
     const end = placeOf(info.position);
     if (end.feed !== place.feed || end.number < place.number) throw gap(`the feed '${name}' was replaced`);
     if (end.number === place.number) {
-      if (info.state === "stopped" || entries.length > 0) {
-        const reason = info.reason ?? "stream-changed";
+      if (info.state === "stopped")
         throw new QuorateError(
           "STOPPED",
-          `the feed '${name}' has stopped (${reason}); remove the cause, and restart it`,
+          `the feed '${name}' has stopped (${info.reason}); remove the cause, and restart it`,
         );
-      }
       if (deadline.isOver) break;
       const ms = Math.ceil(Math.max(1, Math.min(deadline.remainingMs, BLOCK_MS)));
       const last = `${place.time}-${place.number}`;
@@ -146,7 +144,7 @@ async function readFeed(client: Sender, name: string, options: FeedReadOptions):
     const before = place;
     for (const { change, id, isLast } of entries) {
       const next = placeOf(`${end.feed}/${id}`);
-      if (change === undefined || next.number !== place.number + 1 || next.number > end.number) break;
+      if (change === undefined || next.number !== place.number + 1) break;
       place = next;
       open.push(change);
       if (MARKS.includes(change.command)) isDeferring = change.command === "DEFER";

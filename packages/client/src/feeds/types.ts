@@ -40,10 +40,9 @@ export interface FeedInfo extends Required<FeedOptions> {
   readonly state: "copying" | "waiting" | "following" | "full" | "stopped";
   /**
    * Why the feed has stopped, or null if it has not. `permission` means that the feed's owner no longer has the permissions that
-   * the feed needs. `stream-changed` means that something other than the feed has written to the key of its stream.
-   * `suspended` means that the feed's work has failed, and waits for an administrator's `WORK.RETRY`.
+   * the feed needs. `suspended` means that the feed's work has failed, and waits for an administrator's `WORK.RETRY`.
    */
-  readonly reason: "permission" | "stream-changed" | "suspended" | null;
+  readonly reason: "permission" | "suspended" | null;
   /** The current number of entries in the stream. `bytes` is their size. */
   readonly length: number;
   readonly bytes: number;

@@ -36,11 +36,6 @@ function diagnosisOf({ owner, reason, state }: FeedInfo): string | undefined {
       `The owner ${owner} has lost a permission, so later changes are missing. Restart the feed as a user who may read the prefix.`,
       `所有者 ${owner} 失去了权限，因此之后的变更没有记录。请以有权读取该前缀的用户重启此变更流。`,
     );
-  if (reason === "stream-changed")
-    return t(
-      "A client has written to the stream, so later changes are missing. Restart the feed.",
-      "有客户端写入了它的流，因此之后的变更没有记录。请重启此变更流。",
-    );
   if (reason === "suspended")
     return t(
       "The work of this feed has failed, so later changes are missing. Ask an administrator to run WORK.LIST and WORK.RETRY.",

@@ -35,11 +35,16 @@ it.skipIf(chromium === undefined)("the console creates, diagnoses, restarts and 
   await page.getByText("SET user:2 long").first().waitFor();
   expect(await page.evaluate("document.documentElement.scrollWidth")).toBe(390);
 
-  await run("XADD quorate:feed:users * by hand");
+  // The feed was created before the first user, so it has the permissions of `default`.
+  await run("USER.RULES default on nopass +@all ~* &*");
+  await run("USER.RULES root on nopass +@all ~* &*");
+  await run("AUTH root any");
+  await run("USER.RULES default resetkeys ~quorate:*");
   await run("DEL user:2");
-  await page.getByText("A client has written to the stream").waitFor();
+  await run("USER.RULES default ~*");
+  await page.getByText("has lost a permission").waitFor();
   await click("中文");
-  await page.getByText("有客户端写入了它的流").waitFor();
+  await page.getByText("失去了权限").waitFor();
   await page.getByRole("link", { name: "概览" }).click();
   await page.getByText("1 个变更流已停止").waitFor();
   await click("English");

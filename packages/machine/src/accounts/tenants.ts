@@ -147,12 +147,16 @@ export class Tenants {
     return quota === 0 ? Infinity : BYTES_TOLERANCE * quota - this.usageOf(database).bytes;
   }
 
-  /** Throws if a command has added keys or bytes beyond a quota. A tenant above its quota can still remove data. */
-  checkGrowth(tenant: Tenant, before: Usage, addsData: boolean): void {
+  /**
+   * Throws if a command has added keys or bytes beyond a quota. A tenant above its quota can still remove data. `pendingBytes` is
+   * the part of the quota that the end of the commit needs for earlier commands.
+   */
+  checkGrowth(tenant: Tenant, before: Usage, addsData: boolean, pendingBytes: number): void {
     const { bytes, keys } = this.usageOf(tenant.database);
     if (tenant.keys !== 0 && keys > Math.max(tenant.keys, before.keys)) throw accessErrors.tenantKeys(tenant.keys);
     const bytesMax = addsData ? tenant.bytes : BYTES_TOLERANCE * tenant.bytes;
-    if (bytesMax !== 0 && bytes > Math.max(bytesMax, before.bytes)) throw accessErrors.tenantBytes(tenant.bytes);
+    if (bytesMax !== 0 && bytes > Math.max(bytesMax - pendingBytes, before.bytes))
+      throw accessErrors.tenantBytes(tenant.bytes);
   }
 
   /** Returns the log time from which the tenant's step quota lets it run commands again, or queries if `isQuery`. */

@@ -10,7 +10,7 @@ import { Unpacker, varint } from "../base/packing.ts";
 export class ChangeRecord {
   /** A number that is equal for all change records of one transaction. It is unique only within a commit. */
   readonly transaction: number;
-  /** The total size of the change records that the same feed has emitted in this commit, including this one. */
+  /** The size that the change records of the same feed in this commit, up to this one, will have at most in a stream. */
   readonly total: number;
   readonly wordCount: number;
   /** Each word after its length. A large word is empty here, and is in `#large` under its position. */

@@ -4,6 +4,7 @@ import { spend } from "@quorate/counters";
 import type { Budget } from "../accounts/budget.ts";
 import type { DerivedIndex, Meta } from "../accounts/meta.ts";
 import { BYTES_TOLERANCE, type Tenants } from "../accounts/tenants.ts";
+import type { ByteString } from "../base/byte-string.ts";
 import { type Database, databaseFields, isTenant, newDatabase, TENANT_DATABASE_MAX } from "../base/database-names.ts";
 import { checkWhole } from "../base/storable.ts";
 import type { ChangeLog } from "./change-log.ts";
@@ -65,15 +66,17 @@ export class Databases {
   /**
    * The number of bytes that may still be added to the selected database before a hard limit is reached. The hard limits are
    * `maxmemory` and the tenant's quota, each multiplied by `BYTES_TOLERANCE`. They bound the data that is added after a command
-   * has passed the normal checks against `maxmemory` and the quota, such as the entries of feeds.
+   * has passed the normal checks against `maxmemory` and the quota, such as the entries of feeds. The entries that
+   * the end of the commit will append count already.
    */
   get spareBytes(): number {
     const meta = this.#meta;
     spend(SELECT_OPS);
-    return Math.min(
+    const bytes = Math.min(
       this.#tenants.spareBytes(meta.database),
       meta.dataBytesMax === 0 ? Infinity : BYTES_TOLERANCE * meta.dataBytesMax - dataBytes(meta),
     );
+    return bytes - this.#derivedIndexes.pendingBytes;
   }
 
   /** Selects the database in which commands read and write keys. */
@@ -162,20 +165,31 @@ export class Databases {
     this.#replace(first);
     this.select(one);
     this.#replace(second);
-    this.#derivedIndexes.attachCaptures(ofOne);
-    this.visit(other, () => this.#derivedIndexes.attachCaptures(ofOther));
+    this.#attach(ofOne);
+    this.visit(other, () => this.#attach(ofOther));
     this.select(current);
   }
 
   /**
-   * Deletes the streams to which the selected database's feeds write. SWAPDB calls it because it moves the keys, including these
+   * Deletes the exempt streams of the selected database's feeds. SWAPDB calls it because it moves the keys, including these
    * streams, to the other database, but leaves the feeds where they are. A stream is exempt from `maxmemory` and quotas only
    * while it belongs to a feed, so a moved stream would suddenly count against them.
    */
   #removeOutputs(): void {
     for (const { output } of this.#derivedIndexes.all)
-      if (output !== undefined && output.bytes > 0)
-        this.#budget.runPassive(0, undefined, () => this.#keys.remove(output.key, "del"));
+      if (output !== undefined && output.bytes > 0) this.#removeOutput(output.key);
+  }
+
+  /** Attaches feeds to the keys that SWAPDB has brought. A stream among them that has the name of an output is not the feed's own. */
+  #attach(captures: readonly DerivedIndex[]): void {
+    for (const { output } of captures) if (output !== undefined) this.#removeOutput(output.key);
+    this.#derivedIndexes.attachCaptures(captures);
+  }
+
+  #removeOutput(key: ByteString): void {
+    this.#budget.runPassive(0, undefined, () => {
+      if (this.#keys.peek(key) !== undefined) this.#keys.remove(key, "del");
+    });
   }
 
   #replace(database: Database): void {

@@ -17,6 +17,7 @@ import type { DerivedIndexes } from "./derived-indexes.ts";
 import type { KeyEntry } from "./headers.ts";
 import { EVICTION_POLICIES, type KeyReads, recentUses } from "./key-uses.ts";
 import { type Keyspace, LEASES } from "./keyspace.ts";
+import { reservationOf } from "./reservations.ts";
 
 type Policy = (typeof EVICTION_POLICIES)[number];
 
@@ -127,12 +128,12 @@ function chooseDatabase(meta: Meta, random: Random): number {
 }
 
 /**
- * Returns a random sample of the selected database's keys, from which eviction chooses. Keys are stored in the order of their
+ * Returns a random sample of the selected database's keys, except reserved ones. Keys are stored in the order of their
  * hashes, so consecutive keys at a random position form such a sample. If many keys must be evicted, the sample combines several
  * positions, because the keys at a single position may all be ones that the eviction policy would rather keep. `wanted` is
  * the number of keys that this turn should evict, so that a turn with few steps reads a small sample.
  */
-function sampleKeys({ keys, derivedIndexes }: EvictionParts, random: Random, wanted: number): readonly Candidate[] {
+function sampleKeys({ keys }: EvictionParts, random: Random, wanted: number): readonly Candidate[] {
   const places = Math.min(PLACES_MAX, Math.ceil(wanted / (SAMPLE * REMOVED_SHARE)));
   const sample = new ByteMap<KeyEntry>();
   for (let place = 0; place < places; place++) {
@@ -140,8 +141,7 @@ function sampleKeys({ keys, derivedIndexes }: EvictionParts, random: Random, wan
     const fromStart = after.length < SAMPLE ? keys.walk("", SAMPLE - after.length).keys : [];
     for (const [key, entry] of [...after, ...fromStart]) sample.set(key, entry);
   }
-  // The output of a feed does not count as data, so evicting it would make no room.
-  return [...sample].filter(([key]) => !derivedIndexes.all.some(({ output }) => output?.key === key));
+  return [...sample].filter(([key]) => reservationOf(keys.reservations, key) === undefined);
 }
 
 /** Returns the keys of a sample that the policy may evict, the best candidate first. */

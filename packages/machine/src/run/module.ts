@@ -30,6 +30,7 @@ import type { Arguments, CommandFacts } from "../base/command.ts";
 import type { Reply } from "../base/reply.ts";
 import type { ChangeRecord } from "../keys/change-record.ts";
 import type { CaptureChange, IndexedChange } from "../keys/derived-indexes.ts";
+import type { Reservation } from "../keys/reservations.ts";
 import type { CommandContext } from "./host.ts";
 
 export const MODULE_NAME: RegExp = /^[a-z][a-z0-9-]*$/;
@@ -92,6 +93,8 @@ export interface Module<Context = CommandContext> {
   readonly deadlines?: readonly DeadlineKind<Context>[];
   /** The kinds of records that the module stores with an owner, that is, with a user against whose quota each record counts. */
   readonly records?: readonly RecordKind<Context>[];
+  /** The prefixes of the keys that only this module may write. Records suit all data that clients need not read as keys. */
+  readonly reservations?: readonly Reservation[];
   /**
    * Reports whether the user with this id owns something of this module that other users may rely on. Returns a word for the
    * error message, such as "panels", or undefined if there is nothing. If it returns a word, `USER.DROP` needs the option
@@ -229,7 +232,7 @@ export interface CaptureHooks {
   onChange(context: CommandContext, capture: DerivedIndex, change: CaptureChange | undefined): number;
   /**
    * Called if the hook `onChange` has exceeded its limits and was undone, so that the feed has not recorded the change of the
-   * key. This happens only to a passive feed: one that has an `output`, and must not make the command that changed the key fail.
+   * key. This happens only to a passive feed, which must not make the command that changed the key fail.
    * This hook must do a small, fixed amount of work.
    */
   onOverflow(context: CommandContext, capture: DerivedIndex, change: CaptureChange | undefined): number;

@@ -53,9 +53,9 @@ function readyAt(
   );
 }
 
-function isFull({ keys, meta, tenants }: KernelContext): boolean {
+function isFull({ derivedIndexes, keys, meta, tenants }: KernelContext): boolean {
   const quota = tenants.at(meta.database)?.bytes ?? 0;
-  return keys.isFull || (quota > 0 && tenants.usageOf(meta.database).bytes > quota);
+  return keys.isFull || (quota > 0 && tenants.usageOf(meta.database).bytes + derivedIndexes.pendingBytes > quota);
 }
 
 function attempt(context: KernelContext, run: () => void): Attempt {
@@ -68,7 +68,7 @@ function attempt(context: KernelContext, run: () => void): Attempt {
     limit: stepLimits.ofCommand(SYSTEM, NO_MEMBER),
     run() {
       run();
-      if (tenant !== undefined) tenants.checkGrowth(tenant, usage, false);
+      if (tenant !== undefined) tenants.checkGrowth(tenant, usage, false, context.derivedIndexes.pendingBytes);
     },
   });
   const readSteps = Math.floor((budget.usedReadBytes - usedReadBytes) / READ_BYTES_PER_STEP);

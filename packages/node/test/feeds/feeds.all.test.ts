@@ -53,15 +53,13 @@ it("a hash of 100,000 fields arrives over several commits, and one HSET then tak
   expect(source.take("f")).toEqual(["HSET a 0:0 new"]);
 });
 
-it("a full feed trims or refuses, and a foreign entry stops it", () => {
+it("a full feed trims or refuses", () => {
   const [trimming, refusing] = [withFeed("MAXLEN 10"), withFeed("MAXLEN 10 WHENFULL REFUSE")];
   for (let at = 0; at < 12; at++) for (const driver of [trimming, refusing]) driver.cli("INCR a");
   expect(trimming.feed("f")[0]!.id).toBe("1000000-5");
   expect(refusing.cli("INCR a")).toContain("FEEDFULL");
   expect(refusing.take("f")).toHaveLength(10);
   expect(refusing.cli("INCR a")).toBe("(integer) 11");
-  for (const line of ["XADD quorate:feed:f * x y", "INCR a"]) trimming.cli(line);
-  expect(trimming.info("f", "reason")).toBe("stream-changed");
 });
 
 it.each(["%R~a1* ~quorate:*", "%R~a*"])("a feed stops when its owner has only %s", (rules) => {
@@ -207,15 +205,6 @@ it.each([
   expect(driver.cli("SETTING.GET memory-limit")).toContain("3) (integer) 0\n4) (integer) 0");
 });
 
-it("entries that a client adds to the stream of a feed count for its quota", () => {
-  const driver = new FeedDriver();
-  for (const line of [...SHOP, "TENANT.SET shop BYTES 20000"]) driver.cli(line);
-  driver.user = "web";
-  addFeeds(driver, 1);
-  const replies = numbers(10).map(() => driver.cli(`XADD quorate:feed:f0 * x ${"x".repeat(3000)}`));
-  expect(replies.at(-1)).toContain("OOM");
-});
-
 it("a feed becomes ready although each commit changes the middle of a large list", () => {
   const driver = new FeedDriver({ config: { stepsPerCommit: 10_000 } });
   driver.run("RPUSH", "a", ...numbers(10_000).map((at) => String(Number(at) % 5000)));
@@ -248,13 +237,16 @@ it("the gauges count feeds, stopped feeds and entries", async () => {
     return replica.close();
   });
   metrics.watch({ status: () => replica.status(), stats: () => driver.machine.stats, transport: () => undefined });
-  for (const line of ["FEED.CREATE g PREFIX a", "XADD quorate:feed:f * x y", "SET a 1", "SYNC.OPEN 1"])
-    driver.cli(line);
+  driver.cli(`USER.RULES ann on ${HASH} +@all ~*`);
+  driver.user = "ann";
+  driver.cli("FEED.RESTART f");
+  driver.user = "";
+  for (const line of ["FEED.CREATE g PREFIX a", "USER.RULES ann resetkeys", "SET a 1", "SYNC.OPEN 1"]) driver.cli(line);
   const { text } = await metrics.instruments.scrape();
   expect(text.match(/^quorate_feed.*/gm)).toEqual([
     "quorate_feeds 2",
     "quorate_feeds_stopped 1",
-    "quorate_feed_entries 5",
+    "quorate_feed_entries 8",
   ]);
 });
 

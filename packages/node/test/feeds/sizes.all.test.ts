@@ -98,12 +98,12 @@ it("the entries of a feed cannot return to its keys with twice their words", { t
   expect(driver.cli("RENAME quorate:feed:f in:copy")).toContain("cannot be renamed, moved or copied");
 });
 
-it("a feed trims a large stream that a user has put in the place of its own", { timeout: TIMEOUT_MS }, () => {
+it("a feed keeps its size limit when a user tries to put a large stream in its place", { timeout: TIMEOUT_MS }, () => {
   const driver = newDriver();
   driver.cli("FEED.CREATE f PREFIX in: MAXBYTES 10000");
   for (let at = 1; at <= 22; at++) driver.run("XADD", "large", `1-${at}`, "a", "x".repeat(8 * MIB));
   driver.cli(`XSETID large ${driver.info("f", "last-id")}`);
-  driver.cli("RENAME large quorate:feed:f");
+  expect(driver.cli("RENAME large quorate:feed:f")).toContain("only a feed may write");
   for (let at = 0; at < 22; at++) driver.cli("SET in:small v");
   expect(driver.info("f", "state")).toBe("following");
   expect(driver.info("f", "bytes")).toBeLessThanOrEqual(10_000);

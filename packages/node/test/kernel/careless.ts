@@ -51,7 +51,8 @@ function write(context: CommandContext, rng: Rng): void {
       name: name(),
       type: kind,
       prefixes: [name()],
-      output: { key: "output", bytes: 0 },
+      isPassive: true,
+      outputKey: NAMES[0]!,
     });
   const calls = [
     () => keys.writeString(key, value(), name(), rng.pick([0, later(), number()])),
@@ -80,7 +81,6 @@ function write(context: CommandContext, rng: Rng): void {
     () => records.range({ from: key, to: name(), limit: number() }),
     () => records.setDeadline(DEADLINE, key, later(), number()),
     () => derivedIndexes.keep(indexOf("all"), value()),
-    () => derivedIndexes.exempt(indexOf("all"), number() % 10),
     () => derivedIndexes.addChangeRecord(indexOf("all"), [value()]),
     () => derivedIndexes.drop(indexOf("all")),
     () => {

@@ -77,7 +77,7 @@ function findInFeeds({ stoppedFeeds = 0 }: ExplainInput): readonly Diagnostic[] 
       severity: "note",
       amount: stoppedFeeds,
       what: `${stoppedFeeds} ${stoppedFeeds === 1 ? "feed has" : "feeds have"} stopped recording changes`,
-      rule: "a feed stops if its owner loses a permission, or if a client writes to its stream",
+      rule: "a feed stops if its owner loses a permission",
       todo: "find the reason with FEED.LIST and FEED.INFO in each database; then run FEED.RESTART or FEED.DROP",
     },
   ];

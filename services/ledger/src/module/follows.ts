@@ -118,6 +118,7 @@ export function follow(ledger: Ledger, args: Arguments): Reply {
   const { context } = ledger;
   const { all, key, old, others, stream, topic } = find(ledger, args);
   context.check(appendTo(stream));
+  context.keys.checkUnreserved(stream);
   const owner = context.access.owner;
   write(ledger, key, all, [...others, { topic, stream, length, owner, sequence: old?.sequence ?? 0 }]);
   keepLimit(ledger, [[key, read(ledger, key)]], PER_ADDRESS_MAX);

@@ -35,6 +35,13 @@ it.each([
   expect(emit(ledger, "ann:events")).toBe(`(integer) ${length}`);
 });
 
+it("a follow cannot write to the stream of a feed", () => {
+  const ledger = new LedgerDriver();
+  ledger.cli("FEED.CREATE f PREFIX a");
+  expect(ledger.cli(`ETH.FOLLOW ${LOGGER} * quorate:feed:f`)).toContain("only a feed may write");
+  expect(emit(ledger, "quorate:feed:f")).toBe("(integer) 2");
+});
+
 it("a block loses the entries of a user whose key patterns need too many steps, and keeps those of others", () => {
   const ledger = new LedgerDriver();
   for (const line of [...USERS, `USER.RULES slow on +@all ~s* ~*${"b".repeat(1000)}`]) ledger.cli(line);

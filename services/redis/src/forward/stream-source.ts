@@ -166,10 +166,6 @@ export class FeedSource extends StreamReader {
         `the feed '${name}' was replaced by another one; to follow that, start the connector with --replace`,
       );
     const next = entries[0] === undefined ? total + 1 : numberIn(entries[0][0]);
-    if (entries.length > 0 && (next <= read || next > total))
-      throw new ForwardError(
-        `the feed '${name}' has not written the entry ${entries[0]![0]} of its stream; run FEED.RESTART ${name}`,
-      );
     if (next > read + 1) {
       this.#passGap(read, next, String(info.get("last-reset")), entries[0]?.[0] ?? String(info.get("last-id")));
       return undefined;
@@ -185,7 +181,7 @@ export class FeedSource extends StreamReader {
       );
     this.#isWaiting = isWaiting;
     // Stop at the first gap in these entries. The next read begins at that gap and handles it.
-    const unbroken = entries.filter(([id], at) => numberIn(id) === next + at && next + at <= total);
+    const unbroken = entries.filter(([id], at) => numberIn(id) === next + at);
     const prefix = String(info.get("prefix"));
     const items = unbroken.map((entry) => this.#joined(changeItem(entry, prefix)));
     return { items, left: total - read - items.length, isCopying: state === "copying" || state === "waiting" };

@@ -226,8 +226,8 @@ const WORDS = {
   feedLimit: "ERR MAXLEN must be from 10 to 2^40, and MAXBYTES from 10000 to 2^40",
   feedExists: "ERR the feed '{0}' exists already",
   feedStreamExists: "ERR the key '{0}' exists already; delete it, or give the feed another name",
-  feedStreamMoved:
-    "ERR '{0}' has the name of a feed's stream, and cannot be renamed, moved or copied; read it with XRANGE",
+  feedStreamReserved:
+    "ERR only a feed may write a key that begins with 'quorate:feed:', and such a key cannot be renamed, moved or copied; you can read, trim or delete it",
   noFeed: "ERR there is no feed '{0}' in this database",
   tooManyFeeds: "ERR a database may have {0} feeds; drop one first",
   feedPermission: "NOPERM a feed needs permission to read all keys with its prefix, and to write '{0}'",

@@ -18,7 +18,7 @@ import { stringCommands } from "./commands/strings.ts";
 import { transactionCommands } from "./commands/transactions.ts";
 import { sortedSetCommands } from "./commands/zsets.ts";
 import { dropFeedsOfUser, feedCommands, feedsOfUser } from "./feeds/commands.ts";
-import { isFeed } from "./feeds/feed.ts";
+import { FEED_STREAMS, isFeed } from "./feeds/feed.ts";
 import { feedHooks } from "./feeds/record.ts";
 import { syncCommands, syncHooks, syncLease } from "./feeds/sync-feed.ts";
 import { SERVER_CATEGORIES, withRuleFacts } from "./rule-facts.ts";
@@ -48,6 +48,7 @@ export const redisModule: Module = {
     .concat(importCommands, syncCommands),
   serverCommands: [...SERVER_CATEGORIES.keys()],
   deadlines: [syncLease],
+  reservations: [FEED_STREAMS],
   captures: {
     onChange: (context, capture, change) => hooksOf(capture).onChange(context, capture, change),
     onOverflow: (context, capture, change) => hooksOf(capture).onOverflow(context, capture, change),

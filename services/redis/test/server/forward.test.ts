@@ -43,11 +43,11 @@ it("a connector does not trim a stream that has replaced its source", async () =
   expect(await send("XLEN s", "XLEN copy")).toEqual([":0", ":3"]);
 });
 
-it("a connector does not forward an entry that a client has added to a feed", async () => {
+it("a connector gets no entry that a client has tried to add to a feed", async () => {
   const { copy, send } = await openSides("feed");
   await send("FEED.CREATE s PREFIX a:");
   expect(await copy()).toBe("");
-  await send("XADD quorate:feed:s 9999999999999-3 command DEL key a:1 last 1");
-  const [error, length] = [await copy(), await send("XLEN copy")];
-  expect([length, error.includes("run FEED.RESTART s")]).toEqual([[":2"], true]);
+  const replies = await send("XADD quorate:feed:s 9999999999999-3 command DEL key a:1 last 1");
+  expect(replies).toEqual([expect.stringContaining("only a feed may write")]);
+  expect([await copy(), await send("XLEN copy")]).toEqual(["", [":2"]]);
 });

@@ -25,7 +25,6 @@ import {
   wrongType,
 } from "@quorate/machine";
 import { errors } from "../errors.ts";
-import { checkNoFeedStream } from "../feeds/feed.ts";
 import { dumpCommands } from "./dump.ts";
 import { expireTime, hasPassed, isMet, type TimeForm } from "./expiry.ts";
 import { memoryCommand, objectCommand } from "./objects.ts";
@@ -84,7 +83,6 @@ function renameKey(context: CommandContext, [key, target]: Arguments, careful: b
   if (entry === undefined) throw errors.noSuchKey();
   if (isLease(entry)) throw wrongType();
   if (key === target || (careful && keys.read(target!) !== undefined)) return integer(0);
-  checkNoFeedStream(key!);
   keys.rename(key!, entry, target!);
   return integer(1);
 }
@@ -132,11 +130,10 @@ export const keyCommands: CommandFamily = {
         if (source === target && database === current) throw errors.sameObject();
         const entry = keys.read(source!);
         if (entry === undefined) return integer(0);
-        checkNoFeedStream(source!);
         return context.databases.visit(database, () => {
           if (!replace && keys.read(target!) !== undefined) return integer(0);
           if (isLease(entry)) throw wrongType();
-          keys.write(target!, keys.duplicate(entry), "copy_to");
+          keys.write(target!, keys.duplicate(source!, entry), "copy_to");
           return integer(1);
         });
       },
@@ -162,7 +159,6 @@ export const keyCommands: CommandFamily = {
         if (entry === undefined) return integer(0);
         if (isLease(entry)) throw wrongType();
         if (context.databases.visit(database, () => keys.read(key!)) !== undefined) return integer(0);
-        checkNoFeedStream(key!);
         const content = keys.detach(key!, entry, "move_from");
         context.databases.visit(database, () => keys.write(key!, content, "move_to"));
         return integer(1);

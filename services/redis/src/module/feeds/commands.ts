@@ -33,6 +33,7 @@ import {
   mayOwn,
   NONE_DEFERRED,
   packFeed,
+  saveStream,
   streamOf,
   streamSize,
   updateFeed,
@@ -112,7 +113,7 @@ function ownership(context: CommandContext, capture: Pick<DerivedIndex, "name" |
  * before it has entries, so that quotas count it and consumer groups can be created on it.
  */
 function start(context: CommandContext, capture: DerivedIndex): Reply {
-  editStream(context, streamOf(capture)).save(context, streamOf(capture), "xadd");
+  saveStream(context, capture, editStream(context, streamOf(capture)));
   reset(context, currentCapture(context, capture));
   return OK;
 }
@@ -216,10 +217,9 @@ export const feedCommands: CommandFamily = {
           time: 0,
           count: 0,
           lastReset: "0-0",
-          replacesStream: true,
         });
-        const output = options.refuses ? undefined : { key: streamOf(definition), bytes: 0 };
-        return start(context, context.derivedIndexes.create({ ...definition, output, state }));
+        const [isPassive, outputKey] = [!options.refuses, streamOf(definition)];
+        return start(context, context.derivedIndexes.create({ ...definition, isPassive, outputKey, state }));
       },
     },
     {

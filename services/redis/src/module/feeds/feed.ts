@@ -11,11 +11,13 @@ import {
   type Permissions,
   packList,
   packOwner,
+  type Reservation,
   sized,
   Unpacker,
   unpackOwner,
   varint,
 } from "@quorate/machine";
+import { CONSUMER_CREATED, type Stream } from "../commands/stream.ts";
 import { errors } from "../errors.ts";
 import { FEED_KEYS } from "./format.ts";
 
@@ -28,7 +30,7 @@ export const isFeed = ({ module, name }: DerivedIndex): boolean => module === MO
 export const isSyncCapture = ({ module, name }: DerivedIndex): boolean => module === MODULE && name === SYNC_NAME;
 
 /** Why a feed has stopped; empty while it runs. */
-export type Stop = "" | "permission" | "stream-changed";
+export type Stop = "" | "permission";
 
 /** The progress of a feed's initial copy of the existing keys. */
 export interface Copy {
@@ -80,11 +82,6 @@ export interface Feed {
    * its keys into the stream again.
    */
   readonly lastReset: string;
-  /**
-   * Whether the feed's next write may replace the content of the key that holds its stream, even if that key has data that the
-   * feed has not written. If false, the feed stops when it finds such data.
-   */
-  readonly replacesStream: boolean;
 }
 
 export const feedOf: (capture: DerivedIndex) => Feed = cached((capture: DerivedIndex) => unpack(capture.state!));
@@ -113,23 +110,29 @@ export const unixTimeOf = ({ aheadMs, membership }: CommandContext, at: Millis):
 export const streamOf = ({ name }: Pick<DerivedIndex, "name">): ByteString => FEED_KEYS + name;
 
 /**
- * Throws if `key` has the name of a feed's stream, which must not be renamed, moved or copied. The name decides, because SWAPDB
- * can separate a stream from its feed.
+ * Reserves the streams of feeds. Clients may remove entries, and use consumer groups.
  *
- * After a move, the feed would create its stream again, so repeated moves could accumulate any amount of data. Memory limits and
- * quotas would not prevent that, because they never refuse a command that only moves a key.
- *
- * An entry of a feed has twice as many words as the command that it records. If a feed could record a copy of such a stream,
- * repeated copies would double the words without a limit.
+ * Such a stream must not get another name. After a move, the feed would create its stream again, so repeated moves could
+ * accumulate data beyond all limits. And an entry has twice the words of the command that it records, so a feed that recorded
+ * copies of its stream would double them without a limit.
  */
-export function checkNoFeedStream(key: ByteString): void {
-  if (key.startsWith(FEED_KEYS)) throw errors.feedStreamMoved(key);
+export const FEED_STREAMS: Reservation = {
+  prefix: FEED_KEYS,
+  openEvents: [
+    ...["xtrim", "xdel", "xreadgroup", "xack", "xclaim", "xautoclaim"],
+    ...["xgroup-create", "xgroup-setid", "xgroup-destroy", CONSUMER_CREATED, "xgroup-delconsumer"],
+  ],
+  refusal: errors.feedStreamReserved,
+};
+
+export function saveStream(context: CommandContext, capture: DerivedIndex, stream: Stream): void {
+  context.keys.asOwner(FEED_STREAMS, () => stream.save(context, streamOf(capture), "xadd"));
 }
 
 /** Returns the number of entries and the bytes of a feed's stream, without the entries that the current commit will add. */
 export function streamSize({ keys }: CommandContext, capture: DerivedIndex): { size: number; bytes: number } {
   const entry = keys.peek(streamOf(capture));
-  return entry?.type === "stream" ? entry.trees!.scores! : { size: 0, bytes: 0 };
+  return entry?.trees?.scores ?? { size: 0, bytes: 0 };
 }
 
 /**
@@ -156,19 +159,15 @@ export function fullness(
 }
 
 /**
- * Whether a feed that was created with `WHENFULL REFUSE` is full, so that it refuses further writes to its keys. It is full in
- * two cases:
- *
- * - Its stream has reached its length or size limit.
- * - The entries that the current commit will append use up the bytes that `maxmemory` and the quota still allow.
- *
- * The second check is needed because `maxmemory` and quotas refuse only commands that add data. Other commands, such as a
- * deletion, also create feed entries.
+ * Whether the entries of a feed count as data, and have used up the bytes that `maxmemory` and the quota allow at most. The feed
+ * must check that itself, because those limits refuse only commands that add data, and a RENAME also creates entries.
  */
-export function isFull(context: CommandContext, capture: DerivedIndex): boolean {
-  const pendingBytes = context.derivedIndexes.changeRecordsOf(capture).at(-1)?.total ?? 0;
-  return fullness(context, capture) >= 1 || pendingBytes >= context.databases.spareBytes;
-}
+export const isAtQuota = ({ databases }: CommandContext, capture: DerivedIndex): boolean =>
+  capture.isPassive !== true && databases.spareBytes <= 0;
+
+/** Whether a feed that was created with `WHENFULL REFUSE` is full, so that it refuses further writes to its keys. */
+export const isFull = (context: CommandContext, capture: DerivedIndex): boolean =>
+  fullness(context, capture) >= 1 || isAtQuota(context, capture);
 
 /**
  * Whether these permissions suffice to own the feed: they must allow reading all keys with the feed's prefix, and writing the
@@ -214,7 +213,7 @@ export function isPermitted(context: CommandContext, capture: DerivedIndex): boo
 export function packFeed(feed: Feed): ByteString {
   const { copy, deferred } = feed;
   const numbers = [feed.payer + 1, feed.lengthMax, feed.bytesMax, feed.time, feed.count];
-  const flags = [feed.refuses, feed.hasExpiries, feed.replacesStream].map(Number);
+  const flags = [feed.refuses, feed.hasExpiries].map(Number);
   const copied = copy === undefined ? [] : copy.part === undefined ? [copy.next] : [copy.next, copy.part];
   return (
     [...numbers, ...flags].map(varint).join("") +
@@ -235,7 +234,6 @@ function unpack(record: ByteString): Feed {
     count: from.varint(),
     refuses: from.varint() === 1,
     hasExpiries: from.varint() === 1,
-    replacesStream: from.varint() === 1,
     deferred: { keys: from.list(), part: from.list()[0] },
     owner: unpackOwner(from),
     stop: from.sized() as Stop,

@@ -17,8 +17,8 @@ import {
   type ScheduledWork,
   u48,
 } from "@quorate/machine";
-import { Stream } from "../commands/stream.ts";
-import { idOf, LOWEST_ID } from "../commands/stream-id.ts";
+import { editStream } from "../commands/stream.ts";
+import { idOf } from "../commands/stream-id.ts";
 import { errors } from "../errors.ts";
 import {
   bytesMaxOf,
@@ -27,9 +27,11 @@ import {
   type Feed,
   feedOf,
   fullness,
+  isAtQuota,
   isFull,
   isPermitted,
   NONE_DEFERRED,
+  saveStream,
   streamOf,
   unixTimeOf,
   updateFeed,
@@ -96,9 +98,12 @@ function isRunning(context: CommandContext, capture: DerivedIndex): boolean {
  */
 export function reset(context: CommandContext, capture: DerivedIndex, copies = true): number {
   const { meter, derivedIndexes } = context;
-  updateFeed(context, capture, { copy: START, deferred: NONE_DEFERRED, replacesStream: true });
+  // A commit can flush or restart many times, but one RESET is enough.
+  const isLast = derivedIndexes.changeRecordsOf(capture).at(-1)?.firstWord === RESET;
+  if (isLast && feedOf(currentCapture(context, capture)).copy?.next === START.next) return 0;
+  updateFeed(context, capture, { copy: START, deferred: NONE_DEFERRED });
   let steps = mark(context, capture, RESET);
-  if (copies)
+  if (copies && !isAtQuota(context, capture))
     steps += copyKeys(
       context,
       currentCapture(context, capture),
@@ -135,13 +140,7 @@ function movePart(context: CommandContext, capture: DerivedIndex, key: ByteStrin
 }
 
 function onChange(context: CommandContext, capture: DerivedIndex, change: CaptureChange | undefined): number {
-  if (change === undefined) {
-    // A transaction can flush many times, but one RESET is enough.
-    const isReset =
-      context.derivedIndexes.changeRecordsOf(capture).at(-1)?.firstWord === RESET &&
-      feedOf(capture).copy?.next === START.next;
-    return !isReset && isRunning(context, capture) ? reset(context, capture) : 0;
-  }
+  if (change === undefined) return isRunning(context, capture) ? reset(context, capture) : 0;
   const { key, before, entry, kind } = change;
   if (isBookkeeping(key) || !(isRecorded(before) || isRecorded(entry)) || !isRunning(context, capture)) return 0;
   const feed = feedOf(capture);
@@ -231,8 +230,8 @@ function copyKeys(context: CommandContext, capture: DerivedIndex, stepsMax: numb
       const next = memberKey(key);
       if (!key.startsWith(capture.prefixes[0]!) || isBookkeeping(key) || !isRecorded(entry)) continue;
       const from = next === start.next ? start.part : undefined;
-      if (steps >= stepsMax || keyBytes(key, entry) > bytesMax || fullness(context, capture, capacity) >= COPY_SHARE)
-        return pause({ next, part: from });
+      const isShort = fullness(context, capture, capacity) >= COPY_SHARE || isAtQuota(context, capture);
+      if (steps >= stepsMax || keyBytes(key, entry) > bytesMax || isShort) return pause({ next, part: from });
       const writer = writerOf(context, capture, key);
       const part = writer.writeWhole(entry, from, stepsMax - steps);
       steps += writer.steps;
@@ -290,22 +289,9 @@ function onChangeRecords(
   changeRecords: readonly ChangeRecord[],
   next: ChangeRecord | undefined,
 ): void {
-  const { keys } = context;
-  const [feed, key] = [feedOf(capture), streamOf(capture)];
-  if (feed.stop === "stream-changed") return;
-  const entry = keys.read(key);
-  const found = entry?.type === "stream" ? keys.open(entry) : undefined;
-  const lastId = found && new Stream(found, context.meter).lastId;
-  const isOwn = lastId === LOWEST_ID || lastId === idOf(feed.time, feed.count);
-  if (entry !== undefined && !isOwn && !feed.replacesStream) {
-    updateFeed(context, capture, { stop: "stream-changed" });
-    return;
-  }
-  const collection = isOwn ? found! : keys.newCollection("stream");
-  const stream = new Stream(collection, context.meter);
+  const feed = feedOf(capture);
+  const stream = editStream(context, streamOf(capture));
   const [bytesBefore, bytesMax] = [stream.bytes, bytesMaxOf(context, capture)];
-  // The stream can exceed the limit if a user has replaced it.
-  const wasInLimit = stream.length <= 1 || bytesBefore <= feed.bytesMax;
   const time = Math.max(feed.time, unixTimeOf(context, context.time));
   let { count, lastReset } = feed;
   for (let at = 0; at < changeRecords.length; at++) {
@@ -327,16 +313,13 @@ function onChangeRecords(
   if (!feed.refuses) {
     const capacity = context.derivedIndexes.outputBytesMax(capture);
     stream.trimWhile((length, bytes) => {
-      // The last entry may exceed only the feed's own limit.
-      const exceedsOwnLimit = length > 1 && bytes > feed.bytesMax;
-      // A stream that was within that limit returns to it at once, because it loses only about as many bytes as it has gained.
-      if (bytes <= bytesBefore - SHRINK_BYTES_MAX) return exceedsOwnLimit && wasInLimit;
-      return exceedsOwnLimit || length > feed.lengthMax || bytes > capacity;
+      // The last entry may exceed the feed's own limit. That limit never changes, so it removes about as many bytes as were added.
+      if (length > 1 && bytes > feed.bytesMax) return true;
+      return bytes > bytesBefore - SHRINK_BYTES_MAX && (length > feed.lengthMax || bytes > capacity);
     });
   }
-  stream.save(context, key, "xadd");
-  context.derivedIndexes.exempt(capture, stream.bytes);
-  updateFeed(context, capture, { time, count, lastReset, replacesStream: false });
+  saveStream(context, capture, stream);
+  updateFeed(context, capture, { time, count, lastReset });
 }
 
 function countsOf(capture: DerivedIndex): CaptureCounts {

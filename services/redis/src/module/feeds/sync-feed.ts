@@ -38,7 +38,7 @@ import { errors } from "../errors.ts";
 import { dumpOf } from "../rdb/encode.ts";
 import { encodeCommand } from "../resp.ts";
 import { isSyncCapture, MODULE, SYNC_NAME, unixTimeOf } from "./feed.ts";
-import { FEED_KEYS, isBookkeeping, RESET } from "./format.ts";
+import { isBookkeeping, RESET } from "./format.ts";
 import { isRecorded, KeyWriter } from "./key-writer.ts";
 
 const RECORDS = { name: "redis.sync" };
@@ -264,15 +264,20 @@ function open(context: CommandContext, reader: ByteString): void {
   if (!context.keys.isExpiring) throw errors.syncInImportMode();
   if (!READER.test(reader) || readersOf(context).length >= READERS_MAX) throw errors.syncReaders(READERS_MAX);
   checkRunning(context);
-  // The key of the output never exists. A capture needs one to be passive.
-  const output = { key: FEED_KEYS, bytes: 0 };
   for (
     let [database, feed] = [0, 0];
     database < DATABASES && (feed !== 0 || captureOf(context) === undefined);
     database++
   ) {
     const state = pack({ feed, oldest: 0, start: 0, end: 0, isOpen: 0 });
-    const definition = { module: MODULE, name: SYNC_NAME, type: "all", prefixes: [""], output, state } as const;
+    const definition = {
+      module: MODULE,
+      name: SYNC_NAME,
+      type: "all",
+      prefixes: [""],
+      isPassive: true,
+      state,
+    } as const;
     const { id } = databases.visit(database, () => derivedIndexes.create(definition));
     feed ||= id;
   }

@@ -1,0 +1,198 @@
+// Only a feed writes its stream, and eviction spares it.
+import { type Module, NO_KEYS, OK } from "@quorate/machine";
+import { Driver } from "@quorate/test-kit/driver";
+import { expect, it } from "vitest";
+import { World } from "../kernel/world.ts";
+import { FeedDriver } from "./copy.ts";
+import { attacksOn, fieldOf, forgeryIn, PATHS, read, streamOf } from "./forgeries.ts";
+
+const STREAM = streamOf("f");
+const REFUSAL = "only a feed may write";
+const KIB = 1024;
+const SHOP = ["USER.RULES root on nopass +@all ~*", "TENANT.SET shop BYTES 65536", "USER.SET web +@all TENANT shop"];
+
+function driverAfter(...lines: readonly string[]): FeedDriver {
+  const driver = new FeedDriver();
+  for (const line of lines) expect(driver.cli(line), line).not.toContain("(error)");
+  return driver;
+}
+
+function shop(): FeedDriver {
+  const driver = driverAfter(...SHOP);
+  driver.user = "web";
+  return driver;
+}
+
+it.each(Object.entries(PATHS))(
+  "no command creates or forges the stream of a feed %s",
+  (_, wrap) => {
+    const world = new World();
+    world.must("eve", "FEED.CREATE f PREFIX unused:");
+    for (const name of ["f", "missing"]) {
+      for (const lines of attacksOn(streamOf(name))) {
+        // The flush also gives the feed a new stream.
+        world.all("eve", [["FLUSHDB"]]);
+        for (const words of lines) {
+          world.all("eve", [wrap(words)]);
+          world.passDeadlines(1);
+          expect(forgeryIn(world, name), words.join(" ")).toBeUndefined();
+        }
+      }
+    }
+    expect(fieldOf(read(world, "FEED.INFO", "f"), "state")).toBe("following");
+  },
+  120_000,
+);
+
+it.each([
+  `XADD ${STREAM} * a 1`,
+  `XADD ${STREAM} MAXLEN 0 * a 1`,
+  `XSETID ${STREAM} 9999999-0`,
+  `PEXPIRE ${STREAM} 100`,
+  `SET ${STREAM} a`,
+  `RENAME s ${STREAM}`,
+  `COPY s ${STREAM} REPLACE`,
+  `COPY ${STREAM} t`,
+  `MOVE ${STREAM} 1`,
+  `SORT l STORE ${STREAM}`,
+  `EVAL "return redis.call('RESTORE', KEYS[1], 0, redis.call('DUMP', 's'), 'REPLACE')" 1 ${STREAM}`,
+  `TXN THEN 2 DEL ${STREAM} 6 XGROUP CREATE ${STREAM} g 0 MKSTREAM`,
+  `BLMOVE l ${streamOf("new")} LEFT LEFT 0`,
+  `LOCK.TRY ${streamOf("new")} me 1000`,
+  `JSON.SET ${streamOf("new")} $ 1`,
+])("%s gets an error that names the rule, and changes nothing", (line) => {
+  const driver = driverAfter("XADD s 1-1 a 1", "RPUSH l 1", "FEED.CREATE f PREFIX a");
+  const state = () => [driver.contents(""), driver.feed("f"), driver.read("DBSIZE")];
+  const before = state();
+  expect(driver.cli(line)).toContain(REFUSAL);
+  expect(state()).toEqual(before);
+});
+
+it("the command of a vote cannot write the stream of a feed", () => {
+  const driver = driverAfter("FEED.CREATE f PREFIX a", "PANEL.SET p VOTERS v");
+  for (const line of [`VOTE.OPEN p x 600 THEN 5 XADD ${STREAM} * a 1`, "VOTE.CAST 1 v yes"]) driver.cli(line);
+  expect([driver.cli("VOTE.GET 1"), driver.read("XLEN", STREAM)]).toEqual([expect.stringContaining(REFUSAL), 2]);
+});
+
+it("a user can trim and delete the stream of a feed, and use consumer groups", () => {
+  const driver = driverAfter("FEED.CREATE f PREFIX a", "MSET a1 1 a2 2 a3 3 a4 4");
+  const lines =
+    `XGROUP CREATE S g 0 MKSTREAM; XGROUP CREATECONSUMER S g c; XREADGROUP GROUP g c STREAMS S >; XACK S g 1000000-1
+    XCLAIM S g c 0 1000000-2; XAUTOCLAIM S g c 0 0; XACKDEL S g IDS 1 1000000-2; XDELEX S IDS 1 1000000-3; XDEL S 1000000-4
+    XGROUP SETID S g 0; XGROUP DELCONSUMER S g c; XGROUP DESTROY S g; XTRIM S MAXLEN 1; DEL S`.split(/; |\n +/);
+  for (const line of lines) {
+    const before = driver.read("DUMP", STREAM);
+    driver.time++;
+    expect(driver.cli(line.replace(/\bS\b/, STREAM)), line).not.toContain("(error)");
+    expect(driver.read("DUMP", STREAM), line).not.toEqual(before);
+  }
+  driver.cli("SET a5 5");
+  expect([driver.take("f"), driver.info("f", "state")]).toEqual([["SET a5 5"], "following"]);
+});
+
+it("a feed does not take the stream that SWAPDB brings from a feed with the same name", () => {
+  const driver = new FeedDriver();
+  const inOther = (line: string): string => `EVAL "redis.call('SELECT', 1) return redis.call(unpack(ARGV))" 0 ${line}`;
+  const [create, write] = ["FEED.CREATE f PREFIX a WHENFULL REFUSE", "SET a"];
+  // Both streams get the same last ID.
+  for (const line of [create, `${write} own`, inOther(create), inOther(`${write} forged`), inOther("DEL a"), "DEL a"])
+    expect(driver.cli(line)).not.toContain("(error)");
+  driver.cli("SWAPDB 0 1");
+  expect(driver.take("f")).toEqual(["RESET a; READY a"]);
+});
+
+it.each([
+  ["XSETID", (own: string) => [`XSETID ${STREAM} 0-1`, `XSETID ${STREAM} ${own}`]],
+  ["DEL and XADD", (own: string) => [`DEL ${STREAM}`, `XADD ${STREAM} ${own} data 1`]],
+])("a tenant cannot get its quota back by forging a feed with %s", (_, linesOf) => {
+  const driver = shop();
+  driver.cli(`FEED.CREATE f PREFIX a MAXBYTES ${2 ** 40}`);
+  for (let [round, id] = [0, 1]; round < 8; round++) {
+    const [begin, end] = linesOf(String(driver.info("f", "last-id")));
+    for (const line of [`XTRIM ${STREAM} MAXLEN 0`, begin!]) driver.cli(line);
+    for (let at = 0; at < 8; at++) driver.cli(`XADD ${STREAM} 0-${++id} data ${"x".repeat(4 * KIB)}`);
+    expect([driver.cli(end!), driver.cli("SET a 1")]).toEqual([expect.stringContaining(REFUSAL), "OK"]);
+  }
+  expect(driver.info("f", "bytes")).toBeLessThan(KIB);
+});
+
+it.each([
+  ["writes a large value", `redis.pcall('SET', 'a', string.rep('x', ${40 * KIB}))`],
+  ["writes many small values", "for i = 1, 3000 do redis.pcall('INCR', 'a') end"],
+  ["restarts them", "for i = 1, 3000 do redis.pcall('FEED.RESTART', 'f' .. i % 16) end"],
+  ["flushes its keys", "for i = 1, 300 do redis.pcall('FLUSHDB') end"],
+])("16 feeds that refuse share the quota of a tenant whose script %s", (_, script) => {
+  const driver = shop();
+  const names = Array.from({ length: 16 }, (_, at) => `f${at}`);
+  driver.cli(`SET a1 ${"x".repeat(KIB)}`);
+  for (const name of names) expect(driver.cli(`FEED.CREATE ${name} PREFIX a WHENFULL REFUSE`)).toBe("OK");
+  expect(driver.run("EVAL", script, "0").kind).toBe("null");
+  expect(names.reduce((sum, name) => sum + Number(driver.info(name, "bytes")), 0)).toBeLessThan(2.1 * 64 * KIB);
+});
+
+it("the kernel exempts no more of an output than the quota, even if its module never trims it", () => {
+  const hoarder: Module = {
+    name: "hoarder",
+    families: [
+      {
+        name: "hoarder",
+        title: "Hoarder",
+        isForTenants: true,
+        commands: [
+          {
+            name: "HOARD",
+            arity: 1,
+            flags: ["write"],
+            keys: NO_KEYS,
+            summary: "Starts a passive feed whose output is the key `out`.",
+            syntax: "HOARD",
+            examples: [],
+            run({ derivedIndexes }) {
+              const definition = { module: "hoarder", name: "h", type: "all", prefixes: ["in"] } as const;
+              derivedIndexes.create({ ...definition, isPassive: true, outputKey: "out" });
+              return OK;
+            },
+          },
+        ],
+      },
+    ],
+  };
+  const driver = new Driver({ modules: [hoarder] });
+  for (const line of SHOP) driver.cli(line);
+  driver.user = "web";
+  driver.cli("HOARD");
+  for (let at = 0; at < 100; at++) driver.run("XADD", "out", "*", "data", "x".repeat(4 * KIB));
+  // One quota is exempt, and one counts.
+  expect(driver.cli("XLEN out")).toBe("(integer) 31");
+});
+
+it.each(
+  ["allkeys-lru", "allkeys-lfu", "allkeys-random", "volatile-lru"].flatMap((policy) => [
+    ["TRIM", policy],
+    ["REFUSE", policy],
+  ]),
+)("a feed with %s keeps its entries and its consumer group under %s", (whenFull, policy) => {
+  const driver = driverAfter(
+    `SETTING.SET memory-limit ${256 * KIB} ${policy}`,
+    `FEED.CREATE f PREFIX order: WHENFULL ${whenFull}`,
+    `XGROUP CREATE ${STREAM} billing 0`,
+  );
+  for (let at = 0; at < 200; at++) driver.cli(`SET order:${at} paid`);
+  for (let at = 0; at < 400; at++) expect(driver.cli(`SET cache:${at} ${"x".repeat(8 * KIB)} EX 3600`)).toBe("OK");
+  expect(driver.feed("f").filter(({ words }) => words[0] === "SET")).toHaveLength(200);
+  expect(driver.read("XINFO", "GROUPS", STREAM)).toHaveLength(1);
+});
+
+it("a backlog displaces a cache, and then refuses writes until a reader trims it", () => {
+  const driver = driverAfter(
+    `SETTING.SET memory-limit ${64 * KIB} allkeys-lru`,
+    "FEED.CREATE f PREFIX order WHENFULL REFUSE",
+    "SET cache 1",
+  );
+  const replies = Array.from({ length: 40 }, () => driver.cli(`SET order ${"x".repeat(4 * KIB)}`));
+  expect([replies.at(-1), driver.read("EXISTS", "cache")]).toEqual([expect.stringContaining("OOM"), 0]);
+  expect(driver.take("f").filter((line) => line.startsWith("SET"))).toHaveLength(
+    replies.filter((reply) => reply === "OK").length,
+  );
+  expect(driver.cli("SET cache 1")).toBe("OK");
+});
