@@ -226,6 +226,16 @@ export const MACHINE_CANARIES: readonly Canary[] = [
     }),
   }),
   canary({
+    name: "feed-forged",
+    about: "clients may write the stream of a feed",
+    exercises: [feeds],
+    report: /a client has forged the feed/,
+    prepare: redefine("FEED.CREATE", ({ run }) => (context, args) => {
+      context.keys.reservations = [];
+      return run(context, args);
+    }),
+  }),
+  canary({
     name: "fence-ignored",
     about: "FENCE accepts every token",
     exercises: [locks],

@@ -1,5 +1,6 @@
 // Clients change the keys of a feed, and read its stream on changing replicas. The entries must have no gap and no partial
-// transaction, and a machine that applies them must get the same keys. A retried `ONCE` must add only one element.
+// transaction, and a machine that applies them must get the same keys. A retried `ONCE` must add only one element. Clients
+// also try to forge the stream, and must get an error.
 import { encodeCommand } from "@quorate/core";
 import { createMachine, MemoryStore, type Reply } from "@quorate/machine";
 import { redisModule } from "@quorate/redis/module";
@@ -21,6 +22,18 @@ const CREATE: Words = [
   "THEN",
   ...Array.from({ length: 15 }, (_, at) => nested("FEED.CREATE", `idle${at}`, "PREFIX", "unused:")).flat(),
   ...nested("FEED.CREATE", "copied", "PREFIX", "fed:", "NOTTL"),
+];
+const FORGED = ["command", "SET", "key", SMALL, "1", "forged", "last", 1];
+const FORGERIES: readonly Words[] = [
+  ["XADD", STREAM, "*", ...FORGED],
+  ["XSETID", STREAM, "99999999999999-0"],
+  ["PEXPIRE", STREAM, 50],
+  ["SET", STREAM, "forged"],
+  ["RENAME", STREAM, "fed:stolen"],
+  ["COPY", STREAM, "fed:stolen", "REPLACE"],
+  ["TXN", "THEN", ...nested("DEL", STREAM), ...nested("XADD", STREAM, "*", ...FORGED)],
+  ["TXN", "THEN", ...nested("XADD", "forged", "*", ...FORGED), ...nested("RENAME", "forged", STREAM)],
+  ["EVAL", "return redis.call('RESTORE', KEYS[1], 0, redis.call('DUMP', KEYS[1]), 'REPLACE')", 1, STREAM],
 ];
 const READS: readonly Words[] = [
   ["MGET", LEFT, RIGHT, LARGE, SMALL, "fed:brief"],
@@ -47,7 +60,12 @@ function entriesIn(reply: Reply): readonly Entry[] {
 }
 
 export function feeds(context: ExerciseContext): Exercise {
-  const counts = { "entries of a feed": 0, "entries read from a feed": 0, "keys that a feed has deferred": 0 };
+  const counts = {
+    "entries of a feed": 0,
+    "entries read from a feed": 0,
+    "keys that a feed has deferred": 0,
+    "refused forgeries of a feed": 0,
+  };
   let exists = false;
   /** The entries of the feed that clients have read so far, from its first entry on. */
   const seen: Entry[] = [];
@@ -91,7 +109,21 @@ export function feeds(context: ExerciseContext): Exercise {
     }
   }
 
+  function* forge(client: MachineClient): Step {
+    const words = client.rng.pick(FORGERIES);
+    if (client.rng.chance(0.3)) {
+      const timer = ["TIMER.SET", `fed:${context.unique()}`, 1 + client.rng.integer(50), ...words];
+      yield* client.command(timer, { expects: ["ERR"] });
+      return;
+    }
+    const result = yield* client.command(words, { expects: ["ABORTED", "ERR"] });
+    if (result.kind !== "reply") return;
+    if (errorCode(result.reply) === undefined) context.fail(`a client has forged the feed with ${words.join(" ")}`);
+    counts["refused forgeries of a feed"]++;
+  }
+
   function* run(client: MachineClient): Step {
+    if (exists && client.rng.chance(0.1)) return yield* forge(client);
     if (exists && client.rng.chance(0.4)) return yield* (client.rng.chance(0.5) ? follow : retry)(client);
     yield* client.command(commandOf(client), { expects: ["ABORTED", "ERR"] });
     if (exists || client.rng.chance(0.5)) return;
