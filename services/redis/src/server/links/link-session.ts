@@ -24,10 +24,16 @@ const PASSING_IDS: ReadonlySet<string | undefined> = new Set(
   ].map(({ id }) => id),
 );
 
+/** The replies for a repeated command whose stored reply is not available. They are final, because a repeat would get them again. */
+const NOT_PERMITTED = error(indeterminateText("this connection may not read the stored reply", {}));
+const NOT_READABLE = error(indeterminateText("this replica cannot read the stored reply", {}));
+
 /** Whether a reply only says that this attempt has no result. A command's own error never does, not even that of SESSION.RESOLVE. */
 export const needsRepeat = (reply: Reply): boolean =>
   reply.kind === "error" &&
   reply.effect === undefined &&
+  reply !== NOT_PERMITTED &&
+  reply !== NOT_READABLE &&
   (reply.id === undefined ? /^(NOQUORUM|LOADING|INDETERMINATE)$/.test(refusalCode(reply)) : PASSING_IDS.has(reply.id));
 
 /** Whether SESSION.ATTACH has failed because a newer link has attached the session. */
@@ -102,10 +108,10 @@ export class LinkSession {
     const { actor, signedIn } = this.#connection;
     const isSameClient = actor === this.#attachedBy?.actor && signedIn === this.#attachedBy.signedIn;
     if (!isSameClient || this.#corrected.has(sequence) || this.#accessRefusal() !== undefined)
-      return error(indeterminateText("this connection may not read the stored reply", {}));
+      return NOT_PERMITTED;
     const outcome = this.#server.replica.readStale(["SESSION.OUTCOME", this.id, String(sequence)].map(bytesOf));
     const [state, stored] = outcome.kind === "reply" && outcome.reply.kind === "array" ? outcome.reply.items : [];
-    if (state?.kind !== "bulk") return error(indeterminateText("this replica cannot read the stored reply", {}));
+    if (state?.kind !== "bulk") return NOT_READABLE;
     if (state.value !== "applied" && state.value !== "rejected") return undefined;
     this.#corrected.add(sequence);
     return stored;
