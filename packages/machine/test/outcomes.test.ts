@@ -5,6 +5,7 @@ import {
   type CommandDefinition,
   errorReply,
   kernelErrors,
+  type Module,
   NO_KEYS,
   outcomeOf,
   printReply,
@@ -12,6 +13,8 @@ import {
   refusalCode,
   verbatimReply,
 } from "../src/index.ts";
+
+const CAPTURE = { module: "then", name: "all", type: "all", prefixes: [""], state: "" } as const;
 
 const failing = (name: string, flags: CommandDefinition["flags"]): CommandDefinition => ({
   name,
@@ -23,16 +26,27 @@ const failing = (name: string, flags: CommandDefinition["flags"]): CommandDefini
   examples: [],
   run(context, words) {
     if (words[0] === "record") context.records({ name: "then" }).put("key", "value");
+    else if (words[0] === "capture") context.derivedIndexes.create(CAPTURE);
+    else if (words[0] === "keep") context.derivedIndexes.keep(context.derivedIndexes.all[0]!, "state");
     else context.call(words);
     return verbatimReply("LATE failure");
   },
 });
 
-const thenModule = moduleOf({
-  name: "then",
-  title: "Late failures",
-  commands: [failing("THEN.FAIL", ["write"]), failing("THEN.ADMIN", ["write", "admin"])],
-});
+const thenModule: Module = {
+  ...moduleOf({
+    name: "then",
+    title: "Late failures",
+    commands: [failing("THEN.FAIL", ["write"]), failing("THEN.ADMIN", ["write", "admin"])],
+  }),
+  captures: {
+    onChange: () => 0,
+    onOverflow: () => 0,
+    nextWork: () => undefined,
+    countsOf: () => ({ changeRecords: 0, isStopped: false }),
+    onChangeRecords: () => {},
+  },
+};
 
 const open = (): Driver => new Driver({ modules: [failingModule, thenModule] });
 const itemsOf = (reply: Reply): readonly Reply[] => (reply.kind === "array" ? reply.items : []);
@@ -53,6 +67,8 @@ describe("a command that returns an error", () => {
     ["SETTING.SET step-limit 100000", "committed"],
     ["USER.SET ann +@all", "rejected"],
     ["record", "committed"],
+    ["capture", "committed"],
+    ["FEED.CREATE all PREFIX a", "committed"],
     ["GET a", "rejected"],
     ["DEL missing", "rejected"],
     ["SET a 2 NX", "rejected"],
@@ -64,6 +80,12 @@ describe("a command that returns an error", () => {
     const driver = open();
     driver.run("SET", "a", "1");
     expect(outcomeIn(driver, "THEN.FAIL", ...splitLine(line))).toBe(outcome);
+  });
+
+  it("is committed if it has only changed the state of a change capture, which reaches the store after the commit", () => {
+    const driver = open();
+    driver.run("THEN.FAIL", "capture");
+    expect(outcomeIn(driver, "THEN.FAIL", "keep")).toBe("committed");
   });
 
   it("is rejected if it has only read keys that have expired", () => {

@@ -1,4 +1,5 @@
-// Tells whether a command has left an effect: a changed key or record, an entry of the change log, or a published message.
+// Tells whether a command has left an effect: a changed key, record or derived index, an entry of the change log, or a published
+// message.
 //
 // The outcome of a command that returns an error depends on it. The count is equal on all replicas, because it covers only the
 // writes of commands, and no cache.
@@ -9,6 +10,7 @@ import type { KeyHeaders } from "./headers.ts";
 
 interface EffectsParts {
   readonly batch: Batch;
+  readonly derivedIndexes: { readonly writeCount: number };
   readonly headers: KeyHeaders;
   readonly log: ChangeLog;
   readonly messages: readonly Message[];
@@ -16,14 +18,16 @@ interface EffectsParts {
 
 export class Effects {
   readonly #batch: Batch;
+  readonly #derivedIndexes: EffectsParts["derivedIndexes"];
   readonly #headers: KeyHeaders;
   readonly #log: ChangeLog;
   readonly #messages: readonly Message[];
   /** The number of writes that were undone, or are no effects. */
   #discounted = 0;
 
-  constructor({ batch, headers, log, messages }: EffectsParts) {
+  constructor({ batch, derivedIndexes, headers, log, messages }: EffectsParts) {
     this.#batch = batch;
+    this.#derivedIndexes = derivedIndexes;
     this.#headers = headers;
     this.#log = log;
     this.#messages = messages;
@@ -31,7 +35,7 @@ export class Effects {
 
   /** A running count of effects. Only the difference between two values within one unit of work has a meaning. */
   get count(): number {
-    const writes = this.#batch.undo.writeCount + this.#headers.undo.writeCount;
+    const writes = this.#batch.undo.writeCount + this.#headers.undo.writeCount + this.#derivedIndexes.writeCount;
     return writes + this.#log.savepoint + this.#messages.length - this.#discounted;
   }
 

@@ -131,7 +131,7 @@ export function partsOver(
   const garbage: Garbage = new Garbage(batch, budget, meta, usage, (...header) => keys.releaseFlushed(...header));
   const derivedIndexes = new DerivedIndexes({ ...accounts, garbage, stepLimits });
   const messages: Message[] = [];
-  const effects = new Effects({ ...accounts, log, messages });
+  const effects = new Effects({ ...accounts, derivedIndexes, log, messages });
   const data = { ...accounts, log, garbage, derivedIndexes, messages, effects };
   const keys = new Keyspace(data);
   const databases = new Databases({ ...data, keys });
