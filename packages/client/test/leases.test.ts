@@ -83,6 +83,19 @@ describe("a lock", () => {
     expect(second.held).toBe(true);
   });
 
+  it("stays held if a fenced script fails with FENCED for another reason", async () => {
+    cluster = await FakeCluster.start(1);
+    const lease = await connect(cluster.urls).lock("server", { autoExtend: false });
+    for (const script of [
+      "return redis.call('FENCE', 'another', 1, 'SET', 'a', 1)",
+      `return redis.error_reply("FENCED token ${lease.token} does not hold 'server'")`,
+    ]) {
+      const failure = { name: "RejectedError", code: "FENCED" };
+      await expect(lease.fenced.command("EVAL", script, 0)).rejects.toMatchObject(failure);
+      expect(lease.held).toBe(true);
+    }
+  });
+
   it("is released by withLock, even when the callback throws", async () => {
     cluster = await FakeCluster.start(1);
     const client = connect(cluster.urls);

@@ -127,7 +127,10 @@ export class Lease {
   async run<R>(command: Command<R>): Promise<R> {
     this.#assertHeld();
     if (command.kind === "read") return await this.#client.run(command);
-    return await this.#detectLoss(() => this.#client.run(cmd.fence(this.name, this.token, command)));
+    const fenced = <T>(inner: Command<T>): Promise<T> => this.#client.run(cmd.fence(this.name, this.token, inner));
+    // A script can fail with FENCED too. A token that holds now has also held before, and without an answer it counts as lost.
+    const isHeld = (): Promise<boolean> => fenced(cmd.exists(this.name)).then(Boolean, () => false);
+    return await this.#detectLoss(() => fenced(command), isHeld);
   }
 
   #lose(reason: LeaseError): void {
@@ -136,11 +139,11 @@ export class Lease {
     this.#end.abort(reason);
   }
 
-  async #detectLoss<R>(send: () => Promise<R>): Promise<R> {
+  async #detectLoss<R>(send: () => Promise<R>, isHeld?: () => Promise<boolean>): Promise<R> {
     try {
       return await send();
     } catch (error) {
-      if (!(error instanceof RejectedError) || error.code !== "FENCED") throw error;
+      if (!(error instanceof RejectedError) || error.code !== "FENCED" || (await isHeld?.())) throw error;
       const lost = new LeaseError(
         "LOST",
         `nothing was written: token ${this.token} no longer holds ${this.name}; acquire it again`,
