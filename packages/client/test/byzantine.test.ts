@@ -43,6 +43,25 @@ const isOperation = ({ path }: RequestInfo): boolean => path.startsWith("/v1/ops
 const committed = (reply: unknown): object => ({ outcome: "committed", reply, index: 1 });
 
 describe("with one Byzantine replica", () => {
+  it("the client follows a jump of log time, although the replica calls the expiry the command's own error", async () => {
+    const { client } = await startByzantine();
+    cluster.state.clockOffsetMs = 3_600_000;
+    const status = { cluster: { fault: { crash: 0, byzantine: 1 } }, logTime: cluster.state.now };
+    const lie = { outcome: "rejected", code: "REJECTED", message: "forged", ran: true };
+    // The Byzantine replica is the one that gets the write first.
+    let byzantine: FakeReplica | undefined;
+    for (const replica of cluster.replicas) {
+      const lies = (name: unknown): boolean => name === "INCR" && (byzantine ??= replica) === replica;
+      replica.forgeCommand = (request) => (lies(request.words[0]) ? undefined : request);
+      replica.forgeAnswer = ({ path, words }, answer) => {
+        if (path === "/v1/status") return status;
+        return lies(words?.[0]) ? lie : answer;
+      };
+    }
+    await expect(client.incr("n")).rejects.toMatchObject({ code: "REJECTED" });
+    expect(await client.incr("n")).toBe(1);
+  });
+
   it("a read returns the value of the correct replicas", async () => {
     const { client, byzantine } = await startByzantine();
     await client.set("a", "true");

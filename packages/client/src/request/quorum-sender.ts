@@ -238,10 +238,12 @@ export class QuorumSender implements RequestSender {
     });
   }
 
-  /** Returns a rejection whose code f + 1 replicas have reported, or undefined if there is none. */
+  /** Returns a rejection whose `code` and `ran` f + 1 replicas have reported, or undefined if there is none. */
   #commonRejection(rejections: ReadonlyMap<Replica, CommandError>): CommandError | undefined {
     const all = [...rejections.values()];
-    return all.find(({ code }) => all.filter((other) => other.code === code).length >= this.#needed);
+    return all.find(
+      ({ code, ran }) => all.filter((other) => other.code === code && other.ran === ran).length >= this.#needed,
+    );
   }
 
   /**
