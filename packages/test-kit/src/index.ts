@@ -10,6 +10,7 @@ export { yieldToStarts } from "./replica-starts.ts";
 export { decode, encode, printReply, RespClient, type Wire } from "./resp.ts";
 export { atScale, type Scale, scaled } from "./scale.ts";
 export { SEED } from "./seed.ts";
+export { type SlowSteps, useSlowSteps } from "./slow-steps.ts";
 export { temporaryDirectory } from "./temporary-directory.ts";
 export { usedBytes } from "./used-bytes.ts";
 export { pause, waitUntil } from "./wait.ts";
