@@ -56,7 +56,12 @@ const transfer: Load["open"] = (host, _, operations) => {
     return JSON.stringify(request("eth_sendRawTransactionSync", [raw]));
   });
   return async () => {
-    const session = route.open(NO_SIGN_IN, undefined, { hold() {} });
+    const session = route.open(NO_SIGN_IN, undefined, {
+      hold() {},
+      hasTime: () => true,
+      isClosed: false,
+      nextTurn: async () => {},
+    });
     const answer = await session.answer(requests.shift()!);
     session.close();
     if (answer?.includes('"status":"0x1"') !== true) throw new Error(`a transfer failed: ${answer}`);

@@ -13,6 +13,7 @@ import {
   type ServerHost,
   type Service,
   showCertificate,
+  tlsOptions,
 } from "@quorate/server";
 
 export const { presenceModule } = await importCounted<typeof import("./module.ts")>(
@@ -50,7 +51,7 @@ async function start(host: ServerHost): Promise<ClientServer> {
       },
     );
   };
-  const server = (tls === undefined ? createHttpServer() : createHttpsServer(tls)).on("request", answer);
+  const server = (tls === undefined ? createHttpServer() : createHttpsServer(tlsOptions(tls))).on("request", answer);
   await listenForClients(host, server, "presence");
   return {
     name: "presence",

@@ -2,7 +2,13 @@
 // valid certificate. Open connections keep theirs.
 import { createPrivateKey, X509Certificate } from "node:crypto";
 import { isIP, type Server } from "node:net";
-import { createSecureContext, type SecureContextOptions, type TlsOptions, Server as TlsServer } from "node:tls";
+import {
+  createSecureContext,
+  DEFAULT_ECDH_CURVE,
+  type SecureContextOptions,
+  type TlsOptions,
+  Server as TlsServer,
+} from "node:tls";
 
 /** Certificate chain and private key, as PEM. */
 export interface ServerTls {
@@ -11,6 +17,11 @@ export interface ServerTls {
   /** The certificate authorities, as PEM. A client can sign in with a certificate that one of them has issued. */
   readonly ca?: string | Buffer | undefined;
 }
+
+/** The groups for the key exchange. Before version 3.5, OpenSSL also accepts ffdhe8192, which takes 100 ms for each handshake. */
+export const TLS_GROUPS: string = /^3\.[0-4]\./.test(process.versions.openssl)
+  ? "X25519:P-256:X448:P-384:P-521"
+  : DEFAULT_ECDH_CURVE;
 
 /** The error of OpenSSL if a server cannot use this certificate and key; otherwise undefined. */
 export function certificateProblem({ cert, key }: ServerTls): string | undefined {
@@ -65,7 +76,8 @@ export function validUntil({ cert }: ServerTls): string {
  */
 export function tlsOptions({ ca, ...others }: ServerTls): TlsOptions {
   // Without a list, Node.js trusts the public authorities.
-  return { ...others, ca: ca === undefined ? [] : [ca], requestCert: ca !== undefined, rejectUnauthorized: false };
+  const trust = { ca: ca === undefined ? [] : [ca], requestCert: ca !== undefined, rejectUnauthorized: false };
+  return { ...others, ...trust, ecdhCurve: TLS_GROUPS };
 }
 
 /**

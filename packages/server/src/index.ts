@@ -18,6 +18,7 @@ export {
   hostTestOf,
   type ServerTls,
   showCertificate,
+  TLS_GROUPS,
   tlsOptions,
   validUntil,
 } from "./certificates.ts";
@@ -56,8 +57,11 @@ export { currentBackup } from "./current-backup.ts";
 export { failureOf, splitError } from "./failure.ts";
 export { fetchWith } from "./fetch-with.ts";
 export { ChunkQueue } from "./gate/chunk-queue.ts";
-export { gatedClient, type Overload } from "./gate/gate.ts";
+export { Gate, gatedClient, type Overload } from "./gate/gate.ts";
 export type { GatedClient } from "./gate/gated-client.ts";
+export { limitKeyUpdates, type TlsReader, TlsTurns } from "./gate/tls-turns.ts";
+export { SLICE_BYTES, SMALL_BYTES, Turns, type WaitingInput } from "./gate/turns.ts";
+export { detached, shrinkBufferPool } from "./gate/views.ts";
 export {
   type Counter,
   countRefusals,
@@ -98,7 +102,7 @@ export {
   type Words,
 } from "./replica-api.ts";
 export { extended, Resubmissions } from "./resubmissions.ts";
-export type { MissingRoute, Route, RouteMemory, RouteSession, RouteSocket } from "./route.ts";
+export type { MissingRoute, Route, RouteGate, RouteMemory, RouteSession, RouteSocket } from "./route.ts";
 export type { ConnectionExtension, RunningReplica } from "./running-replica.ts";
 export {
   type ClientControls,

@@ -2,6 +2,7 @@
 // The HTTP server checks the origin, the credentials and its limits before a route sees a message.
 import type { Need } from "./access/need.ts";
 import type { SignIn } from "./access/sign-in.ts";
+import type { GatedClient } from "./gate/gated-client.ts";
 
 export interface Route {
   readonly path: string;
@@ -11,13 +12,16 @@ export interface Route {
    */
   readonly need: Extract<Need, "sign-in" | "rules">;
   /** Creates the object that answers one client's messages. Called for each POST, and for each WebSocket. */
-  open(signIn: SignIn, socket: RouteSocket | undefined, memory: RouteMemory): RouteSession;
+  open(signIn: SignIn, socket: RouteSocket | undefined, gate: RouteGate): RouteSession;
 }
 
 export interface RouteMemory {
   /** Adds to the memory that the route keeps for the client, or subtracts from it. The client may be disconnected for it. */
   hold(bytes: number): void;
 }
+
+/** The client's place at the gate. If a message has many requests, the route takes a turn for each of them. */
+export type RouteGate = RouteMemory & Pick<GatedClient, "hasTime" | "isClosed" | "nextTurn">;
 
 /** An HTTP path that a service could serve, but does not serve in this cluster. */
 export interface MissingRoute {

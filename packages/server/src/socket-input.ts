@@ -2,8 +2,16 @@
 import { Socket } from "node:net";
 import { type Duplex, Readable } from "node:stream";
 
+interface Handle {
+  /** Whether the stream wants input. */
+  readonly reading: boolean;
+  readStart(): void;
+  readStop(): void;
+  useUserBuffer?(buffer: Uint8Array): void;
+}
+
 interface SocketInternals {
-  readonly _handle?: { useUserBuffer?(buffer: Uint8Array): void } | null;
+  readonly _handle?: Handle | null;
   [field: symbol]: unknown;
 }
 
@@ -103,6 +111,20 @@ export function interceptInput(socket: Socket, { onDemand, receive }: Intercepto
       if (!hasEnded) _read.call(socket, 0);
     },
   };
+}
+
+/**
+ * Stops the reads of a TCP socket below TLS, which `pause` does only when a buffer of text is full. The stream still believes that
+ * it reads, so it starts again by itself only after such backpressure.
+ */
+export function stopReading(tcp: Socket): void {
+  (tcp as unknown as SocketInternals)._handle?.readStop();
+}
+
+/** Undoes `stopReading`. */
+export function restartReading(tcp: Socket): void {
+  const handle = (tcp as unknown as SocketInternals)._handle;
+  if (handle?.reading === true) handle.readStart();
 }
 
 type Written = (error?: Error | null) => void;

@@ -1,50 +1,18 @@
 import { once } from "node:events";
 import { createServer as createHttpServer } from "node:http";
-import { type AddressInfo, connect, createServer, type Server, type Socket } from "node:net";
+import { connect } from "node:net";
 import { performance } from "node:perf_hooks";
 import { Duplex } from "node:stream";
 import { setImmediate as nextTurn } from "node:timers/promises";
-import { connect as connectTls, createServer as createTlsServer, type TLSSocket } from "node:tls";
+import { connect as connectTls, type TLSSocket } from "node:tls";
 import { atEnd, waitUntil } from "@quorate/test-kit";
 import { describe, expect, it, vi } from "vitest";
-import { Gate, gatedClient } from "../src/gate/gate.ts";
+import { Gate } from "../src/gate/gate.ts";
 import { Turns } from "../src/gate/turns.ts";
-import type { Instruments, Labels } from "../src/instruments.ts";
-import { SILENT } from "../src/log.ts";
 import { onInput } from "../src/socket-input.ts";
+import { ignore, openGate, TLS, tlsServer } from "./open-gate.ts";
 
-const ignore = (): void => {};
 const BYTES = Buffer.alloc(300_000, "seventeen letters");
-const psk = Buffer.alloc(32, 1);
-const ciphers = "TLS_AES_128_GCM_SHA256:PSK-AES128-GCM-SHA256";
-const TLS = { ciphers, pskCallback: () => ({ psk, identity: "test" }), checkServerIdentity: () => undefined };
-const tlsServer = (): Server => createTlsServer({ ciphers, pskCallback: () => psk });
-
-async function openGate({ hasUsers = false, server = createServer() as Server, bytesMax = 1_000_000 } = {}) {
-  const measured = { isShort: (): boolean => false, collectGarbage: vi.fn() };
-  const gate = new Gate(measured);
-  // This runs last, when all sockets are closed.
-  atEnd(() => waitUntil(() => gate.isEmpty, "an empty gate"));
-  const [reasons, lines]: [unknown[], object[]] = [[], []];
-  const counter = () => ({ inc: ({ reason }: Labels) => reasons.push(reason) });
-  gate.limitMemory(bytesMax);
-  gate.guard(server, "test", {
-    access: { anonymous: hasUsers ? undefined : "" },
-    instruments: { counter, gauge: ignore } as unknown as Instruments,
-    logger: { ...SILENT, warn: (facts) => lines.push(facts) },
-  });
-  server.on("connection", (socket) => atEnd(() => socket.destroy()));
-  await once(server.listen(0, "127.0.0.1"), "listening");
-  atEnd(() => server.close());
-  const address = { host: "127.0.0.1", port: (server.address() as AddressInfo).port };
-  async function pair(far: Socket = connect(address), event = "connection") {
-    atEnd(() => far.destroy());
-    far.on("error", ignore);
-    const [near] = (await once(server, event)) as [Socket];
-    return { client: gatedClient(near), far, near: near.on("error", ignore) };
-  }
-  return { address, gate, lines, measured, pair, reasons };
-}
 
 describe("a parser behind the gate", () => {
   it.each([
@@ -332,4 +300,36 @@ it("short memory closes small connections of the largest user before a larger on
     return reasons.length > 0;
   });
   expect([reasons[0], large.client.isClosed]).toEqual(["heap", false]);
+});
+
+it("short memory closes the oldest of many strangers, although they hold nothing that the gate knows", async () => {
+  const { measured, pair, reasons } = await openGate({ hasUsers: true, bytesMax: 2_500_000 });
+  const [user, ...strangers] = [await pair(), await pair(), await pair(), await pair(), await pair()] as const;
+  user.client.admit("ann");
+  measured.isShort = () => true;
+  user.near.on("data", () => user.near.write("ok"));
+  while (reasons.length === 0) await Promise.all([once(user.far, "data"), user.far.write("?")]);
+  expect([user, ...strangers].map(({ client }) => client.isClosed)).toEqual([false, true, true, false, false]);
+});
+
+it("a slice keeps little more memory alive than its length, even if it is the end of a long read", async () => {
+  const { far, near } = await (await openGate()).pair();
+  const excess: number[] = [];
+  // This uses up the slab from before the gate.
+  for (let at = 0; at < 200; at++) Buffer.allocUnsafe(400);
+  onInput(near, ({ buffer, length }) => excess.push(buffer.byteLength - 2 * length));
+  far.end(BYTES.subarray(0, 3 * 16 * 1024 + 1));
+  await once(near, "end");
+  expect(Math.max(...excess)).toBeLessThan(2048);
+});
+
+it("the waiting work of a connection keeps its order, and takes turns with that of the owner's other connections", async () => {
+  const { pair } = await openGate();
+  const [busy, other] = [await pair(), await pair()];
+  const order: string[] = [];
+  const steps = ["a", "b", "c"].map((name) =>
+    busy.client.nextTurn().then(() => order.push(name, `${busy.client.hasTime()}`)),
+  );
+  await Promise.all([...steps, other.client.nextTurn().then(() => order.push("other"))]);
+  expect(order.slice(0, -1)).toEqual(["a", "false", "other", "b", "false", "c"]);
 });

@@ -328,6 +328,8 @@ class HttpServer implements ClientServer {
     const isLoading = route.isPublicWhileLoading === true && exchange.server.replica.usersRevision === undefined;
     exchange.need = isLoading ? "none" : route.need;
     if (exchange.need !== "none") exchange.signIn = await this.#authenticate(exchange, false);
+    // A pipelined request begins when the previous one ends, and all requests that wait for one password continue together.
+    if (!exchange.client.hasTime()) await nextTurn(exchange);
     checkNeed(exchange);
     await route.handle(exchange);
   }
@@ -416,6 +418,7 @@ class HttpServer implements ClientServer {
           request,
         );
       const serve = await this.#admitSocket(exchange);
+      if (!exchange.client.hasTime()) await nextTurn(exchange);
       this.#connections.begin(socket);
       exchange.response.detachSocket(socket);
       socket.setTimeout(0);
@@ -513,6 +516,11 @@ class HttpServer implements ClientServer {
       "Access-Control-Max-Age": "600",
     };
   }
+}
+
+async function nextTurn({ client }: Exchange): Promise<void> {
+  await client.nextTurn();
+  if (client.isClosed) throw new ClientGone();
 }
 
 /**

@@ -31,6 +31,7 @@ export class RouteClient {
   readonly #socket: WebSocket;
   readonly #server: ServerContext;
   readonly #reserve: (bytes: number) => void;
+  readonly #user: string;
   readonly #session: RouteSession;
   /**
    * The messages that were received but not yet processed. They wait here while the WebSocket is at its limits for unanswered
@@ -47,6 +48,7 @@ export class RouteClient {
   constructor(route: Route, socket: WebSocket, client: GatedClient, server: ServerContext, signIn: SignIn) {
     this.#socket = socket;
     this.#server = server;
+    this.#user = signIn.user ?? "";
     this.#reserve = client.reservation();
     client.onOverload = () => this.terminate();
     this.#session = route.open(
@@ -103,7 +105,7 @@ export class RouteClient {
     if (!this.#isStarting && this.#mayStart()) {
       this.#isStarting = true;
       // Parsing a message can take long, so all sockets share the time of one turn of the event loop.
-      this.#server.replica.connections.work.add(this.#startReceived());
+      this.#server.replica.connections.work.add(this.#startReceived(), { user: this.#user });
     }
     if (!this.#isStarting && this.#hasCapacity()) socket.resume();
     else socket.pause();

@@ -137,7 +137,7 @@ export class ClientSocket {
     if (this.#received.length > 0 && this.#hasCapacity()) {
       this.#isProcessing = true;
       // Parsing a message can take long, so all sockets share the time of one turn of the event loop.
-      this.#server.replica.connections.work.add(this.#processReceived());
+      this.#server.replica.connections.work.add(this.#processReceived(), { user: this.#connection.actor });
     }
     this.#updateReading();
   }

@@ -16,6 +16,7 @@ const OVERLOAD_CAUSES = {
   memory: "the memory for clients was full",
   strangers: "clients that had not signed in were too many or sent too much",
   tls: "the TLS connections needed too much memory",
+  "key-updates": "it updated its keys of TLS too often",
   heap: "the memory of the process was short",
 };
 const DUMP_CHARS_MAX = 400;

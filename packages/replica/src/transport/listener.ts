@@ -1,7 +1,8 @@
 // Accepts connections and identifies the peer. Until then, a connection has a deadline and counts towards a limit. Both apply to
-// an inquiry until its end.
+// an inquiry until its end. The reads of all these connections take turns, and share the time of one client.
 import { createServer, type Server, type Socket } from "node:net";
 import type { TLSSocket } from "node:tls";
+import { type TlsReader, TlsTurns } from "@quorate/server";
 import type { Refusal } from "./facts.ts";
 import {
   decodeAnswer,
@@ -39,6 +40,7 @@ export class Listener {
   readonly #options: ListenerOptions;
   readonly #server: Server;
   readonly #rate: InquiryRate;
+  readonly #turns = new TlsTurns();
   /** Connections with a pending handshake, oldest first. */
   readonly #pending = new Set<PendingConnection>();
   /** The port on which the listener listens, or last listened; 0 before `open`. */
@@ -80,7 +82,7 @@ export class Listener {
 
   #accept(raw: Socket): void {
     if (this.#pending.size >= this.#options.tuning.handshakesMax) this.#makeRoom();
-    const connection = new PendingConnection(raw, this.#options, this.#rate);
+    const connection = new PendingConnection(raw, this.#options, this.#rate, this.#turns);
     this.#pending.add(connection);
     connection.onGone = () => this.#pending.delete(connection);
   }
@@ -113,11 +115,12 @@ class PendingConnection {
   readonly #identity: TlsIdentity;
   readonly #address: string;
   readonly #socket: TLSSocket;
+  readonly #reader: TlsReader;
   readonly #deadline: NodeJS.Timeout;
   #wire: Wire | undefined;
   #isDone = false;
 
-  constructor(raw: Socket, options: ListenerOptions, rate: InquiryRate) {
+  constructor(raw: Socket, options: ListenerOptions, rate: InquiryRate, turns: TlsTurns) {
     this.#raw = raw;
     this.#rate = rate;
     this.#identity = options.identity();
@@ -134,8 +137,12 @@ class PendingConnection {
       this.onGone();
     });
     this.#socket = this.#identity.accept(raw);
-    this.#socket.on("error", (error: NodeJS.ErrnoException) => this.#failed(error));
-    this.#socket.once("secure", () => this.#secured());
+    this.#reader = turns.add(raw, () => "strangers");
+    this.#socket.on("error", (error: NodeJS.ErrnoException) => {
+      if (this.#wire === undefined) turns.noteFailedHandshake();
+      this.#failed(error);
+    });
+    this.#socket.prependOnceListener("secure", () => this.#secured());
   }
 
   evict(): void {
@@ -154,12 +161,14 @@ class PendingConnection {
 
   #secured(): void {
     if (this.#isDone) return;
+    this.#reader.endHandshake(this.#socket);
     const key = keyOfPeer(this.#socket);
     const wire: Wire = new Wire(this.#raw, this.#socket, HELLO_BYTES_MAX, {
       frame: (bytes) => this.#receivedHello(wire, bytes, key ?? ""),
       ended: (end, detail) => this.#refuse(end === "oversize" ? "malformed" : "abandoned", detail),
       drained: () => {},
     });
+    wire.onText = (bytes) => this.#reader.noteText(bytes, this.#raw.bytesRead);
     this.#wire = wire;
     if (key === undefined) this.#refuse("no-certificate", "no certificate");
   }
@@ -189,6 +198,9 @@ class PendingConnection {
     }
     this.#finishHandshake();
     this.onGone();
+    // Consensus must not wait for a turn.
+    this.#reader.leave();
+    wire.onText = undefined;
     wire.send(encodeHello(hello, cluster));
     wire.flush();
     peer.accept(hello, wire);

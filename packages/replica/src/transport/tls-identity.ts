@@ -4,6 +4,7 @@ import { constants, type KeyObject } from "node:crypto";
 import type { Socket } from "node:net";
 import { connect, createSecureContext, type SecureContext, TLSSocket } from "node:tls";
 import { toHex } from "@quorate/core";
+import { limitKeyUpdates, TLS_GROUPS } from "@quorate/server";
 import { certificateKey, makeCertificate } from "../crypto/certificate.ts";
 import { publicKeyOf } from "../crypto/keys.ts";
 
@@ -19,6 +20,7 @@ export class TlsIdentity {
       cert: makeCertificate(privateKey),
       minVersion: "TLSv1.3",
       maxVersion: "TLSv1.3",
+      ecdhCurve: TLS_GROUPS,
       // Without tickets, no session can be resumed.
       secureOptions: constants.SSL_OP_NO_TICKET,
     });
@@ -34,18 +36,24 @@ export class TlsIdentity {
       rejectUnauthorized: false,
     });
     // Outside of a TLS server, only this internal event reports a broken record. The socket would store all further input.
-    return socket.on("_tlsError", (error: Error) => socket.destroy(error));
+    return withFewKeyUpdates(socket).on("_tlsError", (error: Error) => socket.destroy(error));
   }
 
   /** Starts TLS as the client on an outgoing socket. The returned socket emits `secureConnect` after the handshake. */
   connect(raw: Socket): TLSSocket {
-    return connect({
+    const socket = connect({
       socket: raw,
       secureContext: this.#context,
       rejectUnauthorized: false,
       checkServerIdentity: () => undefined,
     });
+    return withFewKeyUpdates(socket);
   }
+}
+
+function withFewKeyUpdates(socket: TLSSocket): TLSSocket {
+  const close = (): void => void socket.destroy(new Error("the peer updates its keys too often"));
+  return socket.once("secure", () => limitKeyUpdates(socket, close));
 }
 
 /**

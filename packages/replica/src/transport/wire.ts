@@ -47,6 +47,8 @@ export class Wire {
   sentAt: number = performance.now();
   /** The time at which the peer announced a pause, if that was its last frame; otherwise undefined. */
   peerPausedAt: number | undefined;
+  /** Called for each decrypted chunk, even after the end. */
+  onText: ((bytes: number) => void) | undefined;
   readonly #raw: Socket;
   readonly #socket: TLSSocket;
   readonly #reader: FrameReader;
@@ -67,6 +69,7 @@ export class Wire {
     this.#reader = new FrameReader(frameBytesMax);
     this.owner = owner;
     const receive = (chunk: Buffer): void => {
+      this.onText?.(chunk.length);
       if (this.#ended) return;
       this.receivedAt = performance.now();
       this.#reader.feed(chunk);

@@ -78,7 +78,12 @@ export interface PipelineOptions {
   readonly replica: RunningReplica;
   readonly deadlineMs: number;
   /** The current settings of the connection. The pipeline reads them again for each command. */
-  readonly settings: { readonly database: number; readonly stale: boolean; readonly hasKeyUser: boolean };
+  readonly settings: {
+    readonly actor: string;
+    readonly database: number;
+    readonly stale: boolean;
+    readonly hasKeyUser: boolean;
+  };
   /**
    * Starts to execute one command of the connection. The pipeline calls it for each command in the order of arrival, as soon as
    * the command no longer has to wait for earlier ones.
@@ -399,10 +404,11 @@ export class Pipeline implements HandlerPipeline {
   #schedule(entry: Entry, steps: readonly (() => unknown)[]): void {
     let at = 0;
     let isLate = false;
+    const user = this.#options.settings.actor;
     const next = (): IteratorResult<undefined, void> => {
       const result = entry.reply === undefined ? steps[at++]?.() : undefined;
       if (result instanceof Promise) {
-        void result.then(() => this.#shared.work.add({ next }));
+        void result.then(() => this.#shared.work.add({ next }, { user }));
         return { done: true, value: undefined };
       }
       if (entry.reply === undefined && at < steps.length) return { done: false, value: undefined };
@@ -414,7 +420,7 @@ export class Pipeline implements HandlerPipeline {
       return { done: true, value: undefined };
     };
     this.#tasks++;
-    this.#shared.work.add({ next });
+    this.#shared.work.add({ next }, { user });
     isLate = true;
   }
 

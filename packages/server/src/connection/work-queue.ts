@@ -1,5 +1,5 @@
 // Runs work of a server for a limited time in each turn of the event loop, so that clients cannot starve the replica's consensus.
-// Normally a task runs immediately, and ends before `add` returns.
+// Normally a task runs immediately, and ends before `add` returns. Otherwise users take turns, however many tasks they have.
 import { performance } from "node:perf_hooks";
 import type { ClientMemory, MemoryUser } from "../client-memory.ts";
 
@@ -26,16 +26,28 @@ export interface OrderedOptions {
 interface Task {
   readonly steps: Iterator<undefined, void>;
   readonly bytes: number;
+  next: Task | undefined;
+}
+
+/** The waiting tasks of one user, oldest first. */
+interface Lane {
+  head: Task;
+  tail: Task;
 }
 
 export const TURN_MS_MAX = 50;
 /** The approximate memory of a task, not counting its data. */
 const TASK_BYTES = 256;
 
+function append(lane: Lane, task: Task): void {
+  lane.tail.next = task;
+  lane.tail = task;
+}
+
 export class WorkQueue {
   readonly #ordered: OrderedOptions | undefined;
-  /** The waiting tasks, oldest first. */
-  readonly #tasks = new Set<Task>();
+  /** The lanes by user, in the order of their turns. */
+  readonly #lanes = new Map<string, Lane>();
   readonly #consumer: MemoryUser = { disconnect: () => this.#overflow() };
   #bytes = 0;
   #usedMs = 0;
@@ -50,7 +62,7 @@ export class WorkQueue {
   }
 
   get isBehind(): boolean {
-    return this.#tasks.size > 0;
+    return this.#lanes.size > 0;
   }
 
   get #turnMs(): number {
@@ -59,20 +71,22 @@ export class WorkQueue {
 
   /**
    * Adds a task, and starts it immediately if no other task waits. The task is an iterator: each call of `steps.next()` must do
-   * only a short piece of its work. `bytes` is the memory that the task holds.
+   * only a short piece of its work. `bytes` is the memory that the task holds. An ordered queue has no users.
    */
-  add(steps: Iterator<undefined, void>, bytes = 0): void {
+  add(steps: Iterator<undefined, void>, { bytes = 0, user = "" } = {}): void {
     this.#nextTurn ??= setImmediate(this.#continue);
     if (!this.isBehind) {
       if (this.#run(steps)) return;
       this.#behindSince = performance.now();
     }
-    this.#tasks.add({ steps, bytes });
+    const [task, lane] = [{ steps, bytes, next: undefined }, this.#lanes.get(user)];
+    if (lane === undefined) this.#lanes.set(user, { head: task, tail: task });
+    else append(lane, task);
     this.#hold(TASK_BYTES + bytes);
   }
 
   clear(): void {
-    this.#tasks.clear();
+    this.#lanes.clear();
     this.#hold(-this.#bytes);
   }
 
@@ -90,14 +104,21 @@ export class WorkQueue {
     this.#othersMs = now - Math.max(this.#turnStart, this.#behindSince) - usedMs;
     this.#turnStart = now;
     this.#nextTurn = setImmediate(this.#continue);
-    for (const task of this.#tasks) {
+    // The loop also reaches the lanes that it moves to the end.
+    for (const [user, lane] of this.#lanes) {
       if (this.#usedMs >= this.#turnMs) break;
-      if (!this.#run(task.steps)) {
-        if (this.#ordered === undefined && this.#tasks.delete(task)) this.#tasks.add(task);
-        break;
-      }
+      const task = lane.head;
+      const isDone = this.#run(task.steps);
       // The queue may have overflowed while the task ran.
-      if (this.#tasks.delete(task)) this.#hold(-TASK_BYTES - task.bytes);
+      if (this.#lanes.get(user) !== lane) continue;
+      if (!isDone && this.#ordered !== undefined) break;
+      if (!isDone) append(lane, { ...task, next: undefined });
+      this.#lanes.delete(user);
+      if (task.next !== undefined) {
+        lane.head = task.next;
+        this.#lanes.set(user, lane);
+      }
+      if (isDone) this.#hold(-TASK_BYTES - task.bytes);
     }
     if (!this.isBehind) this.#ordered?.drained();
     else if (performance.now() - this.#behindSince > (this.#ordered?.behindMsMax ?? Infinity)) this.#overflow();

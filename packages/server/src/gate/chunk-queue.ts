@@ -1,4 +1,5 @@
 // The received bytes of one connection that its parser has not got yet.
+import { detached } from "./views.ts";
 
 /** The memory of a chunk, in addition to its bytes. */
 const CHUNK_BYTES = 256;
@@ -9,8 +10,8 @@ interface Chunk {
 }
 
 /**
- * Returns the bytes in a buffer of their own. Short reads of all sockets share buffers of 8 KiB, so a client whose input accumulates
- * could keep that much with each byte.
+ * Returns the bytes in a buffer of their own. Short reads of all sockets share the slabs of a pool, so a client whose input
+ * accumulates could keep a slab with each byte.
  */
 function unshared(chunk: Buffer): Buffer {
   if (chunk.length === chunk.buffer.byteLength) return chunk;
@@ -39,9 +40,9 @@ export class ChunkQueue {
     const head = this.#head!;
     const { bytes } = head;
     if (bytes.length > length) {
-      head.bytes = bytes.subarray(length);
+      head.bytes = detached(bytes.subarray(length));
       this.bytes -= length;
-      return bytes.subarray(0, length);
+      return detached(bytes.subarray(0, length));
     }
     this.bytes -= CHUNK_BYTES + bytes.length;
     this.#head = head.next;

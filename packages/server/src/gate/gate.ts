@@ -3,8 +3,9 @@
 //
 // 1. All clients share one account of memory. When it is full, the user with the most memory loses its largest connection.
 // 2. Strangers, which are clients that must still sign in, share a small part of the account.
-// 3. Input is parsed in slices, for a limited time in each turn of the event loop. Users take turns.
-// 4. If the measured memory is short, the account shrinks, and includes an estimate of the memory that no server counts.
+// 3. Input is parsed in slices, for a limited time in each turn of the event loop. Users take turns. So do the reads of TLS.
+// 4. If the measured memory is short, the account shrinks, and includes an estimate of the memory that no server counts. So does
+//    the part of the strangers.
 import { Server as HttpServer } from "node:http";
 import { Server as HttpsServer } from "node:https";
 import type { Server, Socket } from "node:net";
@@ -18,13 +19,17 @@ import type { Logger } from "../log.ts";
 import { readThroughStream } from "../socket-input.ts";
 import { GatedClient, type GateParts, type OverloadReason } from "./gated-client.ts";
 import { type MeasuredMemory, PROCESS_MEMORY } from "./measured-memory.ts";
+import { TlsTurns } from "./tls-turns.ts";
 import { Turns } from "./turns.ts";
+import { shrinkBufferPool } from "./views.ts";
 
 /** The number of strangers. It is below the default connection limit of each server, so that strangers cannot lock users out. */
 const STRANGERS_MAX = 8192;
 const STRANGERS_SHARE = 1 / 8;
 /** The part of the account that clients keep while the measured memory is short. */
 const SHORT_SHARE = 1 / 2;
+/** The memory that a stranger is assumed to keep unnoticed while the measured memory is short. It is one read of a socket. */
+const STRANGER_BYTES = 64 * 1024;
 /** The memory for TLS, as a multiple of the heap limit. A container has about twice the heap. */
 const TLS_SHARE = 1 / 2;
 const MEASURE_MS = 100;
@@ -34,7 +39,7 @@ const LOG_MS = 1000;
 
 export interface GateHost {
   readonly access: { readonly anonymous: string | undefined };
-  readonly instruments: Instruments;
+  readonly instruments: Pick<Instruments, "counter" | "gauge">;
   readonly logger: Logger;
 }
 
@@ -67,6 +72,7 @@ export class Gate {
   readonly #clients = new Set<GatedClient>();
   readonly #strangers = new Set<GatedClient>();
   readonly #turns = new Turns(() => this.#measure());
+  readonly #tlsTurns = new TlsTurns();
   readonly #measured: MeasuredMemory;
   #last: (Omit<Overload, "agoMs"> & { readonly at: number }) | undefined;
   #hasGauge = false;
@@ -96,6 +102,7 @@ export class Gate {
 
   /** Passes all future connections of a listener through the gate. */
   guard(server: Server, name: string, host: GateHost): void {
+    shrinkBufferPool();
     const parts = this.#partsFor(name, host);
     const ready = server instanceof TlsServer ? "secureConnection" : "connection";
     // Only the addresses tell which TCP socket lies below a TLS socket.
@@ -124,6 +131,11 @@ export class Gate {
         if (oldest.isStranger) oldest.disconnect("strangers");
       }
     });
+    server.on("tlsClientError", (_, socket: Socket) => {
+      this.#tlsTurns.noteFailedHandshake();
+      // Node.js only reports a handshake that has timed out, and keeps its connection.
+      socket.destroy();
+    });
     if (server instanceof HttpServer || server instanceof HttpsServer) server.on(ready, readThroughStream);
   }
 
@@ -137,6 +149,7 @@ export class Gate {
     this.#hasGauge = true;
     return {
       turns: this.#turns,
+      tlsTurns: this.#tlsTurns,
       memory: this.memory,
       strangers: this.#strangers,
       strangersMemory: this.#strangersMemory,
@@ -155,12 +168,12 @@ export class Gate {
 
   /**
    * Applies rule 4. The memory may belong to a large command or to an embedding program. So the measurement alone closes no
-   * client: the clients must also hold much memory, or have much unanswered input.
+   * client: the clients must also hold much memory, have much unanswered input, or be many strangers.
    */
   #measure(): void {
     const start = performance.now();
     if (start < this.#measureAt) return;
-    const largest = this.#measured.isShort() ? this.#beyond(SHORT_SHARE * this.memory.bytesMax) : [];
+    const largest = this.#measured.isShort() ? this.#beyondShortShares() : [];
     if (largest.length > 0) {
       this.#measured.collectGarbage();
       if (this.#measured.isShort()) for (const client of largest) client.disconnect("heap");
@@ -168,14 +181,22 @@ export class Gate {
     this.#measureAt = start + Math.max(MEASURE_MS, (performance.now() - start) / MEASURE_SHARE);
   }
 
-  /** Returns the clients of the largest owners, without which the estimated memory of the others is at most `bytesMax`. */
-  #beyond(bytesMax: number): readonly GatedClient[] {
-    let sum = 0;
+  #beyondShortShares(): readonly GatedClient[] {
     const open = [...this.#clients].filter(({ isClosed }) => !isClosed);
-    return rankByOwner(open.map((client) => [client, client.bytes + client.uncountedBytes()]))
-      .filter(({ bytes }) => (sum += bytes) > bytesMax)
-      .map(({ user }) => user);
+    const strangers = open.filter(({ isStranger }) => isStranger);
+    return [
+      ...beyond(SHORT_SHARE * this.#strangersMemory.bytesMax, strangers, STRANGER_BYTES),
+      ...beyond(SHORT_SHARE * this.memory.bytesMax, open, 0),
+    ];
   }
+}
+
+/** Returns the clients of the largest owners, without which the estimated memory of the others is at most `bytesMax`. */
+function beyond(bytesMax: number, clients: readonly GatedClient[], bytesEach: number): readonly GatedClient[] {
+  let sum = 0;
+  return rankByOwner(clients.map((client) => [client, bytesEach + client.bytes + client.uncountedBytes()]))
+    .filter(({ bytes }) => (sum += bytes) > bytesMax)
+    .map(({ user }) => user);
 }
 
 /** A client can use the same port for connections to several addresses of this host. */

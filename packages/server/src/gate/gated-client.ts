@@ -10,6 +10,7 @@ import type { ClientMemory, MemoryUser } from "../client-memory.ts";
 import { type InterceptedInput, interceptInput } from "../socket-input.ts";
 import { ChunkQueue } from "./chunk-queue.ts";
 import { TlsBuffers } from "./tls-buffers.ts";
+import { HANDSHAKES, limitKeyUpdates, type TlsReader, type TlsTurns } from "./tls-turns.ts";
 import { SLICE_BYTES, SMALL_BYTES, type Turns, type WaitingInput } from "./turns.ts";
 
 /** The assumed memory for each byte of input that a parser has got, and that the server has neither answered nor counted. */
@@ -20,13 +21,15 @@ const PARSED_BYTES = 32;
  * - `memory`: the account of all clients is full.
  * - `strangers`: the clients that have not signed in are too many, or exceed their part of the account.
  * - `tls`: the buffers of all TLS connections exceed their limit.
+ * - `key-updates`: the client updates its keys of TLS too often.
  * - `heap`: the measured memory of the process is short.
  */
-export type OverloadReason = "memory" | "strangers" | "tls" | "heap";
+export type OverloadReason = "memory" | "strangers" | "tls" | "key-updates" | "heap";
 
 /** The parts of the gate that the clients of one listener share. */
 export interface GateParts {
   readonly turns: Turns;
+  readonly tlsTurns: TlsTurns;
   readonly memory: ClientMemory;
   readonly strangersMemory: ClientMemory;
   readonly tlsMemory: ClientMemory;
@@ -51,6 +54,9 @@ export class GatedClient implements MemoryUser, WaitingInput {
   #socket: Socket;
   #input: InterceptedInput | undefined;
   #tls: TlsBuffers | undefined;
+  #tlsReader: TlsReader | undefined;
+  /** The work that waits for a turn, oldest first. It has one place in its lane, so that the owner's connections take turns. */
+  #work: (WaitingInput & { readonly steps: Set<() => void> }) | undefined;
   /** The entry in the strangers' part of the account. Undefined once the client is admitted. */
   #stranger: MemoryUser | undefined = { disconnect: () => this.disconnect("strangers") };
   #signIns = 0;
@@ -87,7 +93,7 @@ export class GatedClient implements MemoryUser, WaitingInput {
   /** The name under which connections share time and memory. */
   get owner(): string {
     // Otherwise each new connection would be the largest stranger.
-    if (this.#input === undefined) return "handshakes";
+    if (this.#input === undefined) return HANDSHAKES;
     return this.isStranger ? "strangers" : this.user ? `user ${this.user}` : this.host;
   }
 
@@ -126,9 +132,12 @@ export class GatedClient implements MemoryUser, WaitingInput {
     });
   }
 
-  /** Whether work may run now, without `nextTurn`. */
+  /**
+   * Whether work may run now, without `nextTurn`. A server asks that where it dispatches a request, because a short request can start
+   * long work, and because many requests can continue together. Requests that do so start in their order.
+   */
   hasTime(): boolean {
-    return this.#parts.turns.hasTime(!this.isStranger);
+    return this.#work === undefined && this.#parts.turns.hasTime(!this.isStranger);
   }
 
   /**
@@ -136,8 +145,11 @@ export class GatedClient implements MemoryUser, WaitingInput {
    * that turn. It also resolves if the connection has closed.
    */
   nextTurn(): Promise<void> {
-    // In a lane of input, each small step would wait for a slice of every busy connection of the owner.
-    return new Promise((resolve) => this.#parts.turns.add({ takeTurn: () => resolve() }, `work ${this.owner}`));
+    if (this.#work === undefined) {
+      this.#work = { steps: new Set(), takeTurn: () => this.#resumeWork() };
+      this.#queueWork();
+    }
+    return new Promise((resolve) => this.#work!.steps.add(resolve));
   }
 
   /** Adds to the memory that the server keeps for this client, or subtracts from it. This may close any client, also this one. */
@@ -176,9 +188,10 @@ export class GatedClient implements MemoryUser, WaitingInput {
     this.#socket.destroy();
   }
 
-  /** Begins to count the memory of TLS. The handshake lasts until `intercept` is called. */
+  /** Begins to count the memory and the time of TLS. The handshake lasts until `intercept` is called. */
   beginHandshake(): void {
     this.#tls = new TlsBuffers(this, this.#tcp, this.#parts.tlsMemory);
+    this.#tlsReader = this.#parts.tlsTurns.add(this.#tcp, () => this.owner);
     this.#tls.beginHandshake();
   }
 
@@ -189,7 +202,10 @@ export class GatedClient implements MemoryUser, WaitingInput {
       receive: (chunk) => this.#receive(chunk),
       onDemand: () => this.#proceed(),
     });
-    this.#tls?.endHandshake(socket as TLSSocket);
+    if (this.#tls === undefined) return;
+    this.#tlsReader!.endHandshake(socket as TLSSocket);
+    this.#tls.endHandshake(socket as TLSSocket);
+    limitKeyUpdates(socket as TLSSocket, () => this.disconnect("key-updates"));
   }
 
   takeTurn(bytesMax: number): void {
@@ -199,9 +215,30 @@ export class GatedClient implements MemoryUser, WaitingInput {
     this.#proceed();
   }
 
+  #queueWork(): void {
+    // In a lane of input, each small step would wait for a slice of every busy connection of the owner.
+    this.#parts.turns.add(this.#work!, `work ${this.owner}`);
+  }
+
+  /** Resumes the oldest step. Those of a closed connection only end their requests, whose memory no longer counts. */
+  #resumeWork(): void {
+    const { steps } = this.#work!;
+    for (const resume of steps) {
+      steps.delete(resume);
+      resume();
+      if (!this.isClosed) break;
+    }
+    if (steps.size > 0) this.#queueWork();
+    else this.#work = undefined;
+  }
+
   /** Takes a chunk or the end from the socket, and returns whether the socket may read on. */
   #receive(chunk: Buffer | null): boolean {
-    this.#tls?.noteInput(chunk?.length ?? 0);
+    if (this.#tls !== undefined) {
+      const [length, { bytesRead }] = [chunk?.length ?? 0, this.#tcp];
+      this.#tlsReader!.noteText(length, bytesRead);
+      this.#tls.noteInput(length, bytesRead);
+    }
     if (this.isClosed) return false;
     if (chunk === null) this.#isEndWaiting = true;
     else this.#waiting.add(chunk, this.#reservedBytes > 0);

@@ -73,8 +73,7 @@ export class TlsBuffers implements MemoryUser {
   }
 
   /** Call this for each decrypted chunk. One read from the network can have many of them. */
-  noteInput(chunkBytes: number): void {
-    const { bytesRead } = this.#tcp;
+  noteInput(chunkBytes: number, bytesRead: number): void {
     if (bytesRead > this.#bytesRead) this.#early = undefined;
     if (this.#early !== undefined) {
       this.#early.bytes += chunkBytes;

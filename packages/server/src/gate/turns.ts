@@ -28,17 +28,21 @@ export class Turns {
   readonly #onTurn: () => void;
   /** The time of the first input in this turn of the event loop, if it has had any. */
   #start: number | undefined;
+  /** The time at which the running slice of a lane has begun. */
+  #sliceStart: number | undefined;
 
   /** `onTurn` is called once in each turn of the event loop that has input. */
-  constructor(onTurn: () => void) {
+  constructor(onTurn: () => void = () => {}) {
     this.#onTurn = onTurn;
   }
 
   /**
-   * Whether a slice may be parsed now, without waiting in a lane. Short requests get more time, because the replica would need a
-   * further round of consensus for those that come a turn later.
+   * Whether a slice may be parsed now, or a request may start, without waiting in a lane. Short requests get more time, because the
+   * replica would need a further round of consensus for those that come a turn later.
    */
   hasTime(isShort: boolean): boolean {
+    // The lane of the slice pays for the requests that the slice starts.
+    if (this.#sliceStart !== undefined) return performance.now() - this.#sliceStart < TURN_MS;
     if (this.#start !== undefined)
       return this.#lanes.size === 0 && performance.now() - this.#start < (isShort ? SHORT_REQUESTS_MS : TURN_MS);
     this.#begin();
@@ -66,9 +70,10 @@ export class Turns {
   #serve(until: number): void {
     const [name, lane] = this.#nextLane();
     const [input, bytes] = lane.waiting.entries().next().value!;
-    const start = performance.now();
+    const start = (this.#sliceStart = performance.now());
     const charge = (): void => {
       const now = performance.now();
+      this.#sliceStart = undefined;
       lane.usedMs += now - start;
       const isQuick = now - start < TURN_MS / 2;
       if (isQuick && lane.waiting.has(input)) lane.waiting.set(input, Math.min(SLICE_BYTES, 2 * bytes));

@@ -53,8 +53,7 @@ const MESSAGE_BYTES = 128;
 const WAITING_MAX = 16;
 /** A waiting request above this size pauses the input too. Otherwise one step could split `WAITING_MAX` of them off a backlog. */
 const WAITING_REQUEST_BYTES_MAX = 64 * 1024;
-/** The size above which decoding a request takes much longer than parsing the few bytes that can complete it. */
-const LONG_REQUEST_BYTES = 1024;
+const SHORT_REQUEST_BYTES = 1024;
 /**
  * The number of unsent response bytes above which a streaming call waits for the client to read, before it produces another
  * response.
@@ -140,9 +139,9 @@ export class Call implements StreamListener {
     return this.#waiting.length > 0;
   }
 
-  /** Whether the next request is long and must wait for a turn at the gate. One slice of input can complete hundreds of them. */
-  get needsTurn(): boolean {
-    return (this.#waiting[0]?.length ?? 0) > LONG_REQUEST_BYTES && !this.client.gated.hasTime();
+  /** Whether the next request has arrived, and is so short that a handler may `take` it without a turn of its own. */
+  get hasShortRequest(): boolean {
+    return this.hasRequest && this.#waiting[0]!.length <= SHORT_REQUEST_BYTES;
   }
 
   get #hasNext(): boolean {
@@ -164,13 +163,13 @@ export class Call implements StreamListener {
   }
 
   /**
-   * Returns the next request, or undefined after the last one. It waits while the client does not read its responses, which
-   * applies backpressure.
+   * Returns the next request in a turn of the client, or undefined after the last one. It waits while the client does not read its
+   * responses, which applies backpressure.
    */
   async next<Request>(): Promise<Request | undefined> {
     while (!this.#hasNext) await this.#changed();
     // One frame can release the backlogs of all calls of a connection.
-    if (this.#isPaused || this.needsTurn) await this.client.gated.nextTurn();
+    if (this.#isPaused || !this.client.gated.hasTime()) await this.client.gated.nextTurn();
     return this.take();
   }
 

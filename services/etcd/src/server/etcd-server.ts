@@ -277,6 +277,8 @@ class EtcdServer implements ClientServer {
         { client, dueAt: 0, isOver: false, needsLeader: false },
         headers,
       );
+      if (!client.gated.hasTime()) await client.gated.nextTurn();
+      if (client.socket.destroyed) throw etcdError("canceled");
       if (caller.tenant !== 0) throw etcdError("denied");
       sendText(exchange, 200, METRICS_TYPE, this.#metrics.print(this.#parts));
     } catch (error) {
@@ -306,9 +308,11 @@ class EtcdServer implements ClientServer {
       else {
         const found = server.callers.identify(call, headers);
         const context = { server, call, caller: found instanceof Promise ? await found : found };
-        // The connection may have closed during the sign-in, and the client may have repeated the request elsewhere.
-        if (client.socket.destroyed) throw etcdError("canceled");
         gated.admit(context.caller.user);
+        // One slice of input can complete hundreds of calls, and all calls that wait for one token continue together.
+        if (!gated.hasTime()) await gated.nextTurn();
+        // The connection may have closed meanwhile, and the client may have repeated the request elsewhere.
+        if (client.socket.destroyed) throw etcdError("canceled");
         checkNeed(context);
         if (isLasting) keepSignedIn(context);
         call.finish(undefined, await HANDLERS[name]!(context));

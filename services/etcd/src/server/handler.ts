@@ -44,13 +44,11 @@ export type Handler = (context: Context) => Promise<object | undefined>;
 export function withRequest<Request>(
   handle: (request: Request, context: Context) => Promise<object | undefined>,
 ): Handler {
-  const start: Handler = (context) => {
+  return (context) => {
     const request = context.call.takeLast<Request>();
     if (request === undefined) throw new Status("INVALID", "the call has no request; send one");
     return handle(request, context);
   };
-  return (context) =>
-    context.call.needsTurn ? context.call.client.gated.nextTurn().then(() => start(context)) : start(context);
 }
 
 /** Throws a gRPC `Status` unless the caller's user has the level of access that the called etcd method requires. */

@@ -15,8 +15,7 @@ async function keepAlive({ call, caller, server }: Context): Promise<undefined> 
   for (let request = await call.next<LeaseId>(); request !== undefined; request = await call.next<LeaseId>()) {
     const ids = [request.ID.toString()];
     // With `next`, each renewal would wait for a turn behind all other backlogs of its user.
-    while (call.hasRequest && !call.needsTurn && ids.length < RENEWALS_MAX)
-      ids.push(call.take<LeaseId>()!.ID.toString());
+    while (call.hasShortRequest && ids.length < RENEWALS_MAX) ids.push(call.take<LeaseId>()!.ID.toString());
     const [revision, seconds] = itemsIn(await caller.run(["ETCD.RENEW", ...ids]));
     const header = server.header(numberIn(revision));
     for (const [at, ttl] of itemsIn(seconds).entries()) call.send({ header, ID: ids[at], TTL: numberIn(ttl) });

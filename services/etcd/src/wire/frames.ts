@@ -1,4 +1,5 @@
 // The framing of gRPC: each message follows a flag for compression and its length in four bytes.
+import { detached } from "@quorate/server";
 import { Status } from "./status.ts";
 
 const HEAD_BYTES = 5;
@@ -52,10 +53,6 @@ export class Collector {
     return detached(taken);
   }
 }
-
-/** Returns a copy of `part` if it is a small view of a large buffer, because the view would keep the whole buffer in memory. */
-const detached = (part: Buffer): Buffer =>
-  part.buffer.byteLength > 2 * part.length + Buffer.poolSize ? Buffer.from(part) : part;
 
 const EMPTY = Buffer.alloc(0);
 

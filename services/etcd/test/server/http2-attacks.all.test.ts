@@ -176,8 +176,12 @@ const RESETS = [
 
 it.each(RESETS)("writes that %s count until their handlers end", async (_, end) => {
   const attacker = await new Attacker().signIn();
+  const submit = vi.spyOn(opened.replica, "submit");
+  atEnd(() => submit.mockRestore());
   opened.replica.hold();
   await attacker.send(streams(100, (id) => call(id, "Put", { key: join("a") }), 3));
+  // A call that is reset while it waits for its turn never reaches its handler.
+  await waitUntil(() => submit.mock.calls.length === 100);
   await attacker.send(streams(100, end, 3));
   expect(await opened.metric("calls")).toBe(100);
   expect(gate().memory.bytes).toBeGreaterThan(100 * CALL_BYTES);

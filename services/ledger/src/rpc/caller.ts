@@ -12,7 +12,7 @@ const [SEND, PARK, QUERY] = ["ETH.SEND", "PARK", "ETH.QUERY"].map((word) => Buff
   Buffer,
 ];
 
-const CLOSED = new RpcError(SERVER_ERROR, "the connection is closed");
+export const CLOSED: RpcError = new RpcError(SERVER_ERROR, "the connection is closed");
 
 /** The methods whose first parameter identifies a block or a transaction. */
 const OF_BLOCKS = new Set([

@@ -1,9 +1,9 @@
 // JSON-RPC 2.0 at `/eth`: single requests and batches, over HTTP and WebSocket.
 
 import { parseUntrustedJson } from "@quorate/machine";
-import type { Route, RouteHost, RouteMemory, RouteSession } from "@quorate/server";
+import type { Route, RouteGate, RouteHost, RouteSession } from "@quorate/server";
 import { CertificateCollector } from "../stake/certify.ts";
-import { Caller } from "./caller.ts";
+import { Caller, CLOSED } from "./caller.ts";
 import { Filters } from "./filters.ts";
 import { countValues, VALUE_BYTES } from "./json-memory.ts";
 import { type InTurn, type MethodContext, OTHERS, SENDS } from "./methods.ts";
@@ -55,10 +55,10 @@ export function createRpcRoute(host: RouteHost): Route {
   return {
     path: "/eth",
     need: "rules",
-    open(signIn, socket, memory) {
-      const caller = new Caller(host, shares, signIn, memory);
-      const subscriptions = socket && new Subscriptions(socket, caller, blocks, memory);
-      return new RpcSession({ host, caller, blocks, filters, certificates, subscriptions, count }, memory);
+    open(signIn, socket, gate) {
+      const caller = new Caller(host, shares, signIn, gate);
+      const subscriptions = socket && new Subscriptions(socket, caller, blocks, gate);
+      return new RpcSession({ host, caller, blocks, filters, certificates, subscriptions, count }, gate);
     },
   };
 }
@@ -71,7 +71,7 @@ interface Results {
 
 class RpcSession implements RouteSession {
   readonly #context: MethodContext;
-  readonly #memory: RouteMemory;
+  readonly #gate: RouteGate;
   /**
    * The end of this client's queue of reads. Reads run one after the other, so that one client cannot keep the replica busy with
    * many slow calls at the same time.
@@ -79,8 +79,8 @@ class RpcSession implements RouteSession {
   #reads: Promise<unknown> = Promise.resolve();
   #isClosed = false;
 
-  constructor(context: MethodContext, memory: RouteMemory) {
-    this.#memory = memory;
+  constructor(context: MethodContext, gate: RouteGate) {
+    this.#gate = gate;
     this.#context = context;
   }
 
@@ -96,11 +96,11 @@ class RpcSession implements RouteSession {
     }
     const bytes = parsedBytes + REQUEST_BYTES * (Array.isArray(message) ? Math.min(message.length, BATCH_MAX) : 1);
     const results = { bytes: 0, ms: 0 };
-    this.#memory.hold(bytes);
+    this.#gate.hold(bytes);
     try {
       return await this.#answerAll(message, results);
     } finally {
-      this.#memory.hold(-bytes - results.bytes);
+      this.#gate.hold(-bytes - results.bytes);
     }
   }
 
@@ -125,6 +125,7 @@ class RpcSession implements RouteSession {
       return failure(null, new RpcError(INVALID_REQUEST, "invalid request"));
     let answer: string;
     try {
+      if (!this.#gate.hasTime()) await this.#nextTurn();
       answer = `{"jsonrpc":"2.0","id":${JSON.stringify(id)},"result":${await this.#run(method, params ?? [], results)}}`;
     } catch (error) {
       if (!(error instanceof RpcError))
@@ -154,6 +155,8 @@ class RpcSession implements RouteSession {
 
   #read(read: () => Promise<string> | string, results: Results): Promise<string> {
     const done = this.#reads.then(async () => {
+      // A read begins when the previous one ends, which can be long after the turn of its request.
+      if (!this.#gate.hasTime()) await this.#nextTurn();
       if (this.#isClosed || results.bytes > BATCH_BYTES_MAX)
         throw new RpcError(RESPONSE_TOO_LARGE, "response too large");
       if (results.ms > BATCH_MS_MAX)
@@ -177,10 +180,15 @@ class RpcSession implements RouteSession {
     return done;
   }
 
+  async #nextTurn(): Promise<void> {
+    await this.#gate.nextTurn();
+    if (this.#gate.isClosed) throw CLOSED;
+  }
+
   /** Adds the size of one answer to the results of its message, and to the client's memory. */
   #count(results: Results, bytes: number): void {
     results.bytes += bytes;
-    this.#memory.hold(bytes);
+    this.#gate.hold(bytes);
   }
 }
 

@@ -1,5 +1,5 @@
 // What a proxy shares with its clients.
-import type { ClientMemory, Logger } from "@quorate/server";
+import type { ClientMemory, Logger, Turns } from "@quorate/server";
 import type { Cluster } from "./cluster.ts";
 import type { OpenSession } from "./requests.ts";
 
@@ -20,6 +20,7 @@ export interface ProxyCounts {
 export interface ProxyHost {
   readonly cluster: Cluster;
   readonly memory: ClientMemory;
+  readonly turns: Turns;
   readonly counts: ProxyCounts;
   readonly logger: Logger;
   abandon(session: OpenSession): void;

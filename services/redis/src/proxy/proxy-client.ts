@@ -1,7 +1,15 @@
 // One client of the proxy. It moves bytes between the client and its link, and decides what the end of a link means.
 import type { Socket } from "node:net";
 import type { ByteString } from "@quorate/machine";
-import { ChunkQueue, joinUnreadChunks, type MemoryUser, onInput } from "@quorate/server";
+import {
+  ChunkQueue,
+  joinUnreadChunks,
+  type MemoryUser,
+  onInput,
+  SLICE_BYTES,
+  SMALL_BYTES,
+  type WaitingInput,
+} from "@quorate/server";
 import { FRAME, type FrameType, PART } from "../server/links/proxy-protocol.ts";
 import { error } from "../server/replies.ts";
 import { RequestParser } from "../server/request-parser.ts";
@@ -36,7 +44,7 @@ type LinkEnd = "limit" | "replica-failed" | "link-failed";
 
 const failureOf = ({ replica }: Link): LinkEnd => (replica.hasFailed ? "replica-failed" : "link-failed");
 
-export class ProxyClient implements LinkUser, ProxyTask {
+export class ProxyClient implements LinkUser, ProxyTask, WaitingInput {
   readonly #socket: Socket;
   readonly #host: ProxyHost;
   readonly #input = new ChunkQueue();
@@ -55,6 +63,7 @@ export class ProxyClient implements LinkUser, ProxyTask {
   #wasServed = false;
   #lastEnd: LinkEnd | undefined;
   #output = "";
+  #isInLane = false;
   #isPinned = false;
   /** Whether the client may have missed a message. It must get no later one, because that would hide the gap. */
   #hasGap = false;
@@ -71,7 +80,7 @@ export class ProxyClient implements LinkUser, ProxyTask {
     this.#switcher = new Switcher(host.cluster, this);
     onInput(socket, (bytes) => {
       if (this.#phase !== "open") return;
-      this.#input.add(bytes, this.#requests.isFull);
+      this.#input.add(bytes, this.#requests.isFull || this.#isInLane);
       this.#advance();
     });
     joinUnreadChunks(socket);
@@ -93,6 +102,11 @@ export class ProxyClient implements LinkUser, ProxyTask {
     this.#finish();
     this.#host.memory.reserve(this.#account, 0);
     this.#host.closed(this);
+  }
+
+  takeTurn(bytesMax: number): void {
+    this.#isInLane = false;
+    this.#advance(bytesMax);
   }
 
   restoring(): ByteString {
@@ -229,19 +243,14 @@ export class ProxyClient implements LinkUser, ProxyTask {
     this.#waitedMs = 0;
   }
 
-  /** Moves all bytes that can move now, and applies backpressure to both sides. */
-  #advance(): void {
+  /** Moves all bytes that can move now, and applies backpressure to both sides. In a turn, it parses at least one slice. */
+  #advance(sliceBytes = 0): void {
     if (this.#phase === "finished") return;
     const [socket, input, parser, requests] = [this.#socket, this.#input, this.#parser, this.#requests];
     if (this.#output !== "" && socket.writable) socket.write(this.#output, "latin1");
     this.#output = "";
-    while (!requests.isFull) {
-      const words = parser.next();
-      if (words !== undefined) requests.add(words);
-      else if (input.bytes > 0) parser.push(input.take(Infinity));
-      else break;
-    }
-    if (requests.count === 0 && (this.#phase !== "open" || parser.error !== undefined)) {
+    this.#parse(sliceBytes);
+    if (requests.count === 0 && ((this.#phase !== "open" && input.bytes === 0) || parser.error !== undefined)) {
       this.#finish(parser.error === undefined ? "" : writeReply(error(`ERR ${parser.error}`), 2));
       return;
     }
@@ -251,11 +260,28 @@ export class ProxyClient implements LinkUser, ProxyTask {
     const awaitsClient = socket.writableLength > UNSENT_BYTES_MAX;
     link?.setPaused(awaitsClient);
     // A client that writes a whole pipeline before it reads would wait for the proxy in turn.
-    setPaused(socket, requests.isFull && !awaitsClient);
+    setPaused(socket, this.#isInLane || (requests.isFull && !awaitsClient));
     this.#host.memory.reserve(
       this.#account,
       input.bytes + parser.heldBytes + requests.heldBytes + socket.writableLength + (link?.heldBytes ?? 0),
     );
+  }
+
+  /** Parses requests while there is room for them. Input for which there is no time waits in a lane of the client's address. */
+  #parse(sliceBytes: number): void {
+    const [input, parser, requests, { turns }] = [this.#input, this.#parser, this.#requests, this.#host];
+    while (!requests.isFull) {
+      const words = parser.next();
+      if (words !== undefined) requests.add(words);
+      else if (input.bytes === 0 || this.#isInLane) return;
+      else if (sliceBytes > 0 || turns.hasTime(input.bytes < SMALL_BYTES)) {
+        parser.push(input.take(sliceBytes || SLICE_BYTES));
+        sliceBytes = 0;
+      } else {
+        this.#isInLane = true;
+        turns.add(this, `${input.bytes < SMALL_BYTES ? "short" : "long"} ${this.#socket.remoteAddress}`);
+      }
+    }
   }
 
   #switch(end: LinkEnd): void {

@@ -1,6 +1,15 @@
 // `quorate proxy`: one Redis address for a whole cluster (docs/proxy.md). This file accepts the clients, and stops.
 import { type AddressInfo, createServer, type Server, type Socket } from "node:net";
-import { acceptBacklog, ClientMemory, type Instruments, type Listen, type Logger, listenAt } from "@quorate/server";
+import {
+  acceptBacklog,
+  ClientMemory,
+  type Instruments,
+  type Listen,
+  type Logger,
+  listenAt,
+  shrinkBufferPool,
+  Turns,
+} from "@quorate/server";
 import { AbandonedSession } from "./abandoned-session.ts";
 import { Cluster, type ClusterOptions } from "./cluster.ts";
 import type { ProxyCounts, ProxyHost, ProxyTask } from "./host.ts";
@@ -18,6 +27,7 @@ export interface ProxyOptions extends ClusterOptions {
 export class RedisProxy implements ProxyHost {
   readonly cluster: Cluster;
   readonly memory: ClientMemory;
+  readonly turns: Turns = new Turns();
   readonly counts: ProxyCounts = { replies: 0, switches: 0, givenUp: 0 };
   readonly logger: Logger;
   readonly #server: Server;
@@ -42,6 +52,7 @@ export class RedisProxy implements ProxyHost {
 
   /** Resolves with the port, or rejects with a `ServerError`. */
   async listen(where: Listen): Promise<number> {
+    shrinkBufferPool();
     await listenAt(where, this.#server, "proxy");
     this.#server.on("error", (cause) => this.logger.error({ cause }, "cannot accept a client"));
     return (this.#server.address() as AddressInfo).port;

@@ -44,7 +44,7 @@ export class Pushes {
   add(tenant: number, steps: Iterator<undefined, void>, bytes: number): void {
     let queue = this.#queues.get(tenant);
     if (queue === undefined) this.#queues.set(tenant, (queue = this.#newQueue(tenant)));
-    queue.add(steps, bytes);
+    queue.add(steps, { bytes });
     if (queue.isBehind) this.#behind.add(tenant);
   }
 

@@ -26,6 +26,7 @@ import {
   auditTo,
   Connection,
   clientCertificate,
+  detached,
   type GatedClient,
   gatedClient,
   joinUnreadChunks,
@@ -400,7 +401,8 @@ export class RedisClient implements ClientView {
         break;
       }
       try {
-        this.#runCommand(words, route);
+        // A command that waits for a key would keep the requests before it in memory.
+        this.#runCommand(route?.machineCommand?.blocks === undefined ? words : words.map(detached), route);
       } catch (error) {
         this.#reportDefect(error);
         this.kill();

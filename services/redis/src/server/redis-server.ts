@@ -89,11 +89,7 @@ export async function startRedisServer(options: RedisServerOptions): Promise<Cli
       : createTlsServer({ handshakeTimeout: limits.handshakeMs, ...tlsOptions(options.tls), ...socketOptions }, accept);
   readClientCertificates(server);
   server.maxConnections = limits.clientsMax + EXTRA_CONNECTIONS;
-  server.on("tlsClientError", (_, socket: Socket) => {
-    clients.countRefusal("handshake");
-    // Node.js only reports a handshake that has timed out, and keeps its connection.
-    socket.destroy();
-  });
+  server.on("tlsClientError", () => clients.countRefusal("handshake"));
   await listenForClients(options, server, SERVICE);
   const address = server.address();
   if (address === null || typeof address === "string") throw new TypeError("the Redis server needs a host and a port");

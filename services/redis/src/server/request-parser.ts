@@ -5,6 +5,7 @@
 // error it accepts nothing more. Words are views of the received bytes where possible.
 
 import { WORDS_MAX } from "@quorate/core";
+import { detached } from "@quorate/server";
 
 export interface RequestLimits {
   /** The maximum number of words in one request. */
@@ -80,6 +81,8 @@ export class RequestParser {
    * bytes, but a view would keep them in memory with the rest of its buffer.
    */
   #copiesWords = false;
+  /** Whether words of the current request have waited for further input. */
+  #hasWaited = false;
 
   constructor(limits: RequestLimits) {
     this.#limits = limits;
@@ -104,11 +107,11 @@ export class RequestParser {
   /** Returns the words of the next complete request, or undefined if there is none. A returned request is never empty. */
   next(): Uint8Array[] | undefined {
     while (this.error === undefined) {
-      if (this.#left === 0 && !this.#begin()) return undefined;
+      if (this.#left === 0 && !this.#begin()) return this.#wait();
       this.#copiesWords ||= this.#left === 0;
       while (this.#left > 0) {
         const word = this.#word();
-        if (word === undefined) return undefined;
+        if (word === undefined) return this.#wait();
         this.#words.push(word);
         this.#left--;
       }
@@ -121,10 +124,20 @@ export class RequestParser {
     return undefined;
   }
 
+  /** Lets go of a piece that also has earlier requests. Later pieces of an unfinished request count in full. */
+  #wait(): undefined {
+    this.#bytes = this.#at === this.#bytes.length ? NO_BYTES : detached(this.#bytes.subarray(this.#at));
+    this.#at = 0;
+    if (this.#hasWaited || this.#words.length === 0) return;
+    this.#words = this.#words.map(detached);
+    this.#hasWaited = true;
+  }
+
   /** Parses the header of an array, or a whole inline request. Returns whether it found a complete and valid one. */
   #begin(): boolean {
     if (this.#at >= this.#bytes.length) return false;
     this.#requestBytes = 0;
+    this.#hasWaited = false;
     if (this.#bytes[this.#at] !== STAR) return this.#line();
     const count = this.#length();
     if (count === INCOMPLETE) return false;

@@ -4,13 +4,14 @@ import { once } from "node:events";
 import { readFile } from "node:fs/promises";
 import { createServer, type RequestListener, type Server } from "node:http";
 import { createServer as createTlsServer } from "node:https";
-import { listenAt } from "@quorate/server";
+import { Gate, listenAt, SILENT, tlsOptions } from "@quorate/server";
 import type { ServerConfig, TlsFiles } from "../../config/replica-config.ts";
 import type { Obstacle } from "./initial-members.ts";
 import { configProblem } from "./problem.ts";
 
 const CONNECTIONS_MAX = 256;
 const TIMEOUT_MS = 5_000;
+const NO_METRICS = { counter: () => ({ inc() {} }), gauge() {} };
 
 /**
  * Runs `task`, and meanwhile answers HTTP health checks for a replica that does not run yet. The readiness check fails with the
@@ -39,6 +40,7 @@ export async function whileWaiting<Result>(
   const server = http.tls === undefined ? createServer(handle) : await tlsServer(http.tls, handle);
   server.maxConnections = CONNECTIONS_MAX;
   server.setTimeout(TIMEOUT_MS);
+  new Gate().guard(server, "http", { access: { anonymous: undefined }, instruments: NO_METRICS, logger: SILENT });
   await listenAt(http.listen, server, "http");
   try {
     return await task();
@@ -51,7 +53,7 @@ export async function whileWaiting<Result>(
 async function tlsServer(files: TlsFiles, handle: RequestListener): Promise<Server> {
   try {
     const [cert, key] = await Promise.all([readFile(files.certificate), readFile(files.key)]);
-    return createTlsServer({ cert, key, handshakeTimeout: TIMEOUT_MS }, handle);
+    return createTlsServer({ ...tlsOptions({ cert, key }), handshakeTimeout: TIMEOUT_MS }, handle);
   } catch (error) {
     const what = `${files.certificate} and ${files.key} cannot be used (${(error as Error).message})`;
     throw configProblem(

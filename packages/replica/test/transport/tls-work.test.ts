@@ -1,0 +1,68 @@
+// The work of TLS on the members' port. The clock jumps at each event of the replica, so these tests count events.
+import { TLSSocket } from "node:tls";
+import { atEnd, useSlowSteps, waitUntil } from "@quorate/test-kit";
+import { clientHello, EMPTY_WORK, takeOverTls } from "@quorate/test-kit/tls-records";
+import { expect, it, vi } from "vitest";
+import { makeCertificate } from "../../src/crypto/certificate.ts";
+import { makeKeyPair } from "../../src/crypto/keys.ts";
+import { FrameReader } from "../../src/transport/frame-reader.ts";
+import { closed, rawTcp, rawTls } from "./raw-peer.ts";
+import { TlsCluster } from "./tls-cluster.ts";
+
+const [CLIENTS, RECORDS] = [20, 200];
+
+async function openPort() {
+  const cluster = new TlsCluster(1, { handshakeMs: 60_000 });
+  const transport = cluster.transport(0);
+  atEnd(() => transport.close());
+  await transport.open({ up() {}, down() {}, frame() {}, inquiry: async () => null });
+  const { port } = cluster.address(0)!;
+  const connect = async () => {
+    const tcp = await rawTcp(port);
+    atEnd(() => tcp.destroy());
+    return tcp;
+  };
+  return { connect, port, transport };
+}
+
+it.each(Object.entries(EMPTY_WORK))("strangers that send %s at once take turns", async (kind, make) => {
+  const { connect, transport } = await openPort();
+  const { privateKey } = makeKeyPair();
+  const identity = { key: privateKey.export({ format: "pem", type: "pkcs8" }), cert: makeCertificate(privateKey) };
+  const clients = [];
+  for (let at = 0; at < CLIENTS; at++) clients.push(await takeOverTls(await connect(), identity));
+  // Four zeros are a keep-alive, which a peer may send before its hello.
+  const bursts = clients.map((client) => make(client, RECORDS));
+  const [steps, { emit }, { feed }] = [useSlowSteps(4), TLSSocket.prototype, FrameReader.prototype];
+  atEnd(() => vi.restoreAllMocks());
+  vi.spyOn(TLSSocket.prototype, "emit").mockImplementation(function (this: TLSSocket, ...event) {
+    if (event[0] === "keylog") steps.step();
+    return emit.apply(this, event);
+  });
+  vi.spyOn(FrameReader.prototype, "feed").mockImplementation(function (this: FrameReader, chunk) {
+    steps.step();
+    feed.call(this, chunk);
+  });
+  for (const [at, { tcp }] of clients.entries()) tcp.end(bursts[at]!);
+  await Promise.all(clients.map(({ tcp }) => closed(tcp)));
+  // Nothing interrupts a read. The time of the first one can count for the handshakes, so two can run in one turn.
+  expect(steps.mostInTurn).toBeLessThanOrEqual((3 * steps.count) / CLIENTS);
+  expect(transport.facts().refused.tls).toBe(kind === "key updates" ? CLIENTS : 0);
+});
+
+it("hellos that arrive at once take turns", async () => {
+  const { connect, transport } = await openPort();
+  const [hello, sockets] = [await clientHello({}), await Promise.all(Array.from({ length: 60 }, connect))];
+  await waitUntil(() => transport.facts().handshakes === sockets.length);
+  const answers = useSlowSteps(0);
+  for (const socket of sockets) socket.once("data", answers.step).write(hello);
+  await waitUntil(() => answers.count === sockets.length);
+  // The answers of two turns can arrive together.
+  expect(answers.mostInTurn).toBeLessThanOrEqual(2 * 4);
+});
+
+it("the slowest group for the key exchange is refused", async () => {
+  const { port } = await openPort();
+  (await rawTls(port, undefined, { ecdhCurve: "X25519" })).destroy();
+  await expect(rawTls(port, undefined, { ecdhCurve: "ffdhe8192" })).rejects.toThrow(/handshake failure/i);
+});

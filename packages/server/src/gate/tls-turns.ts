@@ -1,0 +1,235 @@
+// Limits the time that TLS takes in each turn of the event loop.
+//
+// OpenSSL works on each read of a socket before the gate sees any text. A read of 64 KiB can have thousands of key updates, empty
+// records, warnings, or records of one byte, and nothing can interrupt it. So the reads themselves take turns:
+//
+// - Only a few handshakes read in one turn. Their addresses take turns. This needs no event, and most steps of a handshake have none.
+// - After the handshake, each record yields an event, except for empty records and warnings, of which OpenSSL accepts only a few in
+//   a row. The time between these events counts for the owner of the connection. When an owner has used up its time, all its
+//   connections stop reading. They continue in the next turn, except for those that were served: these wait for the others.
+import type { Socket } from "node:net";
+import { performance } from "node:perf_hooks";
+import { clearTimeout, setTimeout } from "node:timers";
+import type { TLSSocket } from "node:tls";
+import { restartReading, stopReading } from "../socket-input.ts";
+
+/** The time that the owners share in one turn, and the least that each of them gets. */
+const [TURN_MS, OWNER_MS] = [50, 5];
+/** It is small because one step can take 0.5 s: OpenSSL verifies each signature of a client's chain, even if it trusts none. */
+const HANDSHAKES_PER_TURN = 4;
+/** Older handshakes of an address have their own lane, so that a new client does not wait behind thousands of silent ones. */
+const NEW_MS = 1000;
+/** The time after which silent handshakes give way to others. Without it, an idle process would never sleep. */
+const SILENCE_MS = 1;
+/** The most that a record adds to its text, without optional padding. */
+const RECORD_BYTES = 96;
+/** The key updates that a connection may make at once, and the time after which it may make one more. */
+const [KEY_UPDATES_MAX, KEY_UPDATE_MS] = [16, 1000];
+
+export const HANDSHAKES = "handshakes";
+
+/** Calls `close` if the peer updates its keys far more often than any client does. Call it after the handshake. */
+export function limitKeyUpdates(socket: TLSSocket, close: () => void): void {
+  let paidUntil = 0;
+  // No other event shows a key update. Its argument is a secret.
+  socket.on("keylog", () => {
+    const now = performance.now();
+    paidUntil = Math.max(paidUntil, now) + KEY_UPDATE_MS;
+    if (paidUntil - now > KEY_UPDATES_MAX * KEY_UPDATE_MS && !socket.destroyed) close();
+  });
+}
+
+/** One TLS connection whose reads take turns. */
+export interface TlsReader {
+  endHandshake(socket: TLSSocket): void;
+  /** Call this for each decrypted chunk, with the bytes that the TCP socket has read so far. */
+  noteText(textBytes: number, bytesRead: number): void;
+  /** Lets the connection read without turns from now on. */
+  leave(): void;
+}
+
+interface Connection {
+  readonly tcp: Socket;
+  readonly host: string;
+  readonly connectedAt: number;
+  /** The lane in which the handshake has last waited. */
+  lane: string;
+  owner(): string;
+}
+
+const laneOf = ({ connectedAt, host }: Connection): string =>
+  `${performance.now() - connectedAt < NEW_MS ? "new" : "old"} ${host}`;
+
+export class TlsTurns {
+  readonly #handshakes = new Set<Connection>();
+  readonly #readingHandshakes = new Set<Connection>();
+  /** The handshakes that do not read, by lane, in the order of their turns. */
+  readonly #waitingHandshakes = new Map<string, Set<Connection>>();
+  readonly #established = new Set<Connection>();
+  /** The established connections that do not read. */
+  readonly #stopped = new Set<Connection>();
+  /** The connections that have worked in this turn, or since their owner has begun to use up its time, each with that owner. */
+  readonly #served = new Map<Connection, string>();
+  readonly #usedMs = new Map<string, number>();
+  /** The owners that have used up their time in this turn. */
+  readonly #exhausted = new Set<string>();
+  /** The established connections by owner. It is made at most once in a turn. */
+  #byOwner: Map<string, Connection[]> | undefined;
+  #lastEventAt: number | undefined;
+  #isEndScheduled = false;
+  /** The number of turns that all handshakes together have had since one of them has begun or ended. */
+  #turnsWithoutChange = 0;
+  #silence: NodeJS.Timeout | undefined;
+
+  /** Adds a connection whose handshake begins. `owner` names the connections that share their time afterwards. */
+  add(tcp: Socket, owner: () => string): TlsReader {
+    const connection = { tcp, host: tcp.remoteAddress ?? "", connectedAt: performance.now(), lane: "", owner };
+    let bytesBefore = 0;
+    const leave = (): void => {
+      this.#removeHandshake(connection);
+      this.#established.delete(connection);
+      if (this.#stopped.delete(connection)) restartReading(tcp);
+    };
+    tcp.once("close", leave);
+    this.#handshakes.add(connection);
+    this.#turnsWithoutChange = 0;
+    if (this.#readingHandshakes.size < HANDSHAKES_PER_TURN && this.#waitingHandshakes.size === 0)
+      this.#readingHandshakes.add(connection);
+    else {
+      this.#postponeHandshake(connection);
+      this.#scheduleEnd();
+    }
+    return {
+      leave,
+      endHandshake: (socket) => {
+        if (tcp.destroyed) return;
+        this.#removeHandshake(connection);
+        this.#established.add(connection);
+        restartReading(tcp);
+        // The rest of this read counts for the handshakes, because the next handshake can be followed by the same.
+        this.#served.set(connection, HANDSHAKES);
+        this.#noteWork(connection);
+        socket.on("keylog", () => this.#noteWork(connection));
+      },
+      noteText: (textBytes, bytesRead) => {
+        const otherBytes = bytesRead - bytesBefore - textBytes;
+        bytesBefore = bytesRead;
+        // A read of a single record is the usual request, and takes no longer than its parser.
+        if (otherBytes < 0 || otherBytes > RECORD_BYTES) this.#noteWork(connection);
+      },
+    };
+  }
+
+  noteFailedHandshake(): void {
+    this.#charge(HANDSHAKES);
+  }
+
+  #noteWork(connection: Connection): void {
+    // A connection that closes during a read keeps its owner for the rest of that read.
+    const owner = this.#served.get(connection) ?? connection.owner();
+    this.#served.set(connection, owner);
+    // The socket would otherwise go on with up to 31 further reads.
+    if (this.#charge(owner)) this.#stop(connection);
+  }
+
+  /** Counts the time since the last event for an owner, and returns whether the owner has used up its time. */
+  #charge(owner: string): boolean {
+    const now = performance.now();
+    const usedMs = (this.#usedMs.get(owner) ?? 0) + now - (this.#lastEventAt ?? now);
+    this.#usedMs.set(owner, usedMs);
+    this.#lastEventAt = now;
+    this.#scheduleEnd();
+    if (usedMs <= Math.max(OWNER_MS, TURN_MS / this.#usedMs.size)) return false;
+    if (this.#exhausted.has(owner)) return true;
+    this.#exhausted.add(owner);
+    if (owner === HANDSHAKES) this.#postponeHandshakes();
+    else for (const connection of this.#connectionsOf(owner)) this.#stop(connection);
+    return true;
+  }
+
+  #connectionsOf(owner: string): readonly Connection[] {
+    if (this.#byOwner === undefined) {
+      this.#byOwner = new Map();
+      for (const connection of this.#established) {
+        const name = connection.owner();
+        const others = this.#byOwner.get(name);
+        if (others === undefined) this.#byOwner.set(name, [connection]);
+        else others.push(connection);
+      }
+    }
+    return this.#byOwner.get(owner) ?? [];
+  }
+
+  #stop(connection: Connection): void {
+    if (!this.#established.has(connection)) return;
+    this.#stopped.add(connection);
+    stopReading(connection.tcp);
+  }
+
+  #postponeHandshake(connection: Connection): void {
+    const lane = (connection.lane = laneOf(connection));
+    this.#waitingHandshakes.set(lane, (this.#waitingHandshakes.get(lane) ?? new Set()).add(connection));
+    stopReading(connection.tcp);
+  }
+
+  #postponeHandshakes(): void {
+    for (const connection of this.#readingHandshakes) this.#postponeHandshake(connection);
+    this.#readingHandshakes.clear();
+  }
+
+  #removeHandshake(connection: Connection): void {
+    if (!this.#handshakes.delete(connection)) return;
+    this.#turnsWithoutChange = 0;
+    const waiting = this.#waitingHandshakes.get(connection.lane);
+    if (waiting?.delete(connection) === true && waiting.size === 0) this.#waitingHandshakes.delete(connection.lane);
+    this.#readingHandshakes.delete(connection);
+  }
+
+  readonly #scheduleEnd = (): void => {
+    if (this.#isEndScheduled) return;
+    this.#isEndScheduled = true;
+    // The event loop polls the sockets between two such callbacks. A timer does not guarantee that.
+    setImmediate(() => this.#endTurn());
+  };
+
+  #endTurn(): void {
+    this.#isEndScheduled = false;
+    // A client that has just connected does not wait for the other handshakes.
+    for (const [connection, owner] of this.#served)
+      if (owner === HANDSHAKES || !this.#exhausted.has(owner)) this.#served.delete(connection);
+    for (const connection of this.#stopped) {
+      if (this.#served.has(connection)) continue;
+      this.#stopped.delete(connection);
+      restartReading(connection.tcp);
+    }
+    if (this.#usedMs.size > 0) this.#usedMs.clear();
+    if (this.#exhausted.size > 0) this.#exhausted.clear();
+    this.#byOwner = this.#lastEventAt = undefined;
+    if (this.#waitingHandshakes.size > 0) this.#rotateHandshakes();
+    if (this.#served.size > 0) this.#scheduleEnd();
+  }
+
+  #rotateHandshakes(): void {
+    this.#postponeHandshakes();
+    // The loop also reaches the lanes that it moves to the end.
+    for (const [lane, waiting] of this.#waitingHandshakes) {
+      if (this.#readingHandshakes.size === HANDSHAKES_PER_TURN) break;
+      for (const connection of waiting) {
+        waiting.delete(connection);
+        if (laneOf(connection) === lane) {
+          this.#readingHandshakes.add(connection);
+          restartReading(connection.tcp);
+          break;
+        }
+        this.#postponeHandshake(connection);
+      }
+      this.#waitingHandshakes.delete(lane);
+      if (waiting.size > 0) this.#waitingHandshakes.set(lane, waiting);
+    }
+    clearTimeout(this.#silence);
+    this.#turnsWithoutChange += HANDSHAKES_PER_TURN;
+    // In a burst of clients, the process sleeps only after each handshake has had a turn.
+    if (this.#turnsWithoutChange < this.#handshakes.size) this.#scheduleEnd();
+    else if (this.#waitingHandshakes.size > 0) this.#silence = setTimeout(this.#scheduleEnd, SILENCE_MS);
+  }
+}

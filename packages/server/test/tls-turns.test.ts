@@ -1,0 +1,130 @@
+// The work of TLS below the gate. The clock jumps at each event of the server, so these tests count events, and measure no time.
+import { once } from "node:events";
+import { connect, type Socket } from "node:net";
+import { connect as connectTls, type TLSSocket } from "node:tls";
+import { atEnd, useSlowSteps, waitUntil } from "@quorate/test-kit";
+import { clientHello, EMPTY_WORK, takeOverTls } from "@quorate/test-kit/tls-records";
+import { expect, it } from "vitest";
+import { tlsOptions } from "../src/certificates.ts";
+import { ignore, openGate, TLS, tlsServer } from "./open-gate.ts";
+
+const [CLIENTS, RECORDS] = [20, 200];
+
+async function openTlsGate(hasUsers = true) {
+  const server = tlsServer();
+  const opened = await openGate({ server, hasUsers, bytesMax: Infinity });
+  async function takeOver() {
+    const tcp = connect(opened.address);
+    const [records, pair] = await Promise.all([takeOverTls(tcp, TLS), opened.pair(tcp, "secureConnection")]);
+    return { ...pair, records };
+  }
+  return { ...opened, server, takeOver };
+}
+
+it.each(Object.entries(EMPTY_WORK))("connections that send %s at once take turns", async (kind, make) => {
+  const { reasons, takeOver } = await openTlsGate();
+  const clients = [];
+  for (let at = 0; at < CLIENTS; at++) clients.push(await takeOver());
+  const bursts = clients.map(({ records }) => make(records, RECORDS));
+  const steps = useSlowSteps(4);
+  for (const [at, { far, near }] of clients.entries()) {
+    const { push } = near;
+    near.prependListener("keylog", steps.step).resume().push = (chunk) => {
+      if (chunk !== null) steps.step();
+      return push.call(near, chunk);
+    };
+    far.end(bursts[at]!);
+  }
+  await Promise.all(clients.map(({ near }) => once(near, "close")));
+  // Nothing interrupts a read. The time of the first one can count for the handshakes, so two can run in one turn.
+  expect(steps.mostInTurn).toBeLessThanOrEqual((3 * steps.count) / CLIENTS);
+  expect(reasons).toEqual(kind === "key updates" ? Array(CLIENTS).fill("key-updates") : []);
+});
+
+it("connections that keep sending short records delay neither each other nor another user for long", async () => {
+  const { takeOver } = await openTlsGate();
+  const [user, ...floods] = [await takeOver(), await takeOver(), await takeOver(), await takeOver()] as const;
+  const steps = useSlowSteps(10);
+  const reads: number[] = [];
+  for (const [at, { client, far, near, records }] of floods.entries()) {
+    client.admit("bob");
+    let bytes = 0;
+    const send = (): boolean => far.write(EMPTY_WORK["records of one byte"]!(records, 20));
+    const { push } = near.resume();
+    near.push = (chunk) => {
+      steps.step();
+      if (++bytes % 20 === 0 && reads.push(at) < 30) send();
+      return push.call(near, chunk);
+    };
+    send();
+  }
+  user.client.admit("ann");
+  user.far.write(user.records.text(Buffer.of(1)));
+  await once(user.near, "data");
+  expect(reads.length).toBeLessThanOrEqual(3);
+  await waitUntil(() => reads.length >= 30);
+  for (const at of floods.keys()) expect(reads.filter((each) => each === at).length).toBeGreaterThanOrEqual(9);
+});
+
+it("a client that updates its keys each minute stays connected", async () => {
+  const { far, near, records } = await (await openTlsGate(false)).takeOver();
+  const minutes = useSlowSteps(60_000);
+  while (minutes.count < 100) {
+    minutes.step();
+    far.write(Buffer.concat([records.keyUpdate(), records.text(Buffer.of(minutes.count))]));
+    expect(await once(near, "data")).toEqual([Buffer.of(minutes.count)]);
+  }
+});
+
+it.each(["TLSv1.2", "TLSv1.3"] as const)("hellos of %s that arrive at once take turns", async (maxVersion) => {
+  const { pair } = await openTlsGate();
+  const [hello, sockets] = [await clientHello({ ...TLS, maxVersion }), [] as Socket[]];
+  for (let at = 0; at < 100; at++) sockets.push((await pair()).far);
+  const answers = useSlowSteps(0);
+  for (const socket of sockets) socket.once("data", answers.step).write(hello);
+  await waitUntil(() => answers.count === sockets.length);
+  // The answers of two turns can arrive together.
+  expect(answers.mostInTurn).toBeLessThanOrEqual(2 * 4);
+});
+
+// Only Linux has several loopback addresses by default.
+it.runIf(process.platform === "linux")("a handshake does not wait for all those of another address", async () => {
+  const { address, pair } = await openTlsGate();
+  const [hello, sockets] = [await clientHello(TLS), [] as Socket[]];
+  for (let at = 0; at < 200; at++) sockets.push((await pair(connect({ ...address, localAddress: "127.0.0.2" }))).far);
+  const { far } = await pair();
+  let answers = 0;
+  for (const socket of sockets) socket.once("data", () => answers++).write(hello);
+  far.write(hello);
+  await once(far, "data");
+  expect(answers).toBeLessThanOrEqual(20);
+});
+
+it("a new handshake does not wait for all silent ones of its address", async () => {
+  const { pair } = await openTlsGate();
+  const [hello, sockets] = [await clientHello(TLS), [] as Socket[]];
+  for (let at = 0; at < 200; at++) sockets.push((await pair()).far);
+  useSlowSteps(2000).step();
+  const { far } = await pair();
+  let answers = 0;
+  for (const socket of sockets) socket.once("data", () => answers++).write(hello);
+  far.write(hello);
+  await once(far, "data");
+  expect(answers).toBeLessThan(sockets.length / 2);
+});
+
+it("a client that never begins its handshake is closed", async () => {
+  const { far } = await (await openGate({ server: tlsServer({ handshakeTimeout: 1 }) })).pair();
+  await once(far.resume(), "close");
+});
+
+it("a server refuses the slowest group for the key exchange", async () => {
+  const { address } = await openGate({ server: tlsServer(tlsOptions({ cert: "", key: "" })), bytesMax: Infinity });
+  const handshake = (ecdhCurve: string): Promise<unknown> => {
+    const socket: TLSSocket = connectTls({ ...address, ...TLS, ecdhCurve, minVersion: "TLSv1.3" });
+    atEnd(() => socket.on("error", ignore).destroy());
+    return once(socket, "secureConnect");
+  };
+  for (const group of ["X25519", "P-256", "P-384"]) await handshake(group);
+  await expect(handshake("ffdhe8192")).rejects.toThrow(/handshake failure/i);
+});
