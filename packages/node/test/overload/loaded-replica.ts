@@ -1,20 +1,33 @@
 // One member of a cluster from `quorate init --secure`, with the heap of the Helm chart, all servers, and a ledger.
 import { once } from "node:events";
-import { readFileSync, writeFileSync } from "node:fs";
+import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { endProcess, freePorts, LOADER, startProcess, temporaryDirectory, waitUntil } from "@quorate/test-kit";
 import { quorateCommand } from "@quorate/test-kit/process-cluster";
-import { ask, Dialer, HOST, MIB, PASSWORD, type Ports, times } from "./wire.ts";
+import { ask, Dialer, HOST, head, MIB, PASSWORD, type Ports, times } from "./wire.ts";
 
 const HEAP_MIB = 1024;
 const START_MS = 180_000;
+const PROBE = ["--expose-gc", "--import", new URL("../soak/heap-probe.mjs", import.meta.url).href];
 
 export interface LoadedReplica {
   readonly ports: Ports;
   cpuMs(): number;
   /** Returns the resident memory without mapped files, which the kernel can drop. Throws if any member has ended. */
   memoryMib(): number;
+  /** Collects the garbage of the replica, and measures the rest. */
+  keptMemory(): Promise<KeptMemory>;
+}
+
+export interface KeptMemory {
+  /** The heap without compiled code, and the buffers. */
+  readonly bytes: number;
+  readonly bufferBytes: number;
+  /** The memory that the gate counts. */
+  readonly accountBytes: number;
+  /** The number of open files, which includes the connections. */
+  readonly files: number;
 }
 
 export interface RunningLoad {
@@ -36,8 +49,8 @@ export async function startLoadedReplica(members: number, keys: number): Promise
   let log = "";
   const children = ports.map((own, at) => {
     const flags = Object.entries(own).flatMap(([name, port]) => [`--${name}-listen`, `${HOST}:${port}`]);
-    const words = [...quorate, "start", "--config", `cluster/r${at}/quorate.yaml`, ...flags];
-    const child = startProcess(words, { cwd, stdio: ["ignore", "ignore", "pipe"] });
+    const words = [...quorate.toSpliced(1, 0, ...PROBE), "start", "--config", `cluster/r${at}/quorate.yaml`, ...flags];
+    const child = startProcess(words, { cwd, stdio: ["ignore", "ignore", "pipe", "ipc"] });
     child.stderr!.on("data", (text) => (log = (log + text).slice(-8000)));
     return child;
   });
@@ -54,7 +67,32 @@ export async function startLoadedReplica(members: number, keys: number): Promise
       return 10 * (Number(user) + Number(system));
     },
     memoryMib: () => Math.round(Number(/RssAnon:\s+(\d+)/.exec(read("status"))?.[1] ?? 0) / 1024),
+    async keptMemory() {
+      const child = children[0]!;
+      // The replica may still work on the load.
+      const before = await accountOf(ports[0]!);
+      const files = readdirSync(`/proc/${child.pid}/fd`).length;
+      const { bufferBytes, bytes, codeBytes } = await new Promise<KeptMemory & { codeBytes: number }>((resolve) => {
+        const receive = (message: { kind: string }): unknown =>
+          message.kind === "heap" ? resolve(message as never) : child.once("message", receive);
+        child.once("message", receive).send({ kind: "heap" });
+      });
+      const accountBytes = Math.max(before, await accountOf(ports[0]!));
+      return { bytes: bytes - codeBytes, bufferBytes, accountBytes, files };
+    },
   };
+}
+
+async function accountOf(ports: Ports): Promise<number> {
+  const dial = new Dialer(ports);
+  let bytes = 0;
+  await repeatFailed(async () => {
+    const socket = await dial.tls("http");
+    socket.write(head("GET /metrics", "app", "Connection: close"));
+    bytes = Number(/^quorate_client_memory_bytes\S* (\d+)$/m.exec((await socket.toArray()).join(""))![1]);
+  });
+  dial.close();
+  return bytes;
 }
 
 /** Creates the data and the users: `web` makes the loads, `app` is well-behaved, and `late` first signs in during a load. */

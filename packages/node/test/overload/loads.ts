@@ -1,6 +1,7 @@
 // Bounded loads on one replica, named PROTOCOL/CLIENT/BEHAVIOUR. A stranger has no credentials. An accident is a user without bad
 // intent. All users of the loads sign in as `web`.
 import type { Duplex } from "node:stream";
+import { clientHello, EMPTY_WORK, takeOverTls } from "@quorate/test-kit/tls-records";
 import {
   ask,
   command,
@@ -14,6 +15,7 @@ import {
   KIB,
   MIB,
   next,
+  type Ports,
   post,
   protobuf,
   repeat,
@@ -28,6 +30,8 @@ export interface Load {
   open(dial: Dialer): Promise<() => Promise<void>>;
   /** The CPU time of the replica after which the test ends the load. Default: 3. */
   readonly cpuSeconds?: number;
+  /** The memory in which the replica keeps the load's commands as recent blocks and changes. Default: 0. */
+  readonly storedBytes?: number;
   /** Whether the replica must serve the whole load without an error. */
   readonly mustFinish?: boolean;
   /** Whether each connection makes a full TLS handshake, instead of resuming a session. */
@@ -88,6 +92,67 @@ function visits(count: number, visit: (dial: Dialer, at: number) => Promise<unkn
 /** Sends bytes, and waits for the start of an answer. */
 const exchange = (socket: Duplex, bytes: string | Buffer) => Promise.all([next(socket), send(socket, bytes)]);
 
+const HEALTH = h2Headers("", { ":path": "/grpc.health.v1.Health/Watch" });
+const GATEWAY = h2Headers("", { ":path": "/v3/auth/authenticate", "content-type": "application/json" });
+const H2_PING = h2Frame(6, 0, 0, "12345678");
+
+/** Each of `count` connections leaves a few bytes in the server, and another connection then uses up their slab. */
+function remains(count: number, leave: (dial: Dialer) => Promise<unknown>): Load {
+  return {
+    mustFinish: true,
+    async open(dial) {
+      const waster = await h2Waster(dial);
+      return async () => {
+        for (let at = 0; at < count; at++) await leave(dial).then(() => waster.send());
+      };
+    },
+  };
+}
+
+/** Returns a connection of HTTP/2 that follows each of its frames with calls that use up a slab of 64 KiB, and are cancelled. */
+async function h2Waster(dial: Dialer) {
+  const socket = await dial.h2();
+  const start = grpcMessage(Buffer.alloc(16_000)).subarray(0, 12_000);
+  let id = -1;
+  const cancelled = (stream: number): Buffer =>
+    join(
+      ...[h2Frame(1, 4, stream, HEALTH), h2Frame(0, 0, stream, start), h2Frame(0, 0, stream, "x")],
+      h2Frame(3, 0, stream, Buffer.of(0, 0, 0, 8)),
+    );
+  const nextId = (): number => (id += 2);
+  const waste = (): Buffer => join(cancelled(nextId()), cancelled(nextId()));
+  return { nextId, send: (...frames: readonly Buffer[]) => exchange(socket, join(...frames, waste(), H2_PING)) };
+}
+
+/** Each of `count` calls leaves the `parts` of its body in the server, each in a slab of its own. */
+const h2Remains = (count: number, headers: Buffer, parts: readonly Buffer[]): Load => ({
+  ...crowd(1, h2Waster, async ({ nextId, send }) => {
+    for (let at = 0; at < count; at++) {
+      const id = nextId();
+      await send(h2Frame(1, 4, id, headers));
+      for (const part of parts) await send(h2Frame(0, 0, id, part));
+    }
+  }),
+  mustFinish: true,
+});
+
+/** `count` connections each send 5,000 records at once. */
+function emptyWork(count: number, kind: string): Load {
+  const prepare = async (dial: Dialer) => {
+    const client = await takeOverTls(await dial.tcp("redis"));
+    return { tcp: client.tcp, bytes: EMPTY_WORK[kind]!(client, 5000) };
+  };
+  return crowd(count, prepare, ({ bytes, tcp }) => send(tcp, bytes), 1);
+}
+
+/** `count` connections send the same first message of TLS at once. */
+function hellos(count: number, ports: readonly (keyof Ports)[], ecdhCurve: string): Load {
+  const hello = clientHello({ ecdhCurve, minVersion: "TLSv1.3" });
+  let at = 0;
+  const connect = (dial: Dialer) => dial.tcp(ports[at++ % ports.length]!);
+  return crowd(count, connect, async (socket) => send(socket.resume(), await hello));
+}
+
 export const LOADS: Readonly<Record<string, () => Load>> = {
   "resp/user/control": () => ({ ...crowd(10, respUser, (socket) => ask(socket, "GET", "small")), mustFinish: true }),
   "resp/accident/idle": () => crowd(9950, respUser),
@@ -97,6 +162,7 @@ export const LOADS: Readonly<Record<string, () => Load>> = {
     hasFullHandshakes: true,
   }),
   "resp/accident/slow-subscribers": () => ({
+    storedBytes: 64 * MIB,
     async open(dial) {
       for (const subscriber of await Promise.all(times(100, () => respUser(dial)))) {
         await ask(subscriber, "SUBSCRIBE", "news");
@@ -210,13 +276,34 @@ export const LOADS: Readonly<Record<string, () => Load>> = {
       if (at % 4 > 1) await send(secure, post("/v1/commands", "web", { words: ["GET", "large"] }));
       return at % 4 === 3 ? tcp.end() : tcp.resetAndDestroy();
     }),
+  "tls/stranger/key-updates": () => ({ ...emptyWork(100, "key updates"), cpuSeconds: 6 }),
+  "tls/stranger/short-records": () => emptyWork(100, "records of one byte"),
+  "tls/stranger/hellos": () => hellos(2000, CLIENT_PORTS, "X25519"),
+  "tls/stranger/slow-groups": () => hellos(200, [...CLIENT_PORTS, "peers"], "ffdhe8192"),
+  "grpc/stranger/remains-of-messages": () => h2Remains(30, HEALTH, Array(16).fill(grpcMessage())),
+  "grpc/stranger/remains-of-bodies": () => h2Remains(400, GATEWAY, [Buffer.from("{")]),
+  "resp/stranger/remains-of-idle": () =>
+    remains(400, async (dial) => exchange(await respStranger(dial), command("PING", "x".repeat(16_000)))),
+  "resp/stranger/remains-of-unfinished": () =>
+    remains(400, async (dial) =>
+      exchange(await respStranger(dial), `${command("PING", "x".repeat(16_000))}*2\r\n$1\r\na\r\n$`),
+    ),
+  "resp/user/remains-of-blocked": () =>
+    remains(400, async (dial) =>
+      exchange(await respUser(dial), command("PING", "x".repeat(16_000)) + command("BLPOP", "none", "0")),
+    ),
+  "ws/user/remains-of-fragments": () =>
+    remains(400, async (dial) => {
+      const answered = wsJson({ id: 1, kind: "command", words: ["EXISTS", "x".repeat(16_000)] });
+      await exchange(await wsUser(dial), join(answered, wsFrame(1, " ")));
+    }),
   "resp/stranger/waiting-input": () => ({
     ...crowd(6000, respStranger, notReading(repeat("GET a\r\n", 20_000))),
     cpuSeconds: 6,
   }),
   "resp/user/pinned-buffers": () =>
     visits(50, async (dial) => {
-      // Short reads of all connections share buffers of 8 KiB, and each unfinished word can keep one of them.
+      // Short reads of all connections share the slabs of a pool, and each unfinished word can keep one of them.
       const [slow, busy] = [await respUser(dial), await respUser(dial)];
       await send(slow, "*500000\r\n");
       for (let at = 0; at < 2000; at++) {

@@ -3,15 +3,15 @@
 //   TEST_SCALE=long npm test -- test/overload/ -t NAME
 import { atEnd, pause, scaled } from "@quorate/test-kit";
 import { describe, expect, it } from "vitest";
-import { type LoadedReplica, repeatFailed, startLoad, startLoadedReplica } from "./loaded-replica.ts";
+import { type KeptMemory, type LoadedReplica, repeatFailed, startLoad, startLoadedReplica } from "./loaded-replica.ts";
 import { LOADS } from "./loads.ts";
 import { connectLike, observe, visit } from "./well-behaved.ts";
-import { Dialer } from "./wire.ts";
+import { Dialer, KIB, MIB } from "./wire.ts";
 
 /** The memory limit of the Helm chart. */
 const MEMORY_MIB = 2048;
 const [WAIT_MS, CONNECT_MS] = [1000, 3000];
-/** The gate does not schedule TLS handshakes, so a new client waits for those of this load. */
+/** Connections are accepted in their order, so a new client waits for the handshakes of this load. */
 const DELAYS_HANDSHAKES = "resp/accident/reconnects";
 const MEMBERS = scaled({ small: 1, all: 1, long: 3 });
 const NAMES = Object.keys(LOADS);
@@ -32,8 +32,26 @@ const FULL = {
 };
 const { measuresWaits, singly, together } = scaled({ small: SAMPLE, all: SAMPLE, long: FULL });
 
-/** Runs a load until the replica has become idle, or has used the load's CPU time. Returns the replica's highest memory. */
-async function runLoad(name: string, replica: LoadedReplica, { isAlone = true } = {}) {
+/** The memory of an idle connection, which the limits on connections bound instead of the account. */
+const CONNECTION = { bytes: 24 * KIB, bufferBytes: 2 * KIB };
+/** The caches and the recent blocks of a replica also grow. */
+const OTHERS = { bytes: 12 * MIB, bufferBytes: 4 * MIB };
+
+/** Checks that the memory which a load keeps alive is at most twice what the gate counts. */
+function expectCounted(name: string, before: KeptMemory, after: KeptMemory): void {
+  const connections = Math.max(0, after.files - before.files);
+  const { storedBytes = 0 } = LOADS[name]!();
+  for (const part of ["bytes", "bufferBytes"] as const)
+    expect
+      .soft(after[part] - before[part], `${part} after ${name}, with an account of ${after.accountBytes}`)
+      .toBeLessThan(2 * after.accountBytes + connections * CONNECTION[part] + OTHERS[part] + storedBytes);
+}
+
+/**
+ * Runs a load until the replica has become idle, or has used the load's CPU time. Returns the replica's highest memory. `atPeak` runs
+ * before the connections of the load close.
+ */
+async function runLoad(name: string, replica: LoadedReplica, { isAlone = true, atPeak = async () => {} } = {}) {
   const { cpuSeconds = 3, mustFinish = false } = LOADS[name]!();
   const load = startLoad(name, replica);
   const cpuMs: number[] = [];
@@ -51,6 +69,7 @@ async function runLoad(name: string, replica: LoadedReplica, { isAlone = true } 
     if (isIdle || now - cpuMs[0]! > cpuMsMax) break;
   }
   if (isAlone) expect(mustFinish ? ["served"] : ["sending", "served", "refused"]).toContain(load.phase);
+  await atPeak();
   await load.stop();
   return mib;
 }
@@ -67,10 +86,12 @@ async function observeConnected(name: string, replica: LoadedReplica) {
 describe.runIf(process.platform === "linux")("a replica", () => {
   it.each(singly.names)("serves another user during %s", async (name) => {
     const replica = await startLoadedReplica(MEMBERS, singly.keys);
+    const before = await replica.keptMemory();
     const stopConnected = await observeConnected(name, replica);
     const lateAt = name.endsWith("sign-ins") ? replica.cpuMs() + 2500 : Infinity;
     const stopNew = observe(replica, 400, () => visit(name, replica, replica.cpuMs() > lateAt ? "late" : "app"));
-    const mib = await runLoad(name, replica);
+    const atPeak = async (): Promise<void> => expectCounted(name, before, await replica.keptMemory());
+    const mib = await runLoad(name, replica, { atPeak });
     const [connected, fresh] = await Promise.all([stopConnected(), stopNew()]);
     expect([...connected.errors, ...fresh.errors]).toEqual([]);
     // Beside other tests, this process may get no CPU while the replica runs.
@@ -78,6 +99,14 @@ describe.runIf(process.platform === "linux")("a replica", () => {
     process.stdout.write(`${name}: ${mib} MiB, wait ${connected.waitMs} ms, connect ${fresh.waitMs} ms\n`);
     expect(connected.waitMs).toBeLessThan(WAIT_MS);
     if (name !== DELAYS_HANDSHAKES) expect(fresh.waitMs).toBeLessThan(CONNECT_MS);
+  });
+
+  it.runIf(!measuresWaits)("counts the memory that the short remains of requests keep alive", async () => {
+    const replica = await startLoadedReplica(1, 0);
+    const before = await replica.keptMemory();
+    const atPeak = (name: string) => async (): Promise<void> => expectCounted(name, before, await replica.keptMemory());
+    for (const name of NAMES.filter((each) => each.includes("/remains-")))
+      await runLoad(name, replica, { atPeak: atPeak(name) });
   });
 
   it("survives loads on all ports at once", { timeout: 3_600_000 }, async () => {

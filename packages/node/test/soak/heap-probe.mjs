@@ -1,4 +1,4 @@
-// Node.js loads this file into each replica of a soak. The metric of the heap includes garbage, which would hide a slow leak.
+// Node.js loads this file into each replica of a soak or of an overload test. The metric of the heap includes garbage, which would hide a slow leak.
 import { memoryUsage } from "node:process";
 import { getHeapCodeStatistics, writeHeapSnapshot } from "node:v8";
 
@@ -13,5 +13,9 @@ function measure() {
   globalThis.gc({ type: "minor" });
   const { arrayBuffers, heapUsed } = memoryUsage();
   const code = getHeapCodeStatistics();
-  return { bytes: heapUsed + arrayBuffers, codeBytes: code.code_and_metadata_size + code.bytecode_and_metadata_size };
+  return {
+    bytes: heapUsed + arrayBuffers,
+    bufferBytes: arrayBuffers,
+    codeBytes: code.code_and_metadata_size + code.bytecode_and_metadata_size,
+  };
 }
