@@ -101,7 +101,7 @@ describe.runIf(process.platform === "linux")("a replica", () => {
     if (name !== DELAYS_HANDSHAKES) expect(fresh.waitMs).toBeLessThan(CONNECT_MS);
   });
 
-  it.runIf(!measuresWaits)("counts the memory that the short remains of requests keep alive", async () => {
+  it("counts the memory that the short remains of requests keep alive", async () => {
     const replica = await startLoadedReplica(1, 0);
     const before = await replica.keptMemory();
     const atPeak = (name: string) => async (): Promise<void> => expectCounted(name, before, await replica.keptMemory());
