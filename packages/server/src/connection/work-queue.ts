@@ -73,7 +73,7 @@ export class WorkQueue {
    * Adds a task, and starts it immediately if no other task waits. The task is an iterator: each call of `steps.next()` must do
    * only a short piece of its work. `bytes` is the memory that the task holds. An ordered queue has no users.
    */
-  add(steps: Iterator<undefined, void>, { bytes = 0, user = "" } = {}): void {
+  add(steps: Iterator<undefined, void>, { bytes = 0, user = "" }: { bytes?: number; user?: string } = {}): void {
     this.#nextTurn ??= setImmediate(this.#continue);
     if (!this.isBehind) {
       if (this.#run(steps)) return;
