@@ -107,8 +107,7 @@ export class LinkSession {
   #storedReply(sequence: number): Reply | undefined {
     const { actor, signedIn } = this.#connection;
     const isSameClient = actor === this.#attachedBy?.actor && signedIn === this.#attachedBy.signedIn;
-    if (!isSameClient || this.#corrected.has(sequence) || this.#accessRefusal() !== undefined)
-      return NOT_PERMITTED;
+    if (!isSameClient || this.#corrected.has(sequence) || this.#accessRefusal() !== undefined) return NOT_PERMITTED;
     const outcome = this.#server.replica.readStale(["SESSION.OUTCOME", this.id, String(sequence)].map(bytesOf));
     const [state, stored] = outcome.kind === "reply" && outcome.reply.kind === "array" ? outcome.reply.items : [];
     if (state?.kind !== "bulk") return NOT_READABLE;
