@@ -72,11 +72,11 @@ export class Databases {
   get spareBytes(): number {
     const meta = this.#meta;
     spend(SELECT_OPS);
-    const bytes = Math.min(
-      this.#tenants.spareBytes(meta.database),
-      meta.dataBytesMax === 0 ? Infinity : BYTES_TOLERANCE * meta.dataBytesMax - dataBytes(meta),
+    const { allPendingBytes, pendingBytes } = this.#derivedIndexes;
+    return Math.min(
+      this.#tenants.spareBytes(meta.database) - pendingBytes,
+      meta.dataBytesMax === 0 ? Infinity : BYTES_TOLERANCE * meta.dataBytesMax - dataBytes(meta) - allPendingBytes,
     );
-    return bytes - this.#derivedIndexes.pendingBytes;
   }
 
   /** Selects the database in which commands read and write keys. */

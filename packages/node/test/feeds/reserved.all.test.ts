@@ -2,6 +2,7 @@
 import { type Module, NO_KEYS, OK } from "@quorate/machine";
 import { Driver } from "@quorate/test-kit/driver";
 import { expect, it } from "vitest";
+import { plain } from "../../../../services/search/test/module/oracle.ts";
 import { World } from "../kernel/world.ts";
 import { FeedDriver } from "./copy.ts";
 import { attacksOn, fieldOf, forgeryIn, PATHS, read, streamOf } from "./forgeries.ts";
@@ -128,6 +129,17 @@ it.each([
   for (const name of names) expect(driver.cli(`FEED.CREATE ${name} PREFIX a WHENFULL REFUSE`)).toBe("OK");
   expect(driver.run("EVAL", script, "0").kind).toBe("null");
   expect(names.reduce((sum, name) => sum + Number(driver.info(name, "bytes")), 0)).toBeLessThan(2.1 * 64 * KIB);
+});
+
+it("the feeds of all databases share maxmemory within one commit", () => {
+  const driver = driverAfter(`SETTING.SET memory-limit ${64 * KIB} allkeys-lru`);
+  const inEach = (code: string) =>
+    driver.run("EVAL", `local sum = 0 for i = 0, 15 do redis.call('SELECT', i) ${code} end return sum`, "0");
+  inEach("redis.call('FEED.CREATE', 'f', 'PREFIX', 'a', 'WHENFULL', 'REFUSE')");
+  inEach(`for _ = 1, 200 do redis.pcall('SET', 'a', string.rep('x', ${KIB})) end`);
+  const bytes = plain(inEach(`sum = sum + redis.call('MEMORY', 'USAGE', '${STREAM}')`));
+  expect(bytes).toBeGreaterThan(64 * KIB);
+  expect(bytes).toBeLessThan(2.1 * 64 * KIB);
 });
 
 it("the kernel exempts no more of an output than the quota, even if its module never trims it", () => {
