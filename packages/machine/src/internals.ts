@@ -8,6 +8,7 @@ export { META_KEY, SMALL_RECORD_BYTES } from "./base/layout.ts";
 export { BUILT_IN_MODULES } from "./built-in.ts";
 export { Levels } from "./cluster/levels.ts";
 export { UsedSignatures } from "./features/replies/signatures.ts";
+export { Databases } from "./keys/databases.ts";
 export { DerivedIndexes } from "./keys/derived-indexes.ts";
 export type { Keyspace } from "./keys/keyspace.ts";
 export { ENTRIES_MAX } from "./keys/tree-node.ts";

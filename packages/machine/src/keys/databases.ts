@@ -79,6 +79,13 @@ export class Databases {
     );
   }
 
+  /** The lower one of `maxmemory` and the quota of the selected database's tenant; `Infinity` if neither is set. */
+  get bytesMax(): number {
+    const { database, dataBytesMax } = this.#meta;
+    spend(SELECT_OPS);
+    return Math.min(this.#tenants.at(database)?.bytes || Infinity, dataBytesMax || Infinity);
+  }
+
   /** Selects the database in which commands read and write keys. */
   select(database: number): void {
     const meta = this.#meta;

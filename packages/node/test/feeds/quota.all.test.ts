@@ -2,7 +2,7 @@
 // commit, the records in the store must stay within the multiples of its quota that docs/tenants.md states. The test adds up these
 // records itself, because the accounts of the kernel are what it checks.
 import { type Module, Unpacker } from "@quorate/machine";
-import { DerivedIndexes } from "@quorate/machine/internals";
+import { Databases, DerivedIndexes } from "@quorate/machine/internals";
 import { redisModule } from "@quorate/redis/module";
 import { SEED, scaled } from "@quorate/test-kit";
 import { encoded, splitLine } from "@quorate/test-kit/driver";
@@ -13,8 +13,8 @@ import { World } from "../kernel/world.ts";
 import { attacksOn, fieldOf, forgeryIn, PATHS, read, streamOf } from "./forgeries.ts";
 
 const QUOTA = 64 * 1024;
-/** The multiples of the quota: for the data, for the feeds that trim, for the last change in a feed that refuses, and for a user's replies. */
-const MULTIPLES = { data: 2, trimming: 2, refusing: 1, replies: 2 };
+/** The multiples of the quota: for the data, for the feeds that trim, for the feeds that refuse, and for a user's replies. */
+const MULTIPLES = { data: 2, trimming: 2, refusing: 3, replies: 2 };
 /** The bytes of a session with its two short replies. */
 const SESSION_BYTES = 3 * 1024;
 const NAMES = Array.from({ length: 16 }, (_, at) => `f${at}`);
@@ -71,6 +71,7 @@ class Tenant {
         [3, () => this.#repeat(4, () => this.#cleanUp())],
         [1, () => this.#repeat(2, () => [this.#index()])],
         [1, () => this.#limitMemory()],
+        [1, () => this.#multiplyName()],
       )();
   }
 
@@ -106,6 +107,24 @@ class Tenant {
       () => ["XGROUP", "CREATE", stream, "g", "0"],
       () => ["XREADGROUP", "GROUP", "g", chance.once(4) ? this.#value() : "c", "STREAMS", stream, ">"],
     ])();
+  }
+
+  /** Makes the feeds repeat a long name for each element of a collection: when it is renamed, and when its fields expire. */
+  #multiplyName(): void {
+    const name = "a1".padEnd(1000, "x");
+    const script = (code: string): Words => ["EVAL", code, "1", name];
+    this.#commit([["FLUSHDB"], repeated("XADD", "b", "*", "", ""), repeated("XADD", "b", "*", "", "")]);
+    this.#commit([["RENAME", "b", name]]);
+    this.#commit([["FLUSHDB"]]);
+    for (let at = 0; at < 30; at++)
+      this.#world.all("eve", [
+        script(
+          `for i = 1, 4 do redis.pcall('HSETEX', KEYS[1], 'PX', 5000 + 4 * ${at} + i, 'FIELDS', 1, ${at} .. ':' .. i, '') end`,
+        ),
+        ...NAMES.map((each) => ["XTRIM", streamOf(each), "MAXLEN", "0"]),
+      ]);
+    this.#world.passDeadlines(6000);
+    this.#check();
   }
 
   #forgery(): Words {
@@ -207,6 +226,11 @@ it.each([
     "the entries of the running commit do not count",
     /times its quota/,
     () => vi.spyOn(DerivedIndexes.prototype, "pendingBytes", "get").mockReturnValue(0),
+  ],
+  [
+    "the entries of feeds that refuse have no hard limit",
+    /times its quota/,
+    () => vi.spyOn(Databases.prototype, "bytesMax", "get").mockReturnValue(Infinity),
   ],
 ])("the check fails if %s", { timeout: TIMEOUT_MS }, (_, report, sabotage) => {
   sabotage();

@@ -142,6 +142,51 @@ it("the feeds of all databases share maxmemory within one commit", () => {
   expect(bytes).toBeLessThan(2.1 * 64 * KIB);
 });
 
+const LONG = "a".padEnd(1000, "x");
+
+it.each<[string, (at: number) => string[], (driver: FeedDriver) => void]>([
+  ["keys with long names", (at) => ["SET", LONG + at, ""], (driver) => driver.run("DEL", ...driver.keys(LONG))],
+  [
+    "the fields of a hash with a long name",
+    (at) => ["HSETEX", LONG, "PX", String(1000 + at), "FIELDS", "1", String(at), ""],
+    (driver) => driver.passDeadlines(2000),
+  ],
+])("16 feeds that refuse start over instead of storing the removal of %s", (_, write, remove) => {
+  const driver = shop();
+  const names = Array.from({ length: 16 }, (_, at) => `f${at}`);
+  const trim = () => driver.commit(names.map((name) => ["XTRIM", streamOf(name), "MAXLEN", "0"]));
+  for (const name of names) driver.cli(`FEED.CREATE ${name} PREFIX a WHENFULL REFUSE`);
+  const copy = new FeedDriver();
+  for (let at = 0; at < 40; at++) {
+    expect(driver.run(...write(at)).kind).not.toBe("error");
+    copy.replay(driver.feed("f0"));
+    trim();
+  }
+  driver.cli("SET a:kept 1");
+  remove(driver);
+  expect(names.reduce((sum, name) => sum + Number(driver.info(name, "bytes")), 0)).toBeLessThan(3.1 * 64 * KIB);
+  const entries = driver.feed("f0");
+  expect([entries[0]!.words, entries.at(-1)!.words, driver.info("f0", "state")]).toEqual([
+    ["SET", "a:kept", "1"],
+    ["RESET", "a"],
+    "full",
+  ]);
+  trim();
+  driver.passDeadlines(1000);
+  copy.replay([...entries, ...driver.feed("f0")]);
+  expect([copy.keys("a"), driver.info("f0", "state")]).toEqual([["a:kept"], "following"]);
+});
+
+it("a feed refuses one change whose entries would take many times the quota", () => {
+  const driver = shop();
+  driver.cli("FEED.CREATE f PREFIX a WHENFULL REFUSE");
+  driver.run("EVAL", "for _ = 1, 1000 do redis.call('XADD', 's', '*', '', '') end", "0");
+  expect([driver.cli(`RENAME s ${LONG}`), driver.cli("RENAME s a")]).toEqual([
+    expect.stringContaining("FEEDFULL"),
+    "OK",
+  ]);
+});
+
 it("the kernel exempts no more of an output than the quota, even if its module never trims it", () => {
   const hoarder: Module = {
     name: "hoarder",

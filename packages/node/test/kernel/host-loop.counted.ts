@@ -25,6 +25,7 @@ export const HOST_CALLS: Readonly<Record<string, (context: CommandContext, pass:
   "access.readUser": ({ access }) => access.readUser("mallory"),
   "databases.select": ({ databases }, pass) => databases.select(pass % 16),
   "databases.visit": ({ databases }, pass) => databases.visit(pass % 16, () => 0),
+  "databases.bytesMax": ({ databases }) => databases.bytesMax,
   "databases.spareBytes": ({ databases }) => databases.spareBytes,
   "databases.swap": ({ databases }) => databases.swap(0, 1),
   "databases.flushAll": ({ databases }) => databases.flushAll(),

@@ -26,6 +26,9 @@ export const MODULE = "redis";
 /** The name of the change captures of sync-feed.ts. No other feed can have it. */
 export const SYNC_NAME = "";
 
+/** The hard limit for the entries of the feeds with `REFUSE` in one database, as a multiple of `maxmemory` or of the quota. */
+const OVERRUN_FACTOR = 3;
+
 export const isFeed = ({ module, name }: DerivedIndex): boolean => module === MODULE && name !== SYNC_NAME;
 export const isSyncCapture = ({ module, name }: DerivedIndex): boolean => module === MODULE && name === SYNC_NAME;
 
@@ -164,6 +167,22 @@ export function fullness(
  */
 export const isAtQuota = ({ databases }: CommandContext, capture: DerivedIndex): boolean =>
   capture.isPassive !== true && databases.spareBytes <= 0;
+
+/**
+ * Whether the entries of a feed count as data, and such entries exceed their hard limit in its database. `isAtQuota` alone does not
+ * bound them: it admits one more change of any size, and all removals. Their entries can be far larger than the data, because each
+ * entry repeats the name of the key, and each feed has its own.
+ *
+ * Only the entries count here, so that the writes to another database cannot make a feed start over.
+ */
+export function isOverrun(context: CommandContext, capture: DerivedIndex): boolean {
+  if (!isAtQuota(context, capture)) return false;
+  const { databases, derivedIndexes } = context;
+  let bytes = derivedIndexes.pendingBytes;
+  for (const each of derivedIndexes.all)
+    if (isFeed(each) && each.isPassive !== true) bytes += streamSize(context, each).bytes;
+  return bytes > OVERRUN_FACTOR * databases.bytesMax;
+}
 
 /** Whether a feed that was created with `WHENFULL REFUSE` is full, so that it refuses further writes to its keys. */
 export const isFull = (context: CommandContext, capture: DerivedIndex): boolean =>

@@ -29,6 +29,7 @@ import {
   fullness,
   isAtQuota,
   isFull,
+  isOverrun,
   isPermitted,
   NONE_DEFERRED,
   saveStream,
@@ -145,14 +146,17 @@ function onChange(context: CommandContext, capture: DerivedIndex, change: Captur
   if (isBookkeeping(key) || !(isRecorded(before) || isRecorded(entry)) || !isRunning(context, capture)) return 0;
   const feed = feedOf(capture);
   const writer = writerOf(context, capture, key);
-  const isRefused = feed.refuses && entry !== undefined && kind !== "fields" && isFull(context, capture);
+  const mayRefuse = feed.refuses && entry !== undefined && kind !== "fields" && change.isOfCommand;
+  const wasFull = mayRefuse && isFull(context, capture);
   const recorded = recordedOf(feed, key);
+  // The feed can neither refuse this change nor store it. The new copy waits for space, and keeps the earlier entries.
+  if (!mayRefuse && recorded !== false && isOverrun(context, capture)) return reset(context, capture, false);
   if (recorded === true) writeChange(writer, change);
   else if (recorded !== false) {
     const part = writePartialChange(writer, change, recorded);
     if (part !== recorded) movePart(context, capture, key, part);
   }
-  if (isRefused && writer.steps > 0 && change.isOfCommand) throw errors.feedFull(capture.name);
+  if (mayRefuse && writer.steps > 0 && (wasFull || isOverrun(context, capture))) throw errors.feedFull(capture.name);
   return writer.steps;
 }
 
