@@ -76,21 +76,17 @@ export class CommandStream {
           if (isOpen === (name === "MULTI") || words.length > 1) throw this.#malformed();
           isOpen = !isOpen;
         } else if (name === "SELECT") commands.push(this.#select(words));
-        else if (name === "XADD" || name === "XTRIM") commands.push(withoutLimit(words, this.#start));
-        else if (name !== "PING" && name !== "REPLCONF") commands.push(this.#shared(name, words));
+        else if (name !== "PING" && name !== "REPLCONF")
+          for (const kept of importable(words, this.#start)) commands.push(this.#shared(kept));
       } while (isOpen);
       const [start, end] = [this.#start, this.#offset];
-      yield {
-        commands: commands.flatMap((words) => importable(words, start)),
-        bytes: end - start,
-        start,
-        end,
-        database: this.#database,
-      };
+      yield { commands, bytes: end - start, start, end, database: this.#database };
     }
   }
 
-  #shared(name: string, words: Words): Words {
+  #shared(words: Words): Words {
+    const name = words[0]!.toUpperCase();
+    if (name === "XADD" || name === "XTRIM") return withoutLimit(words, this.#start);
     if (SHARED.has(name) || OF_REDIS_MODULES.test(name)) return words;
     throw refusal(words, this.#start, "the import does not support this command");
   }

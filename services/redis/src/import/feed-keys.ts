@@ -8,6 +8,8 @@ type Words = readonly ByteString[];
 const DEFINITIONS: ReadonlyMap<string, CommandDefinition> = new Map(
   redisModule.families.flatMap(({ commands }) => commands.map((command) => [command.name, command] as const)),
 );
+/** The commands outside of the module that change only their first key: those of JSON, and the stream commands that it lacks. */
+const OF_FIRST_KEY = /^(JSON\.|X)/;
 /** The commands that change each of their keys independently, and their number of words for each key. */
 const WORDS_PER_KEY: Readonly<Record<string, number>> = { DEL: 1, UNLINK: 1, MSET: 2, MSETNX: 2, "JSON.MSET": 3 };
 
@@ -26,9 +28,12 @@ export function withoutFeedKeys(words: Words): readonly Words[] | undefined {
     return commandOf([name, String(pairs.length / 2)], pairs, args.slice(end));
   }
   const definition = DEFINITIONS.get(name);
-  if (definition === undefined) return name.startsWith("JSON.") && isFeedKey(args[0]!) ? [] : [words];
+  if (definition === undefined) return OF_FIRST_KEY.test(name) && isFeedKey(args[0]!) ? [] : [words];
+  // A script can change keys that it does not declare.
+  if (definition.runsScript === true) return [words];
   const keys = keysOf(definition.keys, words);
-  if (!keys.some(isFeedKey)) return [words];
+  // The patterns of SORT read further keys.
+  if (!keys.some(isFeedKey)) return definition.rules?.allKeys?.(args) === undefined ? [words] : undefined;
   const access = definition.rules?.keys;
   const isRead = (at: number): boolean => Array.isArray(access) && (access[at] ?? access.at(-1)) === "read";
   if (keys.every((key, at) => isFeedKey(key) || isRead(at))) return [];

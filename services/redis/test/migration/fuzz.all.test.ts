@@ -151,13 +151,21 @@ it.each([
   "TXN THEN 1 PING",
   "timer.set t 1 2 DEL a",
   "EVAL return 0",
+  "EVAL return 1 quorate:feed:f",
   "XADD s MAXLEN = 5 LIMIT 9 IDMPAUTO p 1-1 a 1",
 ])("a stream of commands must not contain %s", (line) => {
   const stream = new CommandStream(() => encode(line.split(" ")), 0, 0, DEFAULT_CONFIG);
   expect(() => stream.next()).toThrow("the import does not support");
 });
 
-it.each(["RENAME quorate:feed:f a", "SUNIONSTORE a b quorate:feed:f"])(
+it.each(["XNACK quorate:feed:f g FAIL IDS 1 1-1", "XADD quorate:feed:f IDMPAUTO p 1-1 a 1"])(
+  "the import leaves out %s, although the cluster lacks that command",
+  (line) => {
+    expect(new CommandStream(() => encode(line.split(" ")), 0, 0, DEFAULT_CONFIG).next()!.commands).toEqual([]);
+  },
+);
+
+it.each(["RENAME quorate:feed:f a", "SUNIONSTORE a b quorate:feed:f", "SORT l GET quorate:feed:* STORE a"])(
   "the import stops at %s, because it lacks the value of that key",
   (line) => {
     const stream = new CommandStream(() => encode(line.split(" ")), 0, 0, DEFAULT_CONFIG);
