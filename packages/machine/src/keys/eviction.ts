@@ -72,6 +72,11 @@ export class Eviction {
   #random: Random | undefined;
   /** The consecutive samples of this commit without a candidate. Each commit tries again, even if earlier ones have given up. */
   #failures = 0;
+  /**
+   * The databases in which one of these samples has seen all keys. A few keys that eviction spares can have most of the bytes, so
+   * further samples could otherwise all miss the databases that have candidates.
+   */
+  readonly #exhausted = new Set<number>();
 
   constructor(parts: EvictionParts, seed: string) {
     this.#parts = parts;
@@ -99,11 +104,13 @@ export class Eviction {
     const parts = this.#parts;
     const { budget, databases, derivedIndexes, keys, meta } = parts;
     const random = (this.#random ??= new Random(this.#seed));
-    databases.select(chooseDatabase(meta, random));
+    databases.select(chooseDatabase(meta, random, this.#exhausted));
     const excessKeys = ((dataBytes(meta) - untilBytes) * keys.count) / Math.max(1, meta.dataBytes);
     const wanted = Math.min(stepsMax / STEPS_PER_KEY, excessKeys);
     const sample = rank(sampleKeys(parts, random, wanted), this.#policy, meta.time);
     this.#failures = sample.length === 0 ? this.#failures + 1 : 0;
+    if (sample.length > 0) this.#exhausted.clear();
+    else if (keys.count <= SAMPLE) this.#exhausted.add(meta.database);
     meta.evictionFailures = sample.length === 0 ? Math.min(FAILURES_MAX, meta.evictionFailures + 1) : 0;
     const stepsEnd = budget.stepsLeft - stepsMax;
     for (const [key] of sample.slice(0, Math.ceil(sample.length * REMOVED_SHARE))) {
@@ -116,10 +123,12 @@ export class Eviction {
   }
 }
 
-/** Chooses a random database to evict from, with a probability in proportion to its size. */
-function chooseDatabase(meta: Meta, random: Random): number {
-  let position = random.below(dataBytes(meta));
-  const databases = [[meta.database, meta] as const, ...meta.databases.all].toSorted(([a], [b]) => a - b);
+/** Chooses a random database to evict from, with a probability in proportion to its size. It avoids those in `exhausted`. */
+function chooseDatabase(meta: Meta, random: Random, exhausted: ReadonlySet<number>): number {
+  const all = [[meta.database, meta] as const, ...meta.databases.all].toSorted(([a], [b]) => a - b);
+  const others = all.filter(([database, { dataBytes: bytes }]) => bytes > 0 && !exhausted.has(database));
+  const databases = others.length > 0 ? others : all;
+  let position = random.below(databases.reduce((sum, [, { dataBytes: bytes }]) => sum + bytes, 0));
   for (const [database, { dataBytes: bytes }] of databases) {
     if (position < bytes) return database;
     position -= bytes;

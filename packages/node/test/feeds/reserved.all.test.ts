@@ -240,6 +240,16 @@ it.each(
   expect(driver.read("XINFO", "GROUPS", STREAM)).toHaveLength(1);
 });
 
+it("eviction finds the cache in another database when a backlog takes nearly all of maxmemory", () => {
+  const driver = driverAfter(
+    `SETTING.SET memory-limit ${256 * KIB} allkeys-lru`,
+    "FEED.CREATE f PREFIX a WHENFULL REFUSE",
+  );
+  while (Number(driver.info("f", "bytes")) < 248 * KIB) driver.run("SET", "a", "x".repeat(2 * KIB));
+  const script = "redis.call('SELECT', 1) return redis.call('SET', ARGV[1], string.rep('x', 100))";
+  for (let at = 0; at < 200; at++) expect(driver.run("EVAL", script, "0", `cache:${at}`)).toEqual(OK);
+});
+
 it("a backlog displaces a cache, and then refuses writes until a reader trims it", () => {
   const driver = driverAfter(
     `SETTING.SET memory-limit ${64 * KIB} allkeys-lru`,
