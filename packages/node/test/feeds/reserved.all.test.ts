@@ -250,6 +250,17 @@ it("eviction finds the cache in another database when a backlog takes nearly all
   for (let at = 0; at < 200; at++) expect(driver.run("EVAL", script, "0", `cache:${at}`)).toEqual(OK);
 });
 
+it.each([
+  ["DESTROY", "g"],
+  ["DELCONSUMER", `g ${"c".repeat(900)}`],
+])("XGROUP %s frees the memory of consumers, which eviction spares", (subcommand, args) => {
+  const driver = driverAfter("FEED.CREATE f PREFIX a", `XGROUP CREATE ${STREAM} g 0`);
+  driver.cli(`XGROUP CREATECONSUMER ${STREAM} g ${"c".repeat(900)}`);
+  driver.cli("SETTING.SET memory-limit 1500 allkeys-lru");
+  const replies = ["SET b 1", `XGROUP ${subcommand} ${STREAM} ${args}`, "SET b 1"].map((line) => driver.cli(line));
+  expect(replies).toEqual([expect.stringContaining("OOM"), expect.stringContaining("(integer)"), "OK"]);
+});
+
 it("a backlog displaces a cache, and then refuses writes until a reader trims it", () => {
   const driver = driverAfter(
     `SETTING.SET memory-limit ${64 * KIB} allkeys-lru`,

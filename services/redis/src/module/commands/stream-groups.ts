@@ -420,6 +420,7 @@ export const groupCommands: readonly CommandDefinition[] = [
     arity: -2,
     flags: ["write", "grows"],
     keys: { first: 2, last: 2, step: 1 },
+    onlyRemoves: ([subcommand]) => ["destroy", "delconsumer"].includes(word(subcommand)),
     summary:
       "Creates, moves and removes consumer groups and their consumers. A group starts after the given ID; `$` is the last one.",
     syntax:
