@@ -72,11 +72,18 @@ export class Databases {
   get spareBytes(): number {
     const meta = this.#meta;
     spend(SELECT_OPS);
-    const bytes = Math.min(
-      this.#tenants.spareBytes(meta.database),
-      meta.dataBytesMax === 0 ? Infinity : BYTES_TOLERANCE * meta.dataBytesMax - dataBytes(meta),
+    const { allPendingBytes, pendingBytes } = this.#derivedIndexes;
+    return Math.min(
+      this.#tenants.spareBytes(meta.database) - pendingBytes,
+      meta.dataBytesMax === 0 ? Infinity : BYTES_TOLERANCE * meta.dataBytesMax - dataBytes(meta) - allPendingBytes,
     );
-    return bytes - this.#derivedIndexes.pendingBytes;
+  }
+
+  /** The lower one of `maxmemory` and the quota of the selected database's tenant; `Infinity` if neither is set. */
+  get bytesMax(): number {
+    const { database, dataBytesMax } = this.#meta;
+    spend(SELECT_OPS);
+    return Math.min(this.#tenants.at(database)?.bytes || Infinity, dataBytesMax || Infinity);
   }
 
   /** Selects the database in which commands read and write keys. */

@@ -2,6 +2,7 @@
 import { type Module, NO_KEYS, OK } from "@quorate/machine";
 import { Driver } from "@quorate/test-kit/driver";
 import { expect, it } from "vitest";
+import { plain } from "../../../../services/search/test/module/oracle.ts";
 import { World } from "../kernel/world.ts";
 import { FeedDriver } from "./copy.ts";
 import { attacksOn, fieldOf, forgeryIn, PATHS, read, streamOf } from "./forgeries.ts";
@@ -130,6 +131,62 @@ it.each([
   expect(names.reduce((sum, name) => sum + Number(driver.info(name, "bytes")), 0)).toBeLessThan(2.1 * 64 * KIB);
 });
 
+it("the feeds of all databases share maxmemory within one commit", () => {
+  const driver = driverAfter(`SETTING.SET memory-limit ${64 * KIB} allkeys-lru`);
+  const inEach = (code: string) =>
+    driver.run("EVAL", `local sum = 0 for i = 0, 15 do redis.call('SELECT', i) ${code} end return sum`, "0");
+  inEach("redis.call('FEED.CREATE', 'f', 'PREFIX', 'a', 'WHENFULL', 'REFUSE')");
+  inEach(`for _ = 1, 200 do redis.pcall('SET', 'a', string.rep('x', ${KIB})) end`);
+  const bytes = plain(inEach(`sum = sum + redis.call('MEMORY', 'USAGE', '${STREAM}')`));
+  expect(bytes).toBeGreaterThan(64 * KIB);
+  expect(bytes).toBeLessThan(2.1 * 64 * KIB);
+});
+
+const LONG = "a".padEnd(1000, "x");
+
+it.each<[string, (at: number) => string[], (driver: FeedDriver) => void]>([
+  ["keys with long names", (at) => ["SET", LONG + at, ""], (driver) => driver.run("DEL", ...driver.keys(LONG))],
+  [
+    "the fields of a hash with a long name",
+    (at) => ["HSETEX", LONG, "PX", String(1000 + at), "FIELDS", "1", String(at), ""],
+    (driver) => driver.passDeadlines(2000),
+  ],
+])("16 feeds that refuse start over instead of storing the removal of %s", (_, write, remove) => {
+  const driver = shop();
+  const names = Array.from({ length: 16 }, (_, at) => `f${at}`);
+  const trim = () => driver.commit(names.map((name) => ["XTRIM", streamOf(name), "MAXLEN", "0"]));
+  for (const name of names) driver.cli(`FEED.CREATE ${name} PREFIX a WHENFULL REFUSE`);
+  const copy = new FeedDriver();
+  for (let at = 0; at < 40; at++) {
+    expect(driver.run(...write(at)).kind).not.toBe("error");
+    copy.replay(driver.feed("f0"));
+    trim();
+  }
+  driver.cli("SET a:kept 1");
+  remove(driver);
+  expect(names.reduce((sum, name) => sum + Number(driver.info(name, "bytes")), 0)).toBeLessThan(3.1 * 64 * KIB);
+  const entries = driver.feed("f0");
+  expect([entries[0]!.words, entries.at(-1)!.words, driver.info("f0", "state")]).toEqual([
+    ["SET", "a:kept", "1"],
+    ["RESET", "a"],
+    "full",
+  ]);
+  trim();
+  driver.passDeadlines(1000);
+  copy.replay([...entries, ...driver.feed("f0")]);
+  expect([copy.keys("a"), driver.info("f0", "state")]).toEqual([["a:kept"], "following"]);
+});
+
+it("a feed refuses one change whose entries would take many times the quota", () => {
+  const driver = shop();
+  driver.cli("FEED.CREATE f PREFIX a WHENFULL REFUSE");
+  driver.run("EVAL", "for _ = 1, 1000 do redis.call('XADD', 's', '*', '', '') end", "0");
+  expect([driver.cli(`RENAME s ${LONG}`), driver.cli("RENAME s a")]).toEqual([
+    expect.stringContaining("FEEDFULL"),
+    "OK",
+  ]);
+});
+
 it("the kernel exempts no more of an output than the quota, even if its module never trims it", () => {
   const hoarder: Module = {
     name: "hoarder",
@@ -181,6 +238,27 @@ it.each(
   for (let at = 0; at < 400; at++) expect(driver.cli(`SET cache:${at} ${"x".repeat(8 * KIB)} EX 3600`)).toBe("OK");
   expect(driver.feed("f").filter(({ words }) => words[0] === "SET")).toHaveLength(200);
   expect(driver.read("XINFO", "GROUPS", STREAM)).toHaveLength(1);
+});
+
+it("eviction finds the cache in another database when a backlog takes nearly all of maxmemory", () => {
+  const driver = driverAfter(
+    `SETTING.SET memory-limit ${256 * KIB} allkeys-lru`,
+    "FEED.CREATE f PREFIX a WHENFULL REFUSE",
+  );
+  while (Number(driver.info("f", "bytes")) < 248 * KIB) driver.run("SET", "a", "x".repeat(2 * KIB));
+  const script = "redis.call('SELECT', 1) return redis.call('SET', ARGV[1], string.rep('x', 100))";
+  for (let at = 0; at < 200; at++) expect(driver.run("EVAL", script, "0", `cache:${at}`)).toEqual(OK);
+});
+
+it.each([
+  ["DESTROY", "g"],
+  ["DELCONSUMER", `g ${"c".repeat(900)}`],
+])("XGROUP %s frees the memory of consumers, which eviction spares", (subcommand, args) => {
+  const driver = driverAfter("FEED.CREATE f PREFIX a", `XGROUP CREATE ${STREAM} g 0`);
+  driver.cli(`XGROUP CREATECONSUMER ${STREAM} g ${"c".repeat(900)}`);
+  driver.cli("SETTING.SET memory-limit 1500 allkeys-lru");
+  const replies = ["SET b 1", `XGROUP ${subcommand} ${STREAM} ${args}`, "SET b 1"].map((line) => driver.cli(line));
+  expect(replies).toEqual([expect.stringContaining("OOM"), expect.stringContaining("(integer)"), "OK"]);
 });
 
 it("a backlog displaces a cache, and then refuses writes until a reader trims it", () => {
