@@ -73,8 +73,9 @@ export class Eviction {
   /** The consecutive samples of this commit without a candidate. Each commit tries again, even if earlier ones have given up. */
   #failures = 0;
   /**
-   * The databases in which one of these samples has seen all keys. A few keys that eviction spares can have most of the bytes, so
-   * further samples could otherwise all miss the databases that have candidates.
+   * The databases that further samples avoid. The keys that eviction spares can have most of the bytes, so the samples could
+   * otherwise all miss the databases that have candidates. One sample is enough to avoid a database if it has seen all keys, or if
+   * half of the tries have failed. Avoiding a large database earlier would shift its evictions to the small ones.
    */
   readonly #exhausted = new Set<number>();
 
@@ -110,7 +111,7 @@ export class Eviction {
     const sample = rank(sampleKeys(parts, random, wanted), this.#policy, meta.time);
     this.#failures = sample.length === 0 ? this.#failures + 1 : 0;
     if (sample.length > 0) this.#exhausted.clear();
-    else if (keys.count <= SAMPLE) this.#exhausted.add(meta.database);
+    else if (keys.count <= SAMPLE || this.#failures > FAILURES_MAX / 2) this.#exhausted.add(meta.database);
     meta.evictionFailures = sample.length === 0 ? Math.min(FAILURES_MAX, meta.evictionFailures + 1) : 0;
     const stepsEnd = budget.stepsLeft - stepsMax;
     for (const [key] of sample.slice(0, Math.ceil(sample.length * REMOVED_SHARE))) {

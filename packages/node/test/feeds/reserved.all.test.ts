@@ -240,10 +240,11 @@ it.each(
   expect(driver.read("XINFO", "GROUPS", STREAM)).toHaveLength(1);
 });
 
-it("eviction finds the cache in another database when a backlog takes nearly all of maxmemory", () => {
+it.each([0, 20])("eviction finds the cache in another database than a large backlog and %i locks", (locks) => {
   const driver = driverAfter(
     `SETTING.SET memory-limit ${256 * KIB} allkeys-lru`,
     "FEED.CREATE f PREFIX a WHENFULL REFUSE",
+    ...Array.from({ length: locks }, (_, at) => `LOCK.TRY lock:${at} me 100000`),
   );
   while (Number(driver.info("f", "bytes")) < 248 * KIB) driver.run("SET", "a", "x".repeat(2 * KIB));
   const script = "redis.call('SELECT', 1) return redis.call('SET', ARGV[1], string.rep('x', 100))";
