@@ -70,20 +70,32 @@ export class Databases {
    * the end of the commit will append count already.
    */
   get spareBytes(): number {
-    const meta = this.#meta;
     spend(SELECT_OPS);
-    const { allPendingBytes, pendingBytes } = this.#derivedIndexes;
-    return Math.min(
-      this.#tenants.spareBytes(meta.database) - pendingBytes,
-      meta.dataBytesMax === 0 ? Infinity : BYTES_TOLERANCE * meta.dataBytesMax - dataBytes(meta) - allPendingBytes,
-    );
+    const ofQuota = this.#tenants.spareBytes(this.selected) - this.#derivedIndexes.pendingBytes;
+    return Math.min(ofQuota, this.#spareMemory);
   }
 
-  /** The lower one of `maxmemory` and the quota of the selected database's tenant; `Infinity` if neither is set. */
+  get #spareMemory(): number {
+    const meta = this.#meta;
+    if (meta.dataBytesMax === 0) return Infinity;
+    return BYTES_TOLERANCE * meta.dataBytesMax - dataBytes(meta) - this.#derivedIndexes.allPendingBytes;
+  }
+
+  /**
+   * The bytes to which the selected database is entitled: the quota of its tenant, or `Infinity`. At the hard limit of `maxmemory`,
+   * it is at most an equal share of `maxmemory` among the databases in use.
+   *
+   * A database counts even if it has no feed, because SWAPDB can leave the stream of a feed there. Otherwise the shares of the other
+   * databases would grow while that stream still takes its own.
+   */
   get bytesMax(): number {
-    const { database, dataBytesMax } = this.#meta;
+    const { database, databases, dataBytesMax, derivedIndexes } = this.#meta;
     spend(SELECT_OPS);
-    return Math.min(this.#tenants.at(database)?.bytes || Infinity, dataBytesMax || Infinity);
+    const quota = this.#tenants.at(database)?.bytes || Infinity;
+    if (this.#spareMemory > 0) return quota;
+    let count = 1;
+    for (const other of databases.all.values()) if (other.dataBytes > 0 || derivedIndexes.has(other.keyspace)) count++;
+    return Math.min(quota, Math.floor(dataBytesMax / count));
   }
 
   /** Selects the database in which commands read and write keys. */

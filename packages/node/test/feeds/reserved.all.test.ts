@@ -177,6 +177,29 @@ it.each<[string, (at: number) => string[], (driver: FeedDriver) => void]>([
   expect([copy.keys("a"), driver.info("f0", "state")]).toEqual([["a:kept"], "following"]);
 });
 
+it("the feeds of 16 databases share the limit for removals, and a feed without a backlog does not start over", () => {
+  const driver = driverAfter(
+    `SETTING.SET memory-limit ${256 * KIB} noeviction`,
+    "FEED.CREATE f PREFIX a WHENFULL REFUSE",
+    "SET a 1 PX 9000",
+  );
+  driver.take("f");
+  const inOthers = (code: string) =>
+    driver.run("EVAL", `local sum = 0 for i = 1, 15 do redis.call('SELECT', i) ${code} end return sum`, "0", LONG);
+  const forFeeds = (call: string) => `for f = 1, 4 do ${call} end`;
+  inOthers(forFeeds("redis.call('FEED.CREATE', f, 'PREFIX', 'a', 'WHENFULL', 'REFUSE')"));
+  for (let at = 0; at < 50; at++) {
+    expect(inOthers(`redis.call('HSETEX', ARGV[1], 'PX', ${5000 + at}, 'FIELDS', 1, ${at}, '')`).kind).toBe("integer");
+    inOthers(forFeeds("redis.call('XTRIM', 'quorate:feed:' .. f, 'MAXLEN', 0)"));
+  }
+  for (let at = 0; at < 50; at++) driver.passDeadlines(at === 0 ? 5000 : 1);
+  const bytes = plain(inOthers(forFeeds("sum = sum + redis.call('MEMORY', 'USAGE', 'quorate:feed:' .. f)")));
+  expect(bytes).toBeGreaterThan(2 * 256 * KIB);
+  expect(bytes).toBeLessThan(5 * 256 * KIB);
+  driver.passDeadlines(9000);
+  expect(driver.take("f")).toEqual(["DEL a"]);
+});
+
 it("a feed refuses one change whose entries would take many times the quota", () => {
   const driver = shop();
   driver.cli("FEED.CREATE f PREFIX a WHENFULL REFUSE");

@@ -26,7 +26,7 @@ export const MODULE = "redis";
 /** The name of the change captures of sync-feed.ts. No other feed can have it. */
 export const SYNC_NAME = "";
 
-/** The hard limit for the entries of the feeds with `REFUSE` in one database, as a multiple of `maxmemory` or of the quota. */
+/** The hard limit for the entries of the feeds with `REFUSE` in one database, as a multiple of its quota or share of `maxmemory`. */
 const OVERRUN_FACTOR = 3;
 
 export const isFeed = ({ module, name }: DerivedIndex): boolean => module === MODULE && name !== SYNC_NAME;
@@ -173,7 +173,7 @@ export const isAtQuota = ({ databases }: CommandContext, capture: DerivedIndex):
  * bound them: it admits one more change of any size, and all removals. Their entries can be far larger than the data, because each
  * entry repeats the name of the key, and each feed has its own.
  *
- * Only the entries count here, so that the writes to another database cannot make a feed start over.
+ * Only the entries of this database count here, so that another database cannot make a feed without a backlog start over.
  */
 export function isOverrun(context: CommandContext, capture: DerivedIndex): boolean {
   if (!isAtQuota(context, capture)) return false;
