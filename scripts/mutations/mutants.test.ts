@@ -1,5 +1,6 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
+import { temporaryDirectory } from "@quorate/test-kit";
 import { transformSync } from "esbuild";
 import { expect, it } from "vitest";
 import { ROOT } from "./copy.ts";
@@ -27,14 +28,11 @@ it.each([
   { a: 0, result: 1, reached: ["3.1", "3.2", "3.3", "3.4", "3.5", "3.6"] },
   { a: 5, result: 5, reached: ["3.1", "3.2", "3.3", "3.4", "3.5"] },
 ])("probes keep the result for $a, and name each evaluated mutant once", ({ a, reached, result }) => {
-  const names: string[] = [];
-  const files = { appendFileSync: (_: string, line: string) => names.push(line.trim()) };
-  const { code } = transformSync(withProbes(SOURCE, mutantsOf(SOURCE), "log"), { loader: "ts" });
-  const probed = new Function("process", "invariant", `${code}; return größe`)(
-    { getBuiltinModule: () => files },
-    Boolean,
-  );
-  expect([probed(a, true), probed(a, true), names.sort()]).toEqual([result, result, reached]);
+  const log = join(temporaryDirectory("probes"), "log");
+  const { code } = transformSync(withProbes(SOURCE, mutantsOf(SOURCE), log), { loader: "ts" });
+  const probed = new Function("invariant", `${code}; return größe`)(Boolean);
+  expect([probed(a, true), probed(a, true)]).toEqual([result, result]);
+  expect(readFileSync(log, "utf8").trim().split("\n").sort()).toEqual(reached);
 });
 
 it("each mutant of a real source compiles, and a sample has no mutant twice", () => {
