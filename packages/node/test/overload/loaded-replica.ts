@@ -55,6 +55,7 @@ export async function startLoadedReplica(members: number, keys: number): Promise
     return child;
   });
   await fill(ports[0]!, readFileSync(join(cwd, "cluster/admin.token"), "utf8").trim(), keys);
+  await awaitFlush(ports[0]!);
   const read = (file: string): string => {
     if (children.some(({ exitCode, signalCode }) => (exitCode ?? signalCode) !== null))
       throw new Error(`a member has ended:\n${log}`);
@@ -83,16 +84,28 @@ export async function startLoadedReplica(members: number, keys: number): Promise
   };
 }
 
-async function accountOf(ports: Ports): Promise<number> {
+/**
+ * Waits until the data is on disk. The first flush of a long value allocates the arena for all later flushes, whose 16 MiB belong to
+ * no client. So a measurement before the load must include it.
+ */
+async function awaitFlush(ports: Ports): Promise<void> {
+  const applied = await metricOf(ports, "applied_slot");
+  await waitUntil(async () => (await metricOf(ports, "flushed_slot")) >= applied, "a flush", START_MS);
+}
+
+const accountOf = (ports: Ports): Promise<number> => metricOf(ports, "client_memory_bytes");
+
+async function metricOf(ports: Ports, name: string): Promise<number> {
   const dial = new Dialer(ports);
-  let bytes = 0;
+  let value = 0;
   await repeatFailed(async () => {
     const socket = await dial.tls("http");
     socket.write(head("GET /metrics", "app", "Connection: close"));
-    bytes = Number(/^quorate_client_memory_bytes\S* (\d+)$/m.exec((await socket.toArray()).join(""))![1]);
+    const text = (await socket.toArray()).join("");
+    value = Number(new RegExp(`^quorate_${name}\\S* (\\d+)$`, "m").exec(text)![1]);
   });
   dial.close();
-  return bytes;
+  return value;
 }
 
 /** Creates the data and the users: `web` makes the loads, `app` is well-behaved, and `late` first signs in during a load. */
