@@ -1,6 +1,7 @@
 // Changes how Node.js reads and writes sockets. All code of the servers that depends on the internals of sockets is in this file.
 import { Socket } from "node:net";
 import { type Duplex, Readable } from "node:stream";
+import { TLSSocket } from "node:tls";
 
 interface Handle {
   /** Whether the stream wants input. */
@@ -125,6 +126,114 @@ export function stopReading(tcp: Socket): void {
 export function restartReading(tcp: Socket): void {
   const handle = (tcp as unknown as SocketInternals)._handle;
   if (handle?.reading === true) handle.readStart();
+}
+
+interface TlsHandle {
+  onhandshakestart(...words: unknown[]): void;
+  receive(bytes: Buffer): void;
+  setVerifyMode(requestsCertificate: boolean, rejectsUnauthorized: boolean): void;
+}
+
+interface HttpParser {
+  [callback: number]: () => void;
+  initialize(kind: number, resource: object): void;
+  consume(handle: Handle): void;
+  unconsume(): void;
+  getCurrentBuffer(): Buffer;
+  close(): void;
+}
+
+const { HTTPParser } = (process.getBuiltinModule("_http_common") ?? {}) as {
+  readonly HTTPParser?: { new (): HttpParser; readonly REQUEST: number; readonly kOnExecute: number };
+};
+
+/**
+ * Takes the reads of a TCP socket away from its TLS socket, until the result is called. The parser of HTTP is the only reader of
+ * Node.js that can be removed again, and it reports each read, even if it cannot parse it. A stream below TLS would have to stay, and
+ * would slow down each request. If a version of Node.js lacks that parser, TLS keeps the reads.
+ */
+function divertReads(tcp: Socket, listener: (bytes: Buffer) => void): () => void {
+  const handle = (tcp as unknown as SocketInternals)._handle;
+  if (HTTPParser === undefined || !handle) return ignore;
+  const parser = new HTTPParser();
+  parser.initialize(HTTPParser.REQUEST, {});
+  parser[HTTPParser.kOnExecute] = () => listener(parser.getCurrentBuffer());
+  parser.consume(handle);
+  const end = (): void => {
+    tcp.off("close", end);
+    parser.unconsume();
+    // The parser may still be running.
+    setImmediate(() => parser.close());
+  };
+  tcp.on("close", end);
+  return end;
+}
+
+export interface HandshakeLimits {
+  /** The most that a client may send until its handshake is complete. */
+  readonly bytesMax: number;
+  /** The most of that which may follow the hello of TLS 1.3. These bytes include the client's certificates. */
+  readonly afterHelloMax?: number;
+}
+
+const awaitingTls = new WeakMap<Socket, (socket: TLSSocket) => void>();
+let isWatchingTls = false;
+
+/** Calls `listener` when a TLS socket is made for `tcp`. A TLS server itself shows that socket only after the handshake. */
+function onTlsSocket(tcp: Socket, listener: (socket: TLSSocket) => void): void {
+  awaitingTls.set(tcp, listener);
+  if (isWatchingTls) return;
+  isWatchingTls = true;
+  const prototype = TLSSocket.prototype as unknown as { _init(this: TLSSocket, ...words: [Socket]): void };
+  const { _init } = prototype;
+  prototype._init = function (...words) {
+    _init.apply(this, words);
+    awaitingTls.get(words[0])?.(this);
+    awaitingTls.delete(words[0]);
+  };
+}
+
+/**
+ * Fails a handshake before OpenSSL works on bytes beyond the limits. Call it before the server's TLS socket is made. `onRead` is
+ * called before OpenSSL works on a read of the handshake, and also afterwards, except for the first read.
+ */
+export function limitHandshake(tcp: Socket, limits: HandshakeLimits, onRead: () => void): void {
+  onTlsSocket(tcp, (socket) => {
+    const tls = (socket as unknown as { _handle: TlsHandle })._handle;
+    const { onhandshakestart } = tls;
+    let [room, isComplete] = [limits.bytesMax, false];
+    const refuse = (): void => void socket.destroy(new Error("the handshake is too long; send fewer certificates"));
+    // The first secret marks the end of the hello.
+    const { afterHelloMax } = limits;
+    if (afterHelloMax !== undefined) socket.once("keylog", () => (room = Math.min(room, afterHelloMax)));
+    const receive = (bytes: Buffer): void => {
+      const allowed = bytes.subarray(0, room);
+      room -= allowed.length;
+      onRead();
+      tls.receive(allowed);
+      if (isComplete) tls.receive(bytes.subarray(allowed.length));
+      else if (allowed.length < bytes.length) refuse();
+      onRead();
+    };
+    // The first read is not diverted, because it sets the size of all later reads of the connection.
+    tls.onhandshakestart = (...words) => {
+      tls.onhandshakestart = onhandshakestart;
+      onhandshakestart.apply(tls, words);
+      onRead();
+      room -= tcp.bytesRead;
+      if (room < 0) {
+        // OpenSSL goes on with this read. In TLS 1.2, it can contain certificates, which are now an unexpected message.
+        tls.setVerifyMode(false, false);
+        refuse();
+        return;
+      }
+      const endDiversion = divertReads(tcp, receive);
+      socket.prependOnceListener("secure", () => {
+        isComplete = true;
+        endDiversion();
+      });
+    };
+  });
 }
 
 type Written = (error?: Error | null) => void;

@@ -155,12 +155,14 @@ describe("the account", () => {
 
   it("counts a long TLS handshake while it runs, and after it", async () => {
     const { address, gate, pair } = await openGate({ server: tlsServer() });
-    const ALPNProtocols = Array<string>(200).fill("x".repeat(200));
+    const ALPNProtocols = Array<string>(50).fill("x".repeat(200));
     await pair(connectTls({ ...address, ...TLS, ALPNProtocols }), "secureConnection");
-    expect(gate.tlsMemory.bytes).toBeGreaterThan(150_000);
+    expect(gate.tlsMemory.bytes).toBeGreaterThan(70_000);
     const { far } = await pair();
+    expect(gate.tlsMemory.bytes).toBeGreaterThan(300_000);
+    // A longer handshake would need more memory than that.
     far.write(`1603010006010200000303${`1603014000${"00".repeat(0x4000)}`.repeat(6)}`, "hex");
-    await waitUntil(() => gate.tlsMemory.bytes > 1_000_000);
+    await waitUntil(() => far.resume().destroyed && gate.tlsMemory.bytes < 100_000);
   });
 
   it("counts a request that arrives with the end of the TLS handshake only as a read", async () => {

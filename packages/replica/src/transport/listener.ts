@@ -29,6 +29,9 @@ export class TransportError extends Error {
   }
 }
 
+/** A peer sends one certificate with an Ed25519 key, so about 500 bytes follow its hello. */
+const HANDSHAKE_LIMITS = { bytesMax: 8 * 1024, afterHelloMax: 1024 };
+
 export interface ListenerOptions extends Pick<PeerHost, "cluster" | "identity" | "refusals" | "tuning"> {
   /** Returns the peer with this public key, in hex, if there is one. */
   peerOf(key: string): TlsPeer | undefined;
@@ -136,8 +139,8 @@ class PendingConnection {
       this.#refuse("abandoned", "the peer closed the connection");
       this.onGone();
     });
+    this.#reader = turns.add(raw, HANDSHAKE_LIMITS, () => "strangers");
     this.#socket = this.#identity.accept(raw);
-    this.#reader = turns.add(raw, () => "strangers");
     this.#socket.on("error", (error: NodeJS.ErrnoException) => {
       if (this.#wire === undefined) turns.noteFailedHandshake();
       this.#failed(error);

@@ -1,6 +1,7 @@
 // The work of TLS on the members' port. The clock jumps at each event of the replica, so these tests count events.
-import { TLSSocket } from "node:tls";
+import { connect as connectTls, TLSSocket } from "node:tls";
 import { atEnd, useSlowSteps, waitUntil } from "@quorate/test-kit";
+import { forgedChain } from "@quorate/test-kit/forged-chain";
 import { clientHello, EMPTY_WORK, takeOverTls } from "@quorate/test-kit/tls-records";
 import { expect, it, vi } from "vitest";
 import { makeCertificate } from "../../src/crypto/certificate.ts";
@@ -65,4 +66,11 @@ it("the slowest group for the key exchange is refused", async () => {
   const { port } = await openPort();
   (await rawTls(port, undefined, { ecdhCurve: "X25519" })).destroy();
   await expect(rawTls(port, undefined, { ecdhCurve: "ffdhe8192" })).rejects.toThrow(/handshake failure/i);
+});
+
+it("a chain of certificates fails the handshake", async () => {
+  const { connect, transport } = await openPort();
+  const socket = connectTls({ ...forgedChain(1), socket: await connect(), rejectUnauthorized: false });
+  await closed(socket.on("error", () => {}).resume());
+  expect(transport.facts().refused.tls).toBe(1);
 });

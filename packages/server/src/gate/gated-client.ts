@@ -15,6 +15,8 @@ import { SLICE_BYTES, SMALL_BYTES, type Turns, type WaitingInput } from "./turns
 
 /** The assumed memory for each byte of input that a parser has got, and that the server has neither answered nor counted. */
 const PARSED_BYTES = 32;
+/** This fits two hellos with post-quantum keys, and a chain of four certificates with RSA keys of 4,096 bits. */
+const HANDSHAKE_LIMITS = { bytesMax: 12 * 1024 };
 
 /**
  * Why the gate closes a connection:
@@ -191,7 +193,7 @@ export class GatedClient implements MemoryUser, WaitingInput {
   /** Begins to count the memory and the time of TLS. The handshake lasts until `intercept` is called. */
   beginHandshake(): void {
     this.#tls = new TlsBuffers(this, this.#tcp, this.#parts.tlsMemory);
-    this.#tlsReader = this.#parts.tlsTurns.add(this.#tcp, () => this.owner);
+    this.#tlsReader = this.#parts.tlsTurns.add(this.#tcp, HANDSHAKE_LIMITS, () => this.owner);
     this.#tls.beginHandshake();
   }
 

@@ -5,12 +5,10 @@ import type { TLSSocket } from "node:tls";
 import type { ClientMemory, MemoryUser } from "../client-memory.ts";
 import { sliceOutput } from "../socket-input.ts";
 
-/** The memory of an unfinished handshake. OpenSSL allocates it as soon as a client announces a long message. */
+/** The memory of an unfinished handshake. OpenSSL allocates half of it as soon as a client announces a long message. */
 const HANDSHAKE_BYTES = 256 * 1024;
 /** The memory that stays for each byte of a handshake, and the same if these bytes may be certificates. */
 const [HELLO_FACTOR, CERTIFICATES_FACTOR] = [3, 10];
-/** No event reports the input of a handshake. */
-const HANDSHAKE_CHECK_MS = 250;
 /** Clients that have not signed in lose connections first, until they hold this many times less than the largest user. */
 const STRANGERS_WEIGHT = 16;
 const CONNECTION_BYTES = 40 * 1024;
@@ -31,8 +29,7 @@ export class TlsBuffers implements MemoryUser {
   readonly #tcp: Socket;
   readonly #memory: ClientMemory;
   readonly #largest = { read: 0, write: 0 };
-  /** The timer that runs during the handshake. */
-  #handshake: NodeJS.Timeout | undefined;
+  #isInHandshake = true;
   #bytesRead = 0;
   /** The last read of the handshake can also contain requests. Until the next read, this has their size so far. */
   #early: { readonly factor: number; bytes: number } | undefined;
@@ -45,13 +42,11 @@ export class TlsBuffers implements MemoryUser {
   }
 
   beginHandshake(): void {
-    const count = (): void => this.#reserve(Math.max(HANDSHAKE_BYTES, CERTIFICATES_FACTOR * this.#tcp.bytesRead));
-    this.#handshake = setInterval(count, HANDSHAKE_CHECK_MS).unref();
-    count();
+    this.#reserve(HANDSHAKE_BYTES);
   }
 
   get weight(): number {
-    return this.#handshake !== undefined || this.#client.isStranger ? STRANGERS_WEIGHT : 1;
+    return this.#isInHandshake || this.#client.isStranger ? STRANGERS_WEIGHT : 1;
   }
 
   get owner(): string {
@@ -63,8 +58,7 @@ export class TlsBuffers implements MemoryUser {
   }
 
   endHandshake(socket: TLSSocket): void {
-    clearInterval(this.#handshake);
-    this.#handshake = undefined;
+    this.#isInHandshake = false;
     sliceOutput(socket, WRITE_BYTES, (bytes) => this.#grow("write", bytes));
     const hasAskedForCertificate = socket.authorized || Boolean(socket.authorizationError);
     this.#bytesRead = this.#tcp.bytesRead;
@@ -84,7 +78,6 @@ export class TlsBuffers implements MemoryUser {
   }
 
   release(): void {
-    clearInterval(this.#handshake);
     this.#reserve(0);
     this.#isReleased = true;
   }

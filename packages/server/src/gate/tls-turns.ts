@@ -3,7 +3,8 @@
 // OpenSSL works on each read of a socket before the gate sees any text. A read of 64 KiB can have thousands of key updates, empty
 // records, warnings, or records of one byte, and nothing can interrupt it. So the reads themselves take turns:
 //
-// - Only a few handshakes read in one turn. Their addresses take turns. This needs no event, and most steps of a handshake have none.
+// - Only a few handshakes read in one turn, and only until they have used up the time of one owner. Their addresses take turns.
+// - The length of a handshake is limited, because OpenSSL verifies each signature of a client's chain, even if it trusts none.
 // - After the handshake, each record yields an event, except for empty records and warnings, of which OpenSSL accepts only a few in
 //   a row. The time between these events counts for the owner of the connection. When an owner has used up its time, all its
 //   connections stop reading. They continue in the next turn, except for those that were served: these wait for the others.
@@ -11,11 +12,10 @@ import type { Socket } from "node:net";
 import { performance } from "node:perf_hooks";
 import { clearTimeout, setTimeout } from "node:timers";
 import type { TLSSocket } from "node:tls";
-import { restartReading, stopReading } from "../socket-input.ts";
+import { type HandshakeLimits, limitHandshake, restartReading, stopReading } from "../socket-input.ts";
 
 /** The time that the owners share in one turn, and the least that each of them gets. */
 const [TURN_MS, OWNER_MS] = [50, 5];
-/** It is small because one step can take 0.5 s: OpenSSL verifies each signature of a client's chain, even if it trusts none. */
 const HANDSHAKES_PER_TURN = 4;
 /** Older handshakes of an address have their own lane, so that a new client does not wait behind thousands of silent ones. */
 const NEW_MS = 1000;
@@ -63,6 +63,8 @@ const laneOf = ({ connectedAt, host }: Connection): string =>
 export class TlsTurns {
   readonly #handshakes = new Set<Connection>();
   readonly #readingHandshakes = new Set<Connection>();
+  /** The handshakes that have read in this turn. */
+  readonly #servedHandshakes = new Set<Connection>();
   /** The handshakes that do not read, by lane, in the order of their turns. */
   readonly #waitingHandshakes = new Map<string, Set<Connection>>();
   readonly #established = new Set<Connection>();
@@ -81,8 +83,8 @@ export class TlsTurns {
   #turnsWithoutChange = 0;
   #silence: NodeJS.Timeout | undefined;
 
-  /** Adds a connection whose handshake begins. `owner` names the connections that share their time afterwards. */
-  add(tcp: Socket, owner: () => string): TlsReader {
+  /** Adds a connection before its TLS socket is made. `owner` names the connections that share their time after the handshake. */
+  add(tcp: Socket, limits: HandshakeLimits, owner: () => string): TlsReader {
     const connection = { tcp, host: tcp.remoteAddress ?? "", connectedAt: performance.now(), lane: "", owner };
     let bytesBefore = 0;
     const leave = (): void => {
@@ -91,10 +93,14 @@ export class TlsTurns {
       if (this.#stopped.delete(connection)) restartReading(tcp);
     };
     tcp.once("close", leave);
+    limitHandshake(tcp, limits, () => {
+      this.#servedHandshakes.add(connection);
+      this.#charge(HANDSHAKES);
+    });
     this.#handshakes.add(connection);
     this.#turnsWithoutChange = 0;
-    if (this.#readingHandshakes.size < HANDSHAKES_PER_TURN && this.#waitingHandshakes.size === 0)
-      this.#readingHandshakes.add(connection);
+    const hasRoom = this.#readingHandshakes.size < HANDSHAKES_PER_TURN && !this.#exhausted.has(HANDSHAKES);
+    if (hasRoom && this.#waitingHandshakes.size === 0) this.#readingHandshakes.add(connection);
     else {
       this.#postponeHandshake(connection);
       this.#scheduleEnd();
@@ -142,7 +148,7 @@ export class TlsTurns {
     if (usedMs <= Math.max(OWNER_MS, TURN_MS / this.#usedMs.size)) return false;
     if (this.#exhausted.has(owner)) return true;
     this.#exhausted.add(owner);
-    if (owner === HANDSHAKES) this.#postponeHandshakes();
+    if (owner === HANDSHAKES) for (const { tcp } of this.#readingHandshakes) stopReading(tcp);
     else for (const connection of this.#connectionsOf(owner)) this.#stop(connection);
     return true;
   }
@@ -172,9 +178,13 @@ export class TlsTurns {
     stopReading(connection.tcp);
   }
 
-  #postponeHandshakes(): void {
-    for (const connection of this.#readingHandshakes) this.#postponeHandshake(connection);
-    this.#readingHandshakes.clear();
+  /** Lets the handshakes read that have lost their turn to slow ones, and returns whether there are any. */
+  #resumeHandshakes(): boolean {
+    for (const connection of this.#readingHandshakes) {
+      if (!this.#servedHandshakes.has(connection)) restartReading(connection.tcp);
+      else if (this.#readingHandshakes.delete(connection)) this.#postponeHandshake(connection);
+    }
+    return this.#readingHandshakes.size > 0;
   }
 
   #removeHandshake(connection: Connection): void {
@@ -202,15 +212,18 @@ export class TlsTurns {
       this.#stopped.delete(connection);
       restartReading(connection.tcp);
     }
+    const hasResumed = this.#exhausted.has(HANDSHAKES) && this.#resumeHandshakes();
+    if (this.#servedHandshakes.size > 0) this.#servedHandshakes.clear();
     if (this.#usedMs.size > 0) this.#usedMs.clear();
     if (this.#exhausted.size > 0) this.#exhausted.clear();
     this.#byOwner = this.#lastEventAt = undefined;
-    if (this.#waitingHandshakes.size > 0) this.#rotateHandshakes();
-    if (this.#served.size > 0) this.#scheduleEnd();
+    if (!hasResumed && this.#waitingHandshakes.size > 0) this.#rotateHandshakes();
+    if (hasResumed || this.#served.size > 0) this.#scheduleEnd();
   }
 
   #rotateHandshakes(): void {
-    this.#postponeHandshakes();
+    for (const connection of this.#readingHandshakes) this.#postponeHandshake(connection);
+    this.#readingHandshakes.clear();
     // The loop also reaches the lanes that it moves to the end.
     for (const [lane, waiting] of this.#waitingHandshakes) {
       if (this.#readingHandshakes.size === HANDSHAKES_PER_TURN) break;
