@@ -13,8 +13,8 @@ const [CLIENTS, RECORDS] = [20, 200];
 async function openTlsGate(hasUsers = true) {
   const server = tlsServer();
   const opened = await openGate({ server, hasUsers, bytesMax: Infinity });
-  async function takeOver() {
-    const tcp = connect(opened.address);
+  async function takeOver(localAddress = "127.0.0.1") {
+    const tcp = connect({ ...opened.address, localAddress, noDelay: true });
     const [records, pair] = await Promise.all([takeOverTls(tcp, TLS), opened.pair(tcp, "secureConnection")]);
     return { ...pair, records };
   }
@@ -127,4 +127,36 @@ it("a server refuses the slowest group for the key exchange", async () => {
   };
   for (const group of ["X25519", "P-256", "P-384"]) await handshake(group);
   await expect(handshake("ffdhe8192")).rejects.toThrow(/handshake failure/i);
+});
+
+/** Returns how many of 40 floods of strangers are served before the second message of another stranger. */
+async function floodsBeforeMessage(localAddress: string, { isFirst }: { isFirst: boolean }): Promise<number> {
+  const { takeOver } = await openTlsGate();
+  const floods = [];
+  const first = isFirst ? await takeOver() : undefined;
+  for (let at = 0; at < 40; at++) floods.push(await takeOver(localAddress));
+  const { far, near, records } = first ?? (await takeOver());
+  const [steps, served] = [useSlowSteps(10), new Set()];
+  for (const flood of floods) {
+    const { push } = flood.near.resume();
+    flood.near.push = (chunk) => {
+      steps.step();
+      served.add(flood);
+      return push.call(flood.near, chunk);
+    };
+  }
+  const send = (): Promise<unknown> => Promise.all([once(near, "data"), far.write(records.text(Buffer.of(1)))]);
+  const early = isFirst ? send() : undefined;
+  for (const flood of floods) flood.far.write(EMPTY_WORK["records of one byte"]!(flood.records, 20));
+  await (early ?? send());
+  await send();
+  return served.size;
+}
+
+it("a stranger that has sent a short message does not wait for all floods of its address", async () => {
+  expect(await floodsBeforeMessage("127.0.0.1", { isFirst: true })).toBeLessThan(10);
+});
+
+it.runIf(process.platform === "linux")("a stranger does not wait for all floods of another address", async () => {
+  expect(await floodsBeforeMessage("127.0.0.2", { isFirst: false })).toBeLessThan(10);
 });

@@ -7,7 +7,8 @@
 // - The length of a handshake is limited, because OpenSSL verifies each signature of a client's chain, even if it trusts none.
 // - After the handshake, each record yields an event, except for empty records and warnings, of which OpenSSL accepts only a few in
 //   a row. The time between these events counts for the owner of the connection. When an owner has used up its time, all its
-//   connections stop reading. They continue in the next turn, except for those that were served: these wait for the others.
+//   connections stop reading. They continue in the next turn, except for those at the address that has used up the time: these wait
+//   for the owner's other addresses. Within an address, the connections that were served wait for the others.
 import type { Socket } from "node:net";
 import { performance } from "node:perf_hooks";
 import { clearTimeout, setTimeout } from "node:timers";
@@ -23,6 +24,8 @@ const NEW_MS = 1000;
 const SILENCE_MS = 1;
 /** The most that a record adds to its text, without optional padding. */
 const RECORD_BYTES = 96;
+/** A connection counts as served only after more events than this, so that a sign-in in a few messages waits for no whole round. */
+const FEW_EVENTS = 16;
 /** The key updates that a connection may make at once, and the time after which it may make one more. */
 const [KEY_UPDATES_MAX, KEY_UPDATE_MS] = [16, 1000];
 
@@ -54,6 +57,8 @@ interface Connection {
   readonly connectedAt: number;
   /** The lane in which the handshake has last waited. */
   lane: string;
+  /** The number of its events while it is in `#served`. */
+  events: number;
   owner(): string;
 }
 
@@ -75,6 +80,8 @@ export class TlsTurns {
   readonly #usedMs = new Map<string, number>();
   /** The owners that have used up their time in this turn. */
   readonly #exhausted = new Set<string>();
+  /** For each owner, the addresses that have used up its time, until a turn in which none does. All strangers are one owner. */
+  readonly #servedHosts = new Map<string, Set<string>>();
   /** The established connections by owner. It is made at most once in a turn. */
   #byOwner: Map<string, Connection[]> | undefined;
   #lastEventAt: number | undefined;
@@ -85,7 +92,14 @@ export class TlsTurns {
 
   /** Adds a connection before its TLS socket is made. `owner` names the connections that share their time after the handshake. */
   add(tcp: Socket, limits: HandshakeLimits, owner: () => string): TlsReader {
-    const connection = { tcp, host: tcp.remoteAddress ?? "", connectedAt: performance.now(), lane: "", owner };
+    const connection = {
+      tcp,
+      host: tcp.remoteAddress ?? "",
+      connectedAt: performance.now(),
+      lane: "",
+      events: 0,
+      owner,
+    };
     let bytesBefore = 0;
     const leave = (): void => {
       this.#removeHandshake(connection);
@@ -112,6 +126,7 @@ export class TlsTurns {
         this.#removeHandshake(connection);
         this.#established.add(connection);
         restartReading(tcp);
+        if (this.#isHostServed(connection)) this.#stop(connection);
         // The rest of this read counts for the handshakes, because the next handshake can be followed by the same.
         this.#served.set(connection, HANDSHAKES);
         this.#noteWork(connection);
@@ -134,8 +149,15 @@ export class TlsTurns {
     // A connection that closes during a read keeps its owner for the rest of that read.
     const owner = this.#served.get(connection) ?? connection.owner();
     this.#served.set(connection, owner);
+    connection.events++;
+    if (!this.#charge(owner)) return;
     // The socket would otherwise go on with up to 31 further reads.
-    if (this.#charge(owner)) this.#stop(connection);
+    this.#stop(connection);
+    this.#servedHosts.set(owner, (this.#servedHosts.get(owner) ?? new Set()).add(connection.host));
+  }
+
+  #isHostServed(connection: Connection): boolean {
+    return this.#servedHosts.size > 0 && this.#servedHosts.get(connection.owner())?.has(connection.host) === true;
   }
 
   /** Counts the time since the last event for an owner, and returns whether the owner has used up its time. */
@@ -205,10 +227,14 @@ export class TlsTurns {
   #endTurn(): void {
     this.#isEndScheduled = false;
     // A client that has just connected does not wait for the other handshakes.
-    for (const [connection, owner] of this.#served)
-      if (owner === HANDSHAKES || !this.#exhausted.has(owner)) this.#served.delete(connection);
+    for (const [connection, owner] of this.#served) {
+      if (owner !== HANDSHAKES && (this.#exhausted.has(owner) || this.#isHostServed(connection))) continue;
+      this.#served.delete(connection);
+      connection.events = 0;
+    }
+    for (const owner of this.#servedHosts.keys()) if (!this.#exhausted.has(owner)) this.#servedHosts.delete(owner);
     for (const connection of this.#stopped) {
-      if (this.#served.has(connection)) continue;
+      if (connection.events > FEW_EVENTS || this.#isHostServed(connection)) continue;
       this.#stopped.delete(connection);
       restartReading(connection.tcp);
     }
@@ -218,7 +244,7 @@ export class TlsTurns {
     if (this.#exhausted.size > 0) this.#exhausted.clear();
     this.#byOwner = this.#lastEventAt = undefined;
     if (!hasResumed && this.#waitingHandshakes.size > 0) this.#rotateHandshakes();
-    if (hasResumed || this.#served.size > 0) this.#scheduleEnd();
+    if (hasResumed || this.#served.size > 0 || this.#servedHosts.size > 0) this.#scheduleEnd();
   }
 
   #rotateHandshakes(): void {
