@@ -3,7 +3,7 @@
 // OpenSSL works on each read of a socket before the gate sees any text. A read of 64 KiB can have thousands of key updates, empty
 // records, warnings, or records of one byte, and nothing can interrupt it. So the reads themselves take turns:
 //
-// - Only a few handshakes read in one turn, and only until they have used up the time of one owner. Their addresses take turns.
+// - Only a few handshakes read in one turn, and only until they have used up the time of a turn. Their addresses take turns.
 // - The length of a handshake is limited, because OpenSSL verifies each signature of a client's chain, even if it trusts none.
 // - After the handshake, each record yields an event, except for empty records and warnings, of which OpenSSL accepts only a few in
 //   a row. The time between these events counts for the owner of the connection. When an owner has used up its time, all its
@@ -11,6 +11,7 @@
 //   for the owner's other addresses. Within an address, the connections that were served wait for the others.
 import type { Socket } from "node:net";
 import { performance } from "node:perf_hooks";
+import { cpuUsage } from "node:process";
 import { clearTimeout, setTimeout } from "node:timers";
 import type { TLSSocket } from "node:tls";
 import { type HandshakeLimits, limitHandshake, restartReading, stopReading } from "../socket-input.ts";
@@ -85,6 +86,8 @@ export class TlsTurns {
   /** The established connections by owner. It is made at most once in a turn. */
   #byOwner: Map<string, Connection[]> | undefined;
   #lastEventAt: number | undefined;
+  /** The CPU time of the process at the first read of a handshake in this turn. */
+  #handshakesStart: NodeJS.CpuUsage | undefined;
   #isEndScheduled = false;
   /** The number of turns that all handshakes together have had since one of them has begun or ended. */
   #turnsWithoutChange = 0;
@@ -107,10 +110,7 @@ export class TlsTurns {
       if (this.#stopped.delete(connection)) restartReading(tcp);
     };
     tcp.once("close", leave);
-    limitHandshake(tcp, limits, () => {
-      this.#servedHandshakes.add(connection);
-      this.#charge(HANDSHAKES);
-    });
+    limitHandshake(tcp, limits, () => this.#noteHandshakeRead(connection));
     this.#handshakes.add(connection);
     this.#turnsWithoutChange = 0;
     const hasRoom = this.#readingHandshakes.size < HANDSHAKES_PER_TURN && !this.#exhausted.has(HANDSHAKES);
@@ -145,6 +145,15 @@ export class TlsTurns {
     this.#charge(HANDSHAKES);
   }
 
+  /** This measures CPU time. Otherwise a busy machine would serve handshakes more slowly than it accepts them. */
+  #noteHandshakeRead(connection: Connection): void {
+    if (this.#servedHandshakes.size === 0) this.#handshakesStart = cpuUsage();
+    this.#servedHandshakes.add(connection);
+    this.#scheduleEnd();
+    const { system, user } = cpuUsage(this.#handshakesStart);
+    if (system + user > 1000 * TURN_MS) this.#exhaust(HANDSHAKES);
+  }
+
   #noteWork(connection: Connection): void {
     // A connection that closes during a read keeps its owner for the rest of that read.
     const owner = this.#served.get(connection) ?? connection.owner();
@@ -167,12 +176,16 @@ export class TlsTurns {
     this.#usedMs.set(owner, usedMs);
     this.#lastEventAt = now;
     this.#scheduleEnd();
-    if (usedMs <= Math.max(OWNER_MS, TURN_MS / this.#usedMs.size)) return false;
-    if (this.#exhausted.has(owner)) return true;
+    if (usedMs <= (owner === HANDSHAKES ? TURN_MS : Math.max(OWNER_MS, TURN_MS / this.#usedMs.size))) return false;
+    this.#exhaust(owner);
+    return true;
+  }
+
+  #exhaust(owner: string): void {
+    if (this.#exhausted.has(owner)) return;
     this.#exhausted.add(owner);
     if (owner === HANDSHAKES) for (const { tcp } of this.#readingHandshakes) stopReading(tcp);
     else for (const connection of this.#connectionsOf(owner)) this.#stop(connection);
-    return true;
   }
 
   #connectionsOf(owner: string): readonly Connection[] {
@@ -200,13 +213,14 @@ export class TlsTurns {
     stopReading(connection.tcp);
   }
 
-  /** Lets the handshakes read that have lost their turn to slow ones, and returns whether there are any. */
-  #resumeHandshakes(): boolean {
+  /** Postpones the reading handshakes, except for those that have lost their turn to slow ones. */
+  #endTurnOfHandshakes(): void {
+    const wasCutShort = this.#exhausted.has(HANDSHAKES);
+    if (!wasCutShort && this.#waitingHandshakes.size === 0) return;
     for (const connection of this.#readingHandshakes) {
-      if (!this.#servedHandshakes.has(connection)) restartReading(connection.tcp);
+      if (wasCutShort && !this.#servedHandshakes.has(connection)) restartReading(connection.tcp);
       else if (this.#readingHandshakes.delete(connection)) this.#postponeHandshake(connection);
     }
-    return this.#readingHandshakes.size > 0;
   }
 
   #removeHandshake(connection: Connection): void {
@@ -238,18 +252,16 @@ export class TlsTurns {
       this.#stopped.delete(connection);
       restartReading(connection.tcp);
     }
-    const hasResumed = this.#exhausted.has(HANDSHAKES) && this.#resumeHandshakes();
+    this.#endTurnOfHandshakes();
     if (this.#servedHandshakes.size > 0) this.#servedHandshakes.clear();
     if (this.#usedMs.size > 0) this.#usedMs.clear();
     if (this.#exhausted.size > 0) this.#exhausted.clear();
     this.#byOwner = this.#lastEventAt = undefined;
-    if (!hasResumed && this.#waitingHandshakes.size > 0) this.#rotateHandshakes();
-    if (hasResumed || this.#served.size > 0 || this.#servedHosts.size > 0) this.#scheduleEnd();
+    if (this.#waitingHandshakes.size > 0) this.#rotateHandshakes();
+    if (this.#served.size > 0 || this.#servedHosts.size > 0) this.#scheduleEnd();
   }
 
   #rotateHandshakes(): void {
-    for (const connection of this.#readingHandshakes) this.#postponeHandshake(connection);
-    this.#readingHandshakes.clear();
     // The loop also reaches the lanes that it moves to the end.
     for (const [lane, waiting] of this.#waitingHandshakes) {
       if (this.#readingHandshakes.size === HANDSHAKES_PER_TURN) break;
