@@ -3,19 +3,21 @@
 // OpenSSL works on each read of a socket before the gate sees any text. A read of 64 KiB can have thousands of key updates, empty
 // records, warnings, or records of one byte, and nothing can interrupt it. So the reads themselves take turns:
 //
-// - Only a few handshakes read in one turn. Their addresses take turns. This needs no event, and most steps of a handshake have none.
+// - Only a few handshakes read in one turn, and only until they have used up the time of a turn. Their addresses take turns.
+// - The length of a handshake is limited, because OpenSSL verifies each signature of a client's chain, even if it trusts none.
 // - After the handshake, each record yields an event, except for empty records and warnings, of which OpenSSL accepts only a few in
 //   a row. The time between these events counts for the owner of the connection. When an owner has used up its time, all its
-//   connections stop reading. They continue in the next turn, except for those that were served: these wait for the others.
+//   connections stop reading. They continue in the next turn, except for those at the address that has used up the time: these wait
+//   for the owner's other addresses. Within an address, the connections that were served wait for the others.
 import type { Socket } from "node:net";
 import { performance } from "node:perf_hooks";
+import { cpuUsage } from "node:process";
 import { clearTimeout, setTimeout } from "node:timers";
 import type { TLSSocket } from "node:tls";
-import { restartReading, stopReading } from "../socket-input.ts";
+import { type HandshakeLimits, limitHandshake, restartReading, stopReading } from "../socket-input.ts";
 
 /** The time that the owners share in one turn, and the least that each of them gets. */
 const [TURN_MS, OWNER_MS] = [50, 5];
-/** It is small because one step can take 0.5 s: OpenSSL verifies each signature of a client's chain, even if it trusts none. */
 const HANDSHAKES_PER_TURN = 4;
 /** Older handshakes of an address have their own lane, so that a new client does not wait behind thousands of silent ones. */
 const NEW_MS = 1000;
@@ -23,6 +25,8 @@ const NEW_MS = 1000;
 const SILENCE_MS = 1;
 /** The most that a record adds to its text, without optional padding. */
 const RECORD_BYTES = 96;
+/** A connection counts as served only after more events than this, so that a sign-in in a few messages waits for no whole round. */
+const FEW_EVENTS = 16;
 /** The key updates that a connection may make at once, and the time after which it may make one more. */
 const [KEY_UPDATES_MAX, KEY_UPDATE_MS] = [16, 1000];
 
@@ -54,6 +58,8 @@ interface Connection {
   readonly connectedAt: number;
   /** The lane in which the handshake has last waited. */
   lane: string;
+  /** The number of its events while it is in `#served`. */
+  events: number;
   owner(): string;
 }
 
@@ -63,6 +69,8 @@ const laneOf = ({ connectedAt, host }: Connection): string =>
 export class TlsTurns {
   readonly #handshakes = new Set<Connection>();
   readonly #readingHandshakes = new Set<Connection>();
+  /** The handshakes that have read in this turn. */
+  readonly #servedHandshakes = new Set<Connection>();
   /** The handshakes that do not read, by lane, in the order of their turns. */
   readonly #waitingHandshakes = new Map<string, Set<Connection>>();
   readonly #established = new Set<Connection>();
@@ -73,17 +81,28 @@ export class TlsTurns {
   readonly #usedMs = new Map<string, number>();
   /** The owners that have used up their time in this turn. */
   readonly #exhausted = new Set<string>();
+  /** For each owner, the addresses that have used up its time, until a turn in which none does. All strangers are one owner. */
+  readonly #servedHosts = new Map<string, Set<string>>();
   /** The established connections by owner. It is made at most once in a turn. */
   #byOwner: Map<string, Connection[]> | undefined;
   #lastEventAt: number | undefined;
+  /** The CPU time of the process at the first read of a handshake in this turn. */
+  #handshakesStart: NodeJS.CpuUsage | undefined;
   #isEndScheduled = false;
   /** The number of turns that all handshakes together have had since one of them has begun or ended. */
   #turnsWithoutChange = 0;
   #silence: NodeJS.Timeout | undefined;
 
-  /** Adds a connection whose handshake begins. `owner` names the connections that share their time afterwards. */
-  add(tcp: Socket, owner: () => string): TlsReader {
-    const connection = { tcp, host: tcp.remoteAddress ?? "", connectedAt: performance.now(), lane: "", owner };
+  /** Adds a connection before its TLS socket is made. `owner` names the connections that share their time after the handshake. */
+  add(tcp: Socket, limits: HandshakeLimits, owner: () => string): TlsReader {
+    const connection = {
+      tcp,
+      host: tcp.remoteAddress ?? "",
+      connectedAt: performance.now(),
+      lane: "",
+      events: 0,
+      owner,
+    };
     let bytesBefore = 0;
     const leave = (): void => {
       this.#removeHandshake(connection);
@@ -91,10 +110,11 @@ export class TlsTurns {
       if (this.#stopped.delete(connection)) restartReading(tcp);
     };
     tcp.once("close", leave);
+    limitHandshake(tcp, limits, () => this.#noteHandshakeRead(connection));
     this.#handshakes.add(connection);
     this.#turnsWithoutChange = 0;
-    if (this.#readingHandshakes.size < HANDSHAKES_PER_TURN && this.#waitingHandshakes.size === 0)
-      this.#readingHandshakes.add(connection);
+    const hasRoom = this.#readingHandshakes.size < HANDSHAKES_PER_TURN && !this.#exhausted.has(HANDSHAKES);
+    if (hasRoom && this.#waitingHandshakes.size === 0) this.#readingHandshakes.add(connection);
     else {
       this.#postponeHandshake(connection);
       this.#scheduleEnd();
@@ -106,6 +126,7 @@ export class TlsTurns {
         this.#removeHandshake(connection);
         this.#established.add(connection);
         restartReading(tcp);
+        if (this.#isHostServed(connection)) this.#stop(connection);
         // The rest of this read counts for the handshakes, because the next handshake can be followed by the same.
         this.#served.set(connection, HANDSHAKES);
         this.#noteWork(connection);
@@ -124,12 +145,28 @@ export class TlsTurns {
     this.#charge(HANDSHAKES);
   }
 
+  /** This measures CPU time. Otherwise a busy machine would serve handshakes more slowly than it accepts them. */
+  #noteHandshakeRead(connection: Connection): void {
+    if (this.#servedHandshakes.size === 0) this.#handshakesStart = cpuUsage();
+    this.#servedHandshakes.add(connection);
+    this.#scheduleEnd();
+    const { system, user } = cpuUsage(this.#handshakesStart);
+    if (system + user > 1000 * TURN_MS) this.#exhaust(HANDSHAKES);
+  }
+
   #noteWork(connection: Connection): void {
     // A connection that closes during a read keeps its owner for the rest of that read.
     const owner = this.#served.get(connection) ?? connection.owner();
     this.#served.set(connection, owner);
+    connection.events++;
+    if (!this.#charge(owner)) return;
     // The socket would otherwise go on with up to 31 further reads.
-    if (this.#charge(owner)) this.#stop(connection);
+    this.#stop(connection);
+    this.#servedHosts.set(owner, (this.#servedHosts.get(owner) ?? new Set()).add(connection.host));
+  }
+
+  #isHostServed(connection: Connection): boolean {
+    return this.#servedHosts.size > 0 && this.#servedHosts.get(connection.owner())?.has(connection.host) === true;
   }
 
   /** Counts the time since the last event for an owner, and returns whether the owner has used up its time. */
@@ -139,12 +176,16 @@ export class TlsTurns {
     this.#usedMs.set(owner, usedMs);
     this.#lastEventAt = now;
     this.#scheduleEnd();
-    if (usedMs <= Math.max(OWNER_MS, TURN_MS / this.#usedMs.size)) return false;
-    if (this.#exhausted.has(owner)) return true;
-    this.#exhausted.add(owner);
-    if (owner === HANDSHAKES) this.#postponeHandshakes();
-    else for (const connection of this.#connectionsOf(owner)) this.#stop(connection);
+    if (usedMs <= (owner === HANDSHAKES ? TURN_MS : Math.max(OWNER_MS, TURN_MS / this.#usedMs.size))) return false;
+    this.#exhaust(owner);
     return true;
+  }
+
+  #exhaust(owner: string): void {
+    if (this.#exhausted.has(owner)) return;
+    this.#exhausted.add(owner);
+    if (owner === HANDSHAKES) for (const { tcp } of this.#readingHandshakes) stopReading(tcp);
+    else for (const connection of this.#connectionsOf(owner)) this.#stop(connection);
   }
 
   #connectionsOf(owner: string): readonly Connection[] {
@@ -172,9 +213,14 @@ export class TlsTurns {
     stopReading(connection.tcp);
   }
 
-  #postponeHandshakes(): void {
-    for (const connection of this.#readingHandshakes) this.#postponeHandshake(connection);
-    this.#readingHandshakes.clear();
+  /** Postpones the reading handshakes, except for those that have lost their turn to slow ones. */
+  #endTurnOfHandshakes(): void {
+    const wasCutShort = this.#exhausted.has(HANDSHAKES);
+    if (!wasCutShort && this.#waitingHandshakes.size === 0) return;
+    for (const connection of this.#readingHandshakes) {
+      if (wasCutShort && !this.#servedHandshakes.has(connection)) restartReading(connection.tcp);
+      else if (this.#readingHandshakes.delete(connection)) this.#postponeHandshake(connection);
+    }
   }
 
   #removeHandshake(connection: Connection): void {
@@ -195,22 +241,27 @@ export class TlsTurns {
   #endTurn(): void {
     this.#isEndScheduled = false;
     // A client that has just connected does not wait for the other handshakes.
-    for (const [connection, owner] of this.#served)
-      if (owner === HANDSHAKES || !this.#exhausted.has(owner)) this.#served.delete(connection);
+    for (const [connection, owner] of this.#served) {
+      if (owner !== HANDSHAKES && (this.#exhausted.has(owner) || this.#isHostServed(connection))) continue;
+      this.#served.delete(connection);
+      connection.events = 0;
+    }
+    for (const owner of this.#servedHosts.keys()) if (!this.#exhausted.has(owner)) this.#servedHosts.delete(owner);
     for (const connection of this.#stopped) {
-      if (this.#served.has(connection)) continue;
+      if (connection.events > FEW_EVENTS || this.#isHostServed(connection)) continue;
       this.#stopped.delete(connection);
       restartReading(connection.tcp);
     }
+    this.#endTurnOfHandshakes();
+    if (this.#servedHandshakes.size > 0) this.#servedHandshakes.clear();
     if (this.#usedMs.size > 0) this.#usedMs.clear();
     if (this.#exhausted.size > 0) this.#exhausted.clear();
     this.#byOwner = this.#lastEventAt = undefined;
     if (this.#waitingHandshakes.size > 0) this.#rotateHandshakes();
-    if (this.#served.size > 0) this.#scheduleEnd();
+    if (this.#served.size > 0 || this.#servedHosts.size > 0) this.#scheduleEnd();
   }
 
   #rotateHandshakes(): void {
-    this.#postponeHandshakes();
     // The loop also reaches the lanes that it moves to the end.
     for (const [lane, waiting] of this.#waitingHandshakes) {
       if (this.#readingHandshakes.size === HANDSHAKES_PER_TURN) break;
