@@ -1,6 +1,6 @@
 // A client's requests pass links that break, to a model of a cluster. Old links go on running what they have got, the proxy gives
 // requests up, and the cluster refuses and ends sessions. Each reply must agree with the writes that the cluster has applied.
-import { bytesOf } from "@quorate/machine";
+import { byteString, bytesOf } from "@quorate/machine";
 import { scaled } from "@quorate/test-kit";
 import fc from "fast-check";
 import { expect, it } from "vitest";
@@ -9,8 +9,9 @@ import type { Cluster } from "./cluster.ts";
 import { Requests } from "./requests.ts";
 
 const LIMITS = { blameMs: 0, checkMs: 10, sessionIdleMs: 30 };
-const traitsOf = ([first]: Uint8Array): number =>
-  TRAIT.mayFail | (first === bytesOf("W")[0] ? TRAIT.writes : TRAIT.reads);
+/** The commands of the model: a write, a read, and a read that must run alone. */
+const TRAITS: Readonly<Record<string, number>> = { W: TRAIT.writes, R: TRAIT.reads, A: TRAIT.reads | TRAIT.isAlone };
+const traitsOf = (name: Uint8Array): number => TRAIT.mayFail | TRAITS[byteString(name)]!;
 
 interface Session {
   generation: number;
@@ -30,6 +31,7 @@ class ModelCluster {
 class ModelLink {
   readonly input: string[][] = [];
   readonly frames: Frame[] = [];
+  readonly unanswered: string[] = [];
   readonly #cluster: ModelCluster;
   #session: { readonly id: string; readonly generation: number } | undefined;
   #isRefused = false;
@@ -40,8 +42,12 @@ class ModelLink {
   }
 
   receive(output: string): void {
-    for (const command of output.split("*").slice(1))
-      this.input.push(command.split("\r\n").filter((_, at) => at > 0 && at % 2 === 0));
+    for (const command of output.split("*").slice(1)) {
+      const words = command.split("\r\n").filter((_, at) => at > 0 && at % 2 === 0);
+      this.input.push(words);
+      if (words[0] !== "PROXY") this.unanswered.push(words[0]!);
+    }
+    if (this.unanswered.includes("A")) expect(this.unanswered).toEqual(["A"]);
     const attaching = this.input.filter(([, instruction]) => instruction === "ATTACH");
     expect(attaching.length + this.frames.filter(({ kind }) => kind === "attached").length).toBeLessThan(2);
   }
@@ -122,6 +128,7 @@ class Run {
     else if (frame?.kind === "attached" && !this.requests.attached(frame.text)) this.giveUp();
     else if (frame?.kind === "reply") {
       this.replies.push({ text: frame.text, logLength: this.cluster.log.length });
+      this.link.unanswered.shift();
       this.requests.answered(frame.text.length);
     }
   }
@@ -139,6 +146,15 @@ class Run {
     if (errors.includes("INDETERMINATE")) expect(this.requests.openSession).toBeDefined();
   }
 
+  /** The replica closes a new link before it has a session. The proxy must then still end the attempts of earlier links. */
+  closeOnPurpose(): void {
+    this.switch();
+    const { openSession } = this.requests;
+    this.requests.noteClosedOnPurpose();
+    expect(this.requests.openSession).toEqual(openSession);
+    this.isClosed = true;
+  }
+
   /** Runs the current link until it has nothing more to do. */
   settle(): void {
     for (let turns = 0; turns < 1000 && !this.isClosed; turns++) {
@@ -152,7 +168,14 @@ class Run {
 
 const ACTIONS: Readonly<Record<string, (run: Run, number: number) => unknown>> = {
   write: (run) => run.add("W"),
-  read: (run) => run.add("R"),
+  read: (run, number) => run.add(number < 4 ? "A" : "R"),
+  close: (run, number) => number === 0 && run.closeOnPurpose(),
+  loseReplies(run, number) {
+    for (const name of number % 2 === 0 ? "RW" : "WRW") run.add(name);
+    run.link.receive(run.requests.takeOutput());
+    while (run.link.input.length > 0) run.link.runNext();
+    run.switch();
+  },
   run: ({ link }, number) => [1, 2, 3].slice(number % 3).map(() => link.runNext()),
   deliver: (run) => run.deliver(),
   settle: (run) => run.settle(),
