@@ -203,6 +203,8 @@ export function limitHandshake(tcp: Socket, limits: HandshakeLimits, onRead: () 
     const { onhandshakestart } = tls;
     let [room, isComplete] = [limits.bytesMax, false];
     const refuse = (): void => void socket.destroy(new Error("the handshake is too long; send fewer certificates"));
+    // OpenSSL finishes a read even if its socket is destroyed. In TLS 1.2, certificates can follow a hello in the same read.
+    const forbidCertificates = (): void => tls.setVerifyMode(false, false);
     // The first secret marks the end of the hello.
     const { afterHelloMax } = limits;
     if (afterHelloMax !== undefined) socket.once("keylog", () => (room = Math.min(room, afterHelloMax)));
@@ -222,14 +224,15 @@ export function limitHandshake(tcp: Socket, limits: HandshakeLimits, onRead: () 
       onRead();
       room -= tcp.bytesRead;
       if (room < 0) {
-        // OpenSSL goes on with this read. In TLS 1.2, it can contain certificates, which are now an unexpected message.
-        tls.setVerifyMode(false, false);
+        forbidCertificates();
         refuse();
         return;
       }
       const endDiversion = divertReads(tcp, receive);
       socket.prependOnceListener("secure", () => {
         isComplete = true;
+        // A renegotiation is outside of the limits.
+        forbidCertificates();
         endDiversion();
       });
     };

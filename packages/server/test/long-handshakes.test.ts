@@ -7,7 +7,7 @@ import { type ConnectionOptions, connect as connectTls, createServer, TLSSocket 
 import { atEnd, useSlowSteps, waitUntil } from "@quorate/test-kit";
 import { forgedChain } from "@quorate/test-kit/forged-chain";
 import { clientHello } from "@quorate/test-kit/tls-records";
-import { describe, expect, it } from "vitest";
+import { describe, expect, it, vi } from "vitest";
 import { tlsOptions } from "../src/certificates.ts";
 import { readClientCertificates } from "../src/client-certificates.ts";
 import { ignore, openGate } from "./open-gate.ts";
@@ -83,6 +83,19 @@ it("a long chain that arrives together with its hello is not checked", async () 
   const { far } = await pair();
   far.write(Buffer.concat(records));
   expect(await certificateOfRefused()).toBeUndefined();
+});
+
+it("a renegotiation cannot contain certificates", async () => {
+  const { dial, server } = await openPort();
+  // The gate closes the connection, but OpenSSL finishes the read, which can have a whole chain. A real client needs several reads.
+  const refusal = vi.spyOn(TLSSocket.prototype, "disableRenegotiation").mockReturnValue();
+  atEnd(() => refusal.mockRestore());
+  const far = dial({ ...forgedChain(0), maxVersion: "TLSv1.2" });
+  const [[near]] = await Promise.all([once(server, "secureConnection"), once(far, "secureConnect")]);
+  expect(near.getPeerX509Certificate()).toBeDefined();
+  far.resume().renegotiate({}, ignore);
+  await once(near.resume(), "secure");
+  expect(near.getPeerX509Certificate()).toBeUndefined();
 });
 
 it("slow handshakes take turns by their time, and none is left out", async () => {
