@@ -13,6 +13,7 @@ interface Handle {
 
 interface SocketInternals {
   readonly _handle?: Handle | null;
+  readonly _parent?: Socket | null;
   [field: symbol]: unknown;
 }
 
@@ -113,6 +114,9 @@ export function interceptInput(socket: Socket, { onDemand, receive }: Intercepto
     },
   };
 }
+
+/** Returns the TCP socket below a TLS socket, or else the socket itself. Addresses cannot tell that: a reset connection has none. */
+export const tcpOf = (socket: Socket): Socket => (socket as unknown as SocketInternals)._parent ?? socket;
 
 /**
  * Stops the reads of a TCP socket below TLS, which `pause` does only when a buffer of text is full. The stream still believes that

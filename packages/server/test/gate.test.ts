@@ -1,3 +1,4 @@
+import { spawnSync } from "node:child_process";
 import { once } from "node:events";
 import { createServer as createHttpServer } from "node:http";
 import { connect } from "node:net";
@@ -7,7 +8,7 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import { connect as connectTls, type TLSSocket } from "node:tls";
 import { atEnd, waitUntil } from "@quorate/test-kit";
 import { describe, expect, it, vi } from "vitest";
-import { Gate } from "../src/gate/gate.ts";
+import { Gate, gatedClient } from "../src/gate/gate.ts";
 import { Turns } from "../src/gate/turns.ts";
 import { onInput } from "../src/socket-input.ts";
 import { ignore, openGate, TLS, tlsServer } from "./open-gate.ts";
@@ -101,6 +102,33 @@ it.each(["a broken record", "a second handshake"])("a TLS connection is closed a
   if (fault === "a broken record") tcp.write(BYTES);
   else far.renegotiate({}, ignore);
   await waitUntil(() => client.isClosed);
+});
+
+it("keeps reset connections apart, although they have no addresses", async () => {
+  const server = tlsServer();
+  const { address, gate } = await openGate({ server });
+  const secured = once(server, "secureConnection");
+  const tcp = connect(address).on("error", ignore);
+  const reset = `const tcp = net.connect(${JSON.stringify(address)}, () => tcp.resetAndDestroy())`;
+  const socket = new Duplex({
+    read() {},
+    write(bytes, _, done) {
+      const isLast = tcp.bytesRead > 0;
+      // The server accepts another reset connection just before this handshake ends.
+      if (isLast) spawnSync(process.execPath, ["--eval", reset]);
+      tcp.write(bytes);
+      if (isLast) tcp.resetAndDestroy();
+      else done();
+    },
+  });
+  tcp.on("data", (bytes) => socket.push(bytes));
+  const far = connectTls({ ...TLS, socket }).on("error", ignore);
+  atEnd(() => far.destroy());
+  await once(tcp, "connect");
+  const own = `127.0.0.1:${tcp.localPort}`;
+  const [near] = await secured;
+  expect(gatedClient(near.resume()).address).toBe(own);
+  await waitUntil(() => gate.isEmpty);
 });
 
 describe("the account", () => {

@@ -16,7 +16,7 @@ import { invariant } from "@quorate/core";
 import { ClientMemory, HELD_BYTES_MAX, rankByOwner } from "../client-memory.ts";
 import type { Instruments } from "../instruments.ts";
 import type { Logger } from "../log.ts";
-import { readThroughStream } from "../socket-input.ts";
+import { readThroughStream, tcpOf } from "../socket-input.ts";
 import { GatedClient, type GateParts, type OverloadReason } from "./gated-client.ts";
 import { type MeasuredMemory, PROCESS_MEMORY } from "./measured-memory.ts";
 import { TlsTurns } from "./tls-turns.ts";
@@ -105,26 +105,19 @@ export class Gate {
     shrinkBufferPool();
     const parts = this.#partsFor(name, host);
     const ready = server instanceof TlsServer ? "secureConnection" : "connection";
-    // Only the addresses tell which TCP socket lies below a TLS socket.
-    const byAddresses = new Map<string, GatedClient>();
     server.prependListener(ready, (socket: Socket) => {
-      // A connection that the client has already reset has no addresses.
-      const client = byAddresses.get(addressesOf(socket)) ?? new GatedClient(socket.destroy(), parts);
+      const client = gatedClient(tcpOf(socket));
       bySocket.set(socket, client);
       client.intercept(socket);
       // After an error of TLS, Node.js keeps the socket open, and stores all further input. A second handshake would bypass the gate.
       if (socket instanceof TLSSocket) socket.on("error", () => socket.destroy()).disableRenegotiation();
     });
     server.prependListener("connection", (socket: Socket) => {
-      const [addresses, client] = [addressesOf(socket), new GatedClient(socket, parts)];
+      const client = new GatedClient(socket, parts);
       bySocket.set(socket, client);
-      byAddresses.set(addresses, client);
       this.#clients.add(client);
       this.acceptedCount++;
-      socket.once("close", () => {
-        this.#clients.delete(client);
-        if (byAddresses.get(addresses) === client) byAddresses.delete(addresses);
-      });
+      socket.once("close", () => this.#clients.delete(client));
       if (server instanceof TlsServer) client.beginHandshake();
       for (const oldest of this.#strangers) {
         if (this.#strangers.size <= STRANGERS_MAX) break;
@@ -198,6 +191,3 @@ function beyond(bytesMax: number, clients: readonly GatedClient[], bytesEach: nu
     .filter(({ bytes }) => (sum += bytes) > bytesMax)
     .map(({ user }) => user);
 }
-
-/** A client can use the same port for connections to several addresses of this host. */
-const addressesOf = (socket: Socket): string => `${socket.remoteAddress} ${socket.remotePort} ${socket.localAddress}`;
