@@ -56,6 +56,9 @@ export async function startLoadedReplica(members: number, keys: number): Promise
   });
   await fill(ports[0]!, readFileSync(join(cwd, "cluster/admin.token"), "utf8").trim(), keys);
   await awaitFlush(ports[0]!);
+  // Node.js parses a source map when a stack trace first names its file, and keeps it. For the first errors of sockets, that takes
+  // 14 MB, which belong to no client.
+  children[0]!.send({ kind: "no-source-maps" });
   const read = (file: string): string => {
     if (children.some(({ exitCode, signalCode }) => (exitCode ?? signalCode) !== null))
       throw new Error(`a member has ended:\n${log}`);

@@ -4,6 +4,7 @@ import { getHeapCodeStatistics, writeHeapSnapshot } from "node:v8";
 
 process.on("message", ({ kind, path }) => {
   if (kind === "heap") process.send({ kind, ...measure() }, () => {});
+  else if (kind === "no-source-maps") process.setSourceMapsEnabled(false);
   else if (kind === "heap-snapshot") process.send({ kind, path: writeHeapSnapshot(path) }, () => {});
 });
 
