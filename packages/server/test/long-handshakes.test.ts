@@ -98,6 +98,20 @@ it("a renegotiation cannot contain certificates", async () => {
   expect(near.getPeerX509Certificate()).toBeUndefined();
 });
 
+it("refused renegotiations take turns by their time", async () => {
+  const { address, pair } = await openPort();
+  const [clients, steps] = [[] as TLSSocket[], useSlowSteps(100)];
+  for (let at = 0; at < 10; at++) {
+    const far = connectTls({ ...address, maxVersion: "TLSv1.2", rejectUnauthorized: false });
+    const [{ near }] = await Promise.all([pair(far, "secureConnection"), once(far, "secureConnect")]);
+    near.resume().prependOnceListener("error", steps.step);
+    clients.push(far);
+  }
+  for (const far of clients) far.resume().renegotiate({}, ignore);
+  await waitUntil(() => steps.count === clients.length);
+  expect(steps.mostInTurn).toBeLessThanOrEqual(2);
+});
+
 it("slow handshakes take turns by their time, and none is left out", async () => {
   const { dial, server } = await openPort();
   const [identity, steps] = [forgedChain(0), useSlowSteps(100)];

@@ -130,7 +130,8 @@ export class TlsTurns {
         // The rest of this read counts for the handshakes, because the next handshake can be followed by the same.
         this.#served.set(connection, HANDSHAKES);
         this.#noteWork(connection);
-        socket.on("keylog", () => this.#noteWork(connection));
+        // Each hello of a renegotiation is an error. OpenSSL still finishes the read, which can have thousands of them.
+        for (const event of ["keylog", "error"]) socket.on(event, () => this.#noteWork(connection));
       },
       noteText: (textBytes, bytesRead) => {
         const otherBytes = bytesRead - bytesBefore - textBytes;
