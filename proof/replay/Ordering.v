@@ -41,7 +41,7 @@ Definition decide V owners r a := decideWith V (fun _ => evaluate V owners (S r)
 
 (** * Commits. `unordered` is the list `Committer.unordered`, which spares a search of the log. *)
 
-(* `Committer.#cannotOrderAnything` (rules 8 and 34). It passes fewer slots than `pass_slot` allows. *)
+(* `Committer.#cannotOrderAnything` (rules 8 and 34). It spares most slots a search of their history. *)
 Definition cannotOrderAnything unordered b :=
   isEmpty b && negb (existsb (fun x => round x <? round b) unordered) &&
   negb (hasRider b && contains unordered (round b, members + author b)).
@@ -61,6 +61,10 @@ Definition step V unordered s :=
       | Skip, _ => Some (pass s (log s))
       | Commit, Some b => let reached := history V b (horizon s) in
         Some (commitSlot s b reached (waitingIn unordered b reached))
+      (* `Committer.#hasUnorderedHistory`. *)
+      | Undecided, Some b =>
+        if isEmpty b then match waitingIn unordered b (history V b (horizon s)) with [] => Some (pass s (log s)) | _ => None end
+        else None
       | _, _ => None
       end
   end.
@@ -152,10 +156,12 @@ Proof.
   { intros [= <-]. apply test_true in P as (b & B & P). apply (pass_slot G s a rest V b); auto.
     apply (passing_orders_nothing L W U); auto. apply (found W B). }
   assert (H : horizon s < current s) by (simpl in R; unfold horizon; red in T; lia).
-  pose proof (decide_sound (ownersAt s) _ a W H) as D. destruct (decide _ _ _ _); [| |easy].
+  pose proof (decide_sound (ownersAt s) _ a W H) as D. destruct (decide _ _ _ _).
   - destruct (get V _) as [b|] eqn:B; [intros [= <-] | easy]. rewrite (new_blocks_listed b W U).
     apply (commit_slot G s a rest); auto. now apply D.
   - intros [= <-]. apply (skip_slot G s a rest E). now apply D.
+  - destruct (get V _) as [b|] eqn:B; [|easy]. destruct (isEmpty b); [|easy]. rewrite (new_blocks_listed b W U).
+    destruct (newBlocks V s b) eqn:N; [intros [= <-] | easy]. now apply (pass_slot G s a rest V b).
 Qed.
 
 Lemma barrier_checked heads bad answers V s : (forall b, G b -> round b <= heads (author b)) ->

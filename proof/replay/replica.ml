@@ -73,8 +73,11 @@ let note_slot t =
     let how =
       if test (v.get (s.current, a)) (cannotOrderAnything c t.unordered) then "passed without a decision"
       else
-        (if decide c v (ownersAt c s) s.current a = Commit then "committed" else "skipped")
-        ^ if decideDirectly c v s.current a = Undecided then " indirectly" else " directly" in
+        let rule = if decideDirectly c v s.current a = Undecided then " indirectly" else " directly" in
+        match decide c v (ownersAt c s) s.current a with
+        | Commit -> "committed" ^ rule
+        | Skip -> "skipped" ^ rule
+        | Undecided -> "passed after a search" in
     note ((if a < c.members then "slots " else "slots of riders ") ^ how)
 
 (* The model has made a commit, which must be the first one of the engine. Returns the other ones. *)

@@ -16,7 +16,7 @@ export function compareWithOracle(
   const rng = createRng(seed);
   const graph = randomGraph(rng, committee);
   const { blocks, oracle } = graph;
-  const whole = oracle.log(new Set(blocks), "bold").map(printOracle);
+  const whole = oracle.log(new Set(blocks)).map(printOracle);
   const replica = new RandomView(rng, graph);
   const step = 1 + rng.integer(2 * graph.committee.members.length);
   for (let count = 1; !replica.isComplete; count++) {
@@ -24,7 +24,7 @@ export function compareWithOracle(
     const log = replica.commits.map(printEngine);
     checkPrefix(log, whole, `seed ${seed}: the log is not a prefix of the log of all blocks`);
     if (count % 7 === 0 || replica.isComplete)
-      checkPrefix(oracle.log(replica.view, "careful").map(printOracle), log, `seed ${seed}: the log is too short`);
+      checkPrefix(oracle.log(replica.view).map(printOracle), log, `seed ${seed}: the log is too short`);
   }
   // A restart and a snapshot continue from a commit point, and may get the blocks in any other order.
   for (const [at, { point }] of replica.commits.entries()) {

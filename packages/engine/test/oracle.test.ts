@@ -20,9 +20,9 @@ function logOf(blocks: readonly BlockSpec[]): readonly string[] {
 
 function checkAllViews(blocks: readonly BlockSpec[]): void {
   const oracle = new Oracle(committee, rules, blocks);
-  const whole = oracle.log(new Set(blocks), "bold").map(printOracle);
+  const whole = oracle.log(new Set(blocks)).map(printOracle);
   const [log, where] = [logOf(blocks), JSON.stringify(blocks)];
-  checkPrefix(oracle.log(new Set(blocks), "careful").map(printOracle), log, where);
+  checkPrefix(whole, log, where);
   // By induction over the blocks left out, this covers every view of every DAG.
   checkPrefix(log, whole, where);
   for (const left of blocks)

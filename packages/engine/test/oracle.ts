@@ -17,13 +17,6 @@ export interface OracleCommit {
 
 type Decision = "commit" | "skip" | "undecided";
 
-/**
- * The rule by which the reference implementation of the ordering decides that it may go on to the next slot. With `careful`, it
- * waits until the slot is committed or skipped. With `bold`, it also goes past an undecided slot whose block is empty, if
- * committing that slot could not add any block to the log.
- */
-export type Passing = "careful" | "bold";
-
 export class Oracle {
   readonly #committee: Committee;
   readonly #rules: Rules;
@@ -50,7 +43,7 @@ export class Oracle {
   }
 
   /** Returns the commits of a replica that holds the blocks in `view`. */
-  log(view: ReadonlySet<BlockSpec>, passing: Passing): OracleCommit[] {
+  log(view: ReadonlySet<BlockSpec>): OracleCommit[] {
     const { members } = this.#committee;
     const { gcDepth } = this.#rules;
     const commits: OracleCommit[] = [];
@@ -74,7 +67,7 @@ export class Oracle {
           (older) => older.hasCommands && !ordered.has(older) && older.round > round - gcDepth,
         );
         if (decision === "undecided") {
-          if (block === undefined || passing === "careful" || fresh.length > 0) return commits;
+          if (block === undefined || fresh.length > 0) return commits;
           continue;
         }
         if (fresh.length === 0) continue;

@@ -1,5 +1,7 @@
 // Rules 1 to 5 of docs/safety.md: which blocks enter the graph, and which blocks a member makes.
 import { describe, expect, it } from "vitest";
+import { HEADS, SYNC_DONE } from "../../src/frame-kinds.ts";
+import { ALL } from "../../src/messages.ts";
 import { type Draft, ScriptedCluster } from "./scripted-cluster.ts";
 
 describe("a member", () => {
@@ -70,6 +72,37 @@ describe("a member", () => {
     cluster.sendBlock(1, 1, { votes: [0] });
     cluster.sendBlock(1, 2, { parents });
     expect(cluster.head(1)).toBe(head);
+  });
+
+  it("reaches the horizon of the others, although it has a late block that they lack", () => {
+    const cluster = new ScriptedCluster({ stakes: [1, 3, 3, 1, 1], rules: { gcDepth: 4, weakDepth: 2, slotDrop: 1 } });
+    const sendRound = (round: number, draft: Draft = {}): void => {
+      for (const author of [1, 2]) cluster.sendBlock(author, round, { parents: round > 1 ? [1, 2] : [], ...draft });
+    };
+    for (let round = 1; round <= 8; round++) sendRound(round, { tick: round <= 6 });
+    cluster.sendBlock(3, 8, { parents: [1, 2], previous: 0, tick: true });
+    sendRound(9);
+    // The others pass the empty slots of round 9. So they accept this block without its lost parent of round 6, and build on it.
+    cluster.sendBlock(4, 8, { parents: [1, 2], previous: 6 });
+    sendRound(10, { weakParents: [{ author: 4, round: 8 }] });
+    expect([cluster.head(1), cluster.head(2)]).toEqual([10, 10]);
+  });
+
+  it.each([
+    ["asks for a snapshot if a missing parent lies at the horizon of the others", 6, true],
+    ["asks for no snapshot while the others must still have a missing parent", 5, false],
+  ])("%s", (_, highest, needsState) => {
+    const cluster = new ScriptedCluster({ rules: { gcDepth: 4, weakDepth: 2 } });
+    cluster.sendRounds(1, 1);
+    cluster.sendBlock(1, 3, { parents: [1, 2] });
+    const [heads] = cluster.messages(HEADS);
+    for (let turn = 0; turn < 10; turn++) {
+      for (const member of cluster.others) cluster.post(member, { ...heads!, echo: 1, rounds: [0, highest, highest] });
+      cluster.run(30);
+      for (const member of cluster.others) cluster.post(member, { kind: SYNC_DONE, outcome: ALL, position: 0 });
+    }
+    cluster.run();
+    expect(cluster.runtime.needsState).toBe(needsState);
   });
 
   it("makes no block before the round before has a quorum", () => {
