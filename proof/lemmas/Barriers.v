@@ -11,7 +11,19 @@ Proof.
   intros [? | (V & b & W & B & D & New & _)]%step_log; [auto | right].
   destruct (newBlocks V s b) as [|w rest] eqn:F; [easy|]. pose proof (in_eq w rest) as I. rewrite <- F in I.
   destruct (new_block_confirmed T L' W B D I) as ((z & ? & ? & R) & ? & ?).
-  exists z, w. repeat split; auto. clear - Sub R. induction R; eauto using reach_self, reach_parent.
+  exists z, w. repeat split; auto. now apply (reaches_weaken Old).
+Qed.
+
+Lemma vote_weaken r a v : VotesFor Old r a v -> VotesFor G r a v.
+Proof. intros [? | (? & ? & z & ? & ? & ?)]; [now left | right]. eauto 8 using reaches_weaken. Qed.
+
+Lemma new_slot_includes w s : Runs Old initial w -> ReachedNewSlot Old G s -> Includes s w.
+Proof.
+  intros R (t & a & rest & Rt & Rs & E & D & New). enough (X : Runs G w t) by apply (runs_grow _ _ _ (runs_trans _ _ _ _ X Rs)).
+  induction R as [|w u _ IH S]; auto. destruct (runs_next T _ _ _ L (step_weaken _ _ Sub _ _ S) IH) as [->|]; auto. exfalso.
+  destruct S as [E' | a' ? V b E' W B _ | a' ? E' D' | a' ? V b E' W B _]; rewrite E in E'; try discriminate E'; injection E' as <- _.
+  1,3: apply W in B as [? ?]; now apply (New b).
+  discriminate (decided_once T L _ _ _ _ D _ (decided_weaken _ _ Sub _ _ _ _ D')).
 Qed.
 
 Context (V : view) (s : state) (W : View G (horizon s) V).
@@ -21,7 +33,7 @@ Lemma barrier_waits z w : G z -> Voted Old (round z) (author z) -> Reaches G z w
   isUnordered (log s) w = true -> False.
 Proof.
   intros Z (p & Q & P) R H U. pose proof (reaches_round L _ _ R Z).
-  assert (Voted G (round z) (author z)) by (exists p; split; auto; intros m (v & ? & ?)%P; eauto).
+  assert (Voted G (round z) (author z)) by (exists p; split; auto; intros m (v & ? & ? & ?%vote_weaken)%P; eauto).
   assert (Waits : forall b x, Has V b -> G x -> round x = round z -> author x = author z -> Reaches G b x ->
     negb (existsb (isUnordered (log s)) (history V b (horizon s))) = true -> False).
   { intros b x B X ? ? R' N. rewrite (one_block_per_round _ L x z) in R'; auto; [|unfold nameOf; congruence].
@@ -29,17 +41,21 @@ Proof.
   destruct Passed as (q & Enough & Answers).
   destruct (overlap_honest bad p q) as (m & M & (v & Ov & <- & Vote)%P & Asked & Honest); [red in T; lia|].
   destruct (Answers _ Asked) as (r & Sat & New).
-  specialize (New Honest v Ov eq_refl). assert (round z <= round v) by (red in Vote; lia).
+  specialize (New Honest v Ov eq_refl). apply vote_weaken in Vote. assert (round z <= round v).
+  { destruct Vote as [? | (_ & _ & x & _ & [= <- _] & ?)]; [lia | apply (reaches_round L); auto]. }
   apply orb_prop in Sat as [? | (b & (Gb & Rb & Ab & B)%(found W) & [Own Listed]%andb_prop)%test_true]; [lia|].
+  destruct (Nat.eq_dec window 1) as [One | Many].
+  2: { apply (Waits b z); auto. apply (votes_reach_later_blocks T L z b Many W); auto; [lia | right].
+    exists v. repeat split; auto; lia. }
   assert (round b = round z \/ round b = S (round z) \/ 2 + round z <= round b) as [E | [E | E]] by lia.
   - assert (b = v) as -> by (apply (one_block_per_round _ L); auto; unfold nameOf; f_equal; lia).
-    destruct Vote as [[? _] | [_ I%has_in]]; [lia|]. rewrite forallb_forall in Listed.
+    destruct Vote as [[_ [[? _] | [_ I%has_in]]] | [? _]]; [lia | | easy]. rewrite forallb_forall in Listed.
     apply Listed, test_true in I as (x & (? & ? & ? & ?)%(found W) & ?). apply (Waits x x); auto using reach_self. lia.
   - destruct (referenced b (round z) (author z) W) as (x & ? & ? & ? & _ & ?); auto; [lia | | now apply (Waits b x)].
     apply (voter_never_blames L (round z) _ v); auto. lia.
   - destruct (indirect_commit T L b (round z) (author z) W) as (_ & x & ? & ? & ? & ?); auto;
       [lia | | now apply (Waits b x)].
-    apply (anchor_finds_votes T L _ _ _ W); auto. lia.
+    apply (anchor_finds_votes T L _ _ _ W); auto; [lia | lia | now exists z].
 Qed.
 
 Lemma read_includes t : Runs G initial s -> Runs Old initial t -> Includes s t.

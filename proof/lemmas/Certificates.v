@@ -70,7 +70,7 @@ Proof.
   split; auto; try (intros b B; now apply Rules).
   - intros x y X Y A _ R. destruct (Rules x X) as ([?%block_shape _] & _), (Rules y Y) as ([?%block_shape _] & _ & B).
     specialize (Next x y X Y A). unfold continuesChain in Next.
-    assert (previous y = round x) by (destruct (recovered y); lia).
+    assert (1 <= window) by apply T. assert (previous y = round x) by (destruct (recovered y); lia).
     destruct B as (z & Z & N & ?); try lia. rewrite (One x z); auto. rewrite N. unfold nameOf. congruence.
   - intros x y (_ & ? & _)%Rules. lia.
 Qed.

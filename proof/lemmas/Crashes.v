@@ -20,7 +20,7 @@ Definition Covers G m p x :=
         | b :: _ => restarted b = true \/ round b = round x /\ hasRider b = true
         end)
   | Asking answers => Bounded G (fun _ => false) answers (round x)
-  | Rejoining highest => round x <= highest + 1
+  | Rejoining highest => round x <= highest + window
   end.
 Definition Queued p :=
   match phaseOf p, written p with
@@ -69,7 +69,7 @@ Proof.
   - destruct (W b) as [F B]; auto. split; [|split]; auto. destruct F as [F%block_shape _].
     intros x X O. specialize (K x X O). right. unfold continuesChain, deniesRider, leavesOut. destruct f; [|easy|].
     + destruct Q as [[(? & -> & ?) _] _], K as [[-> ?] | ?]; lia.
-    + destruct Q as (-> & ? & _). unfold firstSafeRound in *. lia.
+    + destruct Q as (-> & ? & _). unfold firstSafeRound in *. assert (1 <= window) by apply T. lia.
 Qed.
 
 Lemma durable_is_newest G m p x : m < members -> Keeps G m p -> phaseOf p = Active -> G x -> author x = m ->

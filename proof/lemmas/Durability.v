@@ -23,7 +23,7 @@ Qed.
 
 Lemma disk_invariant {d} : DiskRun G d -> Runs G initial (saved d) /\
   (forall b, In b (blockLog d) -> G b /\ forall x, In x (parents b) -> Accepted G d x) /\
-  (forall v, In v (votesCast d) -> forall r a, VotesFor r a v -> Accepted G d (r, a)).
+  (forall v, In v (votesCast d) -> forall r a, VotesFor G r a v -> Accepted G d (r, a)).
 Proof.
   induction 1 as [|d e _ (Saved & Blocks & Votes) W]; [split; [constructor | easy]|].
   pose proof (accepted_stays Saved W) as Stays. split; [|split].

@@ -66,6 +66,9 @@ Lemma member_cases a : a < members /\ memberOf a = a \/ a = members + memberOf a
 Proof. unfold memberOf. destruct (Nat.ltb_spec a members); lia. Qed.
 End Stake.
 
+Lemma reaches_weaken {C : Committee} (Old G : block -> Prop) a b : (forall x, Old x -> G x) -> Reaches Old a b -> Reaches G a b.
+Proof. induction 2; eauto using reach_self, reach_parent. Qed.
+
 Section History.
 Context {C : Committee} {G : block -> Prop} (L : Lawful G).
 

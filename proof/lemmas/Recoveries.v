@@ -5,8 +5,8 @@ Section Recoveries.
 Context {C : Committee} (T : SoundThresholds).
 Implicit Types G H : block -> Prop.
 
-Definition Bounded G (bad : nat -> bool) answers r := r = 1 \/ exists p, quorum <= stakeOf p /\
-  forall m, p m = true -> exists v, G v /\ author v = m /\ S (round v) = r /\
+Definition Bounded G (bad : nat -> bool) answers r := r <= window \/ exists p, quorum <= stakeOf p /\
+  forall m, p m = true -> exists v, G v /\ author v = m /\ round v < r <= round v + window /\
     forall a, In (m, a) answers -> bad m = false -> round v <= a.
 
 Lemma fit_grows G H b : (forall x, G x -> H x) -> Fit G b -> Fit H b.
@@ -28,11 +28,11 @@ Lemma bounded_hear G bad l r k a : (forall v, G v -> author v = k -> bad k = fal
   Bounded G bad l r -> Bounded G bad ((k, a) :: l) r.
 Proof.
   intros K [? | (p & ? & P)]; [now left | right]. exists p. split; auto. intros m (v & ? & ? & ? & ?)%P.
-  exists v. repeat split; auto. intros a' [[= <- <-] | ?]; auto.
+  exists v. repeat split; try tauto. intros a' [[= <- <-] | ?]; auto.
 Qed.
 
 Lemma lost_rounds_bounded G bad l r highest :
-  stakeOf bad <= byzantine -> Answered l highest -> Bounded G bad l r -> r <= highest + 1.
+  stakeOf bad <= byzantine -> Answered l highest -> Bounded G bad l r -> r <= highest + window.
 Proof.
   intros Few (q & ? & Q) [? | (p & ? & P)]; [lia|].
   destruct (overlap_honest bad p q) as (m & _ & (v & _ & _ & ? & B)%P & (a & I & ?)%Q & Honest); [red in T; lia|].

@@ -42,15 +42,30 @@ Definition score (isInTime : bool) (credit : Z) :=
   (if isInTime then if credit =? -1 then slotDrop else Z.min slotDrop (credit + 1)
    else if credit =? 1 then - slotRegain else Z.max (- slotRegain) (credit - 1))%Z.
 
+(* Whether `reached` has the block of member m in round k, and blocks of a quorum that reference it or a later one,
+   at most `age` rounds later: `Slots.#ageOf`. *)
+Definition isKnownAfter reached k age m :=
+  let follows v := (k <? round v) && (round v <=? k + age) && existsb (fun p => (snd p =? m) && (k <=? fst p)) (parents v) in
+  contains reached (k, m) && (quorum <=? stakeOf (fun voter => existsb (fun v => (author v =? voter) && follows v) reached)).
+
+(* The highest age with which a block of round k is in time: `Slots.#ageMax`. *)
+Definition ageMax reached k :=
+  match find (fun age => quorum <=? stakeOf (isKnownAfter reached k age)) (seq 1 window) with
+  | Some usual => Nat.min window (usual + (window + 3) / 4)
+  | None => window
+  end.
+
 (* The credits after an anchor of round r with the history `reached`: `Slots.count`. *)
 Definition count (before : commit) r reached :=
-  let low := Nat.max (fst (anchor before) - 3) (r - gcDepth) in
-  let isInTime m k := contains reached (k, m) && (quorum <=? referenceStake reached k m) in
-  map (fun m => fold_left (fun credit k => score (isInTime m k) credit) (seq (S low) (r - 3 - low))
-                          (nth m (credits before) 0%Z)) everyone.
+  let lag := 2 * window + 1 in
+  let low := Nat.max (fst (anchor before) - lag) (r - gcDepth) in
+  let scoreRound credits k :=
+    let near := filter (fun b => (k <=? round b) && (round b <=? k + window)) reached in
+    let age := ageMax near k in map (fun m => score (isKnownAfter near k age m) (nth m credits 0%Z)) everyone in
+  fold_left scoreRound (seq (S low) (r - lag - low)) (credits before).
 
 (* The slots of round r: `Committer.#orderOf`. The lone writer comes first (rule 10), and a rider precedes its member
-   (rule 36). *)
+   (rule 36). A window has no riders. *)
 Definition orderOf (point : commit) r :=
   let owners := ownersOf (credits point) in
   let order := match writers point with
@@ -58,7 +73,7 @@ Definition orderOf (point : commit) r :=
                  else rotation owners r
     | _ => rotation owners r
     end in
-  if byzantine =? 0 then flat_map (fun m => [members + m; m]) order else order.
+  if (byzantine =? 0) && (window =? 1) then flat_map (fun m => [members + m; m]) order else order.
 
 (** * States *)
 

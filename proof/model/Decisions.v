@@ -1,4 +1,5 @@
-(* How a replica with the view V decides the slot of the author a in round r: order/decider.ts. *)
+(* How a replica with the view V decides the slot of the author a in round r: order/decider.ts. The three tests
+   of `window =? 1` select between order/voting.ts and window/window.ts. *)
 From Quorate Require Export model.Graph.
 
 (* `Decision` of dag/dag.ts. *)
@@ -12,9 +13,20 @@ Context {C : Committee}.
 
 (** * The direct rule: rules 6 and 36 *)
 
-(* Whether member m votes for the slot's block, as `Dag.add` counts it, and whether m blames the slot. *)
-Definition votes V r a m := test (get V (S r, m)) (references a) || test (get V (r, m)) (lists a).
+(* Whether x names the block `target`, or one of the next `depth` blocks of its chain: `Dag.#voteForChain`. *)
+Fixpoint leadsTo V target depth x :=
+  same x target ||
+  match depth with 0 => false | S d => test (get V x) (fun b => leadsTo V target d (previous b, memberOf (author b))) end.
+
+(* Whether member m votes for the slot's block, as `Dag.add` counts it. *)
+Definition votes V r a m :=
+  if window =? 1 then test (get V (S r, m)) (references a) || test (get V (r, m)) (lists a)
+  else let follows p := (snd p =? a) && leadsTo V (r, a) window p in
+    (m =? a) || existsb (fun k => test (get V (k, m)) (fun v => existsb follows (parents v))) (seq (S r) window).
+
+(* Whether member m blames the slot, and whether enough members do: `Voting.isBlamed`. *)
 Definition blames V r a m := test (get V (S r, m)) (fun b => negb (references a b)).
+Definition isBlamed V r a := (window =? 1) && (skip <=? stakeOf (blames V r a)).
 
 (* Whether this is the slot of a rider that its member's block of that round denies: `Decider.hasNoRider`. *)
 Definition hasNoRider V r a :=
@@ -35,23 +47,24 @@ Definition isLeftOut V r a :=
 (* `Decider.#decideDirectly`. *)
 Definition decideDirectly V r a :=
   if test (get V (r, a)) (fun _ => quorum <=? stakeOf (votes V r a)) then Commit
-  else if hasNoRider V r a || (skip <=? stakeOf (blames V r a)) || isLeftOut V r a then Skip
+  else if hasNoRider V r a || isBlamed V r a || isLeftOut V r a then Skip
   else Undecided.
 
 (** * The indirect rule: rule 7 *)
 
-(* The stake of those blocks of round r + 1 in `reached` that reference the slot: `Decider.#referenceStake`. *)
+(* The stake of those blocks of round r + 1 in `reached` that reference the slot: `referenceStake`. *)
 Definition referenceStake (reached : list block) r a :=
   stakeOf (fun m => existsb (fun b => same (S r, m) (nameOf b) && references a b) reached).
 
-(* The decision that follows from a committed anchor: `Decider.#decideIndirectly`. *)
-Definition decideBy V (anchor : block) r a :=
-  if link <=? referenceStake (history V anchor r) r a then Commit else Skip.
+(* The decision that follows from a committed anchor: `Voting.isLinked`. *)
+Definition isLinked V (anchor : block) r a :=
+  if window =? 1 then link <=? referenceStake (history V anchor r) r a else contains (history V anchor (r - 1)) (r, a).
+Definition decideBy V anchor r a := if isLinked V anchor r a then Commit else Skip.
 
 (* The order of the owners in round r: `Slots.of`. *)
-Definition rotation owners r := rotate owners ((r / 2) mod length owners).
+Definition rotation owners r := rotate owners ((r / (2 * window)) mod length owners).
 
-(* A member's own slot two rounds later is not its anchor. *)
+(* A member's own slot two windows later is not its anchor. *)
 Definition mayAnchor a owner := negb (owner =? memberOf a).
 
 (** * Both rules together *)
@@ -64,7 +77,7 @@ Inductive Decided : nat -> nat -> decision -> Prop :=
 | directly h V r a : View G h V -> decideDirectly V r a <> Undecided ->
     Decided r a (decideDirectly V r a)
 | indirectly h V r a x b : View G h V -> h < r -> get V x = Some b ->
-    Anchor (2 + r) (filter (mayAnchor a) (rotation owners (2 + r))) x ->
+    Anchor (2 * window + r) (filter (mayAnchor a) (rotation owners (2 * window + r))) x ->
     Decided r a (decideBy V b r a)
 
 (* `Anchor G owners r l x` searches the slots l of round r, and then all later rounds. It says that the slot x is
@@ -79,5 +92,7 @@ End Decisions.
 Arguments Decided {C} G.
 Arguments Anchor {C} G.
 
-(* The block v is a vote for the slot. *)
-Definition VotesFor r a v := round v = S r /\ references a v = true \/ round v = r /\ lists a v = true.
+(* The block v is a vote for the slot. With a window, the proofs need only that v has the slot's block in its history. *)
+Definition VotesFor {C : Committee} (G : block -> Prop) r a v :=
+  window = 1 /\ (round v = S r /\ references a v = true \/ round v = r /\ lists a v = true) \/
+  window <> 1 /\ round v <= r + window /\ exists z, G z /\ nameOf z = (r, a) /\ Reaches G v z.

@@ -29,7 +29,7 @@ Inductive Writes d : disk -> Prop :=
 | append_block b : G b -> (forall x, In x (parents b) -> Accepted d x) ->
     Writes d (Disk (b :: blockLog d) (saved d) (votesCast d))
 (* An own block v votes only for itself and for blocks that were appended before it: `EpochCore.#chooseReferences`. *)
-| cast_votes v : (forall r a, VotesFor r a v -> Accepted d (r, a)) ->
+| cast_votes v : (forall r a, VotesFor G r a v -> Accepted d (r, a)) ->
     Writes d (Disk (blockLog d) (saved d) (v :: votesCast d))
 (* A flush, or a copied snapshot (rule 27), replaces the durable state by a later one: epochs/durable-state.ts. *)
 | save_state s : Runs G (saved d) s ->
@@ -47,5 +47,5 @@ Inductive DiskRun : disk -> Prop :=
    such vote is older than w (rule 3). So this holds for each honest member that has lost no disk since w was made. That
    step is not proved: no theorem derives a `DiskRun` from a `CrashRun` or a `ByzantineRun`. *)
 Definition KeptDiskSince w m d := DiskRun d /\
-  forall v z, G v -> author v = m -> G z -> VotesFor (round z) (author z) v -> Reaches G z w -> In v (votesCast d).
+  forall v z, G v -> author v = m -> G z -> VotesFor G (round z) (author z) v -> Reaches G z w -> In v (votesCast d).
 End Disks.

@@ -14,6 +14,7 @@ Class Committee := {
   link : nat; (* The references in an anchor's history that commit a slot indirectly. *)
   readQuorum : nat; (* The answers that a read or a recovery needs. *)
   ownerStake : nat; (* The least stake that owns slots: `activeStakeMin`. *)
+  window : nat; (* The number of open rounds. *)
   gcDepth : nat; (* The distance of the horizon, in rounds. *)
   slotDrop : Z; (* The late rounds after which a member loses its slots. *)
   slotRegain : Z; (* The timely rounds after which it regains them. *)
@@ -30,7 +31,7 @@ Record block := {
   previous : nat; (* The round of the member's preceding block, or 0. *)
   strongParents : list nat; (* The authors whose blocks of the round before it references. *)
   sameRoundVotes : list nat; (* The authors whose blocks of its own round it lists. *)
-  weakParents : list name; (* Older parents, which get no vote. *)
+  weakParents : list name; (* Older parents. They get a vote only within the window. *)
   recovered : bool; (* Whether it may leave out earlier blocks of its author. *)
   restarted : bool; (* Whether its member may have forgotten a rider. *)
   hasCommands : bool;
@@ -75,7 +76,7 @@ Definition SoundThresholds :=
   quorum <= total /\
   total + byzantine < 2 * quorum /\ (* Two quorums share an honest member. *)
   total + byzantine < quorum + readQuorum /\ (* So do a quorum and a read quorum. *)
-  1 <= gcDepth.
+  1 <= window /\ 1 <= gcDepth.
 
 (** * Blocks *)
 
@@ -97,11 +98,15 @@ Definition parents b : list name :=
 Definition isBlock b :=
   (author b <? 2 * members) && (previous b <? round b) && forallb (fun p => fst p <? round b) (weakParents b).
 
+(* Whether b has a parent of member m in its window, which consists of the `window` rounds before its own. *)
+Definition hasRecentParent b m := references m b ||
+  existsb (fun p => (snd p =? m) && (S (fst p) <? round b) && (round b <=? fst p + window)) (parents b).
+
 (* The three functions of dag/rules.ts. `last` is the round of an earlier block of the author, and `before` is the
    author's block in the round directly before. *)
-Definition hasParentQuorum b := (round b =? 1) || (quorum <=? stakeOf (fun m => references m b)).
+Definition hasParentQuorum b := (round b <=? window) || (quorum <=? stakeOf (hasRecentParent b)).
 Definition continuesChain last b :=
-  (last <? round b) && if recovered b then last + 2 <=? round b else last <=? previous b.
+  (last <? round b) && if recovered b then last + 2 * window <=? round b else last <=? previous b.
 Definition repeatsVotes before b := forallb (fun a => references a b) (sameRoundVotes before).
 
 (* Whether b states that its member has no block, or no rider, in round r. `Decider.#decideDirectly` relies on that. *)

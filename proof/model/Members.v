@@ -10,9 +10,9 @@ Context {C : Committee}.
 
 (** * Conditions of both fault models *)
 
-(* The blocks of a quorum in the round before r count already: `Pacemaker.next`, `Signer.#lackingOf`. *)
-Definition Supported (G : block -> Prop) r := r = 1 \/ exists p, quorum <= stakeOf p /\
-  forall m, p m = true -> exists v, G v /\ author v = m /\ S (round v) = r.
+(* The blocks of a quorum in the window of round r count already: `Dag.supports`, `Signer.#lackingOf`. *)
+Definition Supported (G : block -> Prop) r := r <= window \/ exists p, quorum <= stakeOf p /\
+  forall m, p m = true -> exists v, G v /\ author v = m /\ round v < r <= round v + window.
 
 (* The conditions for each new block, whatever its author has made before: `EpochCore.#chooseReferences`. *)
 Definition Fit G b := isBlock b = true /\ hasParentQuorum b = true /\ Supported G (round b).
@@ -47,7 +47,7 @@ Definition Follows before b := previous b = round before /\ recovered b = false 
   (round b = S (round before) -> repeatsVotes before b = true).
 
 (* The lowest round for the first block after a lost disk: `firstSafeRound` (rule 19). *)
-Definition firstSafeRound highest := highest + 3.
+Definition firstSafeRound highest := highest + 3 * window.
 
 (* A member in the state p may make b: `EpochCore.#makeBlock`. *)
 Definition MayMake p b :=

@@ -19,4 +19,10 @@ Definition isSatisfied V s m r :=
    in `bad` are Byzantine, and may answer anything. It does not matter which members the replica has asked. *)
 Definition PassedBarrier Old (bad : nat -> bool) V s := exists p, readQuorum <= stakeOf p /\
   forall m, p m = true -> exists r, isSatisfied V s m r = true /\ (bad m = false -> Fresh Old m r).
+
+(* On its way to the state s, the replica has reached a committed slot whose block did not exist when the read began:
+   `Voting.passesRead`. The engine uses this rule only with a window, and only for its own blocks. *)
+Definition ReachedNewSlot (Old G : block -> Prop) s := exists t a rest,
+  Runs G initial t /\ Runs G t s /\ todo t = a :: rest /\ Decided G (ownersAt t) (current t) a Commit /\
+  forall b, Old b -> nameOf b <> (current t, a).
 End Reads.

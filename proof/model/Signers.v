@@ -39,7 +39,7 @@ Inductive Signs signed (all : nat -> signer) m : signer -> list block -> signer 
     Signs signed all m (Lost answers) [] (Lost ((k, r) :: answers))
 (* `Signer.mayHaveSigned` (rule 19). *)
 | resume answers highest : Answered answers highest ->
-    Signs signed all m (Lost answers) [] (Signing (fun _ => highest + 1)).
+    Signs signed all m (Lost answers) [] (Signing (fun _ => highest + window)).
 
 (* `ByzantineRun bad signed all` says that some sequence of actions leads to these signatures and states. *)
 Inductive ByzantineRun : list (nat * block) -> (nat -> signer) -> Prop :=

@@ -10,8 +10,8 @@ Section Actions.
 (* `lookup` finds the blocks that count so far. *)
 Context {C : Committee} (lookup : name -> option block).
 
-Definition fits b := isBlock b && hasParentQuorum b &&
-  ((round b =? 1) || (quorum <=? stakeOf (fun m => test (lookup (round b - 1, m)) (fun _ => true)))).
+Definition fits b := let hasRecent m := existsb (fun k => test (lookup (round b - k, m)) (fun _ => true)) (seq 1 window) in
+  isBlock b && hasParentQuorum b && ((round b <=? window) || (quorum <=? stakeOf hasRecent)).
 
 Definition isAnswered (answers : list (nat * nat)) highest :=
   readQuorum <=? stakeOf (fun k => existsb (fun a => (fst a =? k) && (snd a <=? highest)) answers).
@@ -69,7 +69,7 @@ Definition actAsSigner (all : nat -> signer) m e : option (list block * signer) 
   | LoseDisk, _ => Some ([], Lost [])
   | Hear k r, Lost answers => if bad k || signerMayAnswer k (all k) r then Some ([], Lost ((k, r) :: answers)) else None
   | Rejoin highest, Lost answers =>
-      if isAnswered answers highest then Some ([], Signing (fun _ => highest + 1)) else None
+      if isAnswered answers highest then Some ([], Signing (fun _ => highest + window)) else None
   | _, _ => None
   end.
 End Actions.
@@ -83,9 +83,9 @@ Definition FindsOnly (G : block -> Prop) := forall x b, lookup x = Some b -> G b
 
 Lemma fit_checked {G} (F : FindsOnly G) b : fits lookup b = true -> Fit G b.
 Proof.
-  intros [[B ?]%andb_prop [?%Nat.eqb_eq | Q%leb_complete]%orb_prop]%andb_prop; repeat split; auto; [now left | right].
-  eexists. split; [exact Q|]. intros m (v & [? [= ? ?]]%F & _)%test_true. exists v. apply block_shape in B.
-  split; [auto | lia].
+  intros [[B ?]%andb_prop [?%leb_complete | Q%leb_complete]%orb_prop]%andb_prop; repeat split; auto; [now left | right].
+  eexists. split; [exact Q|]. intros m (k & K%in_seq & (v & [? [= ? ?]]%F & _)%test_true)%existsb_exists.
+  exists v. apply block_shape in B. split; [auto | lia].
 Qed.
 
 Lemma answered_checked answers highest : isAnswered answers highest = true -> Answered answers highest.

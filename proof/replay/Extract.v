@@ -7,6 +7,7 @@ Extract Inlined Constant Nat.eqb => "(fun (a : int) b -> a = b)".
 Extract Inlined Constant Nat.leb => "(fun (a : int) b -> a <= b)".
 Extract Inlined Constant Nat.ltb => "(fun (a : int) b -> a < b)".
 Extract Inlined Constant Nat.max => "Int.max".
+Extract Inlined Constant Nat.min => "Int.min".
 Extract Inlined Constant Nat.div => "(/)".
 Extract Inlined Constant Nat.modulo => "(mod)".
 Extract Inlined Constant fst => "fst".
@@ -15,4 +16,4 @@ Extract Inlined Constant snd => "snd".
 Extraction "model.ml"
   soundThresholds brokenLaws hasParents
   newMember act newSigner actAsSigner isCertified
-  initial step passesBarrier.
+  initial step passesBarrier isNewSlot.

@@ -14,7 +14,7 @@ Context {C : Committee}.
 
 Definition soundThresholds :=
   (1 <=? link) && (total + link <=? 2 * quorum) && (total <? skip + link) && (quorum <=? total) &&
-  (total + byzantine <? 2 * quorum) && (total + byzantine <? quorum + readQuorum) && (1 <=? gcDepth).
+  (total + byzantine <? 2 * quorum) && (total + byzantine <? quorum + readQuorum) && (1 <=? window) && (1 <=? gcDepth).
 
 Definition pairs (g : list block) (applies holds : block -> block -> bool) :=
   forallb (fun x => forallb (fun y => if applies x y then holds x y else true) g) g.

@@ -18,13 +18,13 @@ Fixpoint anchorIn r (row : list (nat * decision)) (later : option name) :=
 Fixpoint anchorFrom r rows := match rows with [] => None | row :: rest => anchorIn r row (anchorFrom (S r) rest) end.
 
 Definition decideIndirectly V rowsAbove r a :=
-  match rowsAbove with
-  | _ :: row :: rest =>
-    match anchorFrom (2 + r) (filter (fun slot => mayAnchor a (fst slot)) row :: rest) with
+  match skipn (2 * window - 1) rowsAbove with
+  | row :: rest =>
+    match anchorFrom (2 * window + r) (filter (fun slot => mayAnchor a (fst slot)) row :: rest) with
     | Some x => match get V x with Some b => decideBy V b r a | None => Undecided end
     | None => Undecided
     end
-  | _ => Undecided
+  | [] => Undecided
   end.
 
 Definition decideWith V rowsAbove r a :=
@@ -75,12 +75,16 @@ Definition step V unordered s :=
 Definition passesBarrier (heads : nat -> nat) (bad : nat -> bool) (answers : nat -> list nat) V s :=
   readQuorum <=? stakeOf (fun m => existsb (fun r => (bad m || (heads m <=? r)) && isSatisfied V s m r) (answers m)).
 
+(* The slot x, which the replica has reached, is committed, and its block did not exist when the read began. *)
+Definition isNewSlot (heads : nat -> nat) V (x : name) :=
+  (heads (snd x) <? fst x) && match decideDirectly V (fst x) (snd x) with Commit => true | _ => false end.
+
 (** * The programs keep to the model *)
 
 Context {G : block -> Prop}.
 
 Section Decide.
-Context (owners : list nat).
+Context (Open : 1 <= window) (owners : list nat).
 Local Notation Decided := (Decided G owners).
 Local Notation Anchor := (Anchor G owners).
 
@@ -100,15 +104,20 @@ Qed.
 Lemma anchor_from_sound x rows : forall r, Rows r rows -> anchorFrom r rows = Some x -> Anchor r (rotation owners r) x.
 Proof. induction rows; simpl; [easy|]. intros r [? ?]. apply anchor_in_sound; auto using anchor_later. Qed.
 
+Lemma later_rows k : forall r rows, Rows r rows -> Rows (k + r) (skipn k rows).
+Proof. induction k as [|k IH]; intros r [|row rest] R; simpl; auto. rewrite <- Nat.add_succ_r. apply IH, R. Qed.
+
 Lemma decide_with_sound {h V} rows r a : View G h V -> h < r -> Rows (S r) rows ->
   Justified r a (decideWith V (fun _ => rows) r a).
 Proof.
   intros W H R. unfold decideWith, Justified. pose proof (directly owners h V r a W) as D.
-  destruct (decideDirectly V r a); auto. unfold decideIndirectly. destruct rows as [|? [|row rest]]; auto.
+  destruct (decideDirectly V r a); auto. unfold decideIndirectly.
+  apply (later_rows (2 * window - 1)) in R. replace (2 * window - 1 + S r) with (2 * window + r) in R by lia.
+  destruct (skipn _ rows) as [|row rest]; auto.
   destruct (anchorFrom _ _) as [x|] eqn:A; auto. destruct (get V x) as [b|] eqn:B; auto. intros _.
-  apply (indirectly owners h V r a x); auto. destruct R as (_ & (d & -> & J) & R).
+  apply (indirectly owners h V r a x); auto. destruct R as ((d & -> & J) & R).
   revert A. apply anchor_in_sound; [|eauto using anchor_later, anchor_from_sound].
-  exists d. split; auto. simpl. induction (rotation owners (S (S r))) as [|o others IH]; simpl; auto.
+  exists d. split; auto. induction (rotation owners (2 * window + r)) as [|o others IH]; simpl; auto.
   destruct (mayAnchor a o); simpl; congruence.
 Qed.
 
@@ -156,7 +165,7 @@ Proof.
   { intros [= <-]. apply test_true in P as (b & B & P). apply (pass_slot G s a rest V b); auto.
     apply (passing_orders_nothing L W U); auto. apply (found W B). }
   assert (H : horizon s < current s) by (simpl in R; unfold horizon; red in T; lia).
-  pose proof (decide_sound (ownersAt s) _ a W H) as D. destruct (decide _ _ _ _).
+  assert (Open : 1 <= window) by apply T. pose proof (decide_sound Open (ownersAt s) _ a W H) as D. destruct (decide _ _ _ _).
   - destruct (get V _) as [b|] eqn:B; [intros [= <-] | easy]. rewrite (new_blocks_listed b W U).
     apply (commit_slot G s a rest); auto. now apply D.
   - intros [= <-]. apply (skip_slot G s a rest E). now apply D.
@@ -169,5 +178,14 @@ Lemma barrier_checked heads bad answers V s : (forall b, G b -> round b <= heads
 Proof.
   intros Heads Q%leb_complete. eexists. split; [exact Q|]. intros m (r & _ & [New ?]%andb_prop)%existsb_exists.
   exists r. split; auto. intros Honest b B%Heads <-. clear - New Honest B. lia.
+Qed.
+
+Lemma new_slot_checked (Old : block -> Prop) heads h V s t a rest : (forall b, Old b -> round b <= heads (author b)) ->
+  Runs G initial t -> Runs G t s -> todo t = a :: rest -> View G h V ->
+  isNewSlot heads V (current t, a) = true -> ReachedNewSlot Old G s.
+Proof.
+  intros Heads ? ? ? W [New D]%andb_prop. simpl in New, D. exists t, a, rest. repeat split; auto.
+  - pose proof (directly (ownersAt t) h V (current t) a W) as Direct. destruct (decideDirectly _ _ _); try easy. now apply Direct.
+  - intros b B%Heads [= ? <-]. lia.
 Qed.
 End Ordering.

@@ -49,6 +49,7 @@ let replay_epoch () =
       note (if is_given then "reads in random graphs" else "reads in simulations")
     | verb -> failwith ("unknown event " ^ verb)
   done;
+  if c.window > 1 then note (if is_given then "random graphs with a window" else "epochs with a window");
   if not is_given then note (if c.byzantine > 0 then "epochs in Byzantine mode" else "epochs in crash mode")
 
 let () =

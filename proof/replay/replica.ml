@@ -14,6 +14,7 @@ type t = {
   ordered : unit By_name.t; (* The blocks in the log of any replica. All replicas share this table too. *)
   dag : block By_name.t;
   reads : (int, read) Hashtbl.t;
+  mutable reached : (int * int) list; (* The slots that the committer has reached since its start, newest first. *)
   mutable highest : int;
   mutable unordered : block list; (* It keeps the property `ListsUnordered` of Ordering.v. *)
   mutable state : state;
@@ -22,7 +23,7 @@ type t = {
 
 let create c points ordered =
   { committee = c; points; ordered; dag = By_name.create 64; reads = Hashtbl.create 8;
-    highest = 0; unordered = []; state = initial c; length = 0 }
+    reached = []; highest = 0; unordered = []; state = initial c; length = 0 }
 
 let view t = { get = By_name.find_opt t.dag; top = t.highest }
 let is_above_horizon t round = round > horizon t.committee t.state
@@ -43,7 +44,8 @@ let check_votes t b =
     if memberOf t.committee a <> memberOf t.committee b.author && not (By_name.mem t.dag (round, a)) then
       refuse "%s votes for %s, which its member has not accepted" (print_block b) (print_name (round, a)) in
   List.iter (check (b.round - 1)) b.strongParents;
-  List.iter (check b.round) b.sameRoundVotes
+  List.iter (check b.round) b.sameRoundVotes;
+  List.iter (fun (round, a) -> if round + t.committee.window >= b.round then check round a) b.weakParents
 
 let expire t = t.unordered <- List.filter (fun b -> is_above_horizon t b.round) t.unordered
 
@@ -53,6 +55,7 @@ let restore t commits =
   | Some state ->
     note "restores";
     By_name.reset t.dag;
+    t.reached <- [];
     t.highest <- 0;
     t.unordered <- [];
     t.state <- state;
@@ -97,6 +100,9 @@ let match_commit t next commits =
 
 (* The engine has made these commits, and has stopped in this round. The model must do the same. *)
 let rec advance t round commits =
+  (match t.state.todo with
+   | a :: _ when List.nth_opt t.reached 0 <> Some (t.state.current, a) -> t.reached <- (t.state.current, a) :: t.reached
+   | _ -> ());
   match step t.committee (view t) t.unordered t.state with
   | None ->
     if commits <> [] || t.state.current <> round then
@@ -120,6 +126,7 @@ let hear t m r =
 let end_read t id bad ~applied =
   let { heads; commits; answers } = Hashtbl.find t.reads id in
   Hashtbl.remove t.reads id;
-  if not (passesBarrier t.committee (Array.get heads) bad (Array.get answers) (view t) t.state) then
-    refuse "the engine answers a read before the fresh answers of a read quorum are satisfied";
+  if passesBarrier t.committee (Array.get heads) bad (Array.get answers) (view t) t.state then ()
+  else if List.exists (isNewSlot t.committee (Array.get heads) (view t)) t.reached then note "reads after a new slot"
+  else refuse "the engine answers a read before the fresh answers of a read quorum are satisfied";
   if applied < commits then refuse "a read sees %d of %d earlier commits" applied commits

@@ -15,10 +15,10 @@ let name () = Scanf.scanf " %d:%d" (fun author round -> (round, author))
 
 let read_committee () =
   let stakes = Array.of_list (list int) in
-  Scanf.scanf " %d %d %d %d %d %d %d %d %d %d"
-    (fun byzantine quorum skip link readQuorum ownerStake gcDepth slotDrop slotRegain firstTime ->
+  Scanf.scanf " %d %d %d %d %d %d %d %d %d %d %d"
+    (fun byzantine quorum skip link readQuorum ownerStake window gcDepth slotDrop slotRegain firstTime ->
       { members = Array.length stakes; stake = Array.get stakes;
-        byzantine; quorum; skip; link; readQuorum; ownerStake; gcDepth; slotDrop; slotRegain; firstTime })
+        byzantine; quorum; skip; link; readQuorum; ownerStake; window; gcDepth; slotDrop; slotRegain; firstTime })
 
 let read_block () =
   let round, author = name () in

@@ -66,7 +66,7 @@ export class Recovery extends PlainRecovery {
 
   constructor(...[core, blockLog, send, known]: ConstructorParameters<typeof PlainRecovery>) {
     super(core, blockLog, send, (lastUsedRound) => {
-      processOf(core).emit("rejoin", lastUsedRound - 1);
+      processOf(core).emit("rejoin", lastUsedRound - core.committee.window);
       known(lastUsedRound);
     });
     this.#core = core;

@@ -10,6 +10,7 @@ const USAGE =
   "npm run test:proof -- [SOURCE[:FIRST[..LAST]]]... [--seeds N [--from SEED]] [--mutations] [--weakenings] [--only TEXT]";
 const SAMPLE = [
   "graphs:1..200",
+  "window-graphs:1..60",
   "rider-forgotten",
   "rider-committed-indirectly",
   "answer-names-erased-block",
@@ -25,6 +26,8 @@ const SAMPLED = [
   "changes of the owners",
   "forgotten riders",
   "proposals",
+  "random graphs with a window",
+  "reads after a new slot",
   "reads in random graphs",
   "reads in simulations",
   "recoveries answered in Byzantine mode",

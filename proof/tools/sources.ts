@@ -1,7 +1,7 @@
 // Runs the engine on a random graph or in a scenario of the simulator, and returns the trace. `bundle.ts` loads this file.
 import { createRng, findScenario, RANDOM_SCENARIOS, ScenarioRun } from "@quorate/sim";
 import { Reads } from "../../packages/engine/src/apply/reads.ts";
-import { RandomView, randomGraph } from "../../packages/engine/test/random-graph.ts";
+import { RandomView, randomGraph, randomWindowCommittee } from "../../packages/engine/test/random-graph.ts";
 import { recordCommitter, recordReads } from "./record.ts";
 import { startRecording } from "./recorded-engine.ts";
 import { list, Process, Trace } from "./trace.ts";
@@ -21,10 +21,12 @@ const OPERATIONS_MAX = 50;
 
 export const CAMPAIGNS: readonly string[] = RANDOM_SCENARIOS.map(({ name }) => name);
 
-export const isSource = (name: string): boolean => name === "graphs" || findScenario(name, 1) !== undefined;
+const GRAPHS = ["graphs", "window-graphs"];
+
+export const isSource = (name: string): boolean => GRAPHS.includes(name) || findScenario(name, 1) !== undefined;
 
 export function record(source: string, seed: number): Recording {
-  return source === "graphs" ? recordGraph(seed) : recordSimulation(source, seed);
+  return GRAPHS.includes(source) ? recordGraph(seed, source !== "graphs") : recordSimulation(source, seed);
 }
 
 function failureOf(run: () => void): unknown {
@@ -37,9 +39,9 @@ function failureOf(run: () => void): unknown {
 }
 
 /** A writer and a reader get the blocks of a graph in random orders. Further replicas continue from each commit point. */
-function recordGraph(seed: number): Recording {
+function recordGraph(seed: number, hasWindow: boolean): Recording {
   const rng = createRng(seed);
-  const graph = randomGraph(rng);
+  const graph = randomGraph(rng, hasWindow ? randomWindowCommittee(rng) : undefined);
   const { blocks, committee, rules } = graph;
   const [writer, reader] = [new RandomView(rng, graph), new RandomView(rng, graph)];
   const trace = new Trace(committee, rules, writer.committer.point);
@@ -79,7 +81,7 @@ function recordGraph(seed: number): Recording {
 function readsOf({ committer, dag }: RandomView, process: Process, writer: RandomView): () => void {
   const { committee } = process.trace;
   const newest = (member: number) => Math.max(dag.headRound(member), writer.dag.headRound(member));
-  const own = { durableRound: 0 };
+  const own = { round: 0, durableRound: 0 };
   const core = { committee, committer, dag, self: process.member, own, pacemaker: { linked: [], messageMs: 1 } };
   const reads = new Reads(core as never, () => undefined);
   const run = () => reads.run({ now: () => 0 } as never, committer.point.index);
@@ -87,9 +89,11 @@ function readsOf({ committer, dag }: RandomView, process: Process, writer: Rando
   let barrier = 0;
   return () => {
     barrier += 1;
-    own.durableRound = newest(process.member);
+    own.round = own.durableRound = newest(process.member);
     reads.add({ ready: () => undefined, fail: () => undefined });
     run();
+    // With a window, each second read gets no answers, and can pass only by a newer block of its member.
+    if (committee.window > 1 && barrier % 2 === 0) return;
     for (const member of committee.members.keys()) reads.answered(member, barrier, newest(member), 0);
     run();
   };

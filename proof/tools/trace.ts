@@ -84,7 +84,7 @@ export class Trace {
 
   /** `isGiven` says that the graph was generated, so that the trace has no actions of members. */
   print({ isGiven }: { readonly isGiven: boolean }): string {
-    const { stakes, thresholds } = this.committee;
+    const { stakes, thresholds, window } = this.committee;
     const { byzantine, link, quorum, readQuorum, skip } = thresholds;
     const { gcDepth, slotDrop, slotRegain } = this.#rules;
     const events = this.moments.flat().filter(({ process }) => !this.bad.includes(process.member));
@@ -92,7 +92,7 @@ export class Trace {
     const lines = events.map(({ process, words }) => [processes.indexOf(process), ...words].join(" "));
     return [
       [list(stakes), byzantine, quorum, skip, link, readQuorum, activeStakeMin(thresholds)].join(" "),
-      [gcDepth, slotDrop, slotRegain, this.origin.time, list(this.bad), isGiven].join(" "),
+      [window, gcDepth, slotDrop, slotRegain, this.origin.time, list(this.bad), isGiven].join(" "),
       list(this.#blocks, "\n"),
       list(processes.map(({ member }) => member)),
       list(lines, "\n"),

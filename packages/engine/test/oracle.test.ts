@@ -1,4 +1,4 @@
-import { type BlockSpec, DagLog } from "@quorate/sim";
+import { type BlockSpec, createRng, DagLog } from "@quorate/sim";
 import { scaled } from "@quorate/test-kit";
 import { describe, expect, it } from "vitest";
 import { DEFAULT_RULES } from "../src/options.ts";
@@ -7,6 +7,7 @@ import { compareWithOracle } from "./compare-with-oracle.ts";
 import { afterLoneWriter, everyDag, everyRider } from "./every-dag.ts";
 import { Oracle } from "./oracle.ts";
 import { checkPrefix, printEngine, printOracle } from "./print-log.ts";
+import { randomWindowCommittee } from "./random-graph.ts";
 
 const committee = committeeOf(3, 1);
 const rules = { ...DEFAULT_RULES, gcDepth: 8, weakDepth: 4 };
@@ -40,6 +41,13 @@ describe("the engine's log", () => {
     }
     expect(commits).toBeGreaterThan(500);
     expect(changes).toBeGreaterThan(50);
+  });
+
+  it("agrees with the oracle on random DAGs with a window, in every order of arrival", () => {
+    const seeds = Array.from({ length: scaled({ small: 100, all: 400, long: 5000 }) }, (_, seed) => seed);
+    const compared = seeds.map((seed) => compareWithOracle(seed, randomWindowCommittee(createRng(`window ${seed}`))));
+    expect(compared.reduce((sum, { commits }) => sum + commits, 0)).toBeGreaterThan(3 * seeds.length);
+    expect(compared.filter(({ changes }) => changes > 0).length).toBeGreaterThan(seeds.length / 5);
   });
 
   it("agrees with the oracle if a mask of members needs two words", () => {

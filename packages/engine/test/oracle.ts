@@ -4,7 +4,6 @@
 import { activeStakeMin, type Committee } from "@quorate/core";
 import type { BlockSpec } from "@quorate/sim";
 import type { Rules } from "../src/options.ts";
-import { WAVE } from "../src/order/slots.ts";
 
 export interface OracleCommit {
   readonly anchor: BlockSpec;
@@ -44,7 +43,7 @@ export class Oracle {
 
   /** Returns the commits of a replica that holds the blocks in `view`. */
   log(view: ReadonlySet<BlockSpec>): OracleCommit[] {
-    const { members } = this.#committee;
+    const { members, window } = this.#committee;
     const { gcDepth } = this.#rules;
     const commits: OracleCommit[] = [];
     const ordered = new Set<BlockSpec>();
@@ -55,9 +54,9 @@ export class Oracle {
     for (let round = 1; round <= top; round++) {
       const list = owners;
       const writer = this.#loneWriter(commits);
-      const first = list.includes(writer) ? list.indexOf(writer) : Math.floor(round / WAVE);
+      const first = list.includes(writer) ? list.indexOf(writer) : Math.floor(round / (2 * window));
       const rotation = list.map((_, rank) => list[(first + rank) % list.length]!);
-      const hasRiders = this.#committee.fault.byzantine === 0;
+      const hasRiders = this.#committee.fault.byzantine === 0 && window === 1;
       for (const author of rotation.flatMap((owner) => (hasRiders ? [members.length + owner, owner] : [owner]))) {
         if (owners !== list) break;
         const block = this.#at(view, round, author);
@@ -110,6 +109,12 @@ export class Oracle {
     return names.map((name) => this.#blocks.get(name.round * 100 + name.author)!);
   }
 
+  /** Whether `block` is the author's block of this round, or follows it in the author's chain. */
+  #continues(block: BlockSpec | undefined, round: number, author: number): boolean {
+    if (block?.author !== author) return false;
+    return block.round === round || this.#continues(this.#blocks.get(block.previous * 100 + author), round, author);
+  }
+
   #at(view: ReadonlySet<BlockSpec>, round: number, author: number): BlockSpec | undefined {
     const block = this.#blocks.get(round * 100 + author);
     return block !== undefined && view.has(block) ? block : undefined;
@@ -120,7 +125,8 @@ export class Oracle {
    * the blocks in `view`, and assumes that the members in `owners` own the slots of all rounds.
    */
   #decider(view: ReadonlySet<BlockSpec>, owners: readonly number[]): (round: number, author: number) => Decision {
-    const { stakes, thresholds } = this.#committee;
+    const { stakes, thresholds, window } = this.#committee;
+    const wave = 2 * window;
     const known = new Map<number, Decision>();
     const top = Math.max(0, ...[...view].map(({ round }) => round));
     const authorsAt = (round: number) => stakes.flatMap((_, author) => this.#at(view, round, author) ?? []);
@@ -132,12 +138,13 @@ export class Oracle {
     const decide = (round: number, author: number): Decision => {
       const block = this.#at(view, round, author);
       const above = authorsAt(round + 1);
+      const open = Array.from({ length: window }, (_, later) => authorsAt(round + 1 + later)).flat();
       const votes = [
-        ...above.filter((vote) => names(vote, author)),
+        ...open.filter((vote) => this.#parentsOf(vote).some((parent) => this.#continues(parent, round, author))),
         ...authorsAt(round).filter((vote) => vote.sameRoundVotes.includes(author) || vote.author === author),
       ];
       if (block !== undefined && stakeOf(votes) >= thresholds.quorum) return "commit";
-      if (stakeOf(above.filter((vote) => !names(vote, author))) >= thresholds.skip) return "skip";
+      if (window === 1 && stakeOf(above.filter((vote) => !names(vote, author))) >= thresholds.skip) return "skip";
       const member = this.#memberOf(author);
       const isRider = author !== member;
       const own = this.#at(view, round, member);
@@ -150,14 +157,15 @@ export class Oracle {
           break;
         }
       }
-      for (let later = round + WAVE; later <= top; later++) {
+      for (let later = round + wave; later <= top; later++) {
         for (let rank = 0; rank < owners.length; rank++) {
-          const owner = owners[(Math.floor(later / WAVE) + rank) % owners.length]!;
-          if (later === round + WAVE && owner === member) continue;
+          const owner = owners[(Math.floor(later / wave) + rank) % owners.length]!;
+          if (later === round + wave && owner === member) continue;
           const decision = of(later, owner);
           if (decision === "skip") continue;
           if (decision === "undecided") return "undecided";
           const history = this.historyOf(this.#at(view, later, owner)!);
+          if (window > 1) return block !== undefined && history.has(block) ? "commit" : "skip";
           const linked = above.filter((vote) => history.has(vote) && names(vote, author));
           return stakeOf(linked) >= thresholds.link ? "commit" : "skip";
         }
@@ -174,19 +182,26 @@ export class Oracle {
   }
 
   #count(credits: readonly number[], anchor: BlockSpec, before: number): readonly number[] {
-    const { stakes, thresholds } = this.#committee;
+    const { stakes, thresholds, window } = this.#committee;
     const { gcDepth, slotDrop, slotRegain } = this.#rules;
     const history = [...this.historyOf(anchor)];
     const next = [...credits];
-    for (let round = Math.max(0, before - 3, anchor.round - gcDepth) + 1; round <= anchor.round - 3; round++) {
-      for (const member of stakes.keys()) {
-        const made = history.some((block) => block.round === round && block.author === member);
+    const lag = 2 * window + 1;
+    const ages = Array.from({ length: window }, (_, at) => at + 1);
+    const isQuorum = (counts: (member: number) => boolean): boolean =>
+      stakes.reduce((sum, stake, member) => sum + (counts(member) ? stake : 0), 0) >= thresholds.quorum;
+    for (let round = Math.max(0, before - lag, anchor.round - gcDepth) + 1; round <= anchor.round - lag; round++) {
+      const isKnownAfter = (age: number, member: number): boolean => {
         const naming = history
-          .filter((vote) => vote.round === round + 1)
-          .filter((vote) => vote.strongParents.includes(member) || (vote.author === member && vote.previous === round))
-          .reduce((sum, { author }) => sum + (stakes[author] ?? 0), 0);
+          .filter((vote) => vote.round > round && vote.round <= round + age)
+          .filter((vote) => this.#parentsOf(vote).some((parent) => parent.author === member && parent.round >= round));
+        const made = history.some((block) => block.round === round && block.author === member);
+        return made && isQuorum((voter) => naming.some(({ author }) => author === voter));
+      };
+      const usual = ages.find((age) => isQuorum((member) => isKnownAfter(age, member))) ?? window;
+      for (const member of stakes.keys()) {
         const credit = next[member]!;
-        if (made && naming >= thresholds.quorum)
+        if (isKnownAfter(Math.min(window, usual + Math.ceil(window / 4)), member))
           next[member] = credit === -1 ? slotDrop : Math.min(slotDrop, credit + 1);
         else next[member] = credit === 1 ? -slotRegain : Math.max(-slotRegain, credit - 1);
       }

@@ -12,6 +12,7 @@ const INPUTS = {
   isTicking: false,
   isNeeded: true,
   hasLoneWriter: false,
+  unordered: [],
 };
 
 it("a member makes no block after a snapshot until the block can have a parent quorum", () => {

@@ -5,6 +5,7 @@ import { DEFAULT_RULES, type Rules } from "../src/options.ts";
 import { committeeOf } from "./committee.ts";
 import { Oracle } from "./oracle.ts";
 import { randomDag } from "./random-dag.ts";
+import { randomWindowDag } from "./random-window-dag.ts";
 
 export interface RandomGraph {
   readonly committee: Committee;
@@ -28,11 +29,19 @@ const COMMITTEES: readonly Parameters<typeof committeeOf>[] = [
   [[1, 2, 1, 1, 3], 2, 1],
 ];
 
+/** Returns one of the committees in crash mode, with a window. The small windows come closest to the distances in the rules. */
+export function randomWindowCommittee(rng: Rng): Committee {
+  const [members, crash] = rng.pick(COMMITTEES.filter(([, , byzantine]) => byzantine === undefined));
+  return committeeOf(members, crash, 0, rng.pick([2, 2, 2, 3, 4, 6]));
+}
+
 export function randomGraph(rng: Rng, committee: Committee = committeeOf(...rng.pick(COMMITTEES))): RandomGraph {
-  const weakDepth = 2 + rng.integer(4);
-  const gcDepth = Math.max(4, weakDepth + rng.integer(6));
+  const { window } = committee;
+  const weakDepth = window * (2 + rng.integer(4));
+  const gcDepth = Math.max(4 * window, weakDepth + rng.integer(6));
   const rules = { ...DEFAULT_RULES, gcDepth, weakDepth, slotDrop: 1 + rng.integer(3), slotRegain: 1 + rng.integer(4) };
-  const blocks = randomDag(rng, committee, { rounds: 6 + rng.integer(14), weakDepth });
+  const rounds = 6 * window + rng.integer(14);
+  const blocks = (window === 1 ? randomDag : randomWindowDag)(rng, committee, { rounds, weakDepth });
   return { committee, rules, blocks, oracle: new Oracle(committee, rules, blocks) };
 }
 

@@ -1,4 +1,5 @@
 // The members of one epoch, their stake and the thresholds that follow. `createCommittee` validates all of it.
+import type { Millis, Round } from "../ids.ts";
 import { ConfigurationError, type FaultBounds, type Thresholds, thresholds } from "./quorum.ts";
 
 export interface Member {
@@ -16,6 +17,8 @@ export interface Committee {
   readonly stakes: readonly number[];
   readonly fault: FaultBounds;
   readonly thresholds: Thresholds;
+  /** The number K of open rounds: a block needs parents of a quorum from the K rounds before its own. */
+  readonly window: Round;
 }
 
 export interface CommitteeOptions {
@@ -23,6 +26,8 @@ export interface CommitteeOptions {
   readonly fault: FaultBounds;
   /** The number of the committee's epoch. Default: 0. */
   readonly epoch?: number;
+  /** The number of open rounds. Default: 1. */
+  readonly window?: Round | undefined;
 }
 
 /**
@@ -31,12 +36,24 @@ export interface CommitteeOptions {
  */
 export const MEMBERS_MAX: number = 100;
 
+/** With a window above 1, the time between two rounds of a busy cluster. */
+export const ROUND_MS: Millis = 10;
+/** The largest window. It covers a message delay of 300 ms, which is more than any link on earth has. */
+export const WINDOW_MAX: Round = 32;
 /**
- * Creates a committee and computes its thresholds. Throws a `ConfigurationError` if the members or the fault bounds are invalid.
+ * The maximum number of members with a window above 1. Each member then makes a hundred blocks a second, and each replica keeps those
+ * of most of a minute in memory.
+ */
+export const WINDOW_MEMBERS_MAX: number = 16;
+
+/**
+ * Creates a committee and computes its thresholds. Throws a `ConfigurationError` if the members, the fault bounds or the window are
+ * invalid.
  */
 export function createCommittee(options: CommitteeOptions): Committee {
-  const { members, fault, epoch = 0 } = options;
+  const { members, fault, epoch = 0, window = 1 } = options;
   checkMembers(members);
+  checkWindow(window, options);
   if (!Number.isSafeInteger(epoch) || epoch < 0) {
     throw new ConfigurationError(`epoch is ${epoch}`, ["give a whole number from 0"]);
   }
@@ -47,7 +64,21 @@ export function createCommittee(options: CommitteeOptions): Committee {
     stakes,
     fault: { crash: fault.crash, byzantine: fault.byzantine },
     thresholds: thresholds(stakes, fault),
+    window,
   };
+}
+
+function checkWindow(window: Round, { fault, members }: CommitteeOptions): void {
+  if (!Number.isInteger(window) || window < 1 || window > WINDOW_MAX)
+    throw new ConfigurationError(`the window is ${window}`, [`give a whole number from 1 to ${WINDOW_MAX}`]);
+  if (window === 1) return;
+  if (fault.byzantine > 0)
+    throw new ConfigurationError(`Byzantine mode has no window, but the window is ${window}`, ["set the window to 1"]);
+  if (members.length > WINDOW_MEMBERS_MAX)
+    throw new ConfigurationError(`${members.length} members are too many for a window of ${window}`, [
+      `name at most ${WINDOW_MEMBERS_MAX}`,
+      "set the window to 1",
+    ]);
 }
 
 function checkMembers(members: readonly Member[]): void {

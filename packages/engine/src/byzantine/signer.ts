@@ -353,7 +353,7 @@ export class Signer {
    * that signed block.
    */
   mayFollow(last: Round, block: Block): boolean {
-    return continuesChain(last, block);
+    return continuesChain(last, block, this.#core.committee);
   }
 
   /**

@@ -20,6 +20,7 @@ export interface Setup {
   readonly stakes?: readonly number[];
   /** Whether the cluster tolerates a Byzantine stake of 1. Otherwise it tolerates as much crashed stake as possible. */
   readonly byzantine?: boolean;
+  readonly window?: Round;
   readonly rules?: Partial<Rules>;
   readonly tuning?: Partial<Tuning>;
 }
@@ -94,11 +95,13 @@ export class ScriptedCluster {
   #durable = 0;
   #now = 1;
 
-  constructor({ byzantine = false, rules = {}, tuning, stakes = byzantine ? [1, 1, 1, 1] : [1, 1, 1] }: Setup = {}) {
+  constructor({ byzantine = false, rules = {}, tuning, window, ...setup }: Setup = {}) {
+    const { stakes = byzantine ? [1, 1, 1, 1] : [1, 1, 1] } = setup;
     const total = stakes.reduce((sum, stake) => sum + stake);
     this.committee = createCommittee({
       members: stakes.map((stake, at) => ({ name: `m${at}`, stake, publicKey: new Uint8Array(0) })),
       fault: byzantine ? { byzantine: 1, crash: (total - 4) >> 1 } : { byzantine: 0, crash: (total - 1) >> 1 },
+      window,
     });
     this.others = [...stakes.keys()].slice(1);
     this.#rules = { ...DEFAULT_RULES, ...rules };
