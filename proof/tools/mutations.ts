@@ -27,6 +27,17 @@ const NOTICED_IN: Readonly<Record<string, readonly string[]>> = {
     "search-stops-at-first-block",
     "rider-not-awaited-by-read",
   ],
+  "window-graphs:1..1000": [
+    "window-vote-one-round-later",
+    "window-vote-for-left-out-block",
+    "window-with-blames",
+    "window-anchor-one-round-nearer",
+    "window-link-outside-the-history",
+    "window-late-member-keeps-slots",
+    "window-read-with-older-block",
+    "window-read-before-earlier-slots",
+  ],
+  "window-lost-with-disk": ["window-return-one-round-early"],
   "lost-disk-of-three": [
     "one-round-too-early",
     "two-rounds-too-early",

@@ -18,12 +18,15 @@ const SAMPLE = [
   "riders:1..2",
   "writers:1..3",
   "members:3",
+  "window-lost-with-disk",
+  "window-changes",
   "transfers:110",
   "forgeries:1..2",
 ];
 /** What the sample must contain. Otherwise it would also pass if the recorder missed a kind of event. */
 const SAMPLED = [
   "changes of the owners",
+  "epochs with a window",
   "forgotten riders",
   "proposals",
   "random graphs with a window",

@@ -11,6 +11,7 @@ import {
   randomMemberScenario,
   randomOutageScenario,
   randomRiderScenario,
+  randomWindowScenario,
   randomScenario,
   randomTransferScenario,
   randomUpgradeScenario,
@@ -181,6 +182,14 @@ export const incidents: Campaign = {
   to: 3_000,
   size: 100,
   run: (from, to) => runSeeds(from, to, randomIncidentScenario),
+  report: reportSeeds,
+};
+
+export const windows: Campaign = {
+  about: "crash mode with a window of open rounds that changes, together with the faults of the other campaigns",
+  to: 1_000,
+  size: 50,
+  run: (from, to) => runSeeds(from, to, randomWindowScenario),
   report: reportSeeds,
 };
 

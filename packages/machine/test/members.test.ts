@@ -150,6 +150,8 @@ describe("a change of the members", () => {
     ["MEMBER.SET r1 STAKE 5", /lowers the tolerance/],
     ["MEMBER.REMOVE r9", /no member 'r9'; the members are r1, r2, r3/],
     ["MEMBER.FAULTS 2 0", /need 5 members, but the cluster would have 3/],
+    ["MEMBER.WINDOW 0", /range/],
+    ["MEMBER.WINDOW 33", /range/],
     ["MEMBER.SET r1 STAKE 2147483647 FORCE", /stakes may add up/],
     ["MEMBER.SET r1 ADDRESS host", /host:port/],
     [`MEMBER.SET r1 KEY ${key(2)} ${signature(2)}`, /belongs to 'r2'/],
@@ -252,6 +254,13 @@ it("a member records only its own directory, even while its commands are postpon
   expect(driver.machine.membership.epoch).toBe(0);
 });
 
+it("a window and more than 16 members exclude each other", () => {
+  const [full, larger] = [16, 17].map((members) => new Driver({ cluster: clusterOf(members) }));
+  expect(full!.cli("MEMBER.WINDOW 2")).toBe("(integer) 1");
+  expect(full!.cli(`MEMBER.INVITE r99 ${toHex(new Uint8Array(32).fill(99))}`)).toMatch(/at most 16 members/);
+  expect(larger!.cli("MEMBER.WINDOW 2")).toMatch(/at most 16 members/);
+});
+
 describe("a change of the fault model", () => {
   const cryptographic = cryptographicDigester((bytes) => createHash("sha256").update(bytes).digest());
   const four = (store?: MemoryStore): Driver =>
@@ -267,6 +276,18 @@ describe("a change of the fault model", () => {
     expect(describeEpoch(driver)).toBe("1: r1#0 r2#1 r3#2 r4#3; 0 1");
     expect(driver.machine.digest).toHaveLength(64);
     expect(driver.cli("MEMBER.FAULTS 1 0 FORCE")).toMatch(/only a vote of the operators/);
+  });
+
+  it("is refused with a window, and Byzantine mode refuses a window", () => {
+    const driver = four();
+    expect([driver.cli("MEMBER.WINDOW 8"), driver.cli("MEMBER.SET r1 ADDRESS a:1")]).toEqual(["(integer) 1", "(integer) 2"]);
+    expect([driver.machine.membership.window, driver.cli(ENTER)]).toEqual([8, expect.stringMatching(/has no window/)]);
+    driver.cli("MEMBER.WINDOW 1");
+    while (driver.cli(ENTER) === "PREPARING") driver.time++;
+    expect([driver.machine.membership.fault.byzantine, driver.cli("MEMBER.WINDOW 8")]).toEqual([
+      1,
+      expect.stringMatching(/has no window/),
+    ]);
   });
 
   it("remembers no hashes of large values, because until its end they are the values themselves", () => {

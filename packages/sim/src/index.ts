@@ -91,6 +91,7 @@ export { randomIncidentScenario } from "./scenario/random-incidents.ts";
 export { randomMemberScenario } from "./scenario/random-members.ts";
 export { randomOutageScenario } from "./scenario/random-outages.ts";
 export { randomRiderScenario } from "./scenario/random-riders.ts";
+export { randomWindowScenario } from "./scenario/random-windows.ts";
 export {
   type RandomOptions,
   randomMachineScenario,

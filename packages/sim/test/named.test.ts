@@ -23,6 +23,7 @@ const SAMPLE = [
   "timer-in-partition",
   "stop-inside-commit",
   "unseated-member-answers",
+  "window-lost-with-disk",
   // The rules of docs/safety.md for epochs and for transfer.
   "first-signer-crashes",
   "sealed-member-answers",

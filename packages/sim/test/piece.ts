@@ -10,6 +10,7 @@ import { RECOVERY_CANARIES } from "./recovery-canaries.ts";
 import { RIDER_CANARIES } from "./rider-canaries.ts";
 import { SKIP_CANARIES } from "./skip-canaries.ts";
 import { TRANSFER_CANARIES } from "./transfer-canaries.ts";
+import { WINDOW_CANARIES } from "./window-canaries.ts";
 
 export * from "../src/index.ts";
 export { detect } from "./canary.ts";
@@ -21,6 +22,7 @@ export const CANARIES: readonly Canary[] = [
   ...TRANSFER_CANARIES,
   ...RECOVERY_CANARIES,
   ...RIDER_CANARIES,
+  ...WINDOW_CANARIES,
   ...LEVEL_CANARIES,
   ...SKIP_CANARIES,
   ...MACHINE_CANARIES,

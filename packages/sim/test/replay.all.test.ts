@@ -20,11 +20,11 @@ const SEEDS = scaled({ small: 20, all: 20, long: 2_000 });
  * from the disk of member 0 by replaying its block log. Returns the result of that replay, together with the writes that member 0
  * had acknowledged.
  */
-function crashAndReplay(seed: number, members: number, byzantine: number) {
+function crashAndReplay(seed: number, members: number, byzantine: number, window: number) {
   const digests = new Map<number, string>();
   const world = new World({
     seed,
-    committee: committeeOf({ stakes: equalStakes(members), fault: { crash: 1 - byzantine, byzantine } }),
+    committee: committeeOf({ stakes: equalStakes(members), fault: { crash: 1 - byzantine, byzantine }, window }),
     rules: RULES,
     disk: { ...FAST_DISK, flushEveryMs: 60_000 },
     observer: { committed: ({ machine }, { index }) => digests.set(index, machine.digest) },
@@ -73,10 +73,11 @@ function crashAndReplay(seed: number, members: number, byzantine: number) {
 }
 
 it.each([
-  ["crash", 3, 0],
-  ["Byzantine", 4, 1],
-])("a replay in %s mode has each write once that the replica has acknowledged", (_, members, byzantine) => {
-  const runs = Array.from({ length: SEEDS }, (_, seed) => ({ seed, ...crashAndReplay(seed, members, byzantine) }));
+  ["in crash mode", 3, 0, 1],
+  ["with a window", 3, 0, 3],
+  ["in Byzantine mode", 4, 1, 1],
+])("a replay %s has each write once that the replica has acknowledged", (_, members, byzantine, window) => {
+  const runs = Array.from({ length: SEEDS }, (_, seed) => ({ seed, ...crashAndReplay(seed, members, byzantine, window) }));
   for (const { acknowledged, differs, hasUnread, list, seed } of runs) {
     const [missing, twice] = [acknowledged.filter((one) => !list.includes(one)), list.length - new Set(list).size];
     expect({ seed, missing, twice, differs, hasUnread }).toEqual({

@@ -19,6 +19,7 @@ interface Listed {
   readonly epoch: number;
   readonly crash: number;
   readonly byzantine: number;
+  readonly window: number;
   readonly members: readonly (Omit<EpochMember, "publicKey" | "directory"> & { readonly key: string })[];
   readonly learners: readonly Pending[];
   readonly invitations: readonly Pending[];
@@ -59,7 +60,7 @@ function newest(replica: RunningReplica, up: Roster["up"]): Omit<Roster, "failed
   const outcome = replica.readStale(commandWords("MEMBER.LIST"));
   const listed = outcome.kind === "reply" ? (plain(outcome.reply) as Listed | null) : null;
   if (listed === null || listed.epoch < replica.epoch.epoch) return { ...replica.epoch, joining: [], observers: [] };
-  const { byzantine, crash, epoch, invitations, learners } = listed;
+  const { byzantine, crash, epoch, invitations, learners, window } = listed;
   const members =
     epoch === replica.epoch.epoch
       ? replica.epoch.members
@@ -85,7 +86,7 @@ function newest(replica: RunningReplica, up: Roster["up"]): Omit<Roster, "failed
     up: up.has(number),
     address,
   }));
-  return { epoch, fault: { crash, byzantine }, observers, members, joining };
+  return { epoch, fault: { crash, byzantine }, window, observers, members, joining };
 }
 
 const numberOf = ({ number }: { readonly number: number }): number => number;

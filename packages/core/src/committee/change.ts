@@ -1,4 +1,5 @@
 // Changes of the committee. The state machine applies them, and `quorate member plan` shows their result beforehand.
+import type { Round } from "../ids.ts";
 import { unreachable } from "../invariant.ts";
 import { countWithin, type Tolerance } from "./availability.ts";
 import { createCommittee } from "./committee.ts";
@@ -12,9 +13,10 @@ export type Change =
    */
   | { readonly kind: "put"; readonly member: EpochMember; readonly replaces?: number | undefined }
   | { readonly kind: "remove"; readonly number: number }
-  | { readonly kind: "fault"; readonly fault: FaultBounds };
+  | { readonly kind: "fault"; readonly fault: FaultBounds }
+  | { readonly kind: "window"; readonly window: Round };
 
-export type Composition = Pick<Epoch, "fault" | "members">;
+export type Composition = Pick<Epoch, "fault" | "members" | "window">;
 
 /**
  * Returns the committee after a change. If the total stake changes, `fault.crash` (the stake that may crash) is set to the
@@ -25,7 +27,8 @@ export function applyChange(before: Composition, change: Change): Composition {
   const [was, total] = [before.members, members].map((list) => totalStake(list.map(({ stake }) => stake)));
   const { byzantine } = before.fault;
   const derived = total === was ? before.fault : { byzantine, crash: defaultCrash(total!, byzantine) };
-  const after = { members, fault: change.kind === "fault" ? change.fault : derived };
+  const window = change.kind === "window" ? change.window : before.window;
+  const after = { members, fault: change.kind === "fault" ? change.fault : derived, window };
   createCommittee(after);
   return after;
 }
@@ -40,6 +43,7 @@ export function membersAfter(members: readonly EpochMember[], change: Change): r
     case "remove":
       return members.filter(({ number }) => number !== change.number);
     case "fault":
+    case "window":
       return members;
     default:
       return unreachable(change);

@@ -2,8 +2,8 @@
 import { decodeUtf8, encodeUtf8, equalBytes } from "../bytes.ts";
 import type { Reader } from "../codec/reader.ts";
 import type { Writer } from "../codec/writer.ts";
-import type { CommitIndex, MemberNumber, Millis } from "../ids.ts";
-import { MEMBERS_MAX, type Member } from "./committee.ts";
+import type { CommitIndex, MemberNumber, Millis, Round } from "../ids.ts";
+import { type CommitteeOptions, MEMBERS_MAX, type Member } from "./committee.ts";
 import type { FaultBounds } from "./quorum.ts";
 
 export const PUBLIC_KEY_BYTES = 32;
@@ -31,6 +31,8 @@ export interface Epoch {
   /** The last commit of the previous epoch; 0 in epoch 0. */
   readonly start: CommitIndex;
   readonly fault: FaultBounds;
+  /** The number of open rounds (`Committee.window`). */
+  readonly window: Round;
   /** The members of the epoch, sorted by member number. A member's position in this list is its author index. */
   readonly members: readonly EpochMember[];
   /**
@@ -70,17 +72,12 @@ export interface Membership extends Epoch {
 }
 
 /** Returns epoch 0, whose committee comes from the genesis. */
-export function firstEpoch({
-  fault,
-  members,
-}: {
-  readonly fault: FaultBounds;
-  readonly members: readonly Member[];
-}): Epoch {
+export function firstEpoch({ fault, members, window = 1 }: Omit<CommitteeOptions, "epoch">): Epoch {
   return {
     epoch: 0,
     start: 0,
     fault: { crash: fault.crash, byzantine: fault.byzantine },
+    window,
     members: members.map(({ name, publicKey, stake }, number) => ({
       number,
       name,
@@ -102,8 +99,8 @@ export function removesKey(before: Pick<Epoch, "members">, after: Pick<Epoch, "m
 }
 
 /** Writes the canonical encoding of an epoch. */
-export function writeEpoch(writer: Writer, { epoch, fault, members, spares, start }: Epoch): void {
-  for (const value of [epoch, start, fault.crash, fault.byzantine, members.length]) writer.varint(value);
+export function writeEpoch(writer: Writer, { epoch, fault, members, spares, start, window }: Epoch): void {
+  for (const value of [epoch, start, fault.crash, fault.byzantine, window, members.length]) writer.varint(value);
   for (const member of members) writeMember(writer, member);
   for (const value of [spares.length, ...spares]) writer.varint(value);
 }
@@ -113,6 +110,7 @@ export function readEpoch(reader: Reader): Epoch {
     epoch: reader.varint(),
     start: reader.varint(),
     fault: { crash: reader.varint(), byzantine: reader.varint() },
+    window: reader.varint(),
     members: Array.from({ length: reader.count(MEMBERS_MAX, 1) }, () => readMember(reader)),
     spares: Array.from({ length: reader.count(OBSERVERS_MAX, 1) }, () => reader.varint()),
   };

@@ -23,7 +23,9 @@ import { riderOf } from "../../src/dag/riders.ts";
 import { DEFAULT_RULES, type Rules } from "../../src/options.ts";
 import type { EngineCommit } from "../../src/order/commit.ts";
 import { Committer } from "../../src/order/committer.ts";
+import { rulesOfEpoch } from "../../src/window/window.ts";
 import { randomDag } from "../random-dag.ts";
+import { randomWindowDag } from "../random-window-dag.ts";
 import { FIRST_TIME, Signers, signAs } from "./signers.ts";
 
 /**
@@ -35,16 +37,17 @@ const CLOSING_ROUNDS = 3;
 /** The bytes of invalid blocks, keyed by the reason why each block is invalid. */
 type Cases = Readonly<Record<string, Uint8Array>>;
 
-export function makeGraph(seed: number, isByzantine: boolean, rounds: number) {
+export function makeGraph(seed: number, isByzantine: boolean, rounds: number, window = 1) {
   const rng = createRng(seed);
-  const signers = new Signers(rng, isByzantine);
+  const signers = new Signers(rng, isByzantine, window);
   const { committee, epochs, genesis } = signers;
   const [slotDrop, slotRegain] = [1 + rng.integer(3), 1 + rng.integer(4)];
-  const rules = { ...DEFAULT_RULES, ...genesis.limits, slotDrop, slotRegain };
-  const specs = close(randomDag(rng, committee, { rounds, weakDepth: rules.weakDepth }), committee);
+  const rules = rulesOfEpoch({ ...DEFAULT_RULES, ...genesis.limits, slotDrop, slotRegain }, committee);
+  const options = { rounds, weakDepth: rules.weakDepth };
+  const specs = window === 1 ? close(randomDag(rng, committee, options), committee) : randomWindowDag(rng, committee, options);
   const writer = new BlockWriter(rng, signers);
-  const blocks = specs.map((spec) => writer.add(spec));
-  const { forged, malformed } = writer.invalidAfter(specs.at(-1)!);
+  const blocks = (window === 1 ? specs : specs.slice(0, -1)).map((spec) => writer.add(spec));
+  const { forged, malformed } = window === 1 ? writer.invalidAfter(specs.at(-1)!) : writer.invalidInWindow(specs.at(-1)!);
   return {
     genesis: toHex(encodeGenesis(genesis)),
     epochs: epochs.map((end) => toHex(encodeEpochCertificate(end))),
@@ -144,6 +147,17 @@ class BlockWriter {
       ),
     };
     return { malformed, forged };
+  }
+
+  /** Like `invalidAfter`, for an epoch with a window. It returns variants of a valid block that the graph does not have. */
+  invalidInWindow(valid: BlockSpec): Record<"malformed" | "forged", Cases> {
+    const other = (valid.author + 1) % this.#committee.members.length;
+    const alone = { previous: 0, recovered: true, strongParents: [], weakParents: [] };
+    const malformed = {
+      "a vote within the round": this.#content({ ...valid, sameRoundVotes: [other] }),
+      "no parent in the round before": this.#content({ ...valid, ...alone }),
+    };
+    return { malformed, forged: {} };
   }
 
   #content({

@@ -84,7 +84,7 @@ def read_genesis(data, has_cryptography):
     require(version == 8 and genesis.level == 1, f"unknown format version {version} or level {genesis.level}")
     entries = r.list(lambda: (r.sized(), r.varint(), r.sized()))
     members = [Member(number, stake, key, name) for number, (name, stake, key) in enumerate(entries)]
-    genesis.epoch = Epoch(0, Committee(members, c=r.varint(), f=r.varint()), index=0, time=0, state=None)
+    genesis.epoch = Epoch(0, Committee(members, c=r.varint(), f=r.varint(), K=r.varint()), index=0, time=0, state=None)
     _threshold, _operators = r.varint(), r.list(lambda: r.bytes(32))
     genesis.gc_depth, _weak_depth, genesis.payload_bytes_max = r.varint(), r.varint(), r.varint()
     _checkpoint_commits, _value_bytes_max = r.varint(), r.varint()  # The optional parts matter only for G.
@@ -101,11 +101,13 @@ Epoch = namedtuple("Epoch", "number committee index time state")
 
 
 class Committee:
-    def __init__(self, members, c, f):
+    def __init__(self, members, c, f, K):
         self.members, self.m, self.c, self.f, self.byzantine = members, len(members), c, f, f > 0
         self.authors = self.m if self.byzantine else 2 * self.m
         n = sum(member.stake for member in members)
         require(1 <= self.m <= 100 and n >= 3 * f + 2 * c + 1, "the committee is invalid")
+        require(K == 1 or (2 <= K <= 32 and f == 0 and self.m <= 16), "the window is invalid")
+        self.K, self.stretch, self.has_riders = K, (K + 1) // 2, f == 0 and K == 1
         self.quorum, self.skip, self.link = n - f - c, 2 * (f + c) + 1, n - 2 * (f + c)
 
     def stake(self, authors):
@@ -185,7 +187,11 @@ class Graph:
     def validate(self, data):
         b = read_block(data, self.committee)
         check_well_formed(b, self.genesis, self.epoch, self.committee)
-        require(b.round == 1 or self.committee.is_quorum(b.strong), "strong holds no quorum")
+        K = self.committee.K
+        recent = [a for round, a in b.parents if round >= b.round - K]
+        require(b.round == 1 or self.committee.stake(b.strong) > 0, "strong has no member")
+        require(b.round <= K or self.committee.is_quorum(recent), "the parents in the window hold no quorum")
+        require(K == 1 or b.same == {b.member}, "a block of a window is a rider, or votes within its round")
         if 0 < b.previous == b.round - 1 and (b.previous, b.member) in self.blocks:
             require(self.blocks[b.previous, b.member].same <= b.strong, "strong lacks an author of the previous same")
         if self.committee.byzantine:
@@ -265,7 +271,7 @@ def find_owners(credits, committee):
 
 def slots(graph, owners, first_round):
     rounds, k = range(first_round, graph.highest_round + 1), len(owners)
-    return ((round, owners[(round // 2 + rank) % k]) for round in rounds for rank in range(k))
+    return ((round, owners[(round // (2 * graph.committee.K) + rank) % k]) for round in rounds for rank in range(k))
 
 
 # Decisions
@@ -277,13 +283,24 @@ def references(graph, slot, history):
     return [b.author for b in graph.rounds[round + 1] if a in b.strong and b.ref in history]
 
 
+def leads_to(graph, ref, slot):
+    while ref[0] > slot[0] and ref in graph.blocks:
+        ref = (graph.blocks[ref].previous, ref[1])
+    return ref == slot
+
+
+def later_blocks(graph, round, count):
+    return [b for r in range(round + 1, round + count + 1) for b in graph.rounds[r]]
+
+
 @lru_cache(maxsize=1024)  # Rules 1 to 3 do not depend on the owners.
 def direct_decision(graph, slot):
     (round, a), committee = slot, graph.committee
-    votes = references(graph, slot, graph.blocks) + [b.author for b in graph.rounds[round] if a in b.same]
+    votes = [b.author for b in later_blocks(graph, round, committee.K) if any(leads_to(graph, p, slot) for p in b.parents)]
+    votes += [b.author for b in graph.rounds[round] if a in b.same]
     if slot in graph.blocks and committee.is_quorum(votes):
         return COMMIT
-    if committee.stake(b.author for b in graph.rounds[round + 1] if a not in b.strong) >= committee.skip:
+    if committee.K == 1 and committee.stake(b.author for b in graph.rounds[round + 1] if a not in b.strong) >= committee.skip:
         return SKIP
     owner = a % committee.m
     first = next((b for r in range(round, graph.highest_round + 1) for b in graph.rounds[r] if b.author == owner), None)
@@ -295,17 +312,19 @@ def direct_decision(graph, slot):
 
 
 def indirect_decision(graph, slot, owners, decisions):
-    own = (slot[0] + 2, slot[1] % graph.committee.m)
+    own = (slot[0] + 2 * graph.committee.K, slot[1] % graph.committee.m)
     later = next((s for s in slots(graph, owners, own[0]) if s != own and decisions[s] != SKIP), None)
     if later is None or decisions[later] == UNDECIDED:
         return UNDECIDED
+    if graph.committee.K > 1:
+        return COMMIT if slot in graph.blocks[later].history else SKIP
     linked = references(graph, slot, graph.blocks[later].history)
     return COMMIT if graph.committee.stake(linked) >= graph.committee.link else SKIP
 
 
 def decide(graph, owners, first_round):
     ordered, decisions = list(slots(graph, owners, first_round)), {}
-    if not graph.committee.byzantine:
+    if graph.committee.has_riders:
         ordered = [(round, a) for round, owner in ordered for a in (graph.committee.m + owner, owner)]
     for slot in reversed(ordered):  # Rule 4 needs the decisions of later slots.
         decision = direct_decision(graph, slot)
@@ -316,10 +335,11 @@ def decide(graph, owners, first_round):
 # Commits
 class Log:
     def __init__(self, graph, slot_drop, slot_regain):
-        self.graph, self.committee, self.gc_depth = graph, graph.committee, graph.genesis.gc_depth
-        self.slot_drop, self.slot_regain = slot_drop, slot_regain
+        stretch = graph.committee.stretch
+        self.graph, self.committee, self.gc_depth = graph, graph.committee, stretch * graph.genesis.gc_depth
+        self.slot_drop, self.slot_regain = stretch * slot_drop, stretch * slot_regain
         self.index, self.time, self.digest = graph.epoch.index, graph.epoch.time, Digest(graph.epoch.state)
-        self.credits, self.covering, self.committed, self.anchor_round = [slot_drop] * self.committee.m, [], set(), 0
+        self.credits, self.covering, self.committed, self.anchor_round = [self.slot_drop] * self.committee.m, [], set(), 0
         self.writers = []
 
     def commits(self):
@@ -329,7 +349,7 @@ class Log:
         while pending and self.anchor_round <= 2**30:
             if pending[0][0][0] != round:
                 round = pending[0][0][0]
-                size = len(owners) * (1 if self.committee.byzantine else 2)
+                size = len(owners) * (2 if self.committee.has_riders else 1)
                 pending[:size] = self.writer_first(pending[:size])
             slot, decision = pending.pop(0)
             if decision == UNDECIDED and (slot not in self.graph.blocks or self.new_blocks(self.graph.blocks[slot])):
@@ -356,8 +376,10 @@ class Log:
         blocks = sorted(self.new_blocks(anchor), key=lambda b: (b.round, (b.author + anchor.round) % self.committee.m, -b.author))
         self.index, self.time = self.index + 1, max(self.time, anchor.time)
         self.covering = [ref for ref in self.covering if ref not in anchor.history and ref[0] > horizon] + [anchor.ref]
-        for round in range(max(0, self.anchor_round - 3, horizon) + 1, anchor.round - 2):
-            self.credits = [self.new_credit(x, self.in_time((round, a), anchor)) for a, x in enumerate(self.credits)]
+        lag = 2 * self.committee.K + 1
+        for round in range(max(0, self.anchor_round - lag, horizon) + 1, anchor.round - lag + 1):
+            punctual = self.in_time(round, anchor)
+            self.credits = [self.new_credit(x, a in punctual) for a, x in enumerate(self.credits)]
         self.committed.update(b.ref for b in blocks)
         self.writers += [b.member for b in blocks if b.commands]
         self.anchor_round = anchor.round
@@ -368,8 +390,15 @@ class Log:
             "commands": [words_or_none(command) for b in blocks for command in b.commands],
         }
 
-    def in_time(self, ref, anchor):
-        return ref in anchor.history and self.committee.is_quorum(references(self.graph, ref, anchor.history))
+    def known_after(self, age, round, anchor):
+        later = [b for b in later_blocks(self.graph, round, age) if b.ref in anchor.history]
+        voters = lambda a: [b.author for b in later if any(r >= round and author == a for r, author in b.parents)]
+        return [a for a in range(self.committee.m) if (round, a) in anchor.history and self.committee.is_quorum(voters(a))]
+
+    def in_time(self, round, anchor):
+        K = self.committee.K
+        usual = next((age for age in range(1, K) if self.committee.is_quorum(self.known_after(age, round, anchor))), K)
+        return self.known_after(min(K, usual + (K + 3) // 4), round, anchor)
 
     def new_credit(self, x, in_time):
         if in_time:
@@ -430,10 +459,10 @@ class Digest:
 # Epochs
 def read_end(data):
     r = Reader(data)
-    number, index, c, f = r.varint(), r.varint(), r.varint(), r.varint()
+    number, index, c, f, K = r.varint(), r.varint(), r.varint(), r.varint(), r.varint()
     members = r.list(lambda: Member(r.varint(), r.varint(), r.sized(), r.sized(), r.sized(), r.sized()))
     _spares = r.list(r.varint)
-    epoch = Epoch(number, Committee(members, c, f), index, time=r.varint(), state=r.sized())
+    epoch = Epoch(number, Committee(members, c, f, K), index, time=r.varint(), state=r.sized())
     header, signatures = data[:r.offset], r.list(lambda: (r.varint(), r.bytes(64)))
     r.finish()
     return epoch, header, signatures

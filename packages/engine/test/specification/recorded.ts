@@ -26,7 +26,8 @@ export function recordRun(seed: number) {
   const drawn = (seed % 4 === 0 ? randomMemberScenario : randomScenario)(seed, options);
   // The run ends soon after its faults, even if clients still wait.
   const ending = { operations: 10, calmMs: drawn.calmMs / 5, boundMs: drawn.calmMs };
-  const run = new ScenarioRun({ ...drawn, ...ending, workload: { ...drawn.workload, attempts: 1 } }, { seed });
+  const window = seed % 3 === 2 && drawn.fault.byzantine === 0 ? 4 : 1;
+  const run = new ScenarioRun({ ...drawn, ...ending, window, workload: { ...drawn.workload, attempts: 1 } }, { seed });
   const logged: { readonly member: number; readonly bytes: Uint8Array }[] = [];
   for (const { disk, self } of run.world.replicas) {
     const append = disk.append.bind(disk);

@@ -39,7 +39,7 @@ export class Signers {
   readonly epochs: EpochCertificate[] = [];
   readonly #genesisHash: Uint8Array;
 
-  constructor(rng: Rng, isByzantine: boolean) {
+  constructor(rng: Rng, isByzantine: boolean, window = 1) {
     const stakeMax = rng.pick([1, 1, 4]);
     const members = Array.from({ length: (isByzantine ? 4 : 3) + rng.integer(4) }, (_, number) => ({
       name: `r${number + 1}`,
@@ -56,6 +56,7 @@ export class Signers {
       level: 1,
       members,
       fault: { byzantine, crash: Math.max(0, defaultCrash(total, byzantine) - rng.pick([0, 0, 1])) },
+      window,
       limits: { ...DEFAULT_LIMITS, weakDepth, gcDepth: 2 * weakDepth + rng.integer(3) },
     };
     this.#genesisHash = genesisHash(this.genesis, { hash: sha256 });
@@ -95,7 +96,7 @@ export class Signers {
   }
 
   #replaceMember(rng: Rng): void {
-    const { epoch, fault, members, start } = this.epoch;
+    const { epoch, fault, members, start, window } = this.epoch;
     const leaving = rng.pick(members);
     const number = members.at(-1)!.number + 1;
     const name = `r${number + 1}`;
@@ -104,6 +105,7 @@ export class Signers {
       epoch: epoch + 1,
       start: start + 1 + rng.integer(1000),
       fault,
+      window,
       members: [...members.filter((member) => member !== leaving), joining],
       spares: rng.pick([[], [leaving.number]]),
     };

@@ -25,6 +25,7 @@ function read(vectors: object): string {
 
 it("the engine gives the published vectors", async () => {
   const graphs = [makeGraph(6, false, 12), makeGraph(1, false, 12), makeGraph(9, true, 4), makeGraph(10, true, 4)];
+  graphs.push(makeGraph(2, false, 18, 3));
   // One line for each block and each commit.
   const text = JSON.stringify({ graphs, frames: SAMPLE_FRAMES }).replace(/("\w{60,}"|\}),/g, "$1,\n");
   await expect(`${text}\n`).toMatchFileSnapshot(VECTORS);
@@ -33,13 +34,16 @@ it("the engine gives the published vectors", async () => {
 describe.runIf(hasPython)("the reader in Python", () => {
   it("agrees with the published vectors, and notices a changed commit", () => {
     const vectors = JSON.parse(readFileSync(VECTORS, "utf8"));
-    expect(read(vectors)).toMatch(/^ok: 4 graphs, \d+ commits, \d+ refusals, 35 frames$/);
+    expect(read(vectors)).toMatch(/^ok: 5 graphs, \d+ commits, \d+ refusals, 35 frames$/);
     vectors.graphs[0].commits.pop();
     expect(read(vectors)).toMatch(/^graph 0: /);
   });
 
   it(`derives the commits of the engine from ${GRAPHS} graphs, and refuses each invalid block and epoch certificate`, () => {
-    const graphs = Array.from({ length: GRAPHS }, (_, seed) => makeGraph(seed, seed % 20 === 0, 6 + (seed % 17)));
+    const graphs = Array.from({ length: GRAPHS }, (_, seed) => {
+      const window = seed % 4 === 1 ? 2 + (seed % 5) : 1;
+      return makeGraph(seed, seed % 20 === 0, 6 * window + (seed % 17), window);
+    });
     const commits = graphs.reduce((sum, graph) => sum + graph.commits.length, 0);
     expect(commits).toBeGreaterThan(5 * GRAPHS);
     expect(read({ graphs, frames: [] })).toMatch(new RegExp(`^ok: ${GRAPHS} graphs, ${commits} commits, `));

@@ -195,15 +195,15 @@ export class Members {
    * Changes membership data, such as the learners, invitations or observers, without starting a new epoch. Use it only for data
    * that the engine does not need for the current epoch.
    */
-  update(changes: Partial<Omit<Roster, "epoch" | "fault" | "spares" | "start">>): void {
+  update(changes: Partial<Omit<Roster, "epoch" | "fault" | "spares" | "start" | "window">>): void {
     this.#batch.put(MEMBERS_KEY, packRoster({ ...this.roster, ...changes }));
   }
 
   /**
-   * Starts a new epoch with these members and these values of f and c (`fault`). The commit `index` becomes the last one of the
+   * Starts a new epoch with these members, these values of f and c (`fault`), and this window. The commit `index` becomes the last one of the
    * old epoch.
    */
-  beginEpoch(index: CommitIndex, { fault, members }: Composition): void {
+  beginEpoch(index: CommitIndex, { fault, members, window }: Composition): void {
     const { roster } = this;
     const epoch = roster.start === index ? roster.epoch : roster.epoch + 1;
     const spares = [
@@ -211,7 +211,8 @@ export class Members {
       ...roster.observers.filter(({ removedAt }) => this.areSelected && removedAt === 0),
     ].map(({ number }) => number);
     const preparesUntil = removesKey(roster, { members }) ? 0 : roster.preparesUntil;
-    this.#batch.put(MEMBERS_KEY, packRoster({ ...roster, epoch, start: index, fault, members, spares, preparesUntil }));
+    const next = { epoch, start: index, fault, window, members, spares, preparesUntil };
+    this.#batch.put(MEMBERS_KEY, packRoster({ ...roster, ...next }));
   }
 }
 

@@ -165,6 +165,7 @@ function forged(frame: Frame, { coalition, epoch, keys }: Attacker): Frame {
         epoch: epoch.epoch + 1,
         start: epoch.start + 1,
         fault: { crash: 0, byzantine: 0 },
+        window: 1,
         members: [own],
         spares: [],
       };

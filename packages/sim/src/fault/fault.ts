@@ -1,5 +1,5 @@
 // The faults of a scenario, as data.
-import type { AuthorIndex, Millis } from "@quorate/core";
+import type { AuthorIndex, Millis, Round } from "@quorate/core";
 import type { TraceEvent } from "@quorate/engine";
 
 export const CHANGES = ["add", "add", "replace", "replace", "remove", "stake", "rotate", "model"] as const;
@@ -87,6 +87,8 @@ export type Fault =
       readonly change: (typeof CHANGES | typeof OBSERVER_CHANGES)[number] | "spare";
       readonly member: AuthorIndex;
     }
+  /** A fault with which the simulated operator sets the window of open rounds, if the committee allows that. */
+  | { readonly verb: "window"; readonly rounds: Round }
   /**
    * A fault that triggers other `faults` each time an honest replica reaches the trace event `event`, for the next `times`
    * occurrences. The times of these faults are relative to the event. Their member numbers are relative to that replica: member 0

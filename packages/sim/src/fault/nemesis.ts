@@ -195,6 +195,7 @@ export class Nemesis {
         // An `aim` fault is counted when its trace event occurs.
         return undefined;
       case "change":
+      case "window":
         this.operator.request(fault);
         return verb;
       case "heal":

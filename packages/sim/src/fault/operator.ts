@@ -14,6 +14,7 @@ import {
   type Observer,
   OPERATORS_PANEL,
   type Operators,
+  type Round,
   toHex,
   totalStake,
 } from "@quorate/core";
@@ -25,7 +26,7 @@ import { CLUSTER, toyKey, toyKeys } from "../world/toy-crypto.ts";
 import type { World } from "../world/world.ts";
 import type { Fault } from "./fault.ts";
 
-type Request = Extract<Fault, { readonly verb: "change" }>;
+type Request = Extract<Fault, { readonly verb: "change" | "window" }>;
 
 /**
  * A membership change that the simulated operator is making. `next` returns the command to send now, or undefined if the operator
@@ -172,9 +173,10 @@ export class Operator {
 
   #begin(request: Request, roster: Roster): void {
     try {
-      const task = this.#taskOf(request, roster);
+      const task = request.verb === "window" ? windowTask(request.rounds, roster) : this.#taskOf(request, roster);
       if (task === undefined || !this.#isTolerated(task.after)) return;
-      this.#world.trace.line("!", () => `the operator begins to ${request.change} ${request.member}`);
+      const what = request.verb === "window" ? `set the window to ${request.rounds}` : `${request.change} ${request.member}`;
+      this.#world.trace.line("!", () => `the operator begins to ${what}`);
       this.#open = [...this.committees, task.after];
       this.#task = task;
       this.#repeatAt = 0;
@@ -183,7 +185,7 @@ export class Operator {
     }
   }
 
-  #taskOf({ change, member: place }: Request, roster: Roster): Task | undefined {
+  #taskOf({ change, member: place }: Extract<Request, { readonly verb: "change" }>, roster: Roster): Task | undefined {
     const member =
       roster.members.find(({ number }) => number === place) ?? roster.members[place % roster.members.length]!;
     const { name, number } = member;
@@ -234,9 +236,10 @@ export class Operator {
         const crash = defaultCrash(totalStake(roster.members.map(({ stake }) => stake)), byzantine);
         const named = byzantine === 0 ? [] : ["OPERATORS", 1, ...operatorsOfSimulator().keys];
         return {
-          after: applyChange(roster, { kind: "fault", fault: { crash, byzantine } }),
+          after: applyChange({ ...roster, window: 1 }, { kind: "fault", fault: { crash, byzantine } }),
           isDone: ({ fault }) => fault.byzantine === byzantine,
-          next: () => ["MEMBER.FAULTS", crash, byzantine, "FORCE", ...named],
+          // Byzantine mode has no window.
+          next: ({ window }) => (window > 1 ? ["MEMBER.WINDOW", 1] : ["MEMBER.FAULTS", crash, byzantine, "FORCE", ...named]),
         };
       }
       case "rotate": {
@@ -302,6 +305,12 @@ export class Operator {
     };
   }
 }
+
+const windowTask = (window: Round, roster: Roster): Task => ({
+  after: applyChange(roster, { kind: "window", window }),
+  isDone: (now) => now.window === window,
+  next: () => ["MEMBER.WINDOW", window],
+});
 
 export function signed(publicKey: Uint8Array, words: readonly string[]): string {
   return toHex(toyKeys([publicKey]).sign(publicKey, memberStatement(CLUSTER, words)));

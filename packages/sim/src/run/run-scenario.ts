@@ -1,6 +1,6 @@
 // Runs a scenario with a seed, and checks the result.
 import type { FaultBounds, Millis } from "@quorate/core";
-import { DEFAULT_RULES, DEFAULT_TUNING } from "@quorate/engine";
+import { DEFAULT_RULES, DEFAULT_TUNING, rulesOfEpoch } from "@quorate/engine";
 import { checkAgreement, checkLiveness, checkMemory } from "../checkers/log-checkers.ts";
 import type { Verdict } from "../checkers/types.ts";
 import type { HistoryEvent } from "../history/event.ts";
@@ -166,7 +166,9 @@ function expiryLateMs({ replicas, scenario }: ScenarioRun): Millis {
 function memoryBounds({ recorder, round, scenario }: ScenarioRun): Readonly<Record<string, number>> {
   const { adversaries, disk, rules, spares, stakes, tuning } = scenario;
   const members = stakes.length + spares;
-  const { checkpointCommits, gcDepth, payloadBytesMax } = { ...DEFAULT_RULES, ...rules };
+  const windows = scenario.faults.map(({ fault }) => (fault.verb === "window" ? fault.rounds : 1));
+  const widest = { window: Math.max(scenario.window ?? 1, ...windows) };
+  const { checkpointCommits, gcDepth, payloadBytesMax } = rulesOfEpoch({ ...DEFAULT_RULES, ...rules }, widest);
   const { waitingBytesMax } = { ...DEFAULT_TUNING, ...tuning };
   // Of the records that are older than the last durable state, the log keeps those after the preceding checkpoint, plus one
   // horizon. For half a minute, it also keeps the records after a snapshot that another member requested.

@@ -11,7 +11,7 @@ import type { Rng } from "../rng.ts";
  */
 type Strike = Exclude<
   FaultVerb,
-  "heal" | "release" | "restart" | "resume" | "truncate" | "outlast" | "reboot" | "change"
+  "heal" | "release" | "restart" | "resume" | "truncate" | "outlast" | "reboot" | "change" | "window"
 >;
 
 export const STRIKES: readonly Strike[] = [

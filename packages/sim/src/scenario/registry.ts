@@ -29,6 +29,7 @@ import { SIGNATURE_COSTS } from "./named/signature-costs.ts";
 import { STALLS } from "./named/stalls.ts";
 import { STOLEN_KEYS } from "./named/stolen-keys.ts";
 import { TRANSITIONS } from "./named/transitions.ts";
+import { WINDOWS } from "./named/windows.ts";
 import { PATCHES } from "./patches.ts";
 import { randomForgeryScenario } from "./random-forgeries.ts";
 import { randomIncidentScenario } from "./random-incidents.ts";
@@ -44,6 +45,7 @@ import {
   randomWriterScenario,
 } from "./random-scenario.ts";
 import { randomTransferScenario } from "./random-transfers.ts";
+import { randomWindowScenario } from "./random-windows.ts";
 import type { Scenario } from "./scenario.ts";
 import { randomUpgradeScenario, UPGRADES } from "./upgrade.ts";
 
@@ -53,6 +55,7 @@ export const SCENARIOS: readonly Scenario[] = [
   ...LINKS_AND_CLOCKS,
   ...DURABILITY,
   ...RIDERS,
+  ...WINDOWS,
   ...DISTANT,
   ...PARTIAL_COPIES,
   ...TRANSITIONS,
@@ -129,6 +132,11 @@ export const RANDOM_SCENARIOS: readonly RandomKind[] = [
     name: "riders",
     about: "crash mode, with faults directly after a member has sent a rider",
     create: randomRiderScenario,
+  },
+  {
+    name: "windows",
+    about: "one of the other kinds in crash mode, with a window of open rounds that changes",
+    create: randomWindowScenario,
   },
 ];
 

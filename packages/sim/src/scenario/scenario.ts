@@ -6,6 +6,7 @@ import {
   type Millis,
   oneWayDelayMs,
   type RegionName,
+  type Round,
 } from "@quorate/core";
 import type { Rules, Tuning } from "@quorate/engine";
 import type { Ending } from "../fault/ending.ts";
@@ -24,6 +25,8 @@ export interface Scenario {
   /** Stake by member. */
   readonly stakes: readonly number[];
   readonly fault: FaultBounds;
+  /** The number of open rounds in the first epoch. Default: 1. */
+  readonly window?: Round | undefined;
   /** The number of additional replicas that can join the cluster during the run. */
   readonly spares: number;
   readonly rules: Partial<Rules>;
@@ -114,9 +117,10 @@ export function equalStakes(members: number): readonly number[] {
   return Array.from({ length: members }, () => 1);
 }
 
-export function committeeOf({ stakes, fault }: Pick<Scenario, "stakes" | "fault">): Committee {
+export function committeeOf({ stakes, fault, window }: Pick<Scenario, "stakes" | "fault" | "window">): Committee {
   return createCommittee({
     members: stakes.map((stake, index) => ({ name: `m${index}`, stake, publicKey: new Uint8Array(0) })),
     fault,
+    window,
   });
 }

@@ -20,6 +20,8 @@ import {
   STAKE_TOTAL_MAX,
   toHex,
   toleranceOf,
+  WINDOW_MAX,
+  WINDOW_MEMBERS_MAX,
 } from "@quorate/core";
 import { SIGNATURE_STEPS } from "../../accounts/budget.ts";
 import { rangedInteger, word } from "../../base/arguments.ts";
@@ -64,6 +66,8 @@ const WORDS = {
     "ERR a crash bound of {0} and a Byzantine bound of {1} need {2} members, but the cluster would have {3}; add a member first, or lower the bounds",
   memberLowers:
     "ERR the change lowers the tolerance from {0} stopped and {1} Byzantine members to {2} and {3}; repeat it with FORCE if that is intended",
+  memberWindowByzantine: "ERR Byzantine mode has no window; it needs MEMBER.WINDOW 1, which is the default",
+  memberWindowMembers: "ERR a window above 1 allows at most {0} members; remove one, or run MEMBER.WINDOW 1",
   memberOperatorsMissing: "ERR Byzantine mode needs operators; add OPERATORS with a threshold and their keys",
   memberOperatorsNotNow:
     "ERR only the command that enters Byzantine mode names operators; later, their own vote runs PANEL.SET",
@@ -199,6 +203,10 @@ function possible(before: Composition, change: Change): Composition {
   if (members.length > MEMBERS_MAX) throw errors.memberTooMany(MEMBERS_MAX);
   if (total > STAKE_TOTAL_MAX) throw errors.memberStakeTotal(STAKE_TOTAL_MAX);
   const { byzantine, crash } = change.kind === "fault" ? change.fault : { ...before.fault, crash: 0 };
+  if ((change.kind === "window" ? change : before).window > 1) {
+    if (byzantine > 0) throw errors.memberWindowByzantine();
+    if (members.length > WINDOW_MEMBERS_MAX) throw errors.memberWindowMembers(WINDOW_MEMBERS_MAX);
+  }
   throw errors[total === members.length ? "memberBoundsCount" : "memberBounds"](
     crash,
     byzantine,
@@ -447,6 +455,14 @@ function setFaults(context: KernelContext, [crash, byzantine, ...rest]: Argument
   return beginEpoch(context, change, isForced);
 }
 
+function setWindow(context: KernelContext, [rounds]: Arguments): Reply {
+  const change = { kind: "window", window: rangedInteger(rounds!, 1, WINDOW_MAX) } as const;
+  // In Byzantine mode, this refusal spares the operators a vote that could not succeed.
+  possible(context.members.roster, change);
+  const roster = rosterToChange(context);
+  return change.window === roster.window ? integer(roster.epoch) : beginEpoch(context, change, false);
+}
+
 const mapOf = (fields: Readonly<Record<string, Reply>>): Reply => ({
   kind: "map",
   entries: Object.entries(fields).map(([name, value]) => [bulk(name), value]),
@@ -475,6 +491,7 @@ function list({ aheadMs, members, time }: KernelContext): Reply {
     epoch: integer(roster.epoch),
     crash: integer(roster.fault.crash),
     byzantine: integer(roster.fault.byzantine),
+    window: integer(roster.window),
     members: array(roster.members.map((member) => mapOf(reachable(member)))),
     learners: array(roster.learners.map((learner) => mapOf({ ...reachable(learner), ...replaced(learner) }))),
     invitations: array(
@@ -607,16 +624,17 @@ export const memberCommands: BuiltInFamily = {
       flags: ["readonly", "admin", "when-diverged"],
       keys: NO_KEYS,
       summary:
-        "Returns the epoch, the fault bounds, the members, the joining members and spares (`learners`), the open invitations and the observers.",
+        "Returns the epoch, the fault bounds, the window, the members, the joining members and spares (`learners`), the open invitations and the observers.",
       syntax: "MEMBER.LIST",
       examples: [
         {
           run: "MEMBER.LIST",
           reply: [
-            ' 1) "epoch"\n 2) (integer) 0\n 3) "crash"\n 4) (integer) 0\n 5) "byzantine"\n 6) (integer) 0\n 7) "members"',
-            ' 8) 1)  1) "name"\n        2) "r1"\n        3) "number"\n        4) (integer) 0\n        5) "stake"\n        6) (integer) 1',
+            ' 1) "epoch"\n 2) (integer) 0\n 3) "crash"\n 4) (integer) 0\n 5) "byzantine"\n 6) (integer) 0',
+            ' 7) "window"\n 8) (integer) 1\n 9) "members"',
+            '10) 1)  1) "name"\n        2) "r1"\n        3) "number"\n        4) (integer) 0\n        5) "stake"\n        6) (integer) 1',
             '        7) "key"\n        8) ""\n        9) "address"\n       10) ""',
-            ' 9) "learners"\n10) (empty array)\n11) "invitations"\n12) (empty array)\n13) "observers"\n14) (empty array)',
+            '11) "learners"\n12) (empty array)\n13) "invitations"\n14) (empty array)\n15) "observers"\n16) (empty array)',
           ].join("\n"),
         },
       ],
@@ -662,6 +680,20 @@ export const memberCommands: BuiltInFamily = {
       syntax: "MEMBER.SET name [STAKE stake] [ADDRESS host:port] [KEY key signature] [FORCE]",
       examples: [{ run: "MEMBER.SET r1 ADDRESS db1.example.org:9001", reply: "(integer) 1" }],
       run: set,
+    },
+    {
+      name: "MEMBER.WINDOW",
+      arity: 2,
+      flags: FLAGS,
+      keys: NO_KEYS,
+      summary: `Sets the number of open rounds, from 1 to ${WINDOW_MAX}. A window above 1 lets members in distant regions answer sooner, and is a preview for crash mode. Returns the number of the epoch afterwards.`,
+      syntax: "MEMBER.WINDOW rounds",
+      examples: [
+        { run: "MEMBER.WINDOW 16", reply: "(integer) 1" },
+        { run: "MEMBER.WINDOW 16", reply: "(integer) 1" },
+        { run: "MEMBER.WINDOW 1", reply: "(integer) 2" },
+      ],
+      run: setWindow,
     },
   ],
 };

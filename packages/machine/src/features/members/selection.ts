@@ -64,7 +64,8 @@ function seatMembers(
   const { roster } = members;
   const hasNoSeat = ({ number }: EpochMember): boolean => next.every((member) => member.number !== number);
   const unseated = roster.members.filter(hasNoSeat).filter(stays);
-  const composition = { fault, members: next.toSorted((a, b) => a.number - b.number) };
+  // The selection enters Byzantine mode by itself, and that mode has no window.
+  const composition = { fault, window: 1, members: next.toSorted((a, b) => a.number - b.number) };
   createCommittee(composition);
   members.update({
     observers: [

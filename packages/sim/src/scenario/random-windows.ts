@@ -1,0 +1,49 @@
+// Another random scenario in crash mode, with a window of open rounds that the operator changes during the run.
+import { WINDOW_MEMBERS_MAX } from "@quorate/core";
+import type { TimedFault } from "../fault/fault.ts";
+import { createRng } from "../rng.ts";
+import { randomFatalScenario } from "./fatal-work.ts";
+import { inOrder } from "./random-faults.ts";
+import { randomIncidentScenario } from "./random-incidents.ts";
+import { randomMemberScenario } from "./random-members.ts";
+import { randomOutageScenario } from "./random-outages.ts";
+import { type RandomOptions, randomMachineScenario, randomScenario, randomWriterScenario } from "./random-scenario.ts";
+import { randomTransferScenario } from "./random-transfers.ts";
+import type { Scenario } from "./scenario.ts";
+import { randomUpgradeScenario } from "./upgrade.ts";
+
+/** The small windows are always full, and so come closest to the distances in the rules. */
+const WINDOWS = [2, 2, 3, 4, 8, 16];
+/** The kinds whose checks allow a change of the epoch at any time, and then the others. */
+const CHANGING = [randomScenario, randomWriterScenario, randomMachineScenario, randomMemberScenario, randomIncidentScenario];
+const KINDS = [
+  ...CHANGING,
+  randomMemberScenario,
+  randomTransferScenario,
+  randomOutageScenario,
+  randomUpgradeScenario,
+  randomFatalScenario,
+];
+
+export function randomWindowScenario(seed: number | string, options: RandomOptions = {}): Scenario {
+  const rng = createRng(seed).fork("windows");
+  const create = rng.pick(KINDS);
+  const fixed = { replicas: rng.pick([3, 3, 4, 5, 5, 7]), ...options, byzantine: 0 };
+  let drawn = create(seed, fixed);
+  // Some kinds draw their own fault model.
+  for (let attempt = 0; drawn.fault.byzantine > 0; attempt++) drawn = create(`${seed} ${attempt}`, fixed);
+  const count = CHANGING.includes(create) ? rng.pick([0, 1, 3]) : 0;
+  const changes = Array.from({ length: count }, (): TimedFault => {
+    const fault = { verb: "window", rounds: rng.chance(0.3) ? 1 : rng.pick(WINDOWS) } as const;
+    return { at: Math.round(rng.next() * drawn.chaosMs[0] * 0.8), fault };
+  });
+  const isClosedFirst = (count > 0 && rng.chance(0.2)) || drawn.stakes.length > WINDOW_MEMBERS_MAX;
+  return {
+    ...drawn,
+    name: "windows",
+    about: `${drawn.about}, with a window`,
+    window: isClosedFirst ? 1 : rng.pick(WINDOWS),
+    tuning: { ...drawn.tuning, roundMs: rng.pick([2, 10, 10]) },
+    faults: inOrder([...drawn.faults, ...changes]),
+  };
+}
