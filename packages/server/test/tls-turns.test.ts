@@ -6,6 +6,7 @@ import { atEnd, useSlowSteps, waitUntil } from "@quorate/test-kit";
 import { clientHello, EMPTY_WORK, takeOverTls } from "@quorate/test-kit/tls-records";
 import { expect, it } from "vitest";
 import { tlsOptions } from "../src/certificates.ts";
+import { tcpOf } from "../src/socket-input.ts";
 import { ignore, openGate, TLS, tlsServer } from "./open-gate.ts";
 
 const [CLIENTS, RECORDS] = [20, 200];
@@ -39,6 +40,42 @@ it.each(Object.entries(EMPTY_WORK))("connections that send %s at once take turns
   // Nothing interrupts a read. The time of the first one can count for the handshakes, so two can run in one turn.
   expect(steps.mostInTurn).toBeLessThanOrEqual((3 * steps.count) / CLIENTS);
   expect(reasons).toEqual(kind === "key updates" ? Array(CLIENTS).fill("key-updates") : []);
+});
+
+it.each([
+  { count: CLIENTS, reads: 1, mostInTurn: 1 },
+  // Up to 512 busy connections read directly.
+  { count: 540, reads: 70, mostInTurn: 513 },
+])("records without any event take turns after $reads reads of $count connections", async (sizes) => {
+  const { takeOver } = await openTlsGate();
+  const clients: Awaited<ReturnType<typeof takeOver>>[] = [];
+  while (clients.length < sizes.count) clients.push(await takeOver());
+  const exchange = (byte: number) =>
+    Promise.all(
+      clients.map(async ({ far, near, records }) => {
+        far.write(records.text(Buffer.of(byte)));
+        if ((await once(near, "data"))[0][0] !== byte) throw new Error("the text has changed");
+      }),
+    );
+  for (let at = 0; at < sizes.reads; at++) await exchange(at);
+  const sockets = clients.map(({ near }) => tcpOf(near));
+  const before = sockets.map(({ bytesRead }) => bytesRead);
+  const countRead = (): number => sockets.filter(({ bytesRead }, at) => bytesRead > before[at]!).length;
+  const steps = useSlowSteps(100);
+  for (const { far, near, records } of clients) {
+    const tls = (near as unknown as { _handle: { receive(bytes: Buffer): void } })._handle;
+    const { receive } = tls;
+    tls.receive = (bytes) => {
+      steps.step();
+      receive.call(tls, bytes);
+    };
+    far.write(Buffer.concat([records.text(Buffer.alloc(0)), records.warning()]));
+  }
+  for (let read = 0; read < sizes.count; read = countRead()) {
+    await new Promise(setImmediate);
+    expect(countRead() - read).toBeLessThanOrEqual(sizes.mostInTurn);
+  }
+  await exchange(255);
 });
 
 it("connections that keep sending short records delay neither each other nor another user for long", async () => {

@@ -5,16 +5,18 @@
 //
 // - Only a few handshakes read in one turn, and only until they have used up the time of a turn. Their addresses take turns.
 // - The length of a handshake is limited, because OpenSSL verifies each signature of a client's chain, even if it trusts none.
-// - After the handshake, each record yields an event, except for empty records and warnings, of which OpenSSL accepts only a few in
-//   a row. The time between these events counts for the owner of the connection. When an owner has used up its time, all its
-//   connections stop reading. They continue in the next turn, except for those at the address that has used up the time: these wait
-//   for the owner's other addresses. Within an address, the connections that were served wait for the others.
+// - After the handshake, each read is diverted below TLS, and its time counts for the owner of the connection, whatever it yields.
+// - That slows down short requests, so a limited number of busy connections read directly. For these, the time between the events
+//   of their sockets counts. OpenSSL accepts only a few hundred records without an event, so that number bounds the uncounted work.
+// - When an owner has used up its time, all its connections stop reading. They continue in the next turn, except for those at the
+//   address that has used up the time: these wait for the owner's other addresses. Within an address, the connections that were
+//   served wait for the others.
 import type { Socket } from "node:net";
 import { performance } from "node:perf_hooks";
 import { cpuUsage } from "node:process";
 import { clearTimeout, setTimeout } from "node:timers";
 import type { TLSSocket } from "node:tls";
-import { type HandshakeLimits, limitHandshake, restartReading, stopReading } from "../socket-input.ts";
+import { divertTlsReads, type HandshakeLimits, restartReading, stopReading } from "../socket-input.ts";
 
 /** The time that the owners share in one turn, and the least that each of them gets. */
 const [TURN_MS, OWNER_MS] = [50, 5];
@@ -23,6 +25,8 @@ const HANDSHAKES_PER_TURN = 4;
 const NEW_MS = 1000;
 /** The time after which silent handshakes give way to others. Without it, an idle process would never sleep. */
 const SILENCE_MS = 1;
+/** The number of connections that read directly, and the diverted reads after which a connection replaces the oldest of them. */
+const [DIRECT_MAX, BUSY_READS] = [512, 64];
 /** The most that a record adds to its text, without optional padding. */
 const RECORD_BYTES = 96;
 /** A connection counts as served only after more events than this, so that a sign-in in a few messages waits for no whole round. */
@@ -60,7 +64,9 @@ interface Connection {
   lane: string;
   /** The number of its events while it is in `#served`. */
   events: number;
+  divertedReads: number;
   owner(): string;
+  divert(isOn: boolean): void;
 }
 
 const laneOf = ({ connectedAt, host }: Connection): string =>
@@ -74,6 +80,8 @@ export class TlsTurns {
   /** The handshakes that do not read, by lane, in the order of their turns. */
   readonly #waitingHandshakes = new Map<string, Set<Connection>>();
   readonly #established = new Set<Connection>();
+  /** The established connections whose reads are not diverted, oldest first. */
+  readonly #direct = new Set<Connection>();
   /** The established connections that do not read. */
   readonly #stopped = new Set<Connection>();
   /** The connections that have worked in this turn, or since their owner has begun to use up its time, each with that owner. */
@@ -95,22 +103,28 @@ export class TlsTurns {
 
   /** Adds a connection before its TLS socket is made. `owner` names the connections that share their time after the handshake. */
   add(tcp: Socket, limits: HandshakeLimits, owner: () => string): TlsReader {
-    const connection = {
+    const connection: Connection = {
       tcp,
       host: tcp.remoteAddress ?? "",
       connectedAt: performance.now(),
       lane: "",
       events: 0,
+      divertedReads: 0,
       owner,
+      divert: divertTlsReads(tcp, limits, {
+        onHandshakeRead: () => this.#noteHandshakeRead(connection),
+        onRead: (decrypt) => this.#read(connection, decrypt),
+      }),
     };
     let bytesBefore = 0;
     const leave = (): void => {
       this.#removeHandshake(connection);
       this.#established.delete(connection);
+      this.#direct.delete(connection);
+      connection.divert(false);
       if (this.#stopped.delete(connection)) restartReading(tcp);
     };
     tcp.once("close", leave);
-    limitHandshake(tcp, limits, () => this.#noteHandshakeRead(connection));
     this.#handshakes.add(connection);
     this.#turnsWithoutChange = 0;
     const hasRoom = this.#readingHandshakes.size < HANDSHAKES_PER_TURN && !this.#exhausted.has(HANDSHAKES);
@@ -153,6 +167,20 @@ export class TlsTurns {
     this.#scheduleEnd();
     const { system, user } = cpuUsage(this.#handshakesStart);
     if (system + user > 1000 * TURN_MS) this.#exhaust(HANDSHAKES);
+  }
+
+  #read(connection: Connection, decrypt: () => void): void {
+    this.#lastEventAt = performance.now();
+    decrypt();
+    this.#noteWork(connection);
+    if (++connection.divertedReads % BUSY_READS !== 0 || !this.#established.has(connection)) return;
+    this.#direct.add(connection);
+    connection.divert(false);
+    for (const oldest of this.#direct) {
+      if (this.#direct.size <= DIRECT_MAX) break;
+      this.#direct.delete(oldest);
+      oldest.divert(true);
+    }
   }
 
   #noteWork(connection: Connection): void {
