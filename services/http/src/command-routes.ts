@@ -3,7 +3,7 @@ import type { CommandRequest, CommandsRequest, Operation } from "@quorate/client
 import type { Reply } from "@quorate/machine";
 import { partsOf, type Words } from "@quorate/server";
 import type { Exchange } from "./exchange.ts";
-import type { Later } from "./json-bytes.ts";
+import { JsonWriter } from "./json-bytes.ts";
 import { itemsOf, toJsonReply } from "./json-reply.ts";
 import { badRequest, problem, problemOf } from "./problem.ts";
 import {
@@ -11,6 +11,7 @@ import {
   bytesOfWords,
   commandWords,
   type FinishedCommand,
+  type MeasuredCommand,
   prepareCommand,
   runCommand,
   runCommands,
@@ -44,12 +45,29 @@ export async function postCommands(exchange: Exchange): Promise<void> {
       `the request has ${body.commands.length} commands; send at most ${commandsMax} in one request`,
     );
   const commands = body.commands.map((request, at) => prepareCommand(request, now, `commands.${at}.`));
-  const answers = (await runCommands(exchange, commands)).map(
-    (finished): Later =>
-      () =>
-        toAnswer(finished),
-  );
-  exchange.sendJson(200, { answers });
+  await sendAnswers(exchange, await runCommands(exchange, commands));
+}
+
+/** Encodes the answers in turns, because 100 MiB take a second. It empties the list, so that their text replaces their memory. */
+async function sendAnswers(exchange: Exchange, finished: MeasuredCommand[]): Promise<void> {
+  const { client, server } = exchange;
+  const writer = new JsonWriter(server.replica.connections.gate.memory.bytesMax);
+  let replyBytes = finished.reduce((sum, { bytes }) => sum + bytes, 0);
+  writer.add('{"answers":[');
+  for (finished.reverse(); finished.length > 0; ) {
+    const [command, bytesBefore] = [finished.pop()!, writer.bytes];
+    writer.write(toAnswer(command));
+    if (finished.length > 0) writer.add(",");
+    replyBytes -= command.bytes;
+    if (writer.bytes === bytesBefore) continue;
+    exchange.reserveMemory(replyBytes + writer.bytes);
+    if (!client.hasTime()) await client.nextTurn();
+    if (client.isClosed) return;
+  }
+  writer.add("]}");
+  const body = writer.end();
+  if (body === undefined) client.disconnect();
+  else exchange.send(200, "application/json", body);
 }
 
 /**

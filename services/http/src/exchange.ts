@@ -274,10 +274,6 @@ export class Exchange {
     response.end(bodiless ? undefined : bytes);
   }
 
-  /**
-   * Sends a JSON response. `body` may contain functions (`Later`), which are called during encoding and replaced by their
-   * results.
-   */
   sendJson(status: number, body: object, headers: Headers = {}): void {
     this.#sendValue(status, "application/json", body, headers);
   }

@@ -13,8 +13,12 @@ it("jsonBytes keeps a surrogate pair that two pieces divide", () => {
 
 it("jsonBytes builds no further part after its limit", () => {
   let built = 0;
-  const later = (): string => "\0".repeat(100_000 + built++);
-  expect(jsonBytes([later, later, later], 700_000)).toBeUndefined();
+  const part = {
+    get text(): string {
+      return "\0".repeat(100_000 + built++);
+    },
+  };
+  expect(jsonBytes([part, part, part], 700_000)).toBeUndefined();
   expect(built).toBe(2);
   expect([jsonBytes("€", 5)?.length, jsonBytes("€", 4)]).toEqual([5, undefined]);
 });

@@ -6,12 +6,9 @@
 /** The number of characters, before escaping, that the writer keeps on the heap at a time. */
 const PIECE_LENGTH = 64 * 1024;
 
-/** A lazy part of a JSON value. It is built only when it is written, and can be garbage-collected afterwards. */
-export type Later = () => unknown;
-
 /**
- * Encodes a plain value as JSON in UTF-8. A function in the value is a `Later`, whose result is written. Returns undefined if the
- * bytes would exceed `bytesMax`. As with `JSON.stringify`, fields that are undefined are left out.
+ * Encodes a plain value as JSON in UTF-8. Returns undefined if the bytes would exceed `bytesMax`. As with `JSON.stringify`, fields
+ * that are undefined are left out.
  */
 export function jsonBytes(value: unknown, bytesMax: number): Buffer | undefined {
   const writer = new JsonWriter(bytesMax);
@@ -19,27 +16,28 @@ export function jsonBytes(value: unknown, bytesMax: number): Buffer | undefined 
   return writer.end();
 }
 
-class JsonWriter {
+export class JsonWriter {
   readonly #pieces: Buffer[] = [];
+  readonly #bytesMax: number;
   #text = "";
-  #bytesLeft: number;
+  /** The size of the finished pieces. */
+  bytes = 0;
 
   constructor(bytesMax: number) {
-    this.#bytesLeft = bytesMax;
+    this.#bytesMax = bytesMax;
   }
 
   write(value: unknown): void {
-    if (this.#bytesLeft < 0) return;
-    if (typeof value === "function") this.write(value());
-    else if (typeof value === "string" && value.length > PIECE_LENGTH) this.#writeLong(value);
+    if (this.bytes > this.#bytesMax) return;
+    if (typeof value === "string" && value.length > PIECE_LENGTH) this.#writeLong(value);
     else if (Array.isArray(value)) this.#writeList(value);
     else if (typeof value === "object" && value !== null) this.#writeFields(value);
-    else this.#add(JSON.stringify(value) ?? "null");
+    else this.add(JSON.stringify(value) ?? "null");
   }
 
   end(): Buffer | undefined {
     this.#flush();
-    if (this.#bytesLeft < 0) return undefined;
+    if (this.bytes > this.#bytesMax) return undefined;
     return this.#pieces.length === 1 ? this.#pieces[0] : Buffer.concat(this.#pieces);
   }
 
@@ -48,34 +46,35 @@ class JsonWriter {
    * reader joins again.
    */
   #writeLong(text: string): void {
-    this.#add('"');
-    for (let at = 0; at < text.length && this.#bytesLeft >= 0; at += PIECE_LENGTH)
-      this.#add(JSON.stringify(text.slice(at, at + PIECE_LENGTH)).slice(1, -1));
-    this.#add('"');
+    this.add('"');
+    for (let at = 0; at < text.length && this.bytes <= this.#bytesMax; at += PIECE_LENGTH)
+      this.add(JSON.stringify(text.slice(at, at + PIECE_LENGTH)).slice(1, -1));
+    this.add('"');
   }
 
   #writeList(items: readonly unknown[]): void {
-    this.#add("[");
+    this.add("[");
     for (let at = 0; at < items.length; at++) {
-      if (at > 0) this.#add(",");
+      if (at > 0) this.add(",");
       this.write(items[at]);
     }
-    this.#add("]");
+    this.add("]");
   }
 
   #writeFields(fields: object): void {
     let separator = "";
-    this.#add("{");
+    this.add("{");
     for (const [name, value] of Object.entries(fields)) {
       if (value === undefined) continue;
-      this.#add(`${separator}${JSON.stringify(name)}:`);
+      this.add(`${separator}${JSON.stringify(name)}:`);
       this.write(value);
       separator = ",";
     }
-    this.#add("}");
+    this.add("}");
   }
 
-  #add(text: string): void {
+  /** Appends text that is JSON already. */
+  add(text: string): void {
     this.#text += text;
     if (this.#text.length >= PIECE_LENGTH) this.#flush();
   }
@@ -83,7 +82,7 @@ class JsonWriter {
   #flush(): void {
     const piece = Buffer.from(this.#text, "utf8");
     this.#text = "";
-    this.#bytesLeft -= piece.length;
+    this.bytes += piece.length;
     this.#pieces.push(piece);
   }
 }

@@ -23,6 +23,11 @@ export interface FinishedCommand {
   readonly numbered: boolean;
 }
 
+export interface MeasuredCommand extends FinishedCommand {
+  /** The memory of the reply. */
+  readonly bytes: number;
+}
+
 /**
  * How long the server waits for a command's reply after the client's deadline (`withinMs`) has passed. This gives the replica
  * time to confirm that the expired command was not applied.
@@ -33,7 +38,7 @@ const EXPIRY_MARGIN_MS = 1000;
 export async function runCommands(
   exchange: Exchange,
   commands: readonly PreparedCommand[],
-): Promise<readonly FinishedCommand[]> {
+): Promise<MeasuredCommand[]> {
   const { signIn, response } = exchange;
   const { replica, access, limits, logger, opening } = exchange.server;
   if (!opening.isOver) await opening.over;
@@ -45,7 +50,7 @@ export async function runCommands(
     withinMs === undefined ? limits.deadlineMs : withinMs + EXPIRY_MARGIN_MS,
   );
   return await new Promise((resolve, reject) => {
-    const finished: FinishedCommand[] = [];
+    const finished: MeasuredCommand[] = [];
     let replyBytesTotal = 0;
     const onBroken = (): void => connection.close();
     const audit = auditTo(logger, { server: "http", remote: exchange.request.socket.remoteAddress });
@@ -59,8 +64,9 @@ export async function runCommands(
     for (const { words, options } of commands) {
       const numbered = options.session !== undefined;
       const onReply = (reply: Reply, _: Ending, index: number): void => {
-        finished.push({ reply, index, numbered });
-        replyBytesTotal += replyBytes(reply, limits.responseBytesMax);
+        const bytes = replyBytes(reply, limits.responseBytesMax);
+        finished.push({ reply, bytes, index, numbered });
+        replyBytesTotal += bytes;
         exchange.reserveMemory(replyBytesTotal);
         if (replyBytesTotal > limits.responseBytesMax) reject(repliesTooLarge(exchange, commands));
         else if (finished.length < commands.length) return;

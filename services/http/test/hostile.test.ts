@@ -1,11 +1,12 @@
 // Hostile, invalid and too large requests. The server must refuse them and keep serving others.
 
-import { atScale, scaled, waitUntil } from "@quorate/test-kit";
+import { atScale, scaled, useSlowSteps, waitUntil } from "@quorate/test-kit";
 import { testHost } from "@quorate/test-kit/host";
 import { createSoloReplica } from "@quorate/test-kit/solo-replica";
 import fc from "fast-check";
-import { describe, expect, it, onTestFinished } from "vitest";
+import { describe, expect, it, onTestFinished, vi } from "vitest";
 import { startHttpServer } from "../src/http-server.ts";
+import { JsonWriter } from "../src/json-bytes.ts";
 import { openServer, readToEnd, send } from "./open-server.ts";
 
 const json = { "content-type": "application/json" };
@@ -443,6 +444,23 @@ describe("limits", () => {
     expect([doubtful.status, doubtful.json.code, doubtful.json.outcome]).toEqual([413, "TOOLARGE", "indeterminate"]);
     expect((await post(gets.slice(0, 4))).status).toBe(200);
     expect(replica.machine.index).toBeGreaterThan(0);
+  });
+
+  it("encode the long answers of one request in several turns", async () => {
+    const { fetch, command } = await openServer();
+    const big = "x".repeat(100_000);
+    await command("SET", "big", big);
+    const [steps, { write }] = [useSlowSteps(100), JsonWriter.prototype];
+    const spy = vi.spyOn(JsonWriter.prototype, "write").mockImplementation(function (this: JsonWriter, value) {
+      if (value === big) steps.step();
+      write.call(this, value);
+    });
+    onTestFinished(() => spy.mockRestore());
+    const commands = [...Array(10).fill({ words: ["GET", "big"] }), { words: ["PING"] }];
+    const response = await fetch("/v1/commands", { method: "POST", json: { commands } });
+    expect(response.json).toMatchObject({ answers: [...Array(10).fill({ reply: big }), { reply: "PONG" }] });
+    expect(steps.count).toBe(10);
+    expect(steps.mostInTurn).toBeLessThanOrEqual(3);
   });
 
   it.runIf(atScale("all"))("disconnect the client with the largest answer at the memory limit", async () => {
