@@ -3,6 +3,7 @@ import { type ByteString, DATABASES, type MachineConfig, quote } from "@quorate/
 import { ForwardError } from "../forward/sides.ts";
 import { redisModule } from "../module/index.ts";
 import { withoutFeedKeys } from "./feed-keys.ts";
+import { FullCopyNeeded } from "./primary-link.ts";
 
 export type Words = readonly ByteString[];
 
@@ -155,7 +156,9 @@ export class CommandStream {
 function importable(words: Words, offset: number): readonly Words[] {
   const commands = withoutFeedKeys(words);
   if (commands !== undefined) return commands;
-  throw refusal(words, offset, "it needs the value of a key whose name is reserved for the stream of a feed");
+  throw new FullCopyNeeded(
+    `the command at offset ${offset} needs the value of a key whose name is reserved for the stream of a feed`,
+  );
 }
 
 /** Returns the error for a command that the cluster cannot apply. `offset` is the start of its transaction. */

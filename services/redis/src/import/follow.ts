@@ -100,10 +100,8 @@ export class Follower {
           return await this.#follow(from, empties, config);
         } catch (error) {
           if (!(error instanceof FullCopyNeeded)) throw error;
-          const problem = "Redis no longer has the commands that the cluster lacks";
-          if (!replace)
-            throw new ForwardError(`${problem}; raise its repl-backlog-size, and add --replace to copy all keys again`);
-          report(`${problem}; copying all keys again`);
+          if (!replace) throw new ForwardError(`${error.message}; add --replace to copy all keys again`);
+          report(`${error.message}; copying all keys again`);
           from = undefined;
         }
       }

@@ -14,7 +14,7 @@ export interface Place {
   readonly offset: number;
 }
 
-/** The error for a primary that no longer has the commands after the place of the link. */
+/** The error for an import that only a new copy of all keys can continue. Its message says why. */
 export class FullCopyNeeded extends Error {
   override readonly name: string = "FullCopyNeeded";
 }
@@ -147,7 +147,8 @@ export class PrimaryLink {
     this.#wasAnswered = true;
     const [, fullId, offset] = /^\+FULLRESYNC (\w{40}) (\d{1,15})$/.exec(reply) ?? [];
     const [continues, newId] = /^\+CONTINUE(?: (\w{40}))?$/.exec(reply) ?? [];
-    if (place !== undefined && fullId !== undefined) throw new FullCopyNeeded();
+    if (place !== undefined && fullId !== undefined)
+      throw new FullCopyNeeded("Redis no longer has the commands that the cluster lacks (raise its repl-backlog-size)");
     if (place !== undefined && continues !== undefined) {
       // After a failover, the new primary has another id for the same stream.
       this.place = { id: newId ?? place.id, offset: place.offset };

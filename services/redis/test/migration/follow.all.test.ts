@@ -105,6 +105,21 @@ describe.runIf(hasServers)("quorate import --follow", () => {
     TIMEOUT_MS,
   );
 
+  it(
+    "copies all keys again when Redis moves the value of such a key to an ordinary key",
+    async () => {
+      const [redis, cluster] = [await startServer(REDIS_8), await openCluster()];
+      await write(redis, ["RPUSH", "quorate:feed:l", "1", "2"]);
+      const running = follow(redis.url, cluster.url, "--verify", "--replace");
+      await arrives(cluster, redis, () => running.output.stderr);
+      await write(redis, ...commandsIn("RENAME quorate:feed:l l; RPUSH l 3"));
+      await arrives(cluster, redis, () => running.output.stderr);
+      expect(await finish(running)).toMatchObject({ code: 0, stdout: expect.stringContaining("keys are equal") });
+      expect(await cluster.client.run("LLEN", "l")).toBe(":3");
+    },
+    TIMEOUT_MS,
+  );
+
   async function following(program = "redis-server", settings: Readonly<Record<string, string>> = {}) {
     const [redis, cluster] = [await startServer(program, settings), await openCluster()];
     const running = follow(redis.url, cluster.url);

@@ -166,7 +166,7 @@ it.each(["XNACK quorate:feed:f g FAIL IDS 1 1-1", "XADD quorate:feed:f IDMPAUTO 
 );
 
 it.each(["RENAME quorate:feed:f a", "SUNIONSTORE a b quorate:feed:f", "SORT l GET quorate:feed:* STORE a"])(
-  "the import stops at %s, because it lacks the value of that key",
+  "the import needs a new copy after %s, because it lacks the value of that key",
   (line) => {
     const stream = new CommandStream(() => encode(line.split(" ")), 0, 0, DEFAULT_CONFIG);
     expect(() => stream.next()).toThrow("reserved for the stream of a feed");
