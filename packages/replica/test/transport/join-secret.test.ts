@@ -34,6 +34,7 @@ it("a replica without a genesis does not claim to belong to another cluster", as
   const identity = new TlsIdentity(privateKey);
   const { detail } = await new Promise<DialFailure>((failed) =>
     dial({
+      history: { hasSentLongHandshake: false },
       address: { host, port },
       hello: { channel: "blocks", boot: 1, attempt: 1 },
       cluster: { clusterId: "0".repeat(32), genesisHash: new Uint8Array(32) },
