@@ -2,7 +2,7 @@
 import { CONNECTIONS, type FaultReport, type FaultRunReport } from "./fault-run.ts";
 import type { WindowReport } from "./load/messages.ts";
 
-export function printRun({ faults, load, machineLoad, most }: FaultRunReport): string {
+export function printRun({ faults, load, machineLoad, rate }: FaultRunReport): string {
   const line = (name: string, window: WindowReport): string => {
     const ms = (value: number): string => `${value.toFixed(0)} ms`;
     return [
@@ -15,7 +15,7 @@ export function printRun({ faults, load, machineLoad, most }: FaultRunReport): s
     ].join("; ");
   };
   return [
-    `maximum ${most.toFixed(0)} writes/s, load average ${machineLoad.toFixed(1)}`,
+    `${rate} writes/s, load average ${machineLoad.toFixed(1)}`,
     ...faults.flatMap(({ after, during, fault }) => [
       line(fault, during),
       ...(after === undefined ? [] : [line(`${fault}, return`, after)]),
@@ -71,7 +71,7 @@ export function commonNotes(reports: readonly FaultRunReport[]): readonly string
   const skipped = reports[0]?.skipped;
   return [
     `${reports.length} runs`,
-    `maximum: ${list(({ most }) => most.toFixed(0))} writes per second over ${CONNECTIONS} connections; half of that is scheduled during the faults`,
+    `scheduled writes per second, over ${CONNECTIONS} connections: ${list(({ rate }) => String(rate))}`,
     `time between two writes of a connection, which is the shortest possible pause: ${list(({ rate }) => ((1_000 * CONNECTIONS) / rate).toFixed(0))} ms`,
     `acknowledged writes: ${sum(reports, ({ load }) => load.acknowledged)}, lost: ${sum(reports, ({ load }) => load.lost)}; rejected reads at the end, which were repeated: ${sum(reports, ({ load }) => load.refusedReads)}`,
     `without a fault, the load generator itself was delayed by up to ${Math.max(0, ...controlStalls).toFixed(0)} ms; load average at the start: ${list(({ machineLoad }) => machineLoad.toFixed(1))}`,
@@ -79,7 +79,7 @@ export function commonNotes(reports: readonly FaultRunReport[]): readonly string
   ];
 }
 
-export function sum<T>(items: readonly T[], of: (item: T) => number): number {
+function sum<T>(items: readonly T[], of: (item: T) => number): number {
   return items.reduce((total, item) => total + of(item), 0);
 }
 

@@ -17,10 +17,10 @@ describe("five replicas under load, of which one is killed and one is stopped fo
           ...WHOLE,
           size: 5,
           faults: ["kill", "freeze"],
-          floodMs: 1_500,
+          warmUpWrites: 2_000,
           returnMs: 3_000,
           // Other tests run at the same time.
-          share: 0.25,
+          rate: 400,
           first: SEED % 5,
         },
         bundle,

@@ -1,5 +1,5 @@
 // Availability: what the clients of healthy replicas observe while another replica is killed, frozen or disconnected. etcd gets
-// the same load and faults. The runs of both systems alternate, because the load of the machine changes.
+// the same data, rate and faults. The runs of both systems alternate, because the load of the machine changes.
 
 import { rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -9,24 +9,22 @@ import { main as runSimCommand } from "../../packages/sim/src/cli/main.ts";
 import { ETCD_VERSION, etcd } from "../../services/etcd/test/programs/tools.ts";
 import { type Bundle, copyBundle } from "./bundle.ts";
 import { startEtcd } from "./etcd.ts";
-import { commonNotes, failoverTable, printRun, sum } from "./failover-table.ts";
-import { type Durations, type Fault, type FaultRunReport, runWithFaults } from "./fault-run.ts";
+import { commonNotes, failoverTable, printRun } from "./failover-table.ts";
+import { type Fault, type FaultRunOptions, type FaultRunReport, runWithFaults } from "./fault-run.ts";
 import { now } from "./load/clock.ts";
 import { startReplicas } from "./members.ts";
 import type { Network } from "./network.ts";
 
-export interface FailoverOptions extends Durations {
+export interface FailoverOptions extends Omit<FaultRunOptions, "injections" | "history"> {
   readonly faults: readonly Fault[];
-  readonly size: number;
-  readonly share: number;
-  readonly first: number;
 }
 
 export const WHOLE: Omit<FailoverOptions, "first"> = {
   faults: ["none", "kill", "freeze", "both ways", "sending", "receiving"],
   size: 3,
-  floodMs: 15_000,
-  share: 0.5,
+  warmUpWrites: 100_000,
+  // About half of the highest rate of the slower system on two cores.
+  rate: 2_000,
   calmMs: 3_000,
   deadMs: 3_000,
   frozenMs: 6_000,
@@ -38,24 +36,24 @@ export async function benchFailover(runs: number): Promise<Findings> {
   const program = etcd();
   const bundle = await copyBundle();
   process.once("exit", bundle.remove);
-  const reports: RunReport[] = [];
+  const reports: FaultRunReport[] = [];
   const etcdReports: FaultRunReport[] = [];
   for (let run = 0; run < runs; run++) {
-    const report = await runFailover({ ...WHOLE, first: run }, bundle);
-    reports.push(report);
-    console.error(`run ${run + 1}: ${printRun(report)}`);
-    console.error(`  sessions ${JSON.stringify(report.load.session)}`);
-    console.error(`  history ${report.isRight ? "linearizable" : "NOT LINEARIZABLE"}: ${report.verdict}`);
+    reports.push(await runQuorate({ ...WHOLE, first: run }, bundle, undefined));
+    console.error(`run ${run + 1}: ${printRun(reports.at(-1)!)}`);
     etcdReports.push(await runEtcd(program));
     console.error(`run ${run + 1} of etcd: ${printRun(etcdReports.at(-1)!)}`);
   }
+  // The checking clients are further load, so their run is not among the compared ones.
+  const checked = await runFailover({ ...WHOLE, first: runs }, bundle);
+  console.error(`checked run: ${printRun(checked)}\n  history: ${checked.verdict}`);
   return {
     tables: {
       Quorate: failoverTable(reports),
       etcd: failoverTable(etcdReports),
       kill: killCourse(reports, etcdReports),
     },
-    notes: [...commonNotes(reports), ...quorateNotes(reports), ...etcdNotes(etcdReports)],
+    notes: [...commonNotes(reports), ...checkNotes(checked), ...etcdNotes(etcdReports)],
   };
 }
 
@@ -69,11 +67,9 @@ export interface RunReport extends FaultRunReport {
  * Starts a new Quorate cluster, puts it under load, and injects the given faults one after another. Then checks that the
  * operations which the clients have recorded are linearizable.
  */
-export async function runFailover({ faults, ...options }: FailoverOptions, bundle: Bundle): Promise<RunReport> {
+export async function runFailover(options: FailoverOptions, bundle: Bundle): Promise<RunReport> {
   const history = join(tmpdir(), `quorate-history-${process.pid}-${Math.round(now())}.jsonl`);
-  const injections = faults.map((fault) => ({ fault, target: "one replica" }) as const);
-  const system = { protocol: "redis", start: (network: Network) => startReplicas(network, bundle) } as const;
-  const report = await runWithFaults(system, { ...options, injections, history });
+  const report = await runQuorate(options, bundle, history);
   const verdict = await checkHistory(history);
   // A history that is not linearizable is kept for analysis.
   if (verdict.isRight) rmSync(history);
@@ -85,6 +81,12 @@ async function checkHistory(history: string): Promise<Pick<RunReport, "verdict" 
   const write = (text: string): void => void (output += text);
   const code = await runSimCommand(["check", history], { stdout: write, stderr: write });
   return { verdict: output.trim().replace(`${history}: `, ""), isRight: code === 0 };
+}
+
+function runQuorate(options: FailoverOptions, bundle: Bundle, history: string | undefined): Promise<FaultRunReport> {
+  const injections = options.faults.map((fault) => ({ fault, target: "one replica" }) as const);
+  const system = { protocol: "redis", start: (network: Network) => startReplicas(network, bundle) } as const;
+  return runWithFaults(system, { ...options, injections, history });
 }
 
 function runEtcd(program: string): Promise<FaultRunReport> {
@@ -112,23 +114,20 @@ function killCourse(own: readonly FaultRunReport[], peer: readonly FaultRunRepor
   }));
 }
 
-function quorateNotes(reports: readonly RunReport[]): readonly string[] {
-  const linearizable = reports.filter(({ isRight }) => isRight).length;
-  const sessions = reports.map(({ load }) => load.session);
+function checkNotes({ isRight, load: { lost, recorded, session } }: RunReport): readonly string[] {
   return [
-    `writes through sessions: ${sum(sessions, (one) => one.acknowledged)}, sent again to another replica: ${sum(sessions, (one) => one.sentAgain)}, lost: ${sum(sessions, (one) => one.lost)}, applied twice: ${sum(sessions, (one) => one.doubled)}`,
-    `linearizable histories: ${linearizable} of ${reports.length} (${sum(reports, ({ load }) => load.recorded)} operations)`,
-  ];
+    `writes through sessions: ${session.acknowledged}, sent again to another replica: ${session.sentAgain}, lost: ${session.lost}, applied twice: ${session.doubled}`,
+    `other lost writes: ${lost}`,
+    `the history of ${recorded} operations is ${isRight ? "linearizable" : "**NOT LINEARIZABLE**"}`,
+  ].map((note) => `a further run with checking clients: ${note}`);
 }
 
 function etcdNotes(reports: readonly FaultRunReport[]): readonly string[] {
   const notes = [
     `version ${ETCD_VERSION}, default settings (heartbeat 100 ms, election after 1000 ms, fsync), TLS between members`,
     ...commonNotes(reports),
-    "Each system gets half of its own maximum. Do not compare these rates: a gRPC client in Node.js takes more CPU time " +
-      "than a Redis client, and the session clients and recorded clients run only with Quorate.",
-    "A connection may have 256 open writes (Quorate: 64), because etcd rejects the open writes of a failed leader only " +
-      "after seven seconds. These errors count for the fault during which the write was due.",
+    "The open writes of a failed leader are rejected only after seven seconds. These errors count for the fault during " +
+      "which the write was due.",
   ];
   return notes.map((note) => `etcd: ${note}`);
 }

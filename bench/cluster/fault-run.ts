@@ -1,5 +1,5 @@
 // One run: a cluster gets writes on a fixed schedule while one fault after another is injected. The same code
-// measures Quorate and etcd.
+// measures Quorate and etcd, and both get the same data at the same rate.
 //
 // A member is unhealthy from the start of its fault until its clients are served again. The report covers the clients of all
 // other members.
@@ -30,8 +30,6 @@ export interface Injection {
 }
 
 export interface Durations {
-  /** The duration of the measurement of the maximum throughput. */
-  readonly floodMs: number;
   readonly calmMs: number;
   readonly deadMs: number;
   readonly frozenMs: number;
@@ -44,13 +42,15 @@ export interface FaultRunOptions extends Durations {
   /** Number of members. */
   readonly size: number;
   readonly injections: readonly Injection[];
-  /** The rate of writes that the clients send while faults are injected, as a fraction of the measured maximum throughput. */
-  readonly share: number;
+  /** The number of keys that the clients write before the faults. That also lets Node.js optimize the code of a replica. */
+  readonly warmUpWrites: number;
+  /** The number of writes per second that the clients send while faults are injected. */
+  readonly rate: number;
   /** The index of the member that gets the first fault. */
   readonly first: number;
   /**
-   * The path of the file to which the clients' operations are written for the linearizability checker. Undefined if no such file
-   * is needed.
+   * The path of the file to which the clients' operations are written for the linearizability checker. With it, further clients
+   * run, so the run is not comparable with one of etcd.
    */
   readonly history: string | undefined;
 }
@@ -66,11 +66,7 @@ export interface FaultReport {
 }
 
 export interface FaultRunReport {
-  /**
-   * `most` is the maximum throughput in successful writes per second, measured in a closed loop before the faults. `rate` is the
-   * number of writes per second that the clients are scheduled to send during the faults.
-   */
-  readonly most: number;
+  /** The number of writes per second that the clients are scheduled to send during the faults. */
   readonly rate: number;
   readonly faults: readonly FaultReport[];
   /** A message that says which faults could not be injected on this host, and why. Undefined if all faults were injected. */
@@ -105,9 +101,9 @@ export async function runWithFaults(system: System, options: FaultRunOptions): P
   try {
     members = await system.start(network);
     generator = new LoadGenerator(network);
-    await generator.connect(CONNECTIONS, system.protocol);
-    const most = await generator.measureMaximum(options.floodMs);
-    const rate = most * options.share;
+    await generator.connect(CONNECTIONS, system.protocol, options.history !== undefined);
+    const { rate, warmUpWrites } = options;
+    await generator.warmUp(warmUpWrites);
     await generator.startSchedule(rate);
     await pause(SETTLE_MS);
     const injector = new Injector({ network, members, generator }, options);
@@ -120,7 +116,7 @@ export async function runWithFaults(system: System, options: FaultRunOptions): P
     if (load.lost > 0 || load.refusedReads > 0) console.error(`logs of the members: ${members.keepLogs()}`);
     const skipped =
       problem === undefined ? undefined : `NOT TESTED: cut links (${cuts.join(", ")}), because ${problem}`;
-    return { most, rate, faults: pairWindows(load.windows), skipped, load, machineLoad };
+    return { rate, faults: pairWindows(load.windows), skipped, load, machineLoad };
   } catch (error) {
     if (members !== undefined) console.error(`logs of the members: ${members.keepLogs()}`);
     throw error;

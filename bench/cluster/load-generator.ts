@@ -24,15 +24,13 @@ export class LoadGenerator {
     this.#process.on("exit", (code, signal) => this.#fail(`the process ended with ${code ?? signal}`));
   }
 
-  async connect(connections: number, protocol: ProtocolName): Promise<void> {
+  async connect(connections: number, protocol: ProtocolName, isChecked: boolean): Promise<void> {
     const targets = this.#network.members.map(({ http, redis }) => ({ http, redis }));
-    await this.#request({ kind: "connect", protocol, targets, connections });
+    await this.#request({ kind: "connect", protocol, targets, connections, isChecked });
   }
 
-  /** Measures the maximum throughput: the number of successful writes per second in a closed loop. */
-  async measureMaximum(ms: number): Promise<number> {
-    const response = await this.#request({ kind: "measure-maximum", ms });
-    return response.kind === "maximum" ? response.perSecond : 0;
+  async warmUp(writes: number): Promise<void> {
+    await this.#request({ kind: "warm-up", writes });
   }
 
   async startSchedule(perSecond: number): Promise<void> {

@@ -12,7 +12,7 @@ import { type Network, onLoopback } from "../cluster/network.ts";
 import { warmUntilSteady } from "../cluster/steady.ts";
 import type { LoadOptions, LoadResult } from "./messages.ts";
 
-export type Load = Pick<LoadOptions, "connections" | "pipeline" | "operation">;
+export type Load = Pick<LoadOptions, "connections" | "pipeline" | "operation" | "countMax" | "perSecond">;
 
 const WARM_UP_MS = 500;
 /** The duration of one measured run. Replicas write their state every few seconds, so a shorter run could miss that work. */

@@ -9,6 +9,13 @@ import { alternate, cellsOf, type Figures, inScope, inTurns, mediansOf, withCpu 
 type Run = (urls: readonly string[], ...words: readonly (number | string)[]) => Promise<Figures>;
 
 const STARTS = [startQuorate, startEtcd];
+/**
+ * The requests of the 64 callers, and the number of connections that they share. Few connections favour Quorate, whose one thread
+ * then handles many requests for each read of a socket.
+ */
+const RATES = ["put", "txn", "range"].flatMap((request) =>
+  [3, 48].map((connections) => [request, connections] as const),
+);
 const [LIST_KEYS, LIST_BYTES] = [100_000, 1024];
 const REVISIONS = 500_000;
 const LARGE_WORK = {
@@ -30,22 +37,30 @@ function withSystems<Result>(use: (systems: readonly Members[]) => Promise<Resul
   return inScope(async () => use(await Promise.all(STARTS.map((start) => start()))));
 }
 
+/** Returns one URL for each connection. The load generator opens a client for each. */
+const spread = (urls: readonly string[], connections: number): string[] =>
+  Array.from({ length: connections }, (_, at) => urls[at % urls.length]!);
+
 const sum = (results: readonly Figures[], name: string): number => results.reduce((all, each) => all + each[name]!, 0);
 
 async function rates(run: Run, runs: number, systems: readonly Members[]): Promise<object[]> {
   const rows: object[] = [];
-  for (const request of ["put", "txn", "range"]) {
-    console.error(request);
+  for (const [request, connections] of RATES) {
+    console.error(`${request}, ${connections} connections`);
     const contenders = systems.map(({ pids, urls }, at) => ({
       hasJit: at === 0,
       run: (ms: number) =>
         withCpu(pids, async () => {
-          const { requests = 0, seconds = 0 } = await run(urls, "rate", request, ms / 1000);
+          const { requests = 0, seconds = 0 } = await run(spread(urls, connections), "rate", request, ms / 1000);
           return { count: requests, perSecond: requests / seconds };
         }),
     }));
     const [own, peer] = await inTurns(contenders, runs);
-    rows.push({ request, ...cellsOf("Quorate", own!), ...cellsOf("etcd", peer!) });
+    rows.push({
+      request: `${request}, ${connections} connections`,
+      ...cellsOf("Quorate", own!),
+      ...cellsOf("etcd", peer!),
+    });
   }
   return rows;
 }

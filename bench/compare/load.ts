@@ -8,6 +8,7 @@ const {
   countMax = Number.POSITIVE_INFINITY,
   ms,
   operation,
+  perSecond = Number.POSITIVE_INFINITY,
   pipeline,
   protocol,
   targets,
@@ -18,12 +19,21 @@ const clients = await Promise.all(
   Array.from({ length: connections }, (_, at) => openClient(protocol, operation, targets[at % targets.length]!)),
 );
 const latencies: number[] = [];
-const from = performance.now() + warmUpMs;
+const beganAt = performance.now();
+const from = beganAt + warmUpMs;
 let count = 0;
+let scheduled = 0;
 await new Promise<void>((resolve) => {
   const timer = setTimeout(resolve, warmUpMs + ms);
   for (const client of clients) {
     const next = (): void => {
+      if (scheduled >= countMax) return;
+      const waitMs = beganAt + (1000 * scheduled) / perSecond - performance.now();
+      scheduled += pipeline;
+      if (waitMs > 0) setTimeout(send, waitMs);
+      else send();
+    };
+    const send = (): void => {
       const sentAt = performance.now();
       client.send(pipeline, () => {
         if (sentAt >= from) latencies.push(performance.now() - sentAt);

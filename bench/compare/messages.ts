@@ -14,6 +14,8 @@ export interface LoadOptions {
   readonly ms: number;
   /** The load ends early when this many commands are answered. */
   readonly countMax?: number;
+  /** The rate of all connections together. By default, they send as fast as the answers arrive. */
+  readonly perSecond?: number;
 }
 
 export interface LoadResult {

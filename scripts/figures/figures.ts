@@ -158,7 +158,10 @@ function summaryRows(tables: Tables): readonly SummaryRow[] {
       ...afterKill("longest pause, ms"),
     },
     {
-      labels: ["time until that member serves again, under load, ms", "该成员在负载下恢复服务所需的时间，毫秒"],
+      labels: [
+        "time until that member serves again, at half of each system's own highest rate, ms",
+        "该成员恢复服务所需的时间，各系统的负载为其自身最高速率的一半，毫秒",
+      ],
       ...afterKill("it serves again after, ms"),
     },
     {
@@ -167,7 +170,7 @@ function summaryRows(tables: Tables): readonly SummaryRow[] {
     },
     { labels: ["writes per second, 1 connection", "每秒写入，1 个连接"], ...rates("rates", /^writes, 1 /, "etcd") },
     {
-      labels: ["puts per second, 64 callers", "每秒 put，64 个调用方"],
+      labels: ["puts per second, 64 callers on 3 connections", "每秒 put，64 个调用方共用 3 个连接"],
       ...rates("etcd: rates", /^put/, "etcd", "etcd"),
     },
     { labels: ["writes per second, 1 connection", "每秒写入，1 个连接"], ...rates("rates", /^writes, 1 /, "Redis") },

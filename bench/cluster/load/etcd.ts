@@ -1,12 +1,12 @@
 // A minimal client of etcd's version 3 API: gRPC over HTTP/2, with the few protobuf fields that the benchmark needs. It
 // never repeats a call. (The HTTP gateway of etcd would need one connection for each open write.)
-import { type ClientHttp2Session, type ClientHttp2Stream, connect, type IncomingHttpHeaders } from "node:http2";
 import { setTimeout as pause } from "node:timers/promises";
 import type { Address } from "@quorate/server";
+import { GrpcConnection, GrpcError, grpcMessage, grpcMethod } from "./grpc.ts";
 import type { Target } from "./messages.ts";
 import type { Line, LineListener, Protocol, Reader } from "./protocol.ts";
 
-const PUT = "/etcdserverpb.KV/Put";
+export const PUT: Buffer = grpcMethod("/etcdserverpb.KV/Put");
 const TXN = "/etcdserverpb.KV/Txn";
 const STATUS = "/etcdserverpb.Maintenance/Status";
 /** The maximum number of keys in one read, which is etcd's limit on the operations in a transaction. */
@@ -15,8 +15,6 @@ const STATUS_TIMEOUT_MS = 1_000;
 const RETRY_MS = 100;
 
 export const etcd: Protocol = {
-  // etcd rejects the open writes of a failed leader only after seven seconds. They must not block further writes.
-  unansweredMax: 256,
   line,
   reader,
   leader,
@@ -26,8 +24,8 @@ function line({ http }: Target, listener: LineListener): Line {
   const connection = new GrpcConnection(http, listener);
   return {
     write(number, key, value) {
-      const put = Buffer.concat([bytesField(1, key), bytesField(2, value)]);
-      connection.call(PUT, put, (answer) => {
+      const put = grpcMessage(bytesField(1, key), bytesField(2, value));
+      connection.call(PUT, [put], (answer) => {
         listener.answered(number, answer instanceof GrpcError ? answer.reason : undefined);
       });
     },
@@ -91,87 +89,6 @@ async function readStatus({ http }: Target): Promise<Status | undefined> {
   }
 }
 
-class GrpcError {
-  readonly reason: string;
-
-  constructor(reason: string) {
-    this.reason = reason;
-  }
-}
-
-/** The size of the prefix of a gRPC message: one byte for the compression flag, and four bytes for the length. */
-const PREFIX_BYTES = 5;
-const STATUS_OK = "0";
-
-class GrpcConnection {
-  readonly #session: ClientHttp2Session;
-  readonly #listener: Pick<LineListener, "opened" | "ended">;
-  #isEnded = false;
-
-  constructor({ host, port }: Address, listener: Pick<LineListener, "opened" | "ended">) {
-    this.#listener = listener;
-    this.#session = connect(`http://${host}:${port}`);
-    // The settings contain the limit of concurrent calls.
-    this.#session.once("remoteSettings", () => listener.opened());
-    this.#session.on("error", (error: NodeJS.ErrnoException) => this.#end(error.code ?? error.message));
-    this.#session.on("goaway", () => this.#end("closed"));
-    this.#session.on("close", () => this.#end("closed"));
-  }
-
-  /**
-   * Sends a gRPC request, and calls `answered` with the response or the error. If the connection closes first, `answered` is not
-   * called.
-   */
-  call(path: string, message: Buffer, answered: (answer: Buffer | GrpcError) => void): void {
-    if (this.#isEnded) return;
-    const stream = this.#session.request({
-      ":method": "POST",
-      ":path": path,
-      "content-type": "application/grpc",
-      te: "trailers",
-    });
-    const prefix = Buffer.alloc(PREFIX_BYTES);
-    prefix.writeUInt32BE(message.length, 1);
-    stream.end(Buffer.concat([prefix, message]));
-    readAnswer(stream, (answer) => {
-      if (!this.#isEnded && !this.#session.closed && !this.#session.destroyed) answered(answer);
-    });
-  }
-
-  close(): void {
-    this.#isEnded = true;
-    this.#session.destroy();
-  }
-
-  #end(reason: string): void {
-    if (this.#isEnded) return;
-    this.close();
-    this.#listener.ended(reason);
-  }
-}
-
-function readAnswer(stream: ClientHttp2Stream, answered: (answer: Buffer | GrpcError) => void): void {
-  const parts: Buffer[] = [];
-  let headers: IncomingHttpHeaders = {};
-  let error: string | undefined;
-  // The status is in the trailers, or in the headers if there is no body.
-  const addHeaders = (more: IncomingHttpHeaders): void => {
-    headers = { ...headers, ...more };
-  };
-  stream.on("response", addHeaders);
-  stream.on("trailers", addHeaders);
-  stream.on("data", (part: Buffer) => parts.push(part));
-  stream.on("error", ({ code, message }: NodeJS.ErrnoException) => {
-    error = code ?? message;
-  });
-  stream.on("close", () => {
-    const { "grpc-message": message, "grpc-status": status } = headers;
-    if (error !== undefined) answered(new GrpcError(error));
-    else if (status === STATUS_OK) answered(Buffer.concat(parts).subarray(PREFIX_BYTES));
-    else answered(new GrpcError(typeof message === "string" ? decodeURIComponent(message) : `status ${status}`));
-  });
-}
-
 /** A gRPC client whose calls return promises. It connects once, and does not reconnect. */
 class GrpcClient {
   readonly #connection: GrpcConnection;
@@ -192,7 +109,7 @@ class GrpcClient {
 
   call(path: string, message: Buffer): Promise<Buffer> {
     const answer = new Promise<Buffer>((resolve, reject) => {
-      this.#connection.call(path, message, (result) => {
+      this.#connection.call(grpcMethod(path), [grpcMessage(message)], (result) => {
         if (result instanceof GrpcError) reject(new Error(`${path} failed: ${result.reason}`));
         else resolve(result);
       });

@@ -15,11 +15,6 @@ import { ErrorLog, Schedule, Writer } from "./writer.ts";
 
 const RECORDED_CLIENTS_PER_REPLICA = 2;
 /**
- * The first part of the measurement of the maximum throughput, as a fraction of its duration, whose writes are not counted. This
- * warm-up is needed because a new process is several times slower than it is after twenty seconds.
- */
-const WARM_UP_SHARE = 0.75;
-/**
  * The longest wait at the end of a run for the answers to outstanding writes. It also limits for how long a rejected read is
  * retried.
  */
@@ -41,7 +36,7 @@ class Load {
   #running: readonly Promise<void>[] = [];
   #refusedReads = 0;
 
-  private constructor({ connections, protocol, targets }: ConnectOptions) {
+  private constructor({ connections, isChecked, protocol, targets }: ConnectOptions) {
     this.#targets = targets;
     this.#protocol = { redis, etcd }[protocol];
     this.#writers = Array.from({ length: connections }, (_, index) => {
@@ -53,8 +48,7 @@ class Load {
     });
     this.#schedule = new Schedule(this.#writers);
     const startedAt = now();
-    // The other clients use commands that only Quorate has.
-    const replicas = protocol === "redis" ? targets : [];
+    const replicas = isChecked ? targets : [];
     this.#recordedClients = Array.from({ length: RECORDED_CLIENTS_PER_REPLICA * replicas.length }, (_, index) =>
       this.#createRecordedClient(index, startedAt),
     );
@@ -68,16 +62,8 @@ class Load {
     return load;
   }
 
-  async measureMaximum(ms: number): Promise<number> {
-    for (const writer of this.#writers) writer.setClosedLoop(true);
-    const count = (): number => this.#writers.reduce((sum, { acknowledged }) => sum + acknowledged.length, 0);
-    await pause(WARM_UP_SHARE * ms);
-    const before = count();
-    const from = now();
-    await pause((1 - WARM_UP_SHARE) * ms);
-    const perSecond = ((count() - before) * 1_000) / (now() - from);
-    for (const writer of this.#writers) writer.setClosedLoop(false);
-    return perSecond;
+  async warmUp(writes: number): Promise<void> {
+    await Promise.all(this.#writers.map((writer) => writer.flood(Math.ceil(writes / this.#writers.length))));
   }
 
   startSchedule(perSecond: number): void {
@@ -206,8 +192,9 @@ async function handle(request: Request): Promise<Response> {
   }
   if (load === undefined) throw new Error("the first request must be `connect`");
   switch (request.kind) {
-    case "measure-maximum":
-      return { kind: "maximum", perSecond: await load.measureMaximum(request.ms) };
+    case "warm-up":
+      await load.warmUp(request.writes);
+      return { kind: "done" };
     case "start-schedule":
       load.startSchedule(request.perSecond);
       return { kind: "done" };

@@ -24,15 +24,14 @@ export interface ConnectOptions {
   readonly protocol: ProtocolName;
   readonly targets: readonly Target[];
   readonly connections: number;
+  /** Whether to add the clients that check sessions and linearizability. They use commands that only Quorate has. */
+  readonly isChecked: boolean;
 }
 
 export type Request =
   | ({ readonly kind: "connect" } & ConnectOptions)
-  /**
-   * Measures the maximum throughput in a closed loop, in which every connection sends the next write when it has the answer to
-   * the previous write.
-   */
-  | { readonly kind: "measure-maximum"; readonly ms: number }
+  /** Sends this many writes in a closed loop, in which a connection sends its next write when it has the previous answer. */
+  | { readonly kind: "warm-up"; readonly writes: number }
   /** Starts an open loop: from now on, writes are sent on a fixed schedule. */
   | { readonly kind: "start-schedule"; readonly perSecond: number }
   /** Waits until all connections to these replicas work again, but at most for `ms`. */
@@ -46,7 +45,6 @@ export type Request =
 
 export type Response =
   | { readonly kind: "done" }
-  | { readonly kind: "maximum"; readonly perSecond: number }
   | { readonly kind: "leader"; readonly index: number }
   | { readonly kind: "finished"; readonly report: LoadReport }
   | { readonly kind: "failed"; readonly message: string };

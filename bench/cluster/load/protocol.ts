@@ -31,11 +31,6 @@ export interface Reader {
 }
 
 export interface Protocol {
-  /**
-   * The maximum number of unanswered writes on one connection. While a connection is at this limit, the load generator skips its
-   * scheduled writes.
-   */
-  readonly unansweredMax: number;
   line(target: Target, listener: LineListener): Line;
   reader(target: Target): Reader;
   /** Finds the leader, and returns its index in `targets`. A system without a leader does not have this method. */

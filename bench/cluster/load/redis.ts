@@ -4,7 +4,7 @@ import { RespClient, type Wire } from "@quorate/test-kit";
 import type { Target } from "./messages.ts";
 import type { Line, LineListener, Protocol, Reader } from "./protocol.ts";
 
-export const redis: Protocol = { unansweredMax: 64, line, reader };
+export const redis: Protocol = { line, reader };
 
 function line({ redis: { host, port } }: Target, listener: LineListener): Line {
   const unanswered: number[] = [];

@@ -27,6 +27,11 @@ export class ErrorLog {
 }
 
 const RECONNECT_MS = 100;
+/**
+ * The number of unanswered writes at which a connection skips its scheduled writes. It is high, because etcd rejects the open
+ * writes of a failed leader only after seven seconds.
+ */
+const UNANSWERED_MAX = 256;
 const PADDING = ".".repeat(48);
 
 export interface WriterOptions {
@@ -54,7 +59,8 @@ export class Writer {
   readonly #unanswered = new Map<number, number>();
   #line: Line | undefined;
   #isOpen = false;
-  #isClosedLoop = false;
+  /** The number of further writes that answers trigger. */
+  #floodLeft = 0;
   #isStopped = false;
   #nextNumber = 0;
 
@@ -77,14 +83,16 @@ export class Writer {
     return this.#unanswered.size;
   }
 
-  /** Turns the closed loop on or off. In a closed loop, each answer triggers the next write. */
-  setClosedLoop(isClosedLoop: boolean): void {
-    this.#isClosedLoop = isClosedLoop;
-    if (isClosedLoop) this.write(now());
+  /** Sends this many writes, each after the answer to the previous one. Resolves when none is unanswered. */
+  async flood(count: number): Promise<void> {
+    this.#floodLeft = count - 1;
+    this.write(now());
+    while (this.unanswered > 0) await pause(5);
+    this.#floodLeft = 0;
   }
 
   write(due: number): void {
-    if (!this.#isOpen || this.#isStopped || this.unanswered >= this.#options.protocol.unansweredMax) return;
+    if (!this.#isOpen || this.#isStopped || this.unanswered >= UNANSWERED_MAX) return;
     const number = this.#nextNumber++;
     this.#unanswered.set(number, due);
     this.#line?.write(number, this.keyOf(number), this.valueOf(number));
@@ -131,7 +139,7 @@ export class Writer {
       this.dueAt.push(due);
       this.doneAt.push(now());
     } else this.#options.errors.add(this.replica, error, due);
-    if (this.#isClosedLoop) this.write(now());
+    if (this.#floodLeft-- > 0) this.write(now());
   }
 }
 
