@@ -5,7 +5,7 @@
 // signature leaves the replica. The wrapper tracks only positions, so an error in the bookkeeping of rounds or signatures does not
 // affect these assertions.
 import type { Round } from "@quorate/core";
-import type { BlockLog, LogRecord } from "./ports.ts";
+import type { Absence, BlockLog, LogRecord } from "./ports.ts";
 
 export class SyncedBlockLog implements BlockLog {
   readonly #blockLog: BlockLog;
@@ -51,7 +51,7 @@ export class SyncedBlockLog implements BlockLog {
     this.#blockLog.read(position, bytesMax, done);
   }
 
-  forget(round: Round): void {
-    this.#blockLog.forget(round);
+  forget(round: Round, absence?: Absence): void {
+    this.#blockLog.forget(round, absence);
   }
 }

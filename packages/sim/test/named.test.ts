@@ -15,6 +15,7 @@ const SAMPLE = [
   "rider-committed-indirectly",
   "outage-when-idle",
   "raced-offers",
+  "short-absence",
   "grow-and-shrink",
   "lost-disk-in-new-epoch",
   "fence-paused",

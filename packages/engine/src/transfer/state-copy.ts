@@ -43,6 +43,12 @@ const LATE_MS_MIN: Millis = 250;
 const PAGE_LATE_MS: Millis = 1000;
 /** The maximum time that one iteration spends on hashing and writing chunks. */
 const WORK_MS_MAX: Millis = 10;
+/**
+ * To compare a chunk with a local state costs about as much as to write it. So after each `MISSES_PER_SKIP` consecutive chunks that
+ * differ, the receiver leaves out one more chunk between two comparisons, up to `SKIPS_MAX`.
+ */
+const MISSES_PER_SKIP = 4;
+const SKIPS_MAX = 15;
 
 export type Supply = FrameOf<typeof PAGE | typeof CHUNKS>;
 
@@ -114,11 +120,19 @@ interface Source {
   bytes: number;
 }
 
+interface Local {
+  readonly reader: SnapshotReader;
+  /** The number of chunks since the last one that this state had. */
+  misses: number;
+  /** The number of chunks to leave out before the next comparison. */
+  skips: number;
+}
+
 export class StateCopy {
   readonly #ports: CopyPorts;
   readonly options: CopyOptions;
   readonly startedAt: Millis;
-  readonly #locals: readonly SnapshotReader[];
+  readonly #locals: readonly Local[];
   #sources: Source[] = [];
   /** The next page of the manifest; undefined after the last one. */
   #page: Page | undefined;
@@ -140,7 +154,7 @@ export class StateCopy {
     this.#ports = ports;
     this.options = options;
     this.startedAt = now;
-    this.#locals = options.locals.map((state) => new SnapshotReader(state));
+    this.#locals = options.locals.map((state) => ({ reader: new SnapshotReader(state), misses: 0, skips: 0 }));
     this.#page = { from: FIRST_PLACE, askedAt: now, answers: new Map() };
   }
 
@@ -320,8 +334,12 @@ export class StateCopy {
 
   #withLocalBytes(chunk: Chunk): Chunk {
     for (const local of this.#locals) {
-      const bytes = local.read(chunk.from, chunk.size);
-      if (this.#matches(chunk, bytes)) return Object.assign(chunk, { bytes, isHere: true });
+      local.misses += 1;
+      if (local.skips-- > 0) continue;
+      const bytes = local.reader.read(chunk.from, chunk.size);
+      if (this.#matches(chunk, bytes)) local.misses = 0;
+      local.skips = Math.min(SKIPS_MAX, Math.floor(local.misses / MISSES_PER_SKIP));
+      if (local.misses === 0) return Object.assign(chunk, { bytes, isHere: true });
     }
     return chunk;
   }

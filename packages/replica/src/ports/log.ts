@@ -1,6 +1,6 @@
 // The engine's log, on disk or in memory.
 import { performance } from "node:perf_hooks";
-import type { BlockLog, LogRecord } from "@quorate/engine";
+import type { Absence, BlockLog, LogRecord } from "@quorate/engine";
 import type { SegmentLog } from "../disk/log/block-log.ts";
 
 /**
@@ -68,8 +68,8 @@ export class DiskBlockLog implements BlockLog {
     }, this.#options.failed);
   }
 
-  forget(round: number): void {
-    this.#blockLog.forget(round);
+  forget(round: number, absence?: Absence): void {
+    this.#blockLog.forget(round, absence);
   }
 
   #syncLater(done: () => void): void {
@@ -78,7 +78,7 @@ export class DiskBlockLog implements BlockLog {
   }
 }
 
-/** A block log that keeps its records in memory only, for durability `memory`. */
+/** A block log that keeps its records in memory only, for durability `memory`. It keeps none for an absent member. */
 export class MemoryBlockLog implements BlockLog {
   #records: LogRecord[] = [];
   #last = 0;

@@ -2,6 +2,7 @@
 
 import { FATAL_WORK, randomFatalScenario } from "./fatal-work.ts";
 import { FATAL_WORK_REPAIRS } from "./fatal-work-repairs.ts";
+import { ABSENCES } from "./named/absences.ts";
 import { ATTACKS } from "./named/attacks.ts";
 import { BYZANTINE } from "./named/byzantine.ts";
 import { CERTIFICATES } from "./named/certificates.ts";
@@ -55,6 +56,7 @@ export const SCENARIOS: readonly Scenario[] = [
   ...RIDERS,
   ...DISTANT,
   ...PARTIAL_COPIES,
+  ...ABSENCES,
   ...TRANSITIONS,
   ...EPOCHS,
   ...REMOVED_KEYS,

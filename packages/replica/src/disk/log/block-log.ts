@@ -11,6 +11,7 @@
 
 import { performance } from "node:perf_hooks";
 import { invariant, type Round } from "@quorate/core";
+import type { Absence } from "@quorate/engine";
 import type { SpacePressure } from "@quorate/server";
 import { deviceError } from "../../base/storage-error.ts";
 import { CIPHER_BYTES, scratch } from "../../crypto/cipher.ts";
@@ -104,6 +105,7 @@ export class SegmentLog {
   #removedRound: Round = 0;
   /** The highest round that was passed to `forget`. Records of this round and below are no longer needed. */
   #forgottenRound: Round = 0;
+  #absence: Absence | undefined;
   #scrubbed = 0;
   #pressure: SpacePressure = "none";
   #failure: unknown;
@@ -140,7 +142,7 @@ export class SegmentLog {
     const [oldest] = scan.segments;
     this.#removedRound = oldest?.roundBefore ?? 0;
     const newest = scan.spares.at(-1) ?? scan.segments.at(-1);
-    this.#spares = new Spares(options, scan.spares, (newest?.number ?? 0) + 1, () => this.#updatePressure());
+    this.#spares = new Spares(options, scan.spares, (newest?.number ?? 0) + 1, () => this.#spaceChanged());
   }
 
   /**
@@ -260,8 +262,9 @@ export class SegmentLog {
     }
   }
 
-  /** Allows the log to remove records of this round and below. */
-  forget(round: Round): void {
+  /** Allows the log to remove records of this round and below. It keeps those of `absence` while the disk has room for them. */
+  forget(round: Round, absence?: Absence): void {
+    this.#absence = absence;
     this.#forgottenRound = Math.max(this.#forgottenRound, round);
     this.#reclaim();
   }
@@ -461,9 +464,15 @@ export class SegmentLog {
 
   /** Releases the oldest segments for reuse or removal, as long as they hold no needed record. The active segment stays. */
   #reclaim(): void {
-    let obsolete = 0;
-    while (obsolete < this.#segments.length - 1 && this.#segments[obsolete]!.highestRound <= this.#forgottenRound)
-      obsolete += 1;
+    let obsolete = this.#segmentsUpTo(this.#forgottenRound);
+    if (this.#absence !== undefined) {
+      const { above, bytesMax } = this.#absence;
+      const { segmentBytes, softFreeBytes } = this.#options;
+      // These segments give way before servers refuse commands, and before the state lacks the space to grow.
+      const roomBytes = this.#spares.full ? 0 : Math.max(0, this.#spares.freeBytes - 2 * softFreeBytes);
+      const keptMax = Math.floor(Math.min(bytesMax, roomBytes) / segmentBytes);
+      obsolete -= Math.max(0, Math.min(keptMax, obsolete - this.#segmentsUpTo(above)));
+    }
     if (obsolete === 0) return;
     const segments = this.#segments.splice(0, obsolete);
     for (const segment of segments) {
@@ -474,7 +483,15 @@ export class SegmentLog {
     this.#spares.reclaim(segments);
   }
 
-  #updatePressure(): void {
+  /** Returns how many of the oldest segments have no record above `round`. The active segment does not count. */
+  #segmentsUpTo(round: Round): number {
+    let count = 0;
+    while (count < this.#segments.length - 1 && this.#segments[count]!.highestRound <= round) count += 1;
+    return count;
+  }
+
+  #spaceChanged(): void {
+    if (this.#failure === undefined && this.#closing === undefined) this.#reclaim();
     const { freeBytes, full, ready } = this.#spares;
     const soft = full || freeBytes + this.reusableBytes() < this.#options.softFreeBytes;
     const pressure = full && ready === 0 ? "hard" : soft ? "soft" : "none";

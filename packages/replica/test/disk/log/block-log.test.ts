@@ -3,7 +3,7 @@ import { temporaryDirectory } from "@quorate/test-kit";
 import { describe, expect, it, vi } from "vitest";
 import { type Files, nodeFiles, type SegmentLog } from "../../../src/disk/log/index.ts";
 import { MemoryFiles } from "./memory-files.ts";
-import { openLog, record, recordsOf } from "./open-log.ts";
+import { openLog, record, recordsOf, SEGMENT_BYTES } from "./open-log.ts";
 import { volatileFiles } from "./volatile-files.ts";
 
 interface Subject {
@@ -173,4 +173,50 @@ it("a block log loses acknowledged records if syncs do nothing", async () => {
   expect(await log.sync()).toBe(1);
   expect(await recordsOf(log)).toEqual([record(1)]);
   expect(await recordsOf(await openLog(files.afterKill()))).toEqual([]);
+});
+
+describe("a block log with an absent member", () => {
+  const SOFT_BYTES = 4 * SEGMENT_BYTES;
+  const open = async (files: MemoryFiles): Promise<SegmentLog> => {
+    const log = await openLog(files, "/log", { softFreeBytes: SOFT_BYTES });
+    log.append(records(log.appended + 1, 300));
+    await log.sync();
+    return log;
+  };
+  const keptBytes = async (log: SegmentLog, upTo: number): Promise<number> =>
+    (await recordsOf(log)).reduce((sum, { bytes, round }) => sum + (round <= upTo ? bytes.length : 0), 0);
+
+  it("keeps the records that the member lacks, and deletes them when it is back", async () => {
+    const log = await open(new MemoryFiles());
+    log.forget(280, { above: 100, bytesMax: 2 ** 20 });
+    expect([log.find(50), log.find(100)]).toEqual([undefined, expect.any(Number)]);
+    log.forget(280);
+    expect([log.find(250), log.find(280)]).toEqual([undefined, expect.any(Number)]);
+    await log.close();
+  });
+
+  it.each([0, 1, 5])("keeps at most %i further segments, however often it is opened again", async (segments) => {
+    const files = new MemoryFiles();
+    for (let forgotten = 100; forgotten < 300; forgotten += 50) {
+      const log = await open(files);
+      log.forget(forgotten, { above: 0, bytesMax: segments * SEGMENT_BYTES });
+      // The oldest needed segment also has forgotten records.
+      expect(await keptBytes(log, forgotten)).toBeLessThanOrEqual((segments + 1) * SEGMENT_BYTES);
+      expect(await keptBytes(log, forgotten)).toBeGreaterThanOrEqual((segments - 1) * 0.7 * SEGMENT_BYTES);
+      await log.checkSpace();
+      await log.close();
+    }
+  });
+
+  it("gives those records up on a nearly full disk, without a further commit, before servers refuse commands", async () => {
+    const files = new MemoryFiles();
+    const log = await open(files);
+    log.forget(280, { above: 0, bytesMax: 2 ** 20 });
+    await log.checkSpace();
+    expect(log.find(0)).toBe(1);
+    files.capacityBytes = log.bytes + 1.5 * SOFT_BYTES;
+    expect(await log.checkSpace()).toBe("none");
+    expect([log.find(250), log.find(280)]).toEqual([undefined, expect.any(Number)]);
+    await log.close();
+  });
 });
